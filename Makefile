@@ -26,7 +26,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp fuzz sim sim-planted e2e suites oracle examples crash
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -59,6 +59,9 @@ bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS=
 
 bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)
+
+bench-aws: ## Amazon's services on Polylog and on other servers of them, side by side; ARGS="-service sqs ..."
+	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover

@@ -11,44 +11,11 @@ import (
 // KafkaVersion is the Apache Kafka that runs are compared with.
 const KafkaVersion = "4.3.1"
 
-// pom names Kafka's artifacts, for Maven to copy with all they need.
-const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>bench</groupId><artifactId>kafka</artifactId><version>1</version>
-  <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>` + KafkaVersion + `</version></dependency>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>` + KafkaVersion + `</version></dependency>
-    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
-  </dependencies>
-</project>
-`
-
 // InstallKafka brings Kafka's jars into cache with Maven, unless they are
 // there, and returns their folder. It needs mvn and java on the PATH.
 func InstallKafka(cache string) (string, error) {
-	for _, tool := range []string{"java", "mvn"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			return "", fmt.Errorf("install Kafka: %s is missing; on Debian: apt-get install default-jre-headless maven", tool)
-		}
-	}
-	dir := filepath.Join(cache, "kafka-"+KafkaVersion)
-	lib := filepath.Join(dir, "lib")
-	done := filepath.Join(dir, "complete")
-	if _, err := os.Stat(done); err == nil {
-		return lib, nil
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", fmt.Errorf("install Kafka: %w", err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(pom), 0o644); err != nil {
-		return "", fmt.Errorf("install Kafka: %w", err)
-	}
-	cmd := exec.Command("mvn", "-q", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+lib)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, os.Stderr, os.Stderr
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("install Kafka with mvn: %w", err)
-	}
-	return lib, os.WriteFile(done, nil, 0o644)
+	return installJars(filepath.Join(cache, "kafka-"+KafkaVersion),
+		"org.apache.kafka:kafka_2.13:"+KafkaVersion, "org.apache.kafka:kafka-tools:"+KafkaVersion, "org.slf4j:slf4j-simple:1.7.36")
 }
 
 // StartKafka formats and starts one combined broker and controller with

@@ -17,7 +17,7 @@ import (
 // root, into dir and returns the program's path.
 func BuildPolylog(root, dir string) (string, error) {
 	bin := filepath.Join(dir, "polylog")
-	cmd := exec.Command("go", "build", "-o", bin, "./cmd/polylog")
+	cmd := exec.Command("go", "build", "-trimpath", "-o", bin, "./cmd/polylog")
 	cmd.Dir, cmd.Env = root, append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build polylog: %w\n%s", err, out)
@@ -26,42 +26,32 @@ func BuildPolylog(root, dir string) (string, error) {
 }
 
 // StartPolylog starts the program with its defaults, except for the places of
-// its data and ports.
-func StartPolylog(bin, dir string) (*Server, error) {
-	addr, err := freePort()
-	if err != nil {
-		return nil, err
-	}
-	amqp, err := freePort()
-	if err != nil {
-		return nil, err
-	}
-	admin, err := freePort()
-	if err != nil {
-		return nil, err
-	}
+// its data and ports, and for the flags given.
+func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	version, err := exec.Command(bin, "version").Output()
 	if err != nil {
 		return nil, fmt.Errorf("ask polylog for its version: %w", err)
 	}
-	help, _ := exec.Command(bin, "serve", "--help").Output() // without it there is no other listener
-	args := []string{bin, "serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", addr}
-	for _, flag := range listeners(string(help)) {
-		switch flag {
-		case "--kafka-listen":
-		case "--amqp-listen":
-			args = append(args, flag, amqp)
-		case "--http-listen":
-			args = append(args, flag, admin)
-		default: // the machine may have a server already
-			args = append(args, flag, "")
+	help, err := exec.Command(bin, "serve", "--help").Output()
+	if err != nil {
+		return nil, fmt.Errorf("ask polylog for its flags: %w", err)
+	}
+	s := &Server{Name: "polylog", Dir: dir, args: []string{bin, "serve", "--data-dir", filepath.Join(dir, "data")}}
+	addrs := map[string]*string{
+		"--kafka-listen": &s.Addr, "--amqp-listen": &s.AMQP, "--aws-listen": &s.AWS, "--redis-listen": &s.Redis, "--http-listen": &s.HTTP,
+	}
+	for _, flag := range listeners(string(help)) { // an older build has fewer
+		if addr := addrs[flag]; addr != nil {
+			if *addr, err = freePort(); err != nil {
+				return nil, err
+			}
+			s.args = append(s.args, flag, *addr)
 		}
 	}
-	s, err := start("polylog", dir, addr, nil, args...)
-	if err != nil {
+	s.args = append(s.args, flags...)
+	if err := s.launch(); err != nil {
 		return nil, err
 	}
-	s.AMQP, s.http = amqp, admin
 	s.Version = strings.TrimSpace(string(version))
 	return s, nil
 }
@@ -69,12 +59,12 @@ func StartPolylog(bin, dir string) (*Server, error) {
 // cache returns how much of its memory a server of this project gives back when others
 // need it, in bytes.
 func (s *Server) cache() (int64, error) {
-	if s.http == "" {
+	if s.HTTP == "" {
 		return 0, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.http+"/v1/node", http.NoBody)
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.HTTP+"/v1/node", http.NoBody)
 	if err != nil {
 		return 0, err
 	}

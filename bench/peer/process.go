@@ -23,6 +23,9 @@ type Server struct {
 	Version string
 	Addr    string        // where it speaks Kafka, or what else it is a peer for
 	AMQP    string        // where it speaks AMQP
+	AWS     string        // where it speaks Amazon's protocols
+	Redis   string        // where it speaks RESP
+	HTTP    string        // where a server of this project tells about itself
 	Dir     string        // its scratch directory
 	Started time.Duration // from the start of the process until it listens
 	Began   time.Time     // when the process was started
@@ -32,7 +35,6 @@ type Server struct {
 	exited  chan struct{} // closed when the process is gone
 	outcome error         // then: how it ended
 	after   []string      // a command that ends what else it has started
-	http    string        // where a server of this project tells about itself
 }
 
 // Usage is what a server process has used so far.

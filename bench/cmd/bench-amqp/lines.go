@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/amqp"
+	"github.com/polylog-mq/polylog/bench/compare"
 	"github.com/polylog-mq/polylog/bench/load"
-	"github.com/polylog-mq/polylog/bench/peer"
 	"github.com/polylog-mq/polylog/bench/report"
 )
 
@@ -96,7 +96,7 @@ func lines(o options) []line {
 
 func publish(o options, p amqp.Publish) workload {
 	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
-		p.Addr, p.Prefix, p.Warmup, p.Duration = addr, prefix, o.warmup, o.duration
+		p.Addr, p.Prefix, p.Warmup, p.Duration = addr, prefix, o.Warmup, o.Duration
 		return p.Run(ctx, count, end)
 	}
 }
@@ -105,7 +105,7 @@ func publish(o options, p amqp.Publish) workload {
 func consume(o options, size int) workload {
 	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
 		fill := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.duration,
+			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.Duration,
 		}
 		filled, err := fill.Run(ctx, func() {}, func() {})
 		if err != nil {
@@ -134,7 +134,7 @@ func both(o options, size int) workload {
 			consumed <- outcome{r, err}
 		}()
 		p := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.warmup + o.duration,
+			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: o.Warmup + o.Duration,
 		}
 		published, err := p.Run(ctx, count, end)
 		cancel()
@@ -149,7 +149,7 @@ const librarySize = 100
 
 func libraryPublish(o options) workload {
 	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
-		l := amqp.Library{Addr: addr, Prefix: prefix, Size: librarySize, Window: window, Warmup: o.warmup, Duration: o.duration}
+		l := amqp.Library{Addr: addr, Prefix: prefix, Size: librarySize, Window: window, Warmup: o.Warmup, Duration: o.Duration}
 		return l.Publish(ctx, count, end)
 	}
 }
@@ -158,7 +158,7 @@ func libraryPublish(o options) workload {
 func libraryConsume(o options) workload {
 	return func(ctx context.Context, addr, prefix string, count, end func()) (load.Result, error) {
 		fill := amqp.Publish{
-			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: librarySize, Duration: o.duration / 2,
+			Addr: addr, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: librarySize, Duration: o.Duration / 2,
 		}
 		filled, err := fill.Run(ctx, func() {}, func() {})
 		if err != nil {
@@ -178,7 +178,7 @@ func fanout(o options) workload {
 		}
 		p := amqp.Publish{
 			Addr: addr, Prefix: prefix, Exchange: prefix + "fan", Queues: 10, Connections: 2, InFlight: window, Size: 100,
-			Warmup: o.warmup, Duration: o.duration,
+			Warmup: o.Warmup, Duration: o.Duration,
 		}
 		return p.Run(ctx, count, end)
 	}
@@ -238,24 +238,22 @@ func declare(o options) workload {
 	}
 }
 
-// measure runs one line once on one target, on queues of its own.
-func measure(ctx context.Context, l line, t target) (report.Sample, error) {
-	addr, prefix := t.server.AMQP, fmt.Sprintf("bench-%d-", time.Now().UnixNano())
-	peer.Settle()
-	if err := amqp.Declare(addr, t.queue, prefix, l.queues); err != nil {
-		return report.Sample{}, err
+// queueTypes are the kinds of queues that make RabbitMQ's columns.
+var queueTypes = map[string]amqp.Queue{classic: "classic", quorum: "quorum"}
+
+// compared returns the line with a load that has queues of its own each time.
+func (l line) compared() compare.Line {
+	c := compare.Line{Name: l.name, Limit: l.limit, Goals: l.goals, Once: l.once, Least: l.least}
+	if l.once {
+		c.Without = []string{bare} // it keeps no queues
 	}
-	var before, after peer.Usage
-	var own time.Duration
-	var errBefore, errAfter error
-	r, err := l.load(ctx, addr, prefix,
-		func() { before, errBefore = t.server.Usage(); own = peer.OwnTime() },
-		func() { after, errAfter = t.server.Usage(); own = peer.OwnTime() - own })
-	if err := errors.Join(err, errBefore, errAfter, amqp.Delete(addr, prefix, l.queues)); err != nil {
-		return report.Sample{}, err
+	c.Load = func(ctx context.Context, t compare.Target, count, end func()) (load.Result, error) {
+		addr, prefix := t.Server.AMQP, fmt.Sprintf("bench-%d-", time.Now().UnixNano())
+		if err := amqp.Declare(addr, queueTypes[t.Column], prefix, l.queues); err != nil {
+			return load.Result{}, err
+		}
+		r, err := l.load(ctx, addr, prefix, count, end)
+		return r, errors.Join(err, amqp.Delete(addr, prefix, l.queues))
 	}
-	return report.Sample{
-		Result: r, CPUSeconds: (after.CPU - before.CPU).Seconds(), Resident: after.Resident, BytesWritten: after.Written - before.Written,
-		ClientSeconds: own.Seconds(),
-	}, nil
+	return c
 }

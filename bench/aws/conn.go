@@ -1,0 +1,117 @@
+// Package aws generates work for servers of Amazon's protocols. Requests are written
+// by hand and of an answer only the needed members are read, so that the server is what
+// is measured.
+package aws
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"iter"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// Service is how the requests of one of Amazon's services are labelled.
+type Service struct {
+	Name   string // in the signature's scope
+	Target string // before the action, in X-Amz-Target
+	JSON   string // the version of AWS JSON
+}
+
+// answerTime is how long a server may take over one request.
+const answerTime = time.Minute
+
+// Conn is one HTTP/1.1 connection, for one goroutine. It connects when it is first
+// used, and again after a server has closed it.
+type Conn struct {
+	addr    string
+	head    []byte // of every request, up to the action
+	socket  net.Conn
+	reader  *bufio.Reader
+	request []byte
+	answer  bytes.Buffer
+}
+
+// Conn returns a connection to a server of the service. Its requests carry a signature
+// of the right form, by which some servers route and which none of them checks.
+func (s Service) Conn(addr string) *Conn {
+	return &Conn{addr: addr, head: fmt.Appendf(nil, "POST / HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-amz-json-%s\r\n"+
+		"Authorization: AWS4-HMAC-SHA256 Credential=bench/20260101/us-east-1/%s/aws4_request, SignedHeaders=host;x-amz-date, Signature=%064d\r\n"+
+		"X-Amz-Date: 20260101T000000Z\r\nX-Amz-Target: %s.", addr, s.JSON, s.Name, 0, s.Target)}
+}
+
+// Call is Write and Read.
+func (c *Conn) Call(action string, body []byte) ([]byte, error) {
+	if err := c.Write(action, body); err != nil {
+		return nil, err
+	}
+	return c.Read()
+}
+
+// Write sends a request.
+func (c *Conn) Write(action string, body []byte) (err error) {
+	if c.socket == nil {
+		if c.socket, err = net.DialTimeout("tcp", c.addr, answerTime); err != nil {
+			return err
+		}
+		c.reader = bufio.NewReaderSize(c.socket, 16<<10)
+	}
+	if err := c.socket.SetDeadline(time.Now().Add(answerTime)); err != nil {
+		return err
+	}
+	b := append(append(append(c.request[:0], c.head...), action...), "\r\nContent-Length: "...)
+	c.request = append(append(strconv.AppendInt(b, int64(len(body)), 10), "\r\n\r\n"...), body...)
+	_, err = c.socket.Write(c.request)
+	return err
+}
+
+// Read returns the body of the next answer, which is valid until the next Read. Any
+// status but 200 is an error.
+func (c *Conn) Read() ([]byte, error) {
+	r, err := http.ReadResponse(c.reader, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	c.answer.Reset()
+	if _, err := c.answer.ReadFrom(r.Body); err != nil {
+		return nil, err
+	}
+	if r.Close {
+		c.Close()
+	}
+	if r.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %.200s", r.Status, c.answer.Bytes())
+	}
+	return c.answer.Bytes(), nil
+}
+
+// Close closes the socket, if there is one.
+func (c *Conn) Close() {
+	if c.socket != nil {
+		_ = c.socket.Close()
+		c.socket = nil
+	}
+}
+
+// Strings yields the values of all string members with a name, at any depth, as they
+// stand between their quotes. They must not contain quotes themselves.
+func Strings(answer []byte, name string) iter.Seq[[]byte] {
+	member, quote := []byte(`"`+name+`"`), []byte(`"`)
+	return func(yield func([]byte) bool) {
+		for rest := answer; ; {
+			_, after, found := bytes.Cut(rest, member)
+			if !found {
+				return
+			}
+			_, after, _ = bytes.Cut(after, quote)
+			var value []byte
+			if value, rest, _ = bytes.Cut(after, quote); !yield(value) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/bench/aws"
+	"github.com/polylog-mq/polylog/bench/compare"
+	"github.com/polylog-mq/polylog/bench/load"
+	"github.com/polylog-mq/polylog/bench/peer"
+	"github.com/polylog-mq/polylog/bench/report"
+)
+
+// The columns of the peers.
+const (
+	elasticMQ = "elasticmq"
+	moto      = "moto"
+)
+
+const (
+	sqsClients = 32
+	// pollHeadStart is the time that a long poll gets to reach the server before the
+	// message that wakes it is sent.
+	pollHeadStart = 3 * time.Millisecond
+	// jvmWarmup is how long ElasticMQ works before anything is measured, so that its
+	// code is compiled.
+	jvmWarmup = 30 * time.Second
+)
+
+// sqsLoads makes the lines of SQS.
+type sqsLoads struct {
+	*compare.Options
+	filling time.Duration
+}
+
+// sqsWork is a line's queue and what its clients do again and again.
+type sqsWork struct {
+	workers, groups, backlog int
+	step                     func(q *aws.Queue, worker int) (load.Step, error)
+}
+
+func (o sqsLoads) comparison() *compare.Comparison {
+	fast := []report.Goal{report.AtLeast(report.Speed, elasticMQ, 5)}
+	line := func(name string, w sqsWork, without ...string) compare.Line {
+		return compare.Line{Name: name, Load: o.load(w, o.Warmup), Goals: fast, Once: w.backlog > 0, Without: without}
+	}
+	return &compare.Comparison{
+		Name: "sqs", Title: "Polylog, ElasticMQ and moto, side by side",
+		About: "Polylog syncs each send, receive and delete; the others keep messages in memory only. Bodies have 200 B, " +
+			"and 32 connections work at once (one for a single FIFO group). A cycle sends, receives and deletes, so a backlog keeps its size.",
+		Peers: []compare.Peer{
+			{Columns: []string{elasticMQ}, Start: o.startElasticMQ},
+			{Columns: []string{moto}, Start: func(dir string) (*peer.Server, error) { return peer.StartMoto(o.Cache, dir) }},
+		},
+		Lines: []compare.Line{
+			line("send", sqsWork{workers: sqsClients, step: send(1)}),
+			line("send in tens", sqsWork{workers: sqsClients, step: send(10)}),
+			line("cycle", sqsWork{workers: sqsClients, step: cycle(1)}),
+			line("cycle in tens", sqsWork{workers: sqsClients, step: cycle(10)}),
+			{Name: "long-poll wake, one at a time", Load: o.load(sqsWork{workers: 1, step: wake}, o.Warmup)},
+			line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)}),
+			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: cycle(10)}),
+			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: cycle(10)}),
+			line("cycle in tens, 100,000 behind", sqsWork{workers: sqsClients, backlog: 100_000, step: cycle(10)}, moto),
+			line("cycle in tens, 5 million behind", sqsWork{workers: sqsClients, backlog: 5_000_000, step: cycle(10)}, moto),
+		},
+	}
+}
+
+func (o sqsLoads) startElasticMQ(dir string) (*peer.Server, error) {
+	s, err := peer.StartElasticMQ(o.Cache, dir)
+	if err != nil {
+		return nil, err
+	}
+	mixed := func(q *aws.Queue, worker int) (load.Step, error) { return cycle(1+worker%2*9)(q, worker) }
+	warm := o.load(sqsWork{workers: 4, step: mixed}, jvmWarmup)
+	if _, err := warm(context.Background(), compare.Target{Server: s}, func() {}, func() {}); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
+	return s, nil
+}
+
+func (o sqsLoads) load(w sqsWork, warmup time.Duration) compare.Load {
+	return func(ctx context.Context, t compare.Target, count, end func()) (_ load.Result, err error) {
+		q, err := aws.CreateQueue(t.Server.AWS, sqsClients, w.groups)
+		if err != nil {
+			return load.Result{}, err
+		}
+		defer func() { err = errors.Join(err, q.Delete()) }()
+		if err := o.fill(ctx, q, w.backlog); err != nil {
+			return load.Result{}, err
+		}
+		step := func(worker int) (load.Step, error) { return w.step(q, worker) }
+		return load.Loop{Workers: w.workers, Warmup: warmup, Duration: o.Duration, Step: step}.Run(ctx, count, end)
+	}
+}
+
+// fill sends until n messages wait.
+func (o sqsLoads) fill(ctx context.Context, q *aws.Queue, n int) error {
+	until, failed := time.Now().Add(o.filling), make(chan error)
+	for _, c := range q.Clients {
+		go func() {
+			var err error
+			for err == nil && q.Sent() < n && time.Now().Before(until) {
+				err = errors.Join(c.Send(10), ctx.Err())
+			}
+			failed <- err
+		}()
+	}
+	var err error
+	for range q.Clients {
+		if e := <-failed; e != nil {
+			err = e
+		}
+	}
+	if err == nil && q.Sent() < n {
+		return fmt.Errorf("it took only %d messages in %v", q.Sent(), o.filling)
+	}
+	return err
+}
+
+func messages(requests, n int) load.Step {
+	return load.Step{Requests: requests, Records: n, Bytes: n * aws.MessageSize}
+}
+
+func send(n int) func(*aws.Queue, int) (load.Step, error) {
+	return func(q *aws.Queue, worker int) (load.Step, error) { return messages(1, n), q.Clients[worker].Send(n) }
+}
+
+// cycle sends n messages, receives up to n and deletes those, which are what counts.
+func cycle(n int) func(*aws.Queue, int) (load.Step, error) {
+	return func(q *aws.Queue, worker int) (load.Step, error) {
+		c := q.Clients[worker]
+		if err := errors.Join(c.Send(n), c.Poll(n)); err != nil {
+			return load.Step{}, err
+		}
+		handles, err := c.Received()
+		return messages(3, len(handles)), errors.Join(err, c.Delete(handles))
+	}
+}
+
+// wake measures from the start of a send until a waiting receiver has the message.
+func wake(q *aws.Queue, _ int) (load.Step, error) {
+	receiver, sender := q.Clients[0], q.Clients[1]
+	if err := receiver.Poll(1); err != nil {
+		return load.Step{}, err
+	}
+	<-time.After(pollHeadStart)
+	began := time.Now()
+	if err := sender.Send(1); err != nil {
+		return load.Step{}, err
+	}
+	handles, err := receiver.Received()
+	s := messages(3, len(handles))
+	s.Latency = time.Since(began)
+	return s, errors.Join(err, receiver.Delete(handles))
+}
