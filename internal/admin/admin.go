@@ -170,6 +170,8 @@ type listeners struct {
 	HTTPTLS  string `json:"httpTLS,omitempty"`
 	AWS      string `json:"aws,omitempty"`
 	AWSTLS   string `json:"awsTLS,omitempty"`
+	Redis    string `json:"redis,omitempty"`
+	RedisTLS string `json:"redisTLS,omitempty"`
 }
 
 type disk struct {
@@ -190,7 +192,7 @@ func describe(s *server.Server) node {
 		Version: s.Version(), State: s.State().String(), Started: s.Started().UTC(),
 		Listeners: listeners{
 			s.KafkaAddress(), s.AMQPAddress(), s.HTTPAddress(), s.Address("kafka", true), s.Address("amqp", true), s.Address("http", true),
-			s.Address("aws", false), s.Address("aws", true),
+			s.Address("aws", false), s.Address("aws", true), s.Address("redis", false), s.Address("redis", true),
 		},
 	}
 	b := s.Broker()

@@ -58,6 +58,7 @@ func Open(opts Options) (*Broker, error) {
 	b.node = shard.NewNode(shard.NodeOptions{
 		ID: opts.Node, Clock: opts.Clock, Log: opts.Logger, Store: opts.Store, Host: opts.Host, Rand: opts.Rand,
 		InFlight: opts.InFlight, Memory: opts.Memory, Background: opts.Background, LeaderChanged: b.leaderChanged,
+		Observer: opts.Observer,
 	})
 	b.definitions, b.metadataHooks = metadata.New(metadata.Options{
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,

@@ -58,6 +58,8 @@ type Options struct {
 	// Memory tells what the process has of the machine's memory, at any time and
 	// cheaply. The default knows nothing, and refuses nothing.
 	Memory func() Memory
+	// Observer, if not nil, is shown the records that are stored and delivered.
+	Observer Observer
 	// AutoCreate lets protocols make topics on first use. The broker itself
 	// never does; see AutoCreateTopics.
 	AutoCreate bool

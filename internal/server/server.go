@@ -493,6 +493,14 @@ func (s *Server) Kafka() *kafka.Server {
 	return nil
 }
 
+// Redis returns the Redis server, nil in the same cases as Kafka.
+func (s *Server) Redis() *redis.Server {
+	if state := s.State(); state == Serving || state == Stopping {
+		return s.redis
+	}
+	return nil
+}
+
 // Shovels returns the shovels, nil when AMQP is.
 func (s *Server) Shovels() *shovel.Shovels {
 	if s.AMQP() == nil {

@@ -136,6 +136,7 @@ func (g *Group) read(cmd *cursor.Read, d *Delivery) (n int, err error) {
 				return nil
 			}
 			cmd.Note(id, r.Offset)
+			g.part.NoteDelivered(r, false)
 			n++
 			more = d.Each(id, r) && n < min(d.Most, cursor.MaxIDs)
 			if !more {

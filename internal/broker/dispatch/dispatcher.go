@@ -379,6 +379,7 @@ func (d *dispatcher) delivery(w lease.Want, f *fetched, g *lease.Grant) Delivery
 	if g.Redelivered {
 		s.redelivered.Add(1)
 	}
+	d.queue.part.NoteDelivered(&f.record, g.Redelivered)
 	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Level: w.Level, First: g.First}
 }
 

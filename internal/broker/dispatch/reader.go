@@ -82,6 +82,9 @@ func (r *Reader) Take() *record.Record {
 	}
 	rec := &r.reading.records[r.at].record
 	r.at++
+	if !r.looks {
+		r.q.part.NoteDelivered(rec, false)
+	}
 	return rec
 }
 

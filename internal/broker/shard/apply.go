@@ -79,7 +79,7 @@ func (a *appending) all(batches []byte) error {
 				return fmt.Errorf("%w: %w", ErrBody, err)
 			}
 		}
-		a.one(&h, n)
+		a.one(&h, batches[:n])
 		a.pos += uint32(n)
 		batches = batches[n:]
 	}
@@ -87,8 +87,8 @@ func (a *appending) all(batches []byte) error {
 	return nil
 }
 
-// one judges a batch of n bytes, appends it or not, and answers.
-func (a *appending) one(h *record.Header, n int) {
+// one judges a batch, appends it or not, and answers.
+func (a *appending) one(h *record.Header, batch []byte) {
 	var local *appendProposal
 	if a.answer {
 		local = a.s.locals.append()
@@ -129,9 +129,12 @@ func (a *appending) one(h *record.Header, n int) {
 	if a.repeats(local) {
 		return
 	}
-	v, ok := a.take(h, n, local)
+	v, ok := a.take(h, len(batch), local)
 	if !ok {
 		return
+	}
+	if o := a.s.node.Observer; o != nil && a.s.Leads() {
+		o.Stored(p, batch, v.Base, a.e.Now)
 	}
 	if h.HasProducer() {
 		a.s.producers.Record(a.e.Now, &d, seen, v.Base)

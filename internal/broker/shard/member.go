@@ -86,8 +86,8 @@ func (m *Member) Led(self bool, leader record.NodeID, term record.Term) {
 	}
 	m.term.Store(uint64(term))
 	m.leader.Store(uint64(leader))
-	if self {
-		m.leads.Store(true)
+	if self && !m.leads.Swap(true) {
+		m.node.elections.Add(1)
 	}
 	m.lane.follow(leader, self)
 	for _, from := range SortedKeys(m.visits) {

@@ -34,6 +34,8 @@ type NodeOptions struct {
 	Memory func() Memory
 	// Background runs what may wait for a disk; nil: a few goroutines do.
 	Background func(func())
+	// Observer, if not nil, is shown the records that pass.
+	Observer Observer
 	// Components makes the parts of a shard beside its partitions, in the order of
 	// their ticks and pages.
 	Components func(*Shard) []Component
@@ -64,6 +66,7 @@ type Node struct {
 	links      atomic.Pointer[Links]
 	life       atomic.Uint64
 	keys       atomic.Int64 // that the shards keep to know repeats, see Terms.Once
+	elections  atomic.Int64 // that this node has won
 	randMu     sync.Mutex
 
 	metadata *Member

@@ -42,6 +42,9 @@ type Partition struct {
 	// holes are the records that were deleted by themselves, nil if none ever was.
 	holes atomic.Pointer[topic.Holes]
 
+	// written and fetched count bytes; see Traffic.
+	written, fetched atomic.Int64
+
 	waiters waitList
 	writers writers
 

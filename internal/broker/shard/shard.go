@@ -200,6 +200,9 @@ func (s *Shard) settle(e *replica.Entry) error {
 		stable := p.LastStable()
 		p.publish()
 		p.waiters.added(p.fresh, p.freshStable(stable))
+		if s.Leads() {
+			p.written.Add(int64(p.fresh))
+		}
 		p.fresh, p.decided = 0, false
 	}
 	s.touched = s.touched[:0]

@@ -31,6 +31,7 @@ type fetchCall struct {
 	incremental *fetchSession // the session that the request goes on with
 	code        int16         // of the request as a whole
 	parts       []fetchPart
+	began       time.Duration // on the monotonic clock
 	deadline    time.Duration // of the wait, on the monotonic clock
 	minBytes    int
 	maxBytes    int
@@ -87,7 +88,8 @@ func fetch(c *call) {
 	f.maxBytes = min(max(int(req.MaxBytes), 0), maxFetchBytes)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
-	f.deadline = c.server.opts.Clock.Mono() + wait
+	f.began = c.server.opts.Clock.Mono()
+	f.deadline = f.began + wait
 	f.open()
 	if f.code != errNone || f.read() || wait == 0 || c.pipe.stopped() {
 		c.then(f.answerFn)
@@ -332,12 +334,16 @@ func (f *fetchCall) resume(c *call, out *wire.Output) bool {
 
 // answer writes the response.
 func (f *fetchCall) answer(c *call, out *wire.Output) bool {
+	c.server.fetchTimes.observe(c.server.opts.Clock.Mono() - f.began)
 	id := f.settleSession()
 	topics, size := 0, 0
 	f.topics(func(parts []fetchPart) {
 		topics++
 		for i := range parts {
-			size += parts[i].found.result.Size
+			if p := &parts[i]; p.found.result.Size > 0 {
+				size += p.found.result.Size
+				p.partition.NoteFetched(&p.found.result, record.Offset(p.offset))
+			}
 		}
 	})
 	enc := wire.FetchResponse{Version: c.header.Version}

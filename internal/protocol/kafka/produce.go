@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
@@ -41,6 +42,7 @@ type produceCall struct {
 	req   wire.ProduceRequest
 	parts []*producePart // in the request's order
 	used  int            // how many of parts
+	began time.Duration  // on the monotonic clock
 	// pending counts the batches without a verdict, and one for the handler.
 	pending atomic.Int32
 	quiet   bool        // the broker is to be helped
@@ -89,6 +91,7 @@ func produce(c *call) {
 	p := c.server.produceCall()
 	p.call, p.req, p.used = c, req, 0
 	c.release, c.prompt = p.releaseFn, true
+	p.began = c.server.opts.Clock.Mono()
 	p.pending.Store(1)
 	for w := req.Topics(); w.NextTopic(); {
 		topic, refusal := p.topic(&w)
@@ -255,6 +258,7 @@ func (p *produceCall) settled() {
 
 // answer writes the response.
 func (p *produceCall) answer(c *call, out *wire.Output) bool {
+	c.server.produceTimes.observe(c.server.opts.Clock.Mono() - p.began)
 	if p.kept.Load() {
 		c.frame.Abandon()
 	}

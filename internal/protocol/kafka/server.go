@@ -62,6 +62,8 @@ type Server struct {
 	secret   [sha256.Size]byte // for decoys
 	failures listen.Failures   // to log in
 
+	produceTimes, fetchTimes Latency
+
 	makingOffsets atomic.Bool // __consumer_offsets is being made
 
 	readers   sync.Pool // of *bufio.Reader

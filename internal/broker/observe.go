@@ -1,0 +1,16 @@
+package broker
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+)
+
+type (
+	// Observer is shard.Observer.
+	Observer = shard.Observer
+	// GroupSurvey is coordinator.GroupSurvey.
+	GroupSurvey = coordinator.GroupSurvey
+)
+
+// ElectionsWon returns how often this node has become the leader of a shard since it started.
+func (b *Broker) ElectionsWon() int64 { return b.node.ElectionsWon() }

@@ -1,0 +1,46 @@
+package redis
+
+import (
+	"strings"
+	"time"
+)
+
+// ConnectionInfo describes an open connection.
+type ConnectionInfo struct {
+	// Name is "client -> server", as the connections of the other protocols are named.
+	Name   string
+	Client string // host:port
+	// ClientName and Software are what CLIENT SETNAME and CLIENT SETINFO have set.
+	ClientName, Software string
+	// User is "" for a client that has not logged in.
+	User  string
+	Since time.Time
+}
+
+func (a *about) info() ConnectionInfo {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return ConnectionInfo{
+		Name: a.address + " -> " + a.local, Client: a.address, ClientName: a.name,
+		Software: strings.TrimSpace(a.lib + " " + a.ver), User: a.user, Since: a.since,
+	}
+}
+
+// Connections returns the open connections, in no order.
+func (s *Server) Connections() (all []ConnectionInfo) {
+	for _, c := range s.gate.Open() {
+		all = append(all, c.session.about.info())
+	}
+	return all
+}
+
+// CloseConnection ends the connection of a name, and reports whether there was one.
+func (s *Server) CloseConnection(name string) bool {
+	for _, c := range s.gate.Open() {
+		if c.session.about.info().Name == name {
+			c.Abort()
+			return true
+		}
+	}
+	return false
+}
