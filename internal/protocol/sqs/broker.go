@@ -263,24 +263,33 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 }
 
 func (q *queue) Accept(leases []broker.LeaseID, strict bool) []error {
-	return judged(len(leases), func(done func([]error, error)) { q.q.SettleLent(broker.Accept, strict, leases, done) })
+	errs := make([]error, len(leases))
+	var left sync.WaitGroup
+	q.q.SettleLent(broker.Accept, strict, leases, collect(errs, &left))
+	left.Wait()
+	return errs
 }
 
-func (q *queue) Extend(id broker.LeaseID, ms int64) error {
-	return judged(1, func(done func([]error, error)) { q.q.Extend([]broker.LeaseID{id}, ms, maxVisibility*1000, done) })[0]
+// Extend asks for all before it waits for one, so that they can share a commit.
+func (q *queue) Extend(all []Extension) []error {
+	errs := make([]error, len(all))
+	var left sync.WaitGroup
+	for i, x := range all {
+		q.q.Extend([]broker.LeaseID{x.Lease}, x.For, maxVisibility*1000, collect(errs[i:i+1], &left))
+	}
+	left.Wait()
+	return errs
 }
 
-// judged waits for what is said of each of n leases.
-func judged(n int, ask func(done func([]error, error))) []error {
-	type answer struct {
-		each []error
-		err  error
+// collect returns a callback, counted in left, that stores the outcome for each lease
+// of a command in errs.
+func collect(errs []error, left *sync.WaitGroup) func(each []error, err error) {
+	left.Add(1)
+	return func(each []error, err error) {
+		if err != nil {
+			each = slices.Repeat([]error{err}, len(errs))
+		}
+		copy(errs, each)
+		left.Done()
 	}
-	done := make(chan answer, 1)
-	ask(func(each []error, err error) { done <- answer{each, err} })
-	a := <-done
-	if a.err != nil {
-		return slices.Repeat([]error{a.err}, n)
-	}
-	return a.each
 }

@@ -48,9 +48,10 @@ type Queue interface {
 	// Accept deletes messages that were received; strict refuses leases whose time has
 	// passed. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
 	Accept(leases []broker.LeaseID, strict bool) []error
-	// Extend lets leases last so many ms from now on, 0 for none. broker.ErrTooLong if a message
-	// would be invisible for longer than Amazon lets it.
-	Extend(lease broker.LeaseID, ms int64) error
+	// Extend sets new ends for leases, in order, and returns the outcome of each when all
+	// are durable: broker.ErrTooLong if a message would be invisible for longer than
+	// Amazon allows.
+	Extend(all []Extension) []error
 	// Progress tells how the move is that the queue's Config names.
 	Progress() Progress
 }
@@ -94,4 +95,10 @@ type Receive struct {
 	// Attempt, if it is not "", names the receive: within five minutes the same one gets
 	// the same messages.
 	Attempt string
+}
+
+// Extension is a new end for a lease.
+type Extension struct {
+	Lease broker.LeaseID
+	For   int64 // ms from now on; 0 ends it
 }

@@ -227,14 +227,17 @@ func (q *memoryQueue) Accept(leases []broker.LeaseID, strict bool) []error {
 	return each
 }
 
-func (q *memoryQueue) Extend(id broker.LeaseID, ms int64) error {
+func (q *memoryQueue) Extend(all []Extension) (errs []error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	m, err := q.of(id)
-	if err == nil {
-		m.visible = q.e.now().Add(time.Duration(ms) * time.Millisecond)
+	for _, x := range all {
+		m, err := q.of(x.Lease)
+		if err == nil {
+			m.visible = q.e.now().Add(time.Duration(x.For) * time.Millisecond)
+		}
+		errs = append(errs, err)
 	}
-	return err
+	return errs
 }
 
 func (q *memoryQueue) Progress() Progress { return Progress{Running: true} }

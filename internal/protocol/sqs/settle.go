@@ -78,7 +78,11 @@ func (r *request) deleteMessageBatch(in *deleteBatchInput) (*deleteBatchOutput, 
 }
 
 func (r *request) changeVisibility(in *changeVisibilityInput) (*none, error) {
-	return new(none), r.extend(in.ReceiptHandle, in.VisibilityTimeout)
+	x, err := r.extension(in.ReceiptHandle, in.VisibilityTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return new(none), r.extended(in.ReceiptHandle, *in.VisibilityTimeout, r.queue.Extend([]Extension{x})[0])
 }
 
 func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*changeVisibilityBatchOutput, error) {
@@ -86,9 +90,20 @@ func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*change
 		return nil, err
 	}
 	out := new(changeVisibilityBatchOutput)
+	var extensions []Extension
+	var entries []*visibilityEntry
 	for i := range in.Entries {
 		e := &in.Entries[i]
-		if err := r.extend(e.ReceiptHandle, e.VisibilityTimeout); err != nil {
+		x, err := r.extension(e.ReceiptHandle, e.VisibilityTimeout)
+		if err != nil {
+			out.Failed = append(out.Failed, failed(e.ID, err))
+			continue
+		}
+		extensions, entries = append(extensions, x), append(entries, e)
+	}
+	for i, err := range r.queue.Extend(extensions) {
+		e := entries[i]
+		if err = r.extended(e.ReceiptHandle, *e.VisibilityTimeout, err); err != nil {
 			out.Failed = append(out.Failed, failed(e.ID, err))
 			continue
 		}
@@ -97,23 +112,24 @@ func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*change
 	return out, nil
 }
 
-// extend keeps a message invisible for so many seconds from now on. Where its time has
-// passed, or somebody else has it by now, there is nothing to change, which is no error;
-// but in a FIFO queue the latter is.
-func (r *request) extend(handle string, seconds *int64) error {
+// extension checks a request to keep a message invisible for so many seconds from now on.
+func (r *request) extension(handle string, seconds *int64) (Extension, error) {
 	if seconds == nil {
-		return missing(visibilityTimeout)
+		return Extension{}, missing(visibilityTimeout)
 	}
 	if *seconds < 0 || *seconds > maxVisibility {
-		return invalid(visibilityTimeout, *seconds, "Must be between 0 and 43200.")
+		return Extension{}, invalid(visibilityTimeout, *seconds, "Must be between 0 and 43200.")
 	}
 	id, err := r.lease(handle)
-	if err != nil {
-		return err
-	}
-	switch err := r.queue.Extend(id, *seconds*1000); {
+	return Extension{Lease: id, For: *seconds * 1000}, err
+}
+
+// extended judges the answer to an extension. A lease that has run out is no error. Nor
+// is one whose message was received again, except in a FIFO queue.
+func (r *request) extended(handle string, seconds int64, err error) error {
+	switch {
 	case errors.Is(err, broker.ErrTooLong):
-		return invalid(visibilityTimeout, *seconds, "Total VisibilityTimeout for the message is beyond the limit [43200 seconds]")
+		return invalid(visibilityTimeout, seconds, "Total VisibilityTimeout for the message is beyond the limit [43200 seconds]")
 	case errors.Is(err, broker.ErrLeaseOver), errors.Is(err, broker.ErrLeaseLost) && !r.queue.Config().FIFO():
 		return nil
 	case errors.Is(err, broker.ErrSettled), errors.Is(err, broker.ErrLeaseLost):
