@@ -40,7 +40,7 @@ func all() []suite {
 	return []suite{
 		kgo(), librdkafka(), sarama(), kafkago(), java(), streams(), python(), kafkajs(), confluentjs(), exporter(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
-		moto(), kombusqs(),
+		moto(), kombusqs(), sigv4(),
 	}
 }
 
