@@ -213,6 +213,8 @@ func TestPrintWhatWasSet(t *testing.T) {
 	p.want("config print", "", "memory.refuse-above                   60%")
 	p.want("config set memory.refuse-above 90%", "", "memory.refuse-above is 90%")
 	p.want("config print", "", "90%", "config set, until the server stops")
+	p.want("config set log.retention.ms 86400000", "", "log.retention.ms is 86400000")
+	p.want("config print", "", "86400000", "dynamic broker setting, stored")
 	p.want("config print -o yaml", "", "memory.refuse-above: 90%")
 	if _, errs, code := p.run("", "config", "print", "--http", "127.0.0.1:1"); code != 3 {
 		t.Errorf("a server that was asked for by name and is not there: exit %d, %s", code, errs)

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
@@ -240,28 +238,6 @@ func (c *call) name() string {
 		return c.URL.Query().Get("name")
 	}
 	return c.PathValue("name")
-}
-
-// listSettings lists what was changed while the server runs.
-func (d definitions) listSettings(*call) (any, error) {
-	changed := d.s.Changed()
-	list := []adminapi.ChangedSetting{}
-	for _, key := range slices.Sorted(maps.Keys(changed)) {
-		list = append(list, adminapi.ChangedSetting{Name: key, Value: changed[key]})
-	}
-	return list, nil
-}
-
-// putSetting changes a setting of the running server.
-func (d definitions) putSetting(c *call) (any, error) {
-	body, err := decodeBody[adminapi.Setting](c)
-	if err != nil {
-		return nil, err
-	}
-	if err := d.s.Set(c.name(), body.Value); err != nil {
-		return nil, wrong("%w", err)
-	}
-	return nil, nil
 }
 
 // await waits for an answer of the broker, or until the client has gone.

@@ -117,6 +117,10 @@ type Setting struct {
 type ChangedSetting struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
+	// Stored is "broker setting" or "cluster default" for one of Kafka's dynamic settings,
+	// which outlive a restart; Doc then explains it.
+	Stored string `json:"stored,omitempty"`
+	Doc    string `json:"doc,omitempty"`
 }
 
 // NewQueue describes a queue to declare.

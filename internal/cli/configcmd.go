@@ -50,6 +50,12 @@ func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []confi
 		return nil, err
 	}
 	for _, x := range changed {
+		if x.Stored != "" {
+			if a.format != formatYAML { // no file can hold it
+				values = append(values, config.Value{Key: x.Name, Value: x.Value, Origin: "dynamic " + x.Stored + ", stored", Doc: x.Doc})
+			}
+			continue
+		}
 		for i := range values {
 			if values[i].Key == x.Name {
 				values[i].Value, values[i].Origin = config.Amount(x.Value), "config set, until the server stops"
@@ -65,7 +71,7 @@ func (a *App) configPrint() *cobra.Command {
 		Use: "print [FILE]", Short: "Show every setting, its value and where that comes from", Args: arguments(0, 1),
 		Long: "Show every setting, its value and where that comes from.\n\nThe same flags, environment and --config as for serve apply; FILE stands for --config FILE. " +
 			"--format yaml writes a file that --config reads.\n\n" +
-			"What 'config set' has changed in the server that runs at --http is shown as it is there.",
+			"What 'config set' or Kafka's tools have changed in the server that runs at --http is shown as it is there.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			loaded, err := a.loadConfig(cmd, args...)
 			if err != nil {
@@ -164,8 +170,9 @@ func (a *App) configSet() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "set NAME VALUE", Short: "Change a setting of a running server", Args: arguments(2, 2),
-		Long:    "Change a setting of a running server, until it stops.\n\nThe one that can be changed is memory.refuse-above: 0% blocks whoever publishes, at once.",
-		Example: "  polylog config set memory.refuse-above 80%",
+		Long: "Change a setting of a running server.\n\nmemory.refuse-above holds until the server stops: 0% blocks whoever publishes, at once.\n\n" +
+			"Kafka's dynamic broker settings, such as log.retention.ms, are stored and hold for all nodes; the value 'default' removes one.",
+		Example: "  polylog config set memory.refuse-above 80%\n  polylog config set log.retention.ms 86400000",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.ask(cmd.Context(), "PUT", c.path("settings", args[0], ""), adminapi.Setting{Value: args[1]}, nil); err != nil {
 				return err

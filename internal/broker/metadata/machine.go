@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -25,6 +26,8 @@ type machine struct {
 	users   *access.State
 	// parameters are what operators have said by name, limits among them.
 	parameters *parameter.State
+	// settings are those of brokers and groups that were changed at run time.
+	settings *dynamic.State
 	// members are the nodes, and where shards are kept.
 	members *member.State
 	pages   shard.Pages
@@ -72,6 +75,8 @@ func (m *machine) reset() {
 	m.parameters = parameter.New()
 	m.pages.Add(shard.PageParameter, m.parameters)
 	m.pages.Add(shard.PageLanes, m.ResetLanes())
+	m.settings = dynamic.New(topic.ConfigDefs())
+	m.pages.Add(shard.PageSetting, m.settings)
 	m.members = member.New()
 	m.pages.Add(shard.PageMember, m.members)
 	m.owned, m.queues = map[route.Owner][]topic.ID{}, map[string]int{}
@@ -160,6 +165,8 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 			err = m.applyAccess(payload)
 		case shard.KindParameter:
 			err = m.applyParameter(payload)
+		case shard.KindSetting:
+			err = m.applySettings(payload)
 		case shard.KindMember:
 			err = m.applyMember(e.Now, payload)
 		default:
@@ -183,6 +190,7 @@ func (m *machine) publish() {
 	m.b.node.Routes.Publish(m.routes.Snapshot())
 	m.b.users.Store(m.users.Snapshot())
 	m.b.publishParameters(m.parameters.Snapshot())
+	m.b.settings.Store(m.settings.Snapshot())
 	m.b.publishMembers(m.members.Snapshot())
 }
 

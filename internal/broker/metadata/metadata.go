@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
@@ -49,6 +50,7 @@ type Metadata struct {
 	users   atomic.Pointer[access.Snapshot]
 
 	parameters atomic.Pointer[parameters]
+	settings   atomic.Pointer[dynamic.Snapshot]
 	members    atomic.Pointer[members]
 	// queuesCreated and queuesDeleted count what the metadata group has applied.
 	queuesCreated, queuesDeleted atomic.Int64

@@ -39,6 +39,7 @@ const (
 
 	KindParameter Kind = 34 // parameter.Command, in the metadata group
 	KindMember    Kind = 35 // member.Command, in the metadata group
+	KindSetting   Kind = 41 // dynamic.Alter, in the metadata group
 )
 
 const (

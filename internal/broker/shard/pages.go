@@ -28,6 +28,7 @@ const (
 	PageAccess    = KindAccess
 	PageParameter = KindParameter
 	PageMember    = KindMember
+	PageSetting   = KindSetting
 
 	PageOnce  PageKind = 10
 	PageLanes          = KindLane

@@ -44,6 +44,10 @@ type Topic struct {
 	read atomic.Value // what ReadNotes keeps
 }
 
+// InheritsDefaults reports whether the defaults that were set for the brokers hold for the
+// topic. They do not for queues and streams.
+func (t *Topic) InheritsDefaults() bool { return t.Settings.Lease == "" && t.Attributes == nil }
+
 // ReadNotes returns what parse makes of the notes. It is called once, or a few times at
 // first; one protocol alone may use it, always with the same function.
 func (t *Topic) ReadNotes(parse func(*Topic) any) any {

@@ -153,6 +153,9 @@ func (v *Topics) ByUUID(id [16]byte) *Topic { return v.byUUID.get(id) }
 // ByID returns the topic of this number, nil if there is none.
 func (v *Topics) ByID(id record.TopicID) *Topic { return v.byID.get(id) }
 
+// Version counts the changes: it moves when a topic is created, changed or deleted.
+func (v *Topics) Version() uint64 { return v.changes.Load() }
+
 // All iterates over the topics of all tenants, by tenant and name.
 func (v *Topics) All() iter.Seq[*Topic] { return slices.Values(v.list()) }
 

@@ -121,12 +121,18 @@ var variants = map[int16][]func(kmsg.Request, [16]byte){
 	22: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.InitProducerIDRequest).TransactionalID = new("x") }},
 	32: {func(r kmsg.Request, _ [16]byte) {
 		r.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+	}, func(r kmsg.Request, _ [16]byte) {
+		r.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeGroupConfig
 	}},
 	33: {func(r kmsg.Request, _ [16]byte) {
 		r.(*kmsg.AlterConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+	}, func(r kmsg.Request, _ [16]byte) {
+		r.(*kmsg.AlterConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeGroupConfig
 	}},
 	44: {func(r kmsg.Request, _ [16]byte) {
 		r.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+	}, func(r kmsg.Request, _ [16]byte) {
+		r.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeGroupConfig
 	}},
 }
 

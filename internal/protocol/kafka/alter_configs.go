@@ -8,13 +8,13 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
 
 // AlterConfigs, key 33, versions 0-2.
 //
-// Replaces all settings of a topic by those named: one that is not named goes
-// back to its default. The answer comes when the shards obey. Only topics have
-// settings that can be changed.
+// Replaces all settings of a topic, a group or the brokers by those named: one that is
+// not named goes back to its default. The answer comes when the shards obey.
 
 func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 	resp := kmsg.NewPtrAlterConfigsResponse()
@@ -54,46 +54,82 @@ func replacement(asked *kmsg.AlterConfigsRequestResource) (t broker.AlterTopic, 
 // configChanges gathers changes of settings for the broker.
 type configChanges struct {
 	*call
+	named  map[configResource]bool
 	topics []broker.AlterTopic
-	at     []int // the index of each in the request
+	others []*dynamic.Alter
+	// topicAt and otherAt are the index of each change in the request.
+	topicAt, otherAt []int
+}
+
+type configResource struct {
+	kind kmsg.ConfigResourceType
+	name string
 }
 
 // add takes in a change, the i-th of its request, or refuses it.
 func (s *configChanges) add(i int, kind kmsg.ConfigResourceType, t broker.AlterTopic) (code int16, message *string) {
-	refuse := func(code int16, message string) (int16, *string) { return code, &message }
-	if kind != kmsg.ConfigResourceTypeTopic {
-		if !s.allows(access.AlterConfigs, access.Cluster, "") {
-			return refuse(errClusterAuthorizationFailed, "not allowed to alter the cluster")
-		}
-		if kind == kmsg.ConfigResourceTypeBroker {
-			return refuse(errInvalidRequest, "a server's settings are those it was started with; settings of topics are changed at the topic")
-		}
-		return refuse(errInvalidRequest, fmt.Sprintf("resources of type %s have no settings", kind))
+	r := configResource{kind, t.Name}
+	if code, why := s.refusal(r); code != errNone {
+		return code, &why
 	}
-	if !s.allows(access.AlterConfigs, access.Topic, t.Name) {
-		return refuse(errTopicAuthorizationFailed, "not allowed to alter the topic")
+	if s.named == nil {
+		s.named = map[configResource]bool{}
 	}
-	for _, other := range s.topics {
-		if other.Name == t.Name {
-			return refuse(errInvalidRequest, "the request names the topic more than once")
-		}
+	s.named[r] = true
+	target := dynamic.Resource{Level: dynamic.Broker}
+	switch {
+	case kind == kmsg.ConfigResourceTypeTopic:
+		s.topics, s.topicAt = append(s.topics, t), append(s.topicAt, i)
+		return errNone, nil
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
+		target = dynamic.Resource{Level: dynamic.Group, Name: t.Name}
+	case t.Name == "":
+		target.Level = dynamic.Cluster
 	}
-	s.topics = append(s.topics, t)
-	s.at = append(s.at, i)
+	s.others = append(s.others, &dynamic.Alter{Resource: target, Replace: t.Replace, Changes: t.Changes})
+	s.otherAt = append(s.otherAt, i)
 	return errNone, nil
+}
+
+// refusal says why the settings of a resource cannot be changed; errNone if they can.
+func (s *configChanges) refusal(r configResource) (code int16, why string) {
+	switch {
+	case s.named[r]:
+		return errInvalidRequest, "the request names the resource more than once"
+	case r.kind == kmsg.ConfigResourceTypeTopic:
+		if !s.allows(access.AlterConfigs, access.Topic, r.name) {
+			return errTopicAuthorizationFailed, "not allowed to alter the topic"
+		}
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		if !s.allows(access.AlterConfigs, access.Group, r.name) {
+			return errGroupAuthorizationFailed, "not allowed to alter the group"
+		}
+	case !s.allows(access.AlterConfigs, access.Cluster, ""):
+		return errClusterAuthorizationFailed, "not allowed to alter the cluster"
+	case r.kind != kmsg.ConfigResourceTypeBroker:
+		return errInvalidRequest, fmt.Sprintf("resources of type %s have no settings", r.kind)
+	case r.name != "" && !slices.Contains(s.configured(r.kind), r.name):
+		return errInvalidRequest, fmt.Sprintf("there is no broker %q", r.name)
+	}
+	return errNone, ""
 }
 
 // run has the broker carry out the changes. It calls each for every one that
 // was added, with its index in the request, and then finish.
 func (s *configChanges) run(validateOnly bool, each func(i int, err error), finish func()) {
-	if len(s.topics) == 0 {
-		finish()
-		return
+	b := s.server.opts.Broker
+	var left countdown
+	left.begin(1+len(s.others), finish)
+	for i, cmd := range s.others {
+		b.AlterSettings(cmd, validateOnly, func(err error) {
+			each(s.otherAt[i], err)
+			left.down()
+		})
 	}
-	s.server.opts.Broker.AlterTopics(s.topics, validateOnly, func(results []broker.TopicResult) {
+	b.AlterTopics(s.topics, validateOnly, func(results []broker.TopicResult) {
 		for i := range results {
-			each(s.at[i], results[i].Err)
+			each(s.topicAt[i], results[i].Err)
 		}
-		finish()
+		left.down()
 	})
 }

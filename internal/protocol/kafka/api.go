@@ -207,12 +207,12 @@ var apis = []api{
 	},
 	{
 		key: 32, name: "DescribeConfigs", served: versions{1, 4}, maxFrame: maxFrame,
-		needs:  []permission{{access.DescribeConfigs, access.Topic}, {access.DescribeConfigs, access.Cluster}},
+		needs:  []permission{{access.DescribeConfigs, access.Topic}, {access.DescribeConfigs, access.Group}, {access.DescribeConfigs, access.Cluster}},
 		handle: on(describeConfigs),
 	},
 	{
 		key: 33, name: "AlterConfigs", served: versions{0, 2}, maxFrame: maxFrame,
-		needs:  []permission{{access.AlterConfigs, access.Topic}, {access.AlterConfigs, access.Cluster}},
+		needs:  []permission{{access.AlterConfigs, access.Topic}, {access.AlterConfigs, access.Group}, {access.AlterConfigs, access.Cluster}},
 		handle: on(alterConfigs),
 	},
 	{
@@ -246,7 +246,7 @@ var apis = []api{
 	},
 	{
 		key: 44, name: "IncrementalAlterConfigs", served: versions{0, 1}, maxFrame: maxFrame,
-		needs:  []permission{{access.AlterConfigs, access.Topic}, {access.AlterConfigs, access.Cluster}},
+		needs:  []permission{{access.AlterConfigs, access.Topic}, {access.AlterConfigs, access.Group}, {access.AlterConfigs, access.Cluster}},
 		handle: on(incrementalAlterConfigs),
 	},
 	{

@@ -137,7 +137,7 @@ func (c *call) createdTopic(answer *kmsg.CreateTopicsResponseTopic, wanted *brok
 		answer.NumPartitions = c.server.opts.Broker.DefaultPartitions()
 	}
 	answer.ReplicationFactor = max(answer.ReplicationFactor, 1)
-	for _, s := range topicSettings(config) {
+	for _, s := range c.topicSettings(config, true) {
 		cfg := kmsg.NewCreateTopicsResponseTopicConfig()
 		cfg.Name, cfg.Value, cfg.Source = s.name, &s.value, int8(s.source)
 		answer.Configs = append(answer.Configs, cfg)

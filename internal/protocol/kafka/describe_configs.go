@@ -2,13 +2,16 @@ package kafka
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/setting"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -19,13 +22,13 @@ import (
 // behind the default (the synonym), its type and documentation (version 3).
 // No names, or an empty list of them, ask for all.
 //
-// Of a broker it tells, read-only, the defaults of topics under the names that
-// Kafka's brokers have for them, and a few settings that tools ask for. Loggers
-// of brokers, client metrics and groups have no settings here: the answer is an empty
-// list.
+// Of a group it tells every setting, whether the group exists or not. Of a broker it
+// tells those that can be changed and, read-only, some that tools ask for; under the
+// empty name, the defaults that were set for all brokers. Loggers and client metrics have
+// no settings here: the answer is an empty list.
 
-// setting is one setting as clients are shown it.
-type setting struct {
+// configEntry is one setting as clients are shown it.
+type configEntry struct {
 	name, value string
 	source      kmsg.ConfigSource
 	kind        kmsg.ConfigType
@@ -62,7 +65,7 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 }
 
 // settingsOf returns all settings of a resource, or why it has none.
-func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []setting, code int16, message string) {
+func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []configEntry, code int16, message string) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if !c.allows(access.DescribeConfigs, access.Topic, name) {
@@ -72,20 +75,27 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []sett
 		if t == nil {
 			return nil, errUnknownTopicOrPartition, broker.ErrUnknownTopic.Error()
 		}
-		return topicSettings(t.Config), errNone, ""
+		return c.topicSettings(t.Config, t.InheritsDefaults()), errNone, ""
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if !c.allows(access.DescribeConfigs, access.Group, name) {
+			return nil, errGroupAuthorizationFailed, "not allowed to describe the group"
+		}
+		set := c.server.opts.Broker.DynamicSettings()
+		own := set.Of(dynamic.Resource{Level: dynamic.Group, Name: name})
+		return entriesOf(dynamic.GroupDefs(), own, kmsg.ConfigSourceGroupConfig, set), errNone, ""
 	case kmsg.ConfigResourceTypeBroker:
 		if !c.allows(access.DescribeConfigs, access.Cluster, "") {
 			return nil, errClusterAuthorizationFailed, "not allowed to describe the cluster"
 		}
 		self := strconv.FormatUint(uint64(c.server.opts.Broker.NodeID()), 10)
 		switch name {
-		case "": // what was set for all brokers: nothing can be
-			return nil, errNone, ""
+		case "":
+			return c.clusterSettings(), errNone, ""
 		case self:
 			return c.brokerSettings(self), errNone, ""
 		}
 		return nil, errInvalidRequest, fmt.Sprintf("this is broker %s, not %q", self, name)
-	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
+	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
 		if !c.allows(access.DescribeConfigs, access.Cluster, "") {
 			return nil, errClusterAuthorizationFailed, "not allowed to describe the cluster"
 		}
@@ -97,27 +107,55 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []sett
 
 // topicSettings returns every setting of a topic that has config on top of the
 // defaults.
-func topicSettings(config []broker.Config) []setting {
-	var out []setting
-	for d := range topic.ConfigDefs() {
-		s := setting{
-			name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig,
-			kind: kmsg.ConfigType(d.Type), doc: d.Doc,
+func (c *call) topicSettings(config []broker.Config, inherits bool) []configEntry {
+	set := &dynamic.Snapshot{}
+	if inherits {
+		set = c.server.opts.Broker.DynamicSettings()
+	}
+	return entriesOf(topic.ConfigDefs(), config, kmsg.ConfigSourceDynamicTopicConfig, set)
+}
+
+// entriesOf returns every setting of a topic or group whose own values, in any order,
+// come from source.
+func entriesOf(defs iter.Seq[*setting.Def], own []setting.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
+	for d := range defs {
+		var values []synonym
+		if i := slices.IndexFunc(own, func(p setting.Pair) bool { return p.Name == d.Name }); i >= 0 {
+			values = []synonym{{d.Name, own[i].Value, source}}
 		}
-		if i := slices.IndexFunc(config, func(c broker.Config) bool { return c.Name == d.Name }); i >= 0 {
-			s.value, s.source = config[i].Value, kmsg.ConfigSourceDynamicTopicConfig
-			s.synonyms = append(s.synonyms, synonym{d.Name, s.value, s.source})
-		}
-		if d.Synonym != "" {
-			s.synonyms = append(s.synonyms, synonym{d.Synonym, d.Default, kmsg.ConfigSourceDefaultConfig})
-		}
-		out = append(out, s)
+		out = append(out, entryOf(d, append(values, inheritedValues(set, d)...)))
 	}
 	return out
 }
 
+// inheritedValues returns what the brokers have for a setting, the value that wins first.
+func inheritedValues(set *dynamic.Snapshot, d *setting.Def) (values []synonym) {
+	if d.Synonym == "" {
+		return nil
+	}
+	if v, ok := setting.Get(set.Of(dynamic.Resource{Level: dynamic.Broker}), d.Synonym); ok {
+		values = append(values, synonym{d.Synonym, v, kmsg.ConfigSourceDynamicBrokerConfig})
+	}
+	if v, ok := setting.Get(set.Of(dynamic.Resource{Level: dynamic.Cluster}), d.Synonym); ok {
+		values = append(values, synonym{d.Synonym, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+	}
+	return append(values, synonym{d.Synonym, d.Default, kmsg.ConfigSourceDefaultConfig})
+}
+
+// entryOf returns a setting with the first of some values, or else with its default.
+func entryOf(d *setting.Def, values []synonym) configEntry {
+	e := configEntry{
+		name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig,
+		kind: kmsg.ConfigType(d.Type), doc: d.Doc, synonyms: values,
+	}
+	if len(values) > 0 {
+		e.value, e.source = values[0].value, values[0].source
+	}
+	return e
+}
+
 // describe returns a setting as the response has it.
-func (s *setting) describe(req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
+func (s *configEntry) describe(req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.Source, out.ReadOnly = s.name, &s.value, s.source, s.readOnly
 	out.ConfigType = s.kind

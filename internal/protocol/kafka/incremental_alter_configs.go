@@ -12,9 +12,9 @@ import (
 
 // IncrementalAlterConfigs, key 44, versions 0-1.
 //
-// Changes settings of topics one by one: sets them, puts them back to their
-// defaults, adds to lists and takes from them. The answer comes when the shards
-// obey. Only topics have settings that can be changed. A setting that does not
+// Changes settings of topics, groups and the brokers one by one: sets them, puts them
+// back to their defaults, adds to lists and takes from them. The answer comes when the
+// shards obey. A topic's setting that does not
 // exist can be put back to its default: so does MirrorMaker with those that its
 // older source still has.
 
@@ -51,7 +51,7 @@ func incrementalChange(asked *kmsg.IncrementalAlterConfigsRequestResource) (t br
 		case change.Op > broker.ConfigSubtract:
 			return t, fmt.Errorf("there is no operation %d", cfg.Op)
 		case change.Op == broker.ConfigDelete:
-			if topic.LookupConfig(cfg.Name) == nil {
+			if asked.ResourceType == kmsg.ConfigResourceTypeTopic && topic.LookupConfig(cfg.Name) == nil {
 				continue // no topic has it, so nothing changes
 			}
 		case cfg.Value == nil:

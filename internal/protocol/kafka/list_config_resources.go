@@ -13,8 +13,8 @@ import (
 //
 // Lists what has settings, by type (version 1; version 0 is about the
 // subscriptions of client metrics alone, of which there are none): the topics,
-// the nodes, and the nodes once more for their loggers. Groups have no settings
-// of their own here.
+// the nodes, the nodes once more for their loggers, and the groups that have settings
+// of their own.
 
 // configResources are the types that Kafka's brokers list when none is asked for.
 var configResources = []kmsg.ConfigResourceType{
@@ -64,6 +64,8 @@ func (c *call) configured(t kmsg.ConfigResourceType) (names []string) {
 		for _, n := range b.Nodes() {
 			names = append(names, strconv.FormatUint(uint64(n.ID), 10))
 		}
+	case kmsg.ConfigResourceTypeGroupConfig:
+		names = b.DynamicSettings().Groups()
 	default:
 	}
 	return names

@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -585,7 +586,7 @@ func TestDescribeConfigsTellsEverySetting(t *testing.T) {
 }
 
 // checkSetting checks one setting of a topic with retention.ms=5000.
-func checkSetting(t *testing.T, version int16, c *kmsg.DescribeConfigsResponseResourceConfig, d *topic.ConfigDef) {
+func checkSetting(t *testing.T, version int16, c *kmsg.DescribeConfigsResponseResourceConfig, d *setting.Def) {
 	t.Helper()
 	value, source, synonyms := d.Default, kmsg.ConfigSourceDefaultConfig, 0
 	if d.Synonym != "" {
@@ -616,7 +617,7 @@ func TestDescribeConfigsOfOtherResources(t *testing.T) {
 		{kmsg.ConfigResourceTypeBroker, "", errNone, false},
 		{kmsg.ConfigResourceTypeBroker, "2", errInvalidRequest, false},
 		{kmsg.ConfigResourceTypeBrokerLogger, "1", errNone, false},
-		{kmsg.ConfigResourceTypeGroupConfig, "g", errNone, false},
+		{kmsg.ConfigResourceTypeGroupConfig, "g", errNone, true},
 		{kmsg.ConfigResourceTypeClientMetrics, "m", errNone, false},
 		{99, "x", errInvalidRequest, false},
 	} {
@@ -625,8 +626,8 @@ func TestDescribeConfigsOfOtherResources(t *testing.T) {
 			t.Errorf("%s %q: %+v", c.kind, c.name, got)
 		}
 		for _, s := range got.Configs {
-			if !s.ReadOnly {
-				t.Errorf("%s can be written", s.Name)
+			if s.ReadOnly != (s.Source == kmsg.ConfigSourceStaticBrokerConfig) {
+				t.Errorf("%s from %s: read-only is %v", s.Name, s.Source, s.ReadOnly)
 			}
 		}
 	}
@@ -679,7 +680,7 @@ func TestAlterConfigs(t *testing.T) {
 	for _, res := range r.ask(req).(*kmsg.AlterConfigsResponse).Resources {
 		codes = append(codes, res.ErrorCode)
 	}
-	if !slices.Equal(codes, []int16{errNone, errUnknownTopicOrPartition, errInvalidRequest, errInvalidRequest}) || config() != "[{segment.ms 9000}]" {
+	if !slices.Equal(codes, []int16{errNone, errUnknownTopicOrPartition, errNone, errInvalidRequest}) || config() != "[{segment.ms 9000}]" {
 		t.Errorf("codes %v, config %s", codes, config())
 	}
 }

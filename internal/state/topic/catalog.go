@@ -89,6 +89,7 @@ type Catalog struct {
 	nextProducer  int64
 	shards        []shard // ascending by id
 	slots         [Slots]record.ShardID
+	defaults      []Config // of topics, where they differ from the table
 
 	topics map[ID]*Topic // tombstones included
 	pages  *page.Set[catalogPage]

@@ -131,7 +131,7 @@ func (c *Catalog) checkCreate(cmd *CreateTopic) error {
 	if cmd.Partitions < 1 || cmd.Partitions > MaxPartitionsPerTopic {
 		return fmt.Errorf("%w: %d, must be 1 to %d", ErrInvalidPartitions, cmd.Partitions, MaxPartitionsPerTopic)
 	}
-	if _, err := NewSettings(cmd.Config); err != nil {
+	if _, _, err := c.configured(cmd); err != nil {
 		return err
 	}
 	if err := checkNotes(cmd.Notes); err != nil {
@@ -161,10 +161,19 @@ func (c *CreateTopic) checkName() error {
 // uuidTaken also refuses the zero uuid, which protocols read as "none".
 func (c *Catalog) uuidTaken(u UUID) bool { return u == UUID{} || c.byUUID[u] != nil }
 
+// configured returns the settings that a new topic gets.
+func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {
+	config, err := configDefs.Canonical(cmd.Config)
+	if err != nil {
+		return nil, nil, err
+	}
+	t := Topic{Lease: cmd.Lease, Attributes: cmd.Attributes}
+	settings, err := t.settingsWith(config, c.defaults)
+	return config, settings, err
+}
+
 func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
-	config, _ := canonicalConfig(cmd.Config) // checked
-	settings, _ := typed(config)
-	settings = settings.withLease(cmd.Lease)
+	config, settings, _ := c.configured(cmd) // checked
 	revision := c.change()
 	c.lastTopic++
 	t := &Topic{
@@ -269,15 +278,12 @@ func (c *Catalog) altered(cmd *AlterConfigs) ([]Config, *Settings, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	config, err := alterConfig(t.Config, cmd.Replace, cmd.Changes)
+	config, err := configDefs.Alter(t.Config, t.inherited(c.defaults), cmd.Replace, cmd.Changes)
 	if err != nil {
 		return nil, nil, err
 	}
-	settings, err := typed(config)
-	if err != nil {
-		return nil, nil, err
-	}
-	return config, settings.withLease(t.Lease), nil
+	settings, err := t.settingsWith(config, c.defaults)
+	return config, settings, err
 }
 
 func (c *Catalog) alter(cmd *AlterConfigs) *Topic {

@@ -121,7 +121,7 @@ func (w *courier) actions() map[string]func(*rapid.T) {
 		"delete": func(t *rapid.T) { w.apply(t, &DeleteTopic{UUID: w.pick(t)}) },
 		"alter": func(t *rapid.T) {
 			v := strconv.Itoa(rapid.IntRange(1, 9).Draw(t, "value"))
-			w.apply(t, &AlterConfigs{UUID: w.pick(t), Changes: []ConfigChange{{ConfigSet, "retention.ms", v}}})
+			w.apply(t, &AlterConfigs{UUID: w.pick(t), Changes: []ConfigChange{{Op: ConfigSet, Name: "retention.ms", Value: v}}})
 		},
 		"annotate": func(t *rapid.T) {
 			cmd := &Annotate{UUID: w.pick(t)}
@@ -280,7 +280,7 @@ func TestAlteringWhileAShardIsAwayCostsLittle(t *testing.T) {
 		}
 	}
 	for i := range 10_000 {
-		cmd := &AlterConfigs{UUID: uuid("t", 1), Changes: []ConfigChange{{ConfigSet, "retention.ms", strconv.Itoa(i)}}}
+		cmd := &AlterConfigs{UUID: uuid("t", 1), Changes: []ConfigChange{{Op: ConfigSet, Name: "retention.ms", Value: strconv.Itoa(i)}}}
 		if _, err := c.Apply(1, cmd); err != nil {
 			t.Fatal(err)
 		}

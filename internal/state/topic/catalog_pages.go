@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // catalogPage names a page of the catalog. Its key is the kind, then the topic
@@ -100,6 +101,9 @@ func (c *Catalog) encodeRoot(dst []byte) []byte {
 		dst = codec.AppendUvarint(dst, c.shards[i].id)
 		dst = codec.AppendUvarint(dst, c.shards[i].confirmed)
 	}
+	if len(c.defaults) > 0 {
+		dst = setting.AppendPairs(dst, c.defaults)
+	}
 	return dst
 }
 
@@ -111,7 +115,7 @@ func encodeTopic(dst []byte, t *Topic) []byte {
 	dst = codec.AppendUvarint(dst, t.Revision)
 	dst = codec.AppendBool(dst, t.Deleted)
 	dst = codec.AppendUvarint(dst, uint(len(t.Partitions)))
-	dst = appendConfig(dst, t.Config)
+	dst = setting.AppendPairs(dst, t.Config)
 	if t.Lease != nil || t.Attributes != nil {
 		dst = codec.AppendBytes(codec.AppendBytes(dst, t.Lease), t.Attributes)
 	}
@@ -196,6 +200,12 @@ func (c *Catalog) restoreRoot(r *codec.Reader) {
 			r.Fail("shards out of order")
 		}
 	}
+	if r.Len() > 0 {
+		var err error
+		if c.defaults, err = configDefs.Canonical(setting.ReadPairs(r)); err != nil {
+			r.Fail("defaults of topics: %v", err)
+		}
+	}
 }
 
 func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
@@ -205,7 +215,7 @@ func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
 		Revision: Revision(r.Uvarint(math.MaxUint64)), Deleted: r.Bool(),
 	}
 	n := int(r.Uvarint(MaxPartitionsPerTopic))
-	config := readConfig(r)
+	config := setting.ReadPairs(r)
 	if r.Len() > 0 {
 		if t.Lease, t.Attributes = readBlob(r), readBlob(r); len(t.Lease) == 0 {
 			t.Lease = nil // a stream
@@ -215,7 +225,7 @@ func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
 		return
 	}
 	var err error
-	if t.Config, err = canonicalConfig(config); err == nil {
+	if t.Config, err = configDefs.Canonical(config); err == nil {
 		t.Settings, err = typed(t.Config)
 	}
 	if err != nil {
@@ -277,6 +287,9 @@ func (c *Catalog) assemble(t *Topic) error {
 			return fmt.Errorf("%w: partition %d in shard %d", codec.ErrMalformed, p.ID, p.Shard)
 		}
 		sh.partitions++
+	}
+	if err := c.restoreDefaults(t); err != nil {
+		return fmt.Errorf("%w: topic %d: %w", codec.ErrMalformed, t.ID, err)
 	}
 	c.partitions += want
 	if !t.Deleted {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // The first byte of a logged command. They are part of the log's format: never
@@ -56,7 +57,7 @@ func (c *CreateTopic) AppendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, c.Tenant)
 	dst = codec.AppendBytes(dst, c.Name)
 	dst = codec.AppendVarint(dst, c.Partitions)
-	return appendConfig(dst, c.Config)
+	return setting.AppendPairs(dst, c.Config)
 }
 
 // AppendTo implements CatalogCommand.
@@ -79,13 +80,7 @@ func (c *DeleteTopic) AppendTo(dst []byte) []byte {
 func (c *AlterConfigs) AppendTo(dst []byte) []byte {
 	dst = append(append(dst, kindAlterConfigs), c.UUID[:]...)
 	dst = codec.AppendBool(dst, c.Replace)
-	dst = codec.AppendUvarint(dst, uint(len(c.Changes)))
-	for _, ch := range c.Changes {
-		dst = append(dst, byte(ch.Op))
-		dst = codec.AppendBytes(dst, ch.Name)
-		dst = codec.AppendBytes(dst, ch.Value)
-	}
-	return dst
+	return setting.AppendChanges(dst, c.Changes)
 }
 
 // AppendTo implements CatalogCommand.
@@ -133,7 +128,7 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	case kindDeleteTopic:
 		cmd = &DeleteTopic{UUID: readUUID(&r)}
 	case kindAlterConfigs:
-		cmd = readAlterConfigs(&r)
+		cmd = &AlterConfigs{UUID: readUUID(&r), Replace: r.Bool(), Changes: setting.ReadChanges(&r)}
 	case kindCreatePartitions:
 		cmd = &CreatePartitions{UUID: readUUID(&r), Count: int32(r.Varint(math.MinInt32, math.MaxInt32))}
 	case kindAllocateProducerIDs:
@@ -162,7 +157,7 @@ func readCreateTopic(r *codec.Reader, kind byte, c *CreateTopic) *CreateTopic {
 		r.Fail("a topic created by command kind %d", kind)
 	}
 	c.UUID, c.Tenant, c.Name = readUUID(r), readText(r), readText(r)
-	c.Partitions, c.Config = int32(r.Varint(math.MinInt32, math.MaxInt32)), readConfig(r)
+	c.Partitions, c.Config = int32(r.Varint(math.MinInt32, math.MaxInt32)), setting.ReadPairs(r)
 	return c
 }
 
@@ -177,15 +172,6 @@ func readSome(r *codec.Reader) []byte {
 	return nil
 }
 
-func readAlterConfigs(r *codec.Reader) *AlterConfigs {
-	c := &AlterConfigs{UUID: readUUID(r), Replace: r.Bool()}
-	c.Changes = make([]ConfigChange, r.Count(math.MaxInt32, 3))
-	for i := range c.Changes {
-		c.Changes[i] = ConfigChange{Op: ConfigOp(r.Byte()), Name: readText(r), Value: readText(r)}
-	}
-	return c
-}
-
 func readUUID(r *codec.Reader) (u UUID) {
 	for i := range u {
 		u[i] = r.Byte()
@@ -195,23 +181,6 @@ func readUUID(r *codec.Reader) (u UUID) {
 
 // readText reads a string of any length that the input holds.
 func readText(r *codec.Reader) string { return r.String(math.MaxInt32) }
-
-func appendConfig(dst []byte, config []Config) []byte {
-	dst = codec.AppendUvarint(dst, uint(len(config)))
-	for _, c := range config {
-		dst = codec.AppendBytes(dst, c.Name)
-		dst = codec.AppendBytes(dst, c.Value)
-	}
-	return dst
-}
-
-func readConfig(r *codec.Reader) []Config {
-	config := make([]Config, r.Count(math.MaxInt32, 2))
-	for i := range config {
-		config[i] = Config{readText(r), readText(r)}
-	}
-	return config
-}
 
 // AppendTo implements ShardCommand.
 func (c *Define) AppendTo(dst []byte) []byte {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // Whatever a client asks for is logged before it is judged, so it must come
@@ -22,8 +23,8 @@ func TestNonsenseIsRefusedByApplyNotByTheLog(t *testing.T) {
 		}
 	}
 	long := strings.Repeat("x", 1<<20)
-	manyConfigs := make([]Config, 10*MaxConfigs)
-	manyChanges := make([]ConfigChange, 10*MaxConfigs)
+	manyConfigs := make([]Config, 10*setting.MaxCount)
+	manyChanges := make([]ConfigChange, 10*setting.MaxCount)
 	for name, c2 := range map[string]struct {
 		cmd  CatalogCommand
 		want error
@@ -36,10 +37,10 @@ func TestNonsenseIsRefusedByApplyNotByTheLog(t *testing.T) {
 		"uuid":        {&CreateTopic{Name: "u", Partitions: 1, Config: []Config{}}, ErrTopicExists},
 		"changes":     {&AlterConfigs{UUID: uuid("t", 1), Changes: manyChanges}, ErrInvalidConfig},
 		"subtract": {&AlterConfigs{UUID: uuid("t", 1), Changes: []ConfigChange{
-			{ConfigSubtract, "cleanup.policy", long},
+			{Op: ConfigSubtract, Name: "cleanup.policy", Value: long},
 		}}, ErrInvalidConfig},
 		"delete": {&AlterConfigs{UUID: uuid("t", 1), Changes: []ConfigChange{
-			{ConfigDelete, "cleanup.policy", long},
+			{Op: ConfigDelete, Name: "cleanup.policy", Value: long},
 		}}, ErrInvalidConfig},
 		"shards": {&Bootstrap{Shards: make([]record.ShardID, 2*MaxShards)}, ErrStale},
 	} {

@@ -1,6 +1,10 @@
 package topic
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/setting"
+)
 
 // Verdicts on commands. The text that a user should see is in the error that
 // wraps them; callers tell them apart with errors.Is.
@@ -17,7 +21,7 @@ var (
 	ErrInvalidPartitions = errors.New("invalid number of partitions")
 	// ErrInvalidConfig refuses an unknown setting, a value of the wrong type or
 	// range, or an operation that the setting's type does not have.
-	ErrInvalidConfig = errors.New("invalid config")
+	ErrInvalidConfig = setting.ErrInvalid
 	// ErrTooMany refuses what would pass a limit of limits.go.
 	ErrTooMany = errors.New("limit reached")
 	// ErrNotReady refuses to place partitions while there is no data shard:

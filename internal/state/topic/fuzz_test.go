@@ -9,7 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-func sampleConfig() []Config { return []Config{{"retention.ms", "5"}, {"cleanup.policy", "compact"}} }
+func sampleConfig() []Config {
+	return []Config{{Name: "retention.ms", Value: "5"}, {Name: "cleanup.policy", Value: "compact"}}
+}
 
 func FuzzCatalogCommand(f *testing.F) {
 	for _, cmd := range []CatalogCommand{
@@ -18,7 +20,7 @@ func FuzzCatalogCommand(f *testing.F) {
 		&CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 1, Lease: []byte("l"), Attributes: []byte("a"), Notes: []byte("n")},
 		&Annotate{UUID: uuid("t", 1), After: 2, Notes: []byte("n"), Lease: []byte("l")},
 		&DeleteTopic{UUID: uuid("t", 1)},
-		&AlterConfigs{UUID: uuid("t", 1), Replace: true, Changes: []ConfigChange{{ConfigAppend, "cleanup.policy", "delete"}}},
+		&AlterConfigs{UUID: uuid("t", 1), Replace: true, Changes: []ConfigChange{{Op: ConfigAppend, Name: "cleanup.policy", Value: "delete"}}},
 		&CreatePartitions{UUID: uuid("t", 1), Count: 5},
 		&AllocateProducerIDs{Count: 1000},
 		&Confirm{Shard: 1, Revision: 2},
@@ -173,11 +175,11 @@ func FuzzConfigValue(f *testing.F) {
 		if d == nil {
 			return
 		}
-		v, err := d.canonical(value)
+		v, err := d.Canonical(value)
 		if err != nil {
 			return
 		}
-		if again, err := d.canonical(v); err != nil || again != v {
+		if again, err := d.Canonical(v); err != nil || again != v {
 			t.Errorf("%s: %q is kept as %q, and that as %q, %v", name, value, v, again, err)
 		}
 	})

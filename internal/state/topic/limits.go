@@ -24,12 +24,6 @@ const (
 	MaxPartitions = 1 << 20
 	// MaxShards bounds the data shards of a cluster.
 	MaxShards = 4096
-	// MaxConfigs bounds the settings of one topic and the changes of one
-	// command.
-	MaxConfigs = 256
-	// MaxConfigNameLen and MaxConfigValueLen bound one setting, in bytes.
-	MaxConfigNameLen  = 255
-	MaxConfigValueLen = 4096
 	// MaxProducerIDBlock bounds one allocation of producer ids.
 	MaxProducerIDBlock = 1 << 20
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // Settings are the effective settings of a topic, typed: what the catalog
@@ -78,7 +79,7 @@ func DefaultSettings() *Settings { return defaultSettings }
 // NewSettings returns the typed form of config over the defaults.
 // ErrInvalidConfig.
 func NewSettings(config []Config) (*Settings, error) {
-	config, err := canonicalConfig(config)
+	config, err := configDefs.Canonical(config)
 	if err != nil {
 		return nil, err
 	}
@@ -96,8 +97,8 @@ func typed(config []Config) (*Settings, error) {
 
 func overDefaults(config []Config) (*Settings, error) {
 	get := func(name string) string {
-		if i, ok := findConfig(config, name); ok {
-			return config[i].Value
+		if v, ok := setting.Get(config, name); ok {
+			return v
 		}
 		return LookupConfig(name).Default
 	}
@@ -121,7 +122,7 @@ func overDefaults(config []Config) (*Settings, error) {
 		MaxCompactionLagMs:        long("max.compaction.lag.ms"),
 		MinCleanableDirtyPermille: int32(math.Round(ratio * 1000)),
 	}
-	for _, policy := range splitList(get("cleanup.policy")) {
+	for _, policy := range setting.SplitList(get("cleanup.policy")) {
 		s.Delete = s.Delete || policy == "delete"
 		s.Compact = s.Compact || policy == "compact"
 	}

@@ -9,13 +9,14 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 func TestTableOfSettings(t *testing.T) {
 	var names []string
 	for d := range ConfigDefs() {
 		names = append(names, d.Name)
-		if v, err := d.canonical(d.Default); err != nil || v != d.Default {
+		if v, err := d.Canonical(d.Default); err != nil || v != d.Default {
 			t.Errorf("the default %q of %s becomes %q, %v", d.Default, d.Name, v, err)
 		}
 		if LookupConfig(d.Name) != d || d.Doc == "" {
@@ -40,13 +41,13 @@ func TestDefaultSettings(t *testing.T) {
 
 func TestSettingsOfConfig(t *testing.T) {
 	s, err := NewSettings([]Config{
-		{"retention.bytes", "-5"},
-		{"compression.type", "zstd"},
-		{"compression.zstd.level", "-7"},
-		{"cleanup.policy", " compact , delete "},
-		{"message.timestamp.type", "LogAppendTime"},
-		{"min.cleanable.dirty.ratio", "0.25"},
-		{"min.insync.replicas", "+2"},
+		{Name: "retention.bytes", Value: "-5"},
+		{Name: "compression.type", Value: "zstd"},
+		{Name: "compression.zstd.level", Value: "-7"},
+		{Name: "cleanup.policy", Value: " compact , delete "},
+		{Name: "message.timestamp.type", Value: "LogAppendTime"},
+		{Name: "min.cleanable.dirty.ratio", Value: "0.25"},
+		{Name: "min.insync.replicas", Value: "+2"},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +65,7 @@ func TestSettingsOfConfig(t *testing.T) {
 	for name, codec := range map[string]record.Codec{
 		"uncompressed": record.None, "gzip": record.Gzip, "snappy": record.Snappy, "lz4": record.LZ4,
 	} {
-		s, err := NewSettings([]Config{{"compression.type", name}})
+		s, err := NewSettings([]Config{{Name: "compression.type", Value: name}})
 		if err != nil || !s.Recompress || s.Codec != codec {
 			t.Errorf("compression.type %s: %+v, %v", name, s, err)
 		}
@@ -72,15 +73,15 @@ func TestSettingsOfConfig(t *testing.T) {
 }
 
 func TestNewSettingsRefuses(t *testing.T) {
-	many := make([]Config, MaxConfigs+1)
+	many := make([]Config, setting.MaxCount+1)
 	for name, config := range map[string][]Config{
 		"unknown":   {{"x", "1"}},
-		"twice":     {{"retention.ms", "1"}, {"retention.ms", "1"}},
+		"twice":     {{Name: "retention.ms", Value: "1"}, {Name: "retention.ms", Value: "1"}},
 		"too many":  many,
-		"too long":  {{"cleanup.policy", strings.Repeat(" ", MaxConfigValueLen) + "delete"}},
-		"too large": {{"segment.bytes", "2147483648"}},
-		"no number": {{"min.cleanable.dirty.ratio", "NaN"}},
-		"hole":      {{"cleanup.policy", "delete,,compact"}},
+		"too long":  {{Name: "cleanup.policy", Value: strings.Repeat(" ", setting.MaxValueLen) + "delete"}},
+		"too large": {{Name: "segment.bytes", Value: "2147483648"}},
+		"no number": {{Name: "min.cleanable.dirty.ratio", Value: "NaN"}},
+		"hole":      {{Name: "cleanup.policy", Value: "delete,,compact"}},
 	} {
 		if _, err := NewSettings(config); !errors.Is(err, ErrInvalidConfig) {
 			t.Errorf("%s: %v", name, err)
@@ -90,16 +91,16 @@ func TestNewSettingsRefuses(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	config := []Config{
-		{"max.message.bytes", "2000000"},
-		{"segment.bytes", "1048576"},
-		{"message.timestamp.before.max.ms", "1000"},
-		{"message.timestamp.after.max.ms", "10"},
+		{Name: "max.message.bytes", Value: "2000000"},
+		{Name: "segment.bytes", Value: "1048576"},
+		{Name: "message.timestamp.before.max.ms", Value: "1000"},
+		{Name: "message.timestamp.after.max.ms", Value: "10"},
 	}
 	s, err := NewSettings(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stamped, err := NewSettings(append(config, Config{"message.timestamp.type", "LogAppendTime"}))
+	stamped, err := NewSettings(append(config, Config{Name: "message.timestamp.type", Value: "LogAppendTime"}))
 	if err != nil {
 		t.Fatal(err)
 	}

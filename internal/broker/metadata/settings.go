@@ -1,0 +1,64 @@
+package metadata
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// DynamicSettings returns the settings of brokers and groups that were changed at run
+// time. It takes no lock.
+func (x *Metadata) DynamicSettings() *dynamic.Snapshot { return x.settings.Load() }
+
+// GroupConfig returns the effective settings of a group, which need not exist. It takes
+// no lock.
+func (x *Metadata) GroupConfig(id string) dynamic.GroupConfig { return x.settings.Load().Group(id) }
+
+// AlterSettings changes settings of the brokers or of a group durably. It answers when
+// all nodes that can be reached have them, and the topics concerned follow them. With
+// validateOnly nothing changes. ErrInvalidConfig, ErrNotLeader, ErrBusy.
+func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done func(error)) {
+	m := x.machine
+	m.current(func(err error) {
+		if err == nil {
+			err = m.checkSettings(cmd)
+		}
+		if err != nil || validateOnly {
+			done(err)
+			return
+		}
+		m.Seat().Propose(shard.KindSetting, cmd.AppendTo(nil), func(result any, err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			changed, _ := result.([]*topic.Topic)
+			m.whenAllSettled(changed, func(err error) { m.spread(func() { done(err) }) })
+		})
+	})
+}
+
+// checkSettings judges a change by the tables and by the topics that would inherit it.
+func (m *machine) checkSettings(cmd *dynamic.Alter) error {
+	next, err := m.settings.Snapshot().Altered(cmd)
+	if err != nil {
+		return err
+	}
+	return m.catalog.CheckDefaults(next.Defaults(topic.ConfigDefs()))
+}
+
+// applySettings applies a change of settings, and what follows from it for topics.
+func (m *machine) applySettings(payload []byte) error {
+	cmd, err := dynamic.Decode(payload)
+	if err != nil {
+		return err
+	}
+	if err = m.checkSettings(cmd); err == nil {
+		err = m.settings.Apply(cmd)
+	}
+	changed := m.catalog.SetDefaults(m.settings.Snapshot().Defaults(topic.ConfigDefs()))
+	if local := m.locals.Command(); local != nil {
+		local.Result, local.Err = changed, err
+	}
+	return nil
+}

@@ -1,0 +1,12 @@
+package dynamic
+
+// Limits.
+const (
+	// MaxGroups is how many groups may have settings of their own.
+	MaxGroups = 1 << 16
+	// MaxNameLen bounds the id of such a group, in bytes.
+	MaxNameLen = 1 << 10
+
+	// version begins every command and the value of every checkpoint page.
+	version = 1
+)

@@ -1,0 +1,131 @@
+// Package dynamic holds the settings of brokers and groups that are changed while the
+// cluster runs (Kafka's dynamic configs). Those of topics are in the catalog.
+//
+// A value is looked for at the group or topic, then at the broker, then among the
+// defaults of the cluster, and last in the table. All nodes share the broker's level:
+// the replicas of a partition must agree on what it keeps.
+//
+// State belongs to the metadata group. What it hands out never changes.
+package dynamic
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/setting"
+)
+
+// Level says what kind of resource has a setting. Its numbers are stored.
+type Level uint8
+
+// The levels.
+const (
+	// Cluster is Kafka's default of all brokers.
+	Cluster Level = 1 + iota
+	// Broker is what was set under the id of any node.
+	Broker
+	// Group is one group of any type.
+	Group
+)
+
+// Resource names what has settings. Only a Group has a name.
+type Resource struct {
+	Level Level
+	Name  string
+}
+
+func (r Resource) hash() uint64 { return immutable.Hash(r.Name) + uint64(r.Level) }
+
+// Snapshot is the settings at one moment. It may be used from any goroutine; the slices
+// that it returns are read only.
+type Snapshot struct {
+	brokerDefs *setting.Table
+	values     immutable.Map[Resource, []setting.Pair]
+	brokers    []setting.Pair // Broker over Cluster
+}
+
+// Of returns what was set for a resource, sorted by name.
+func (s *Snapshot) Of(r Resource) []setting.Pair {
+	config, _ := s.values.Get(r.hash(), r)
+	return config
+}
+
+// BrokerDefs returns the settings of brokers that can be changed.
+func (s *Snapshot) BrokerDefs() *setting.Table { return s.brokerDefs }
+
+// Default returns the value of a setting for a topic or group that has none of its own.
+func (s *Snapshot) Default(d *setting.Def) string {
+	if v, ok := setting.Get(s.brokers, d.Synonym); ok {
+		return v
+	}
+	return d.Default
+}
+
+// Defaults returns those of some settings whose defaults were changed, in their order.
+func (s *Snapshot) Defaults(of iter.Seq[*setting.Def]) (changed []setting.Pair) {
+	for d := range of {
+		if v := s.Default(d); v != d.Default {
+			changed = append(changed, setting.Pair{Name: d.Name, Value: v})
+		}
+	}
+	return changed
+}
+
+// Groups returns the ids of the groups that have settings of their own, sorted.
+func (s *Snapshot) Groups() (ids []string) {
+	for r := range s.values.All() {
+		if r.Level == Group {
+			ids = append(ids, r.Name)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Altered returns the settings as they are after a command. Its error wraps
+// setting.ErrInvalid.
+func (s *Snapshot) Altered(cmd *Alter) (*Snapshot, error) {
+	table, err := s.table(cmd.Resource)
+	if err != nil {
+		return nil, err
+	}
+	var inherited []setting.Pair
+	if cmd.Level == Broker {
+		inherited = s.Of(Resource{Level: Cluster})
+	}
+	old := s.Of(cmd.Resource)
+	config, err := table.Alter(old, inherited, cmd.Replace, cmd.Changes)
+	if err != nil {
+		return nil, err
+	}
+	if cmd.Level == Group && len(old) == 0 && len(config) > 0 && s.values.Len() >= MaxGroups {
+		return nil, fmt.Errorf("%w: at most %d groups have settings of their own", setting.ErrInvalid, MaxGroups)
+	}
+	return s.with(cmd.Resource, config), nil
+}
+
+// table returns the settings that a resource can have.
+func (s *Snapshot) table(r Resource) (*setting.Table, error) {
+	switch {
+	case r == Resource{Level: Cluster}, r == Resource{Level: Broker}:
+		return s.brokerDefs, nil
+	case r.Level != Group:
+		return nil, fmt.Errorf("%w: no such resource", setting.ErrInvalid)
+	case r.Name == "" || len(r.Name) > MaxNameLen:
+		return nil, fmt.Errorf("%w: the id of a group with settings has 1 to %d bytes", setting.ErrInvalid, MaxNameLen)
+	}
+	return groupDefs, nil
+}
+
+func (s *Snapshot) with(r Resource, config []setting.Pair) *Snapshot {
+	next := *s
+	if len(config) == 0 {
+		next.values = s.values.Delete(r.hash(), r)
+	} else {
+		next.values = s.values.Put(r.hash(), r, config)
+	}
+	next.brokers = setting.Overlay(next.Of(Resource{Level: Broker}), next.Of(Resource{Level: Cluster}))
+	return &next
+}

@@ -1,0 +1,124 @@
+package dynamic
+
+import (
+	"fmt"
+	"iter"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/setting"
+)
+
+// Alter is the command that changes settings of a resource, all or none.
+type Alter struct {
+	Resource
+	// Replace first drops every setting, as Kafka's old AlterConfigs does.
+	Replace bool
+	Changes []setting.Change
+}
+
+// AppendTo appends the logged form, which Decode reads.
+func (c *Alter) AppendTo(dst []byte) []byte {
+	dst = codec.AppendBool(c.appendKey(append(dst, version)), c.Replace)
+	return setting.AppendChanges(dst, c.Changes)
+}
+
+// Decode reads a command without validating it, and keeps nothing of b.
+func Decode(b []byte) (*Alter, error) {
+	r := open(b)
+	c := &Alter{Resource: readResource(r), Replace: r.Bool(), Changes: setting.ReadChanges(r)}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("decoding a change of settings: %w", err)
+	}
+	return c, nil
+}
+
+// open reads the version that commands and pages begin with.
+func open(b []byte) *codec.Reader {
+	r := codec.NewReader(b)
+	if v := r.Byte(); v != version {
+		r.Fail("version %d", v)
+	}
+	return &r
+}
+
+func (r Resource) appendKey(dst []byte) []byte {
+	return codec.AppendBytes(append(dst, byte(r.Level)), r.Name)
+}
+
+func readResource(r *codec.Reader) Resource {
+	return Resource{Level(r.Byte()), r.String(math.MaxInt32)}
+}
+
+// State is the dynamic settings. It belongs to the loop of the metadata group.
+type State struct {
+	snapshot *Snapshot
+	pages    *page.Set[Resource]
+}
+
+// New returns a state in which nothing is set. Brokers can change the defaults of these
+// settings of topics.
+func New(topics iter.Seq[*setting.Def]) *State {
+	s := &State{snapshot: &Snapshot{brokerDefs: brokerDefs(topics)}}
+	s.pages = page.New(s.encodePage)
+	return s
+}
+
+// Snapshot returns the settings as of now.
+func (s *State) Snapshot() *Snapshot { return s.snapshot }
+
+// Apply carries out a command, or changes nothing and returns the error of
+// Snapshot.Altered.
+func (s *State) Apply(cmd *Alter) error {
+	next, err := s.snapshot.Altered(cmd)
+	if err == nil {
+		s.pages.Touch(cmd.Resource)
+		s.snapshot = next
+	}
+	return err
+}
+
+// Freeze makes the present state the cut of a checkpoint.
+func (s *State) Freeze() { s.pages.Freeze() }
+
+// EncodePages emits pages of the cut (a nil value: the page no longer exists)
+// until more returns false or all are emitted, and reports whether all are.
+func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
+	for more() {
+		if !s.pages.Next(func(r Resource, value []byte) { emit(r.appendKey(nil), value) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *State) encodePage(dst []byte, r Resource) ([]byte, bool) {
+	config := s.snapshot.Of(r)
+	return setting.AppendPairs(append(dst, version), config), len(config) > 0
+}
+
+// RestorePage takes one page of a checkpoint into a new state, in any order. Key
+// and value are not kept.
+func (s *State) RestorePage(key, value []byte) error {
+	k, v := codec.NewReader(key), open(value)
+	r, config := readResource(&k), setting.ReadPairs(v)
+	table, err := s.snapshot.table(r)
+	if err == nil {
+		config, err = table.Canonical(config)
+	}
+	if err == nil {
+		err = k.Close()
+	}
+	if err != nil {
+		v.Fail("%v", err)
+	}
+	if err := v.Close(); err != nil {
+		return fmt.Errorf("restoring a page of settings: %w", err)
+	}
+	s.snapshot = s.snapshot.with(r, config)
+	return nil
+}
+
+// Restored ends a restore.
+func (s *State) Restored() error { return nil }

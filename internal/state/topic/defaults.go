@@ -1,0 +1,79 @@
+package topic
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/setting"
+)
+
+// The defaults of topics can be changed while the cluster runs. They hold for every topic
+// that has no value of its own, existing ones included. Queues and streams are exempt:
+// their declarations and policies say what they keep.
+
+// inherited returns those of the defaults that hold for a topic.
+func (t *Topic) inherited(defaults []Config) []Config {
+	if t.Lease != nil || t.Attributes != nil {
+		return nil
+	}
+	return defaults
+}
+
+// settingsWith returns the effective settings that t would have with this config under
+// these defaults, both canonical. ErrInvalidConfig if they contradict each other.
+func (t *Topic) settingsWith(config, defaults []Config) (*Settings, error) {
+	s, err := typed(setting.Overlay(config, t.inherited(defaults)))
+	if err != nil {
+		return nil, err
+	}
+	return s.withLease(t.Lease), nil
+}
+
+// CheckDefaults returns an error that wraps ErrInvalidConfig if defaults, which are
+// canonical, contradict each other or the settings of a topic.
+func (c *Catalog) CheckDefaults(defaults []Config) error {
+	if slices.Equal(defaults, c.defaults) {
+		return nil
+	}
+	if _, err := typed(defaults); err != nil {
+		return err
+	}
+	for t := c.Next(0); t != nil; t = c.Next(t.ID) {
+		if _, err := t.settingsWith(t.Config, defaults); err != nil {
+			return fmt.Errorf("topic %q: %w", t.Name, err)
+		}
+	}
+	return nil
+}
+
+// SetDefaults replaces the defaults by some that CheckDefaults has passed, and returns
+// the topics whose effective settings have changed. It keeps the slice.
+func (c *Catalog) SetDefaults(defaults []Config) (changed []*Topic) {
+	if slices.Equal(defaults, c.defaults) {
+		return nil
+	}
+	c.pages.Touch(rootPage)
+	c.defaults = defaults
+	for old := c.Next(0); old != nil; old = c.Next(old.ID) {
+		settings, _ := old.settingsWith(old.Config, defaults) // checked
+		if *settings == *old.Settings {
+			continue
+		}
+		t := *old
+		t.Settings, t.Revision = settings, c.change()
+		c.touchTopic(t.ID, 0, 0)
+		c.put(&t)
+		c.announce(&t)
+		changed = append(changed, &t)
+	}
+	return changed
+}
+
+// restoreDefaults applies the defaults to a restored topic: its page may have come
+// before theirs.
+func (c *Catalog) restoreDefaults(t *Topic) (err error) {
+	if len(c.defaults) > 0 && !t.Deleted {
+		t.Settings, err = t.settingsWith(t.Config, c.defaults)
+	}
+	return err
+}
