@@ -100,10 +100,10 @@ func (fakeStore) SetFloor(record.ShardID, record.Index, record.PartitionID, uint
 func (fakeStore) SetSettled(record.ShardID, record.PartitionID, store.Settled) {}
 
 // Read serves runs of one batch.
-func (f *fakeShard) Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, _ int) error {
+func (f *fakeShard) Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, _ int) error {
 	dst.Next = from
 	for _, s := range f.stored {
-		if s.run.Partition == p && s.run.Last >= from && s.run.Base < limit {
+		if s.run.Partition == p.ID() && s.run.Last >= from && s.run.Base < limit {
 			b := slices.Clone(s.bytes)
 			record.SetBaseOffset(b, s.run.Base)
 			dst.Buffers, dst.Runs, dst.Next = append(dst.Buffers, b), append(dst.Runs, s.run), s.run.Last+1

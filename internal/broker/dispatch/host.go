@@ -63,7 +63,7 @@ type Records interface {
 	// Read adds records of a partition to dst; see store.Store.Read. It adds nothing of
 	// a partition that is gone. store.ErrOnDisk if dst.InMemory is set and the disk would
 	// have to be read.
-	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int) error
+	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
 	// Partition returns a partition that is defined here, else nil.
 	Partition(id record.PartitionID) *shard.Partition
 	// Deliver appends a batch as a part of the entry that is being applied; see

@@ -148,7 +148,7 @@ func (l *loading) into(r *reading, q *Queue) error {
 		r.res.Ahead = drainAhead
 	}
 	r.res.Lasting, r.res.OneLevel, r.res.Level, r.res.InMemory = true, l.one, l.level, l.inMemory
-	if err := q.of.shard.Read(&r.res, q.part.ID(), l.from, l.limit, l.size); err != nil {
+	if err := q.of.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil {
 		return err
 	}
 	r.from, r.next = l.from, max(r.res.Next, l.from)

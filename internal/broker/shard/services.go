@@ -60,12 +60,12 @@ func (s *Shard) CatchUp(done func()) {
 func (s *Shard) Seat(id record.ShardID) Seat { return s.node.Seat(id) }
 
 // Read adds records of a partition to dst. It adds nothing of a partition that is
-// gone.
-func (s *Shard) Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int) error {
+// gone. It may be called from any goroutine, so it uses none of the loop's state.
+func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset, maxBytes int) error {
 	mark := dst.Mark()
-	err := s.node.Store.Read(dst, p, from, limit, maxBytes, true)
-	if part := s.parts[p]; err == nil && part != nil {
-		err = part.thin(dst, mark, from)
+	err := s.node.Store.Read(dst, p.id, from, limit, maxBytes, true)
+	if err == nil {
+		err = p.thin(dst, mark, from)
 	}
 	switch {
 	case err == nil, errors.Is(err, store.ErrNoPartition):
