@@ -10,6 +10,8 @@ PAUSES   ?= 50
 SEED     ?=
 LINTVERSION := v2.15.0
 LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
+# The compiler and the linter take a third less time if they collect garbage less often.
+LAZYGC   := GOGC=400 GOMEMLIMIT=4GiB
 COVERED  := ./internal/store/...,./internal/replica,./internal/state/...
 COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 500 -safety 5m
@@ -44,11 +46,11 @@ race: ## the packages with goroutines, under the race detector
 
 lint: $(LINTER) ## golangci-lint on all code and its tests, and the house rules
 	$(GO) test -count=1 ./internal/tidy
-	@for module in . bench test packaging examples; do echo "golangci-lint: $$module"; (cd $$module && $(LINTER) run) || exit 1; done
+	@for module in . bench test packaging examples; do echo "golangci-lint: $$module"; (cd $$module && $(LAZYGC) $(LINTER) run) || exit 1; done
 
 $(LINTER):
 	@echo "building golangci-lint $(LINTVERSION): this takes minutes, once"
-	GOBIN=$(CURDIR)/bin/lint $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINTVERSION)
+	$(LAZYGC) GOBIN=$(CURDIR)/bin/lint $(GO) install -ldflags=-s github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINTVERSION)
 	@mv bin/lint/golangci-lint $@
 
 bench: ## Go benchmarks; BENCH=regexp chooses
