@@ -30,6 +30,7 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 	if c.b.AccessKey(n.ID) != nil {
 		return nil, wrong("there is an access key '%s' already: delete it first", n.ID)
 	}
+	c.concerns("access key of user '%s'", n.User)
 	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
 	return await(c.Context(), func(done func(any, error)) {
 		d.s.AccessKeys().Create(key, n.Secret, func(id, secret string, err error) {

@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ func New(s *server.Server) http.Handler {
 		}
 		index(w, r)
 	})
-	return audited(s.Logger(), http.NewCrossOriginProtection().Handler(plain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return audited(s.Audit(), http.NewCrossOriginProtection().Handler(plain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/api/") { // mux would redirect what has a // in it: an exchange without a name
 			api.ServeHTTP(w, r)
 			return
@@ -85,7 +86,7 @@ var monitors = []string{"monitoring", access.AdministratorTag}
 func watched(s *server.Server, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
-		if !certified && !s.Trusts(listen.Caller(r)) {
+		if !certified && !s.Trusts(listen.Peer(r.RemoteAddr)) {
 			if err := mayWatch(s, r); err != nil {
 				w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 				fail(w, err)
@@ -101,13 +102,12 @@ func mayWatch(s *server.Server, r *http.Request) error {
 	if err := s.Await(r.Context()); err != nil {
 		return statusError{http.StatusServiceUnavailable, err}
 	}
-	b := s.Broker()
-	name, password, ok := r.BasicAuth()
-	if !ok || !b.Authenticate(name, password, false) {
-		return statusError{http.StatusUnauthorized, errors.New("who does not come from this machine gives name and password")}
+	who, err := s.Identify(r)
+	if err != nil || who.Name == "" {
+		return statusError{http.StatusUnauthorized, cmp.Or(err, errors.New("clients on other machines need a name and password, or a token"))}
 	}
-	if u := b.User(name); u == nil || !slices.ContainsFunc(monitors, u.HasTag) {
-		return statusError{http.StatusForbidden, fmt.Errorf("user '%s' has neither the tag monitoring nor administrator", name)}
+	if u := s.Broker().User(who.Name); u == nil || !slices.ContainsFunc(monitors, u.HasTag) {
+		return statusError{http.StatusForbidden, fmt.Errorf("user '%s' has neither the tag monitoring nor administrator", who.Name)}
 	}
 	return nil
 }

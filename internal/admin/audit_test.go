@@ -6,18 +6,21 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/clock"
 )
 
 func TestAudit(t *testing.T) {
 	var out strings.Builder
-	h := audited(slog.New(slog.NewTextHandler(&out, nil)), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := audited(audit.New(slog.New(slog.NewTextHandler(&out, nil)), clock.System()), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/secret" {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
 	for request, line := range map[string]string{
-		"PUT /v1/users/ann":               `client=192.0.2.1 user=root method=PUT path=/v1/users/ann status=200`,
-		"GET /secret":                     `user=root method=GET path=/secret status=403`,
+		"PUT /v1/users/get":               `event=change protocol=http client=192.0.2.1 operation="PUT /v1/users/get"`,
+		"GET /secret":                     `event=denied protocol=http client=192.0.2.1 operation="GET /secret" error="403 Forbidden"`,
 		"GET /v1/users":                   "",
 		"POST /api/exchanges/x/y/publish": "",
 	} {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -53,6 +52,7 @@ func (d definitions) routes() map[string]handler {
 		"POST /v1/cluster/nodes/{id}/drain":       d.drain,
 		"GET /v1/cluster/nodes/{id}/safe-to-stop": d.safeToStop,
 		"GET /v1/rules":                           d.listRules, "POST /v1/rules": d.putRules, "POST /v1/rules/remove": d.removeRules,
+		"GET /v1/tokens": d.listTokens, "POST /v1/tokens": d.createToken, "DELETE /v1/tokens/{name}": d.deleteToken,
 		"GET /v1/access-keys": d.listAccessKeys, "POST /v1/access-keys": d.createAccessKey, "DELETE /v1/access-keys/{name}": d.deleteAccessKey,
 		"GET /v1/settings":                d.listSettings,
 		"PUT /v1/settings/{name}":         d.putSetting,
@@ -98,7 +98,7 @@ func (d definitions) guard(h handler) http.Handler {
 			return
 		}
 		b := d.s.Broker()
-		if err := authorize(b, r); err != nil {
+		if err := authorize(d.s, r); err != nil {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 			fail(w, err)
 			return
@@ -127,20 +127,17 @@ func (d definitions) guard(h handler) http.Handler {
 	})
 }
 
-func authorize(b *broker.Broker, r *http.Request) error {
-	who := access.Principal{Loopback: listen.FromThisMachine(r)}
-	if user, password, ok := r.BasicAuth(); ok {
-		if !b.Authenticate(user, password, who.Loopback) {
-			return statusError{http.StatusUnauthorized, errors.New("wrong name or password")}
-		}
-		who.Name = user
+func authorize(s *server.Server, r *http.Request) error {
+	who, err := s.Identify(r)
+	if err != nil {
+		return statusError{http.StatusUnauthorized, err}
 	}
-	err := b.Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
+	err = s.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
 	switch {
 	case err == nil:
 		return nil
 	case who.Name == "":
-		return statusError{http.StatusUnauthorized, fmt.Errorf("who does not come from this machine, or asks for %q, gives name and password", r.Host)}
+		return statusError{http.StatusUnauthorized, fmt.Errorf("a request from another machine, or for the host %q, needs a name and password, or a token", r.Host)}
 	}
 	return statusError{http.StatusForbidden, err}
 }
@@ -154,6 +151,7 @@ var statuses = []struct {
 	{broker.ErrUnknownExchange, http.StatusNotFound},
 	{broker.ErrUnknownTenant, http.StatusNotFound},
 	{broker.ErrUnknownUser, http.StatusNotFound},
+	{broker.ErrUnknownToken, http.StatusNotFound},
 	{broker.ErrUnknownKey, http.StatusNotFound},
 	{broker.ErrUnknownTopic, http.StatusNotFound},
 	{broker.ErrUnknownPolicy, http.StatusNotFound},

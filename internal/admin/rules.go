@@ -53,5 +53,6 @@ func (c *call) changeRules(change func([]access.Rule, func(error))) error {
 		}
 		rules = append(rules, r)
 	}
+	c.concerns("%q", rules)
 	return wait(c.Context(), func(done func(error)) { change(rules, done) })
 }

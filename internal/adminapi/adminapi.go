@@ -30,6 +30,8 @@
 //	GET             /v1/cluster/nodes/{id}/safe-to-stop  SafeToStop
 //	GET POST        /v1/access-keys            []AccessKey; NewAccessKey, NewAccessKey
 //	DELETE          /v1/access-keys/{id}
+//	GET POST        /v1/tokens                 []Token; NewToken, Token
+//	DELETE          /v1/tokens/{id}
 //	GET POST        /v1/rules                  ?all=true, []Rule; []Rule
 //	POST            /v1/rules/remove           []Rule
 //	GET             /v1/settings               []ChangedSetting
@@ -298,6 +300,24 @@ type NewAccessKey struct {
 	ID     string `json:"id" yaml:"id"`
 	Secret string `json:"secret" yaml:"secret"`
 	User   string `json:"user" yaml:"user"`
+}
+
+// NewToken describes a token to create. Without Expires it is valid until it is deleted.
+type NewToken struct {
+	User    string    `json:"user" yaml:"user"`
+	Note    string    `json:"note,omitempty" yaml:"note,omitempty"`
+	Expires time.Time `json:"expires,omitzero" yaml:"expires,omitempty"`
+}
+
+// Token lets a script act as a user over HTTP.
+type Token struct {
+	ID      string    `json:"id" yaml:"id"`
+	User    string    `json:"user" yaml:"user"`
+	Note    string    `json:"note,omitempty" yaml:"note,omitempty"`
+	Created time.Time `json:"created" yaml:"created"`
+	Expires time.Time `json:"expires,omitzero" yaml:"expires,omitempty"`
+	// Secret is the text that clients present. Only the answer to NewToken has it.
+	Secret string `json:"secret,omitempty" yaml:"secret,omitempty"`
 }
 
 // Rule allows or denies a principal something in the default tenant, as Kafka's access

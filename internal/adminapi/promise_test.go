@@ -33,6 +33,8 @@ func TestNoFieldLeaves(t *testing.T) {
 		NewUser{},
 		User{},
 		Permission{},
+		NewToken{},
+		Token{},
 	} {
 		kind := reflect.TypeOf(body)
 		for f := range kind.Fields() {

@@ -172,6 +172,8 @@ var (
 	ErrInvalidRule = access.ErrInvalidRule
 	// ErrUnknownKey: no access key of this id.
 	ErrUnknownKey = access.ErrUnknownKey
+	// ErrUnknownToken: no token of this id.
+	ErrUnknownToken = access.ErrUnknownToken
 	// ErrInvalidQuota: a quota that cannot be. Kafka: INVALID_REQUEST.
 	ErrInvalidQuota = access.ErrInvalidQuota
 	// ErrNotQueue: a topic that was not declared as a queue. AMQP: 406.

@@ -29,6 +29,7 @@ type Config struct {
 		TLSAdvertise               string
 		TLSPrincipalMapping        string
 		LoginLifetime              time.Duration
+		OAuth                      OAuth
 	}
 	AMQP struct {
 		Listen          string
@@ -51,8 +52,9 @@ type Config struct {
 		TLS    TLS
 	}
 	HTTP struct {
-		Listen string
-		TLS    TLS
+		MaxConnections int
+		Listen         string
+		TLS            TLS
 	}
 	Cluster struct {
 		Listen     string
@@ -72,8 +74,9 @@ type Config struct {
 		Cache       Amount
 	}
 	Log struct {
-		Level  string
-		Format string
+		Level     string
+		Format    string
+		AuditFile string
 	}
 	Definitions string
 	Insecure    bool
@@ -83,6 +86,11 @@ type Config struct {
 type TLS struct {
 	Listen              string
 	Cert, Key, ClientCA string
+}
+
+// OAuth says which tokens of an OAuth provider are accepted.
+type OAuth struct {
+	JWKS, Issuer, Audience, UserClaim string
 }
 
 // DefaultAWS is the address of Amazon's services if nobody says otherwise. Many programs
@@ -104,6 +112,7 @@ func Default() Config {
 	c.Kafka.GroupInitialRebalanceDelay = 200 * time.Millisecond
 	c.Kafka.OffsetsRetention = 7 * 24 * time.Hour
 	c.Kafka.CompactionMemory = 128 << 20
+	c.Kafka.OAuth.UserClaim = "sub"
 	c.AMQP.Listen = "localhost:5672"
 	c.AMQP.Product = "RabbitMQ"
 	c.AMQP.ProductVersion = "3.13.7"
@@ -113,6 +122,7 @@ func Default() Config {
 	c.AWS.Listen = DefaultAWS
 	c.Redis.Listen = DefaultRedis
 	c.HTTP.Listen = "localhost:15672"
+	c.HTTP.MaxConnections = 10_000
 	c.Memory.RefuseAbove = "60%"
 	c.Memory.Cache = "50%"
 	c.Log.Level = "info"

@@ -162,6 +162,9 @@ func (l *Loaded) check() error {
 	if l.AMQP.LoginFrom != "none" && l.AMQP.TLS.ClientCA == "" {
 		errs = append(errs, errors.New("amqp.tls-login-from: nobody can log in with a certificate that none are asked for; name the authorities with --amqp-tls-client-ca"))
 	}
+	if o := &l.Kafka.OAuth; (o.JWKS == "") != (o.Issuer == "") || (o.JWKS == "") != (o.Audience == "") {
+		errs = append(errs, errors.New("kafka.oauth-jwks, kafka.oauth-issuer and kafka.oauth-audience: set all three or none; without the last two, tokens meant for other services would be accepted"))
+	}
 	c := &l.Cluster
 	if c.Join != "" && c.Seeds != "" {
 		errs = append(errs, errors.New("cluster.join: a node joins by an invitation or by cluster.seeds, not by both"))

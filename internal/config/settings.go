@@ -87,6 +87,22 @@ var settings = []setting{
 		"kafka.login-lifetime", "how long a login by SASL counts before the client has to log in again; 0: for ever (Kafka: connections.max.reauth.ms)",
 		func(c *Config) any { return &c.Kafka.LoginLifetime }, atMost(365 * 24 * time.Hour),
 	},
+	{
+		"kafka.oauth-jwks", "file or URL of an OAuth provider's public keys; empty: OAUTHBEARER is not offered (Kafka: sasl.oauthbearer.jwks.endpoint.url)",
+		func(c *Config) any { return &c.Kafka.OAuth.JWKS }, nil,
+	},
+	{
+		"kafka.oauth-issuer", "the issuer (iss) that tokens must have (Kafka: sasl.oauthbearer.expected.issuer)",
+		func(c *Config) any { return &c.Kafka.OAuth.Issuer }, nil,
+	},
+	{
+		"kafka.oauth-audience", "the audience (aud) that tokens must include (Kafka: sasl.oauthbearer.expected.audience)",
+		func(c *Config) any { return &c.Kafka.OAuth.Audience }, nil,
+	},
+	{
+		"kafka.oauth-user-claim", "the claim that holds the user's name (Kafka: sasl.oauthbearer.sub.claim.name)",
+		func(c *Config) any { return &c.Kafka.OAuth.UserClaim }, notEmpty,
+	},
 
 	{
 		"amqp.listen", "address of the AMQP 0-9-1 protocol; empty switches it off, port 0 takes a free one",
@@ -188,6 +204,10 @@ var settings = []setting{
 		func(c *Config) any { return &c.HTTP.Listen }, listenAddress,
 	},
 	{
+		"http.max-connections", "most HTTP connections at a time, half of them from one remote address; a low limit of open files lowers it",
+		func(c *Config) any { return &c.HTTP.MaxConnections }, between(1, 10_000),
+	},
+	{
 		"http.tls-listen", "address of the same over TLS (usually port 15671); empty switches it off, port 0 takes a free one",
 		func(c *Config) any { return &c.HTTP.TLS.Listen }, listenAddress,
 	},
@@ -257,6 +277,10 @@ var settings = []setting{
 	{
 		"log.format", "text or json",
 		func(c *Config) any { return &c.Log.Format }, oneOf("text", "json"),
+	},
+	{
+		"log.audit-file", "file to which the audit log is appended, as JSON lines; empty: it is part of the server's log, at level info",
+		func(c *Config) any { return &c.Log.AuditFile }, nil,
 	},
 
 	{

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // Node is the server that is shown.
@@ -25,6 +26,9 @@ type Node interface {
 	Version() string
 	Started() time.Time
 	Logger() *slog.Logger
+	// Identify returns who sends a request; see server.Server.
+	Identify(*http.Request) (access.Principal, error)
+	CheckPassword(r *http.Request, name, password string) error
 	// Await waits until the node serves, and says why it does not.
 	Await(context.Context) error
 }
@@ -101,6 +105,7 @@ func (c *console) serve(route *route, w http.ResponseWriter, r *http.Request) {
 		q.toLogin()
 		return
 	}
+	q.audit()
 	if err := q.enter(); err != nil {
 		q.fail(err)
 		return

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -57,17 +57,23 @@ var tags = []string{access.AdministratorTag, "monitoring", "policymaker", "manag
 // identify finds out who asks: by a login, by name and password as for the API, or because
 // who comes from this machine is trusted. It reports whether that is anybody.
 func (q *request) identify() bool {
-	here := listen.FromThisMachine(q.Request)
 	if name, ok := q.c.sessions.user(q); ok {
 		return q.be(name)
 	}
-	if name, password, ok := q.BasicAuth(); ok {
-		return q.b.Authenticate(name, password, here) && q.be(name)
+	who, err := q.c.node.Identify(q.Request)
+	if err != nil || who.Name != "" {
+		return err == nil && q.be(who.Name)
 	}
-	q.who = access.Principal{Loopback: here}
+	q.who = who
 	q.all = q.b.Authorize(q.who, access.Admin, access.Resource{Type: access.Cluster}) == nil
 	q.sees = q.all
 	return q.all
+}
+
+// audit tells the audit log who asks and what the form names.
+func (q *request) audit() {
+	e := audit.RequestOf(q.Context())
+	e.Who.Name, e.Who.Tenant, e.Target = q.who.Name, q.FormValue("vhost"), q.FormValue("name")
 }
 
 // be makes a user the one who asks, if the user may use the console.

@@ -97,7 +97,7 @@ func login(q *request) (*view, error) {
 		return nil, nil
 	}
 	here := listen.FromThisMachine(q.Request)
-	if !q.b.Authenticate(name, password, here) {
+	if q.c.node.CheckPassword(q.Request, name, password) != nil {
 		if name == "guest" && !here {
 			return again("The user guest can log in from the server's own machine only.")
 		}

@@ -25,6 +25,9 @@ const (
 	httpHeaderTime  = 5 * time.Second
 	httpIdleTime    = 2 * time.Minute
 	httpHeaderBytes = 32 << 10
+	// Each httpBodyStep bytes of a request's body must arrive within httpBodyTime.
+	httpBodyStep = 64 << 10
+	httpBodyTime = 30 * time.Second
 
 	// memoryShare is the part of a container's memory limit that the garbage
 	// collector may let the heap grow to.

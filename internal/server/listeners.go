@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -167,29 +166,11 @@ func (s *Server) serveHTTP() {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler: s.opts.HTTP(s), Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
+		Handler: paced(s.opts.HTTP(s), httpBodyTime), Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
-		ConnState: (&crowd{limit: listen.MaxHTTP()}).note,
+		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}
 	s.accept(protocolHTTP, s.http.Serve)
-}
-
-// crowd counts the connections of HTTP, and closes at once those beyond a limit.
-type crowd struct {
-	limit int64
-	open  atomic.Int64
-}
-
-// note is for http.Server.ConnState.
-func (c *crowd) note(nc net.Conn, is http.ConnState) {
-	switch is {
-	case http.StateNew:
-		if c.open.Add(1) > c.limit {
-			_ = nc.Close()
-		}
-	case http.StateClosed, http.StateHijacked:
-		c.open.Add(-1)
-	}
 }
 
 // closeListeners stops accepting connections of the protocols, all or none of

@@ -19,6 +19,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/config"
@@ -86,6 +87,9 @@ type Server struct {
 	changed sync.Map // settings changed by Set, by key
 
 	listeners []listener
+	audit     *audit.Log
+	auditFile *os.File            // nil without log.audit-file
+	oauth     kafka.TokenVerifier // nil without kafka.oauth-jwks
 
 	store  *store.Store
 	host   *replica.Host
@@ -161,6 +165,9 @@ func prepare(opts Options) *Server {
 
 func (s *Server) start(ctx context.Context) error {
 	if err := s.memory.set(s.opts.Config.Memory.RefuseAbove); err != nil {
+		return err
+	}
+	if err := s.prepareLogins(); err != nil {
 		return err
 	}
 	if err := s.listen(ctx); err != nil {
@@ -286,7 +293,7 @@ func (s *Server) serveKafka() {
 	}
 	s.kafka = kafka.New(kafka.Options{
 		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
-		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
+		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime, Tokens: s.oauth, Audit: s.audit,
 	})
 	s.accept(protocolKafka, s.kafka.Serve)
 }
@@ -296,7 +303,7 @@ func (s *Server) serveAMQP() {
 	s.amqp = amqp.New(amqp.Options{
 		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
 		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
-		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize),
+		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit,
 	})
 	s.accept(protocolAMQP, s.amqp.Serve)
 }
@@ -305,7 +312,7 @@ func (s *Server) serveAWS() {
 	if len(s.of(protocolAWS)) == 0 {
 		return
 	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{sqs.New(sqs.Options{
+	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{sqs.New(sqs.Options{
 		Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses,
 	})}})
 	s.accept(protocolAWS, s.aws.Serve)
@@ -317,7 +324,7 @@ func (s *Server) serveRedis() {
 	}
 	s.redis = redis.New(redis.Options{
 		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
-		Flush: s.opts.Config.Redis.Flush,
+		Flush: s.opts.Config.Redis.Flush, Audit: s.audit,
 	})
 	s.accept(protocolRedis, s.redis.Serve)
 }
@@ -406,6 +413,7 @@ func (s *Server) close() {
 		s.closeListeners(true)
 	}
 	s.running.Wait()
+	s.closeAudit()
 	if s.host != nil {
 		s.host.Close()
 	}

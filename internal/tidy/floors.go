@@ -46,7 +46,7 @@ var floors = []floor{
 	{folders: []string{"internal/broker"}},
 	{folders: []string{"internal/membership"}},
 	{folders: []string{"internal/brokertest"}},
-	{folders: []string{"internal/protocol/listen"}},
+	{folders: []string{"internal/protocol/listen", "internal/audit", "internal/oauth"}},
 	{folders: []string{"internal/protocol/aws"}}, // what its services have in common
 	{folders: []string{"internal/protocol"}, family: true},
 	{folders: []string{"internal/link"}}, // an AMQP client of this server and of others

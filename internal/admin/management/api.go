@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/textfile"
 )
@@ -212,12 +211,12 @@ var routes = []route{
 
 // request is one request of a user who may make it.
 type request struct {
-	w              http.ResponseWriter
-	r              *http.Request
-	broker         *broker.Broker // may be nil with needNothing
-	user, password string
-	admin          bool
-	sees           bool // all vhosts, whether the user may enter them or not
+	w          http.ResponseWriter
+	r          *http.Request
+	broker     *broker.Broker // may be nil with needNothing
+	user, host string
+	admin      bool
+	sees       bool // all vhosts, whether the user may enter them or not
 }
 
 // guard lets in who may make a request, and answers when nobody can be.
@@ -231,23 +230,22 @@ func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	b := a.node.Broker()
-	name, password, ok := r.BasicAuth()
-	if ok {
-		ok = b.Authenticate(name, password, listen.FromThisMachine(r))
-		a.attempts.count(ok)
+	who, err := a.node.Identify(r)
+	if err != nil || who.Name != "" {
+		a.attempts.count(err == nil)
 	}
-	if !ok {
+	if err != nil || who.Name == "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
 		fail(w, http.StatusUnauthorized, "not_authorized", "Login failed")
 		return
 	}
-	u := b.User(name)
+	u := b.User(who.Name)
 	if u == nil || !slices.ContainsFunc(tags[route.need], u.HasTag) {
 		fail(w, http.StatusUnauthorized, "not_authorised", "Not "+lacking[route.need]+" user")
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	q := &request{w: w, r: r, broker: b, user: name, password: password, admin: u.HasTag(access.AdministratorTag)}
+	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: u.HasTag(access.AdministratorTag)}
 	q.sees = q.admin || route.need == needUserOrMonitor && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
 	if vhost := r.PathValue("vhost"); vhost != "" && route.need <= needPolicymaker && b.Tenant(vhost) && !q.maySee(vhost) {
 		fail(w, http.StatusUnauthorized, "not_authorised", "User not authorised to access virtual host")

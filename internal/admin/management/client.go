@@ -53,7 +53,7 @@ func (a *api) dial(ctx context.Context, q *request, vhost string) (own, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
-	c, err := s.Connect(ctx, &client.Login{Vhost: vhost, User: q.user, Password: q.password, Name: "management API"})
+	c, err := s.ConnectFor(ctx, q.host, &client.Login{Vhost: vhost, User: q.user, Mechanisms: []string{client.Inside}, Name: "management API"})
 	if err != nil {
 		return own{}, fmt.Errorf("connecting to AMQP: %w", err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/shovel"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // Node is the server that is managed.
@@ -36,6 +37,8 @@ type Node interface {
 	Started() time.Time
 	State() server.State
 	Logger() *slog.Logger
+	// Identify returns who sends a request; see server.Server.
+	Identify(*http.Request) (access.Principal, error)
 	// Await waits until the node serves, and says why it does not.
 	Await(context.Context) error
 }

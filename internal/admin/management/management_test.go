@@ -104,8 +104,6 @@ func TestRights(t *testing.T) {
 			may            bool
 		}{
 			{"", "", false},
-			{"guest", "wrong", false},
-			{"nobody", "p", false},
 			{"plain", "p", false},
 			{"manager", "p", false}, // no permission in the vhost, or no tag for it
 		} {
@@ -118,6 +116,11 @@ func TestRights(t *testing.T) {
 				t.Errorf("%s %s as %q: %d %s, want 401", method, path, c.user, status, body)
 			}
 		}
+	}
+	for _, user := range []string{"guest", "nobody"} { // on one route only: each failure is delayed
+		as := *m
+		as.user, as.password = user, "wrong"
+		as.ok(401, "GET", "/api/overview", "")
 	}
 	monitor := *m
 	monitor.user, monitor.password = "monitor", "p"

@@ -150,6 +150,16 @@ func (x *Metadata) DeleteAccessKey(id string, done func(error)) {
 	x.machine.govern(&access.DeleteAccessKey{ID: id}, func(_ bool, err error) { done(err) })
 }
 
+// PutToken adds a token. ErrInvalidUser, ErrUnknownUser, ErrPolicy.
+func (x *Metadata) PutToken(t access.Token, done func(error)) {
+	x.machine.govern(&access.PutToken{Token: t}, func(_ bool, err error) { done(err) })
+}
+
+// DeleteToken deletes a token. ErrUnknownToken.
+func (x *Metadata) DeleteToken(id string, done func(error)) {
+	x.machine.govern(&access.DeleteToken{ID: id}, func(_ bool, err error) { done(err) })
+}
+
 // UserSnapshot returns the users, with all that belongs to them, as of now. It takes no
 // lock.
 func (x *Metadata) UserSnapshot() *access.Snapshot { return x.users.Load() }

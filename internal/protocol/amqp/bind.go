@@ -100,7 +100,7 @@ func (ch *channel) bind(x *broker.Binding) error {
 	ch.ask(func(done func()) {
 		ch.server.opts.Broker.Bind(x, ch.owner, func(e error) { err = e; done() })
 	})
-	return ch.bindingError(x, err)
+	return ch.bindingDone("bind", x, err)
 }
 
 // unbind takes a binding away.
@@ -113,10 +113,14 @@ func (ch *channel) unbind(x *broker.Binding) error {
 	if errors.Is(err, broker.ErrUnknownExchange) || errors.Is(err, broker.ErrUnknownQueue) {
 		return nil // nothing of it is bound
 	}
-	return ch.bindingError(x, err)
+	return ch.bindingDone("unbind", x, err)
 }
 
-func (ch *channel) bindingError(x *broker.Binding, err error) error {
+// bindingDone audits a change of a binding, or returns its error in the client's terms.
+func (ch *channel) bindingDone(operation string, x *broker.Binding, err error) error {
+	if err == nil {
+		ch.changedBinding(operation, x)
+	}
 	if errors.Is(err, broker.ErrLocked) {
 		return locked(x.Destination, ch.tenant)
 	}

@@ -22,7 +22,10 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.session = newSession(s, nc.RemoteAddr().String(), isLoopback(nc.RemoteAddr()))
 	c.session.certificate, c.session.inside = listen.Certificate(nc), isInside(nc.RemoteAddr())
 	c.session.blocking, c.session.poke, c.session.named = c.waitForRoom, c.poke, c.name
-	c.session.out.rouse, c.session.beats = c.rouse, c.startBeating
+	c.session.out.rouse, c.session.beats, c.session.aborted = c.rouse, c.startBeating, c.gone
+	if in, ok := nc.(*inside); ok {
+		c.session.principal.Host = in.host
+	}
 	c.beat = time.AfterFunc(time.Hour, c.heartbeat)
 	c.beat.Stop()
 	if c.socket = listen.NewSocket(nc); c.socket != nil {

@@ -46,15 +46,18 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal,
 		Arguments: append(broker.Table(nil), m.Arguments...),
 	}
+	var created bool
 	var err error
 	ch.ask(func(done func()) {
-		ch.server.opts.Broker.DeclareExchange(spec, func(_ bool, e error) { err = e; done() })
+		ch.server.opts.Broker.DeclareExchange(spec, func(made bool, e error) { created, err = made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrUnknownExchangeType):
 		return refuse(codePreconditionFailed, "unknown exchange type '%s'", kind)
 	case err != nil:
 		return err
+	case created:
+		ch.changed(m.ID(), "exchange", name)
 	}
 	return ch.declared(m.NoWait)
 }

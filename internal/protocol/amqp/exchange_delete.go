@@ -32,6 +32,7 @@ func exchangeDelete(ch *channel, m *wire.ExchangeDelete) error {
 	case err != nil:
 		return err
 	}
+	ch.changed(m.ID(), "exchange", name)
 	if !m.NoWait {
 		ch.reply(&wire.ExchangeDeleteOk{})
 	}

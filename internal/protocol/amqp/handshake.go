@@ -92,6 +92,7 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 		s.server.census.login(ok)
 	}
 	if !ok {
+		s.failLogin(string(m.Mechanism), user)
 		return refuse(codeAccessRefused, "Login was refused using authentication mechanism %s. "+
 			"For details see the broker logfile.", m.Mechanism)
 	}
@@ -146,7 +147,9 @@ func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 		return refuse(codeNotAllowed, "vhost %s not found", vhost)
 	}
 	if !s.nobody() && !s.server.opts.Broker.MayEnter(s.principal.Name, vhost) {
-		return refuse(codeNotAllowed, "access to vhost '%s' refused for user '%s'", vhost, s.principal.Name)
+		f := refuse(codeNotAllowed, "access to vhost '%s' refused for user '%s'", vhost, s.principal.Name)
+		s.denied(m.ID(), f)
+		return f
 	}
 	if err := s.server.census.connect(s.principal.Name, vhost); err != nil {
 		return err

@@ -48,15 +48,18 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	}
 	ch.settled()
 	var q *broker.Queue
+	var created bool
 	var err error
 	ch.ask(func(done func()) {
-		ch.server.opts.Broker.DeclareQueue(spec, func(x *broker.Queue, _ bool, e error) { q, err = x, e; done() })
+		ch.server.opts.Broker.DeclareQueue(spec, func(x *broker.Queue, made bool, e error) { q, created, err = x, made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrLocked):
 		return locked(name, ch.tenant)
 	case err != nil:
 		return err
+	case created:
+		ch.changed(m.ID(), "queue", name)
 	}
 	ch.queueDeclared(q.Name(), m.NoWait)
 	return nil

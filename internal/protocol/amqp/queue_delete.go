@@ -39,6 +39,7 @@ func queueDelete(ch *channel, m *wire.QueueDelete) error {
 	case err != nil:
 		return err
 	}
+	ch.changed(m.ID(), "queue", name)
 	if !m.NoWait {
 		ch.reply(&wire.QueueDeleteOk{MessageCount: uint32(n)})
 	}
@@ -75,6 +76,7 @@ func queuePurge(ch *channel, m *wire.QueuePurge) error {
 	case err != nil:
 		return err
 	}
+	ch.changed(m.ID(), "queue", name)
 	if !m.NoWait {
 		ch.reply(&wire.QueuePurgeOk{MessageCount: uint32(n)})
 	}

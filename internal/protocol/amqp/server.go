@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
@@ -29,6 +30,8 @@ type Options struct {
 	Access Authorizer
 	// Clock tells the time that is written into messages.
 	Clock clock.Clock
+	// Audit records refusals and changes, and delays failed logins; nil does neither.
+	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
 	// Product and Version are what clients are told that the server is. Several
@@ -121,10 +124,16 @@ func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 // Connect returns a client of this server within the process, which may log in with
 // client.Inside. ctx bounds logging in alone.
 func (s *Server) Connect(ctx context.Context, l *client.Login) (*client.Conn, error) {
+	return s.ConnectFor(ctx, "", l)
+}
+
+// ConnectFor is Connect on behalf of a client at an IP address, so that access rules for that
+// address apply.
+func (s *Server) ConnectFor(ctx context.Context, host string, l *client.Login) (*client.Conn, error) {
 	ours, theirs := net.Pipe()
 	name, here := pipeAddr("inside:"+strconv.FormatUint(s.pipes.Add(1), 10)), pipeAddr("pipe")
-	s.gate.Admit(&inside{theirs, here, name})
-	return client.Open(ctx, &inside{ours, name, here}, l)
+	s.gate.Admit(&inside{theirs, here, name, host})
+	return client.Open(ctx, &inside{ours, name, here, host}, l)
 }
 
 // inside is a connection from within the process. Its number makes it one of its
@@ -132,6 +141,7 @@ func (s *Server) Connect(ctx context.Context, l *client.Login) (*client.Conn, er
 type inside struct {
 	net.Conn
 	local, remote pipeAddr
+	host          string // see ConnectFor
 }
 
 // LocalAddr implements net.Conn.

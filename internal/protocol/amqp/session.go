@@ -71,6 +71,8 @@ type transport struct {
 	beats func(seconds uint16)
 	// named returns the connection's name.
 	named func() string
+	// aborted is closed when the connection is given up.
+	aborted <-chan struct{}
 }
 
 // reading is how far the reader has come with what the client sends.
@@ -86,7 +88,7 @@ type reading struct {
 func newSession(s *Server, client string, loopback bool) *session {
 	x := &session{
 		server: s, out: newOutbox(), channels: make(map[uint16]*channel),
-		identity:   identity{client: client, principal: access.Principal{Loopback: loopback}},
+		identity:   identity{client: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
 		negotiated: negotiated{frameMax: handshakeFrame},
 		transport:  transport{beats: func(uint16) {}, named: func() string { return client }},
 		reading:    reading{run: listen.NewRunner(s.opts.Broker, maxLent)},
@@ -240,6 +242,9 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 		text = text[:maxName]
 	}
 	s.server.log.Info("refusing a method", "client", s.client, "user", s.principal.Name, "vhost", s.tenant, "method", id, "error", text)
+	if f.code == codeAccessRefused && s.phase == running {
+		s.denied(id, f)
+	}
 	if ch != nil && !hard && !f.hard {
 		ch.shut()
 		ch.reply(&wire.ChannelClose{

@@ -32,7 +32,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	if err != nil {
 		return nil, err
 	}
-	c.Account, c.Region = DefaultAccount, defaultRegion
+	c.Account, c.Region, c.Caller = DefaultAccount, defaultRegion, listen.Caller(r)
 	if sig != nil {
 		c.Region, c.Key = sig.region, sig.key
 	}
@@ -40,7 +40,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 		if isAccount(c.Key) {
 			c.Account = c.Key
 		}
-		c.Caller = access.Principal{Tenant: TenantOf(c.Account), Loopback: listen.FromThisMachine(r) && !ofAnotherSite(r)}
+		c.Caller.Tenant, c.Caller.Loopback = TenantOf(c.Account), c.Caller.Loopback && !ofAnotherSite(r)
 		return sig, nil
 	}
 	if sig == nil {
@@ -54,7 +54,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 		return nil, err
 	}
 	c.Account = AccountOf(key.Tenant)
-	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User}
+	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User, Host: c.Caller.Host}
 	return sig, nil
 }
 

@@ -36,6 +36,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: r.URL.Path, Origin: originOf(r)}
 	result, err := x.serve()
+	x.audit(err)
 	if err != nil {
 		x.refuse(err)
 		return
@@ -66,7 +67,7 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	setReadDeadline(x.w, 0) // or a long poll would end with it
 	sig, err := x.s.authenticate(&x.call, x.r, x.in.b)
 	if err != nil {
-		return result, err
+		return result, x.failLogin(err)
 	}
 	if target != "" {
 		err = x.byTarget(target)

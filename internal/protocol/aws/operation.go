@@ -67,6 +67,10 @@ type Call struct {
 	RequestID string
 	// Query says that the request is in Query, whose clients know other errors.
 	Query bool
+
+	// The latest permission that was denied, and the latest granted one that changes
+	// definitions; see Authorize.
+	denied, change question
 }
 
 // DefaultAccount is the account of the default tenant.

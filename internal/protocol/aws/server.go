@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -18,6 +19,8 @@ type Options struct {
 	Keys Keys
 	// Clock is the time that signatures are judged by.
 	Clock clock.Clock
+	// Audit records refusals and changes, and delays failed logins; nil does neither.
+	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
 }
@@ -42,7 +45,7 @@ func New(opts Options) *Server {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
-	s := &Server{opts: opts, log: opts.Logger.With("protocol", "aws"), memory: newMemory(bodyBudget)}
+	s := &Server{opts: opts, log: opts.Logger.With("protocol", protocolName), memory: newMemory(bodyBudget)}
 	for i := range opts.Services {
 		s.services = append(s.services, &opts.Services[i])
 	}

@@ -113,6 +113,7 @@ func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 			result.ErrorCode, result.ErrorMessage = controllerCode(err), messageOf(err)
 		default:
 			rules = append(rules, rule)
+			c.changes(rule.String())
 		}
 		resp.Results = append(resp.Results, result)
 	}
@@ -213,6 +214,7 @@ func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 			for _, r := range all {
 				if matches(f, r) {
 					gone = append(gone, r)
+					c.changes(r.String())
 					result.MatchingACLs = append(result.MatchingACLs, deletedACL(r))
 				}
 			}

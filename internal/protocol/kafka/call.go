@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // call is one request on its way to its answer. Its request and all that it
@@ -20,6 +19,10 @@ type call struct {
 	header wire.Header
 	body   []byte // aliases frame
 	frame  *wire.Frame
+	// request is the decoded body, nil for handlers that read the bytes themselves.
+	request kmsg.Request
+	// targets are the definitions that the call changes, for the audit log.
+	targets []string
 
 	// One of these is set by the time the call is ready.
 	response kmsg.Response
@@ -58,6 +61,7 @@ func on[T any, R interface {
 			c.fail(fmt.Errorf("%w: %w", wire.ErrMalformed, err))
 			return
 		}
+		c.request = req
 		fn(c, req)
 	}
 }
@@ -67,6 +71,7 @@ func on[T any, R interface {
 func (c *call) reply(r kmsg.Response) {
 	r.SetVersion(c.header.Version)
 	c.response = r
+	c.auditChanges() // here, since a client that has hung up is never answered
 	c.pipe.ready(c)
 }
 
@@ -82,12 +87,6 @@ func (c *call) then(fn step) {
 func (c *call) fail(err error) {
 	c.failure = err
 	c.pipe.ready(c)
-}
-
-// allows reports whether the caller may do a to the resource of type t called
-// name. The row of the table must list (a, t).
-func (c *call) allows(a access.Action, t access.Type, name string) bool {
-	return c.server.authorize(c, a, t, name) == nil
 }
 
 // advance takes the call, at the head of its connection, a step further on the

@@ -122,6 +122,7 @@ func (c *call) alterQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterC
 			done(err)
 			continue
 		}
+		c.changes(fmt.Sprintf("quota of %+v: %+v", of, changes))
 		c.server.opts.Broker.ChangeQuota(of, changes, func(err error) {
 			done(err)
 			c.alterQuotas(req, resp, i+1)

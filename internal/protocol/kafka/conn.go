@@ -101,7 +101,8 @@ func (c *conn) Serve() {
 func (c *conn) note(doing string, err error) {
 	log := c.session.server.log
 	switch {
-	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, errRefused), errors.Is(err, net.ErrClosed),
+	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, net.ErrClosed),
+		errors.Is(err, errRefused), errors.Is(err, errAnonymous), errors.Is(err, errExpired), // in the audit log
 		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded):

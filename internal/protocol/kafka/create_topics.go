@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -83,8 +84,11 @@ func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsR
 
 // mayCreate reports whether the caller may create a topic: that one, or any.
 func (c *call) mayCreate(name string) bool {
-	any := c.allows(access.Create, access.Cluster, "")
-	return c.allows(access.Create, access.Topic, name) || any
+	if c.may(access.Create, access.Cluster, "") && !c.may(access.Create, access.Topic, name) {
+		c.changes(audit.Of(access.Topic, name))
+		return true
+	}
+	return c.allows(access.Create, access.Topic, name)
 }
 
 // assignment checks a manual assignment and returns what it amounts to.

@@ -35,7 +35,7 @@ func describeCluster(c *call, req *kmsg.DescribeClusterRequest) {
 			}
 			resp.Brokers = append(resp.Brokers, n)
 		}
-		if allowed := c.allows(access.Describe, access.Cluster, ""); allowed && req.IncludeClusterAuthorizedOperations {
+		if allowed := c.may(access.Describe, access.Cluster, ""); allowed && req.IncludeClusterAuthorizedOperations {
 			resp.ClusterAuthorizedOperations = c.authorizedOperations(access.Cluster, "")
 		}
 	}

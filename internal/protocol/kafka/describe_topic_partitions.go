@@ -78,10 +78,11 @@ func (d *topicPages) names(req *kmsg.DescribeTopicPartitionsRequest) []string {
 
 // add tells of a topic, and reports whether there is room for another.
 func (d *topicPages) add(name string) bool {
-	if !d.allows(access.Describe, access.Topic, name) {
-		if !d.all {
-			d.refused = append(d.refused, refusedTopic(name, errTopicAuthorizationFailed))
-		}
+	if d.all && !d.may(access.Describe, access.Topic, name) {
+		return true
+	}
+	if !d.all && !d.allows(access.Describe, access.Topic, name) {
+		d.refused = append(d.refused, refusedTopic(name, errTopicAuthorizationFailed))
 		return true
 	}
 	t := d.server.opts.Broker.Topic(name)

@@ -49,7 +49,7 @@ func (c *call) describeTransaction(d *txn.Description, answer *kmsg.DescribeTran
 		n, ok := at[p.Name]
 		if !ok {
 			n = -1
-			if c.allows(access.Describe, access.Topic, p.Name) {
+			if c.may(access.Describe, access.Topic, p.Name) {
 				n = len(answer.Topics)
 				t := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
 				t.Topic = p.Name

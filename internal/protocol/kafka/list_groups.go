@@ -30,11 +30,11 @@ func listGroups(c *call, req *kmsg.ListGroupsRequest) {
 func (c *call) listedGroups(req *kmsg.ListGroupsRequest, found []group.Summary, err error) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.ErrorCode = coordinatorCode(err)
-	everything := c.allows(access.Describe, access.Cluster, "")
+	everything := c.may(access.Describe, access.Cluster, "")
 	slices.SortFunc(found, func(a, b group.Summary) int { return strings.Compare(a.Group, b.Group) })
 	for _, s := range found {
 		if !among(req.StatesFilter, s.Phase.String()) || !among(req.TypesFilter, classicType) ||
-			!c.allows(access.Describe, access.Group, s.Group) && !everything {
+			!c.may(access.Describe, access.Group, s.Group) && !everything {
 			continue
 		}
 		g := kmsg.NewListGroupsResponseGroup()

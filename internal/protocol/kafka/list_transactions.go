@@ -48,7 +48,7 @@ func (c *call) listedTransactions(resp *kmsg.ListTransactionsResponse, f *txnFil
 	slices.SortFunc(found, func(a, b txn.Description) int { return strings.Compare(a.ID, b.ID) })
 	for i := range found {
 		d := &found[i]
-		if !c.allows(access.Describe, access.TransactionalID, d.ID) || !f.takes(d) {
+		if !c.may(access.Describe, access.TransactionalID, d.ID) || !f.takes(d) {
 			continue
 		}
 		s := kmsg.NewListTransactionsResponseTransactionState()

@@ -24,7 +24,7 @@ type login struct {
 	until time.Time
 }
 
-// The errors that end the connection of who has not said who it is.
+// The errors that end the connection of a client that is not logged in.
 var (
 	errAnonymous = errors.New("clients from other machines have to log in first (SASL)")
 	errExpired   = errors.New("the login has expired, and the client has not renewed it")
@@ -76,17 +76,21 @@ func (c *call) logIn(who *identity) (lifetime int64, err error) {
 	return max(1, l.until.Sub(now).Milliseconds()), nil
 }
 
-// refuseLogin has answer called after a while, and the connection ended behind it.
+// refuseLogin audits a failed login, calls answer after its delay, and then ends the connection.
 func (c *call) refuseLogin(err error, answer func()) {
-	c.server.log.Warn("a login was refused", "client", c.client, "mechanism", c.login.mechanism, "reason", err)
+	e := c.entry(c.login.mechanism, "", err.Error())
+	e.Who.Name = c.login.dialogue.claimed()
 	c.last = errRefused
-	clock := c.server.opts.Clock
-	clock.AfterFunc(c.server.failures.After(c.principal.Host, clock.Mono()), answer)
+	c.server.opts.Clock.AfterFunc(c.server.opts.Audit.LoginFailed(e), answer)
 }
 
-// certified returns who the holder of a certificate is. Who comes from this machine with
-// the certificate of somebody who has no rights is trusted as without one.
+// certified returns the principal of a client whose certificate maps to name. A trusted client
+// stays anonymous, and trusted, if the name has neither a user nor rules. No certificate makes
+// a remote client the default user.
 func (s *Server) certified(who access.Principal, name string) access.Principal {
+	if name == access.GuestName && !who.Loopback {
+		return who
+	}
 	if name == "" || s.opts.Policy.Trusts(who) && s.opts.Broker.User(name) == nil && s.opts.Broker.RulesOf(name) == nil {
 		return who
 	}

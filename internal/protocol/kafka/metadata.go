@@ -70,7 +70,7 @@ func (m *metadataCall) topics() (missing []broker.NewTopic) {
 	// Null means all, and in version 0, which has no null, so does empty.
 	if m.req.Topics == nil || m.req.Version == 0 && len(m.req.Topics) == 0 {
 		for t := range b.Topics() {
-			if m.allows(access.Describe, access.Topic, t.Name) {
+			if m.may(access.Describe, access.Topic, t.Name) {
 				m.add(m.describe(t))
 			}
 		}

@@ -136,7 +136,7 @@ func (f *fetchingOffsets) all(found []group.Offset, answer *kmsg.OffsetFetchResp
 		o := &found[i]
 		if i == 0 || o.Topic != found[i-1].Topic {
 			t := f.server.opts.Broker.Topic(o.Name)
-			if t == nil || t.ID != o.Topic || !f.allows(access.Describe, access.Topic, o.Name) {
+			if t == nil || t.ID != o.Topic || !f.may(access.Describe, access.Topic, o.Name) {
 				found[i].Name = ""
 				continue
 			}

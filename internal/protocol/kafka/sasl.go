@@ -17,7 +17,7 @@ import (
 // The first chooses a mechanism, the second carries the tokens of its dialogue. After
 // version 0 of the first the tokens come bare: a length and the bytes. A client may log
 // in again at any time, as the same user and by the same mechanism (KIP-368); when its
-// login expires it must. Who fails is answered after a moment, and disconnected.
+// login expires it must. A client that fails is answered after a moment, and disconnected.
 
 // identity is who somebody has proven to be.
 type identity struct {
@@ -30,11 +30,16 @@ type dialogue interface {
 	// step takes what the client says and returns what it is answered. The login has
 	// succeeded once who is there, and failed with an error.
 	step(token []byte) (answer []byte, who *identity, err error)
+	// claimed returns the name that the client has given so far, proven or not.
+	claimed() string
 }
 
 // errCredentials is all that clients learn of why a login is refused: not whether there is
 // such a user.
 var errCredentials = errors.New("wrong name or password")
+
+// errOtherRole refuses an authorization id that is not the user's own name.
+var errOtherRole = errors.New("nobody can log in for somebody else")
 
 // mechanism is a way to log in.
 type mechanism struct {
@@ -45,6 +50,9 @@ type mechanism struct {
 // mechanisms are those that are offered.
 func (s *Server) mechanisms() []mechanism {
 	all := []mechanism{{"PLAIN", beginPlain}, {"SCRAM-SHA-256", beginScram256}, {"SCRAM-SHA-512", beginScram512}}
+	if s.opts.Tokens != nil {
+		all = append(all, mechanism{"OAUTHBEARER", beginBearer})
+	}
 	return all
 }
 
@@ -114,18 +122,24 @@ func (c *call) step(token []byte) (answer []byte, lifetime int64, err error) {
 }
 
 // plain is RFC 4616: [authorization id] NUL user NUL password.
-type plain struct{ *session }
+type plain struct {
+	*session
+	user string
+}
 
-func beginPlain(_ *Server, s *session) dialogue { return plain{s} }
+func beginPlain(_ *Server, s *session) dialogue { return &plain{session: s} }
 
-func (p plain) step(token []byte) (answer []byte, who *identity, err error) {
+func (p *plain) claimed() string { return p.user }
+
+func (p *plain) step(token []byte) (answer []byte, who *identity, err error) {
 	parts := bytes.Split(token, []byte{0})
 	if len(parts) != 3 {
 		return nil, nil, errors.New("the token must have three parts")
 	}
 	role, user, password := string(parts[0]), string(parts[1]), string(parts[2])
+	p.user = user
 	if role != "" && role != user {
-		return nil, nil, errors.New("nobody can log in for somebody else")
+		return nil, nil, errOtherRole
 	}
 	if !p.server.opts.Broker.Authenticate(user, password, p.principal.Loopback) {
 		return nil, nil, errCredentials

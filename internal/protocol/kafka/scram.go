@@ -45,6 +45,8 @@ func (s *Server) beginScram(c *session, m access.Mechanism, hash scram.HashGener
 // refusing refuses every login.
 type refusing struct{ err error }
 
+func (refusing) claimed() string { return "" }
+
 func (r refusing) step([]byte) (answer []byte, who *identity, err error) { return nil, nil, r.err }
 
 // verifier returns what a user's password is checked with, nil if it cannot be.
@@ -69,6 +71,8 @@ func (s *Server) decoy(name string, m access.Mechanism) *access.Verifier {
 	v := access.SaltedVerifier(m, h.Sum(salt), salt, access.MinIterations)
 	return &v
 }
+
+func (d *scramming) claimed() string { return d.Username() }
 
 func (d *scramming) step(token []byte) (answer []byte, who *identity, err error) {
 	text, err := d.Step(string(token))

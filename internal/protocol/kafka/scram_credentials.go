@@ -129,6 +129,7 @@ func (c *call) changeCredentials(changes []*credentialChange, i int) {
 			x.err = err
 			c.changeCredentials(changes, i+1)
 		}
+		c.changes(fmt.Sprintf("%s credential of user '%s'", x.mechanism, x.user))
 		if x.put != nil {
 			c.server.opts.Broker.PutVerifier(x.user, *x.put, done)
 		} else {

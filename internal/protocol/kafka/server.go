@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -32,6 +33,8 @@ type Options struct {
 	Policy access.Policy
 	// Subjects makes users' names of the subjects of clients' certificates.
 	Subjects listen.Mapping
+	// Tokens checks logins by OAUTHBEARER, which is not offered if it is nil.
+	Tokens TokenVerifier
 	// LoginLifetime is how long a login by SASL counts; 0: for ever.
 	LoginLifetime time.Duration
 	// DataDir is where the node keeps its data, as DescribeLogDirs tells.
@@ -41,6 +44,8 @@ type Options struct {
 	CompactionMemory int64
 	// Clock is the time that long polls and fetch sessions are measured by.
 	Clock clock.Clock
+	// Audit records refusals and changes, and delays failed logins; nil does neither.
+	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
 }
@@ -59,8 +64,7 @@ type Server struct {
 	produceCalls sync.Pool // of *produceCall
 	fetchCalls   sync.Pool // of *fetchCall
 
-	secret   [sha256.Size]byte // for decoys
-	failures listen.Failures   // to log in
+	secret [sha256.Size]byte // for decoys
 
 	produceTimes, fetchTimes Latency
 

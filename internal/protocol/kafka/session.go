@@ -77,6 +77,7 @@ func (s *session) open(p *pipeline, f *wire.Frame) (*call, error) {
 		return nil, fmt.Errorf("request with unknown key %d version %d", key, version)
 	}
 	if err := s.admits(key); err != nil {
+		s.server.opts.Audit.Denied(s.entry(row.name, "", err.Error()))
 		return nil, fmt.Errorf("%s: %w", row.name, err)
 	}
 	c.api = row

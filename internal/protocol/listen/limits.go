@@ -23,14 +23,6 @@ const (
 	// maxPEM bounds a file of certificates or keys, in bytes.
 	maxPEM = 4 << 20
 
-	// shortestFailure and longestFailure are how long the answer to a failed login is held
-	// back; failureMemory after the last one it is the shortest again. maxFailures is of how
-	// many addresses this is known.
-	shortestFailure = 100 * time.Millisecond
-	longestFailure  = 3200 * time.Millisecond
-	failureMemory   = 10 * time.Minute
-	maxFailures     = 1 << 14
-
 	// pollBuffer is how much a Poller reads from a socket at a time, in bytes;
 	// one buffer serves all connections of one of its goroutines.
 	pollBuffer = 128 << 10

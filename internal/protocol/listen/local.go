@@ -9,9 +9,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Caller returns who sends a request, as its connection tells: an address, and no name.
+// Caller returns the unnamed sender of an HTTP request. It counts as loopback only if the
+// request is FromThisMachine.
 func Caller(r *http.Request) access.Principal {
-	remote, err := netip.ParseAddrPort(r.RemoteAddr)
+	who := Peer(r.RemoteAddr)
+	who.Loopback = FromThisMachine(r)
+	return who
+}
+
+// Peer returns the unnamed client at an address, given as ip:port.
+func Peer(address string) access.Principal {
+	remote, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return access.Principal{}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // conn is one connection. But for Drain and Abort it belongs to the goroutine that serves
@@ -43,18 +42,12 @@ var (
 func (s *Server) newConn(nc net.Conn) *conn {
 	s.accepted.Add(1)
 	c := &conn{nc: nc, run: listen.NewRunner(s.opts.Broker, keptBuffer), room: make(chan struct{}, 1)}
-	c.session = newSession(s, c, access.Principal{Loopback: isLoopback(nc.RemoteAddr())})
+	c.session = newSession(s, c, listen.Peer(nc.RemoteAddr().String()))
 	c.session.about.address, c.session.about.local = nc.RemoteAddr().String(), nc.LocalAddr().String()
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
 	c.run.Watch(s.poller, c.socket, func([]byte, bool) (int, bool) { return 0, false })
 	return c
-}
-
-// isLoopback reports whether an address is one of this machine's own.
-func isLoopback(a net.Addr) bool {
-	t, ok := a.(*net.TCPAddr)
-	return ok && t.AddrPort().Addr().Unmap().IsLoopback()
 }
 
 func signal(c chan struct{}) {
@@ -88,7 +81,10 @@ func (c *conn) note(err error) {
 
 // Abort ends the connection now. Any goroutine may call it.
 func (c *conn) Abort() {
-	c.once.Do(func() { _ = c.nc.Close() })
+	c.once.Do(func() {
+		_ = c.nc.Close()
+		close(c.session.aborted)
+	})
 	c.Drain()
 }
 

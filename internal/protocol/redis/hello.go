@@ -99,7 +99,7 @@ func auth(s *session, args [][]byte) {
 func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
 	if !b.Authenticate(user, password, s.principal.Loopback) || !b.MayEnter(user, s.tenant) {
-		s.server.log.Warn("a client could not log in", "client", s.about.address, "user", user)
+		s.failLogin(user)
 		s.Error("WRONGPASS invalid username-password pair or user is disabled.")
 		return false
 	}

@@ -41,6 +41,7 @@ func del(s *session, args [][]byte) {
 			s.Error(errorText(err))
 			return
 		}
+		s.changed(access.Topic, string(key))
 		delete(s.streams, string(key))
 		n++
 	}
@@ -57,6 +58,7 @@ func flush(s *session, args [][]byte) {
 		s.Error("ERR " + strings.ToUpper(fold(args[0])) + " would delete the streams of all protocols: it needs the setting redis.flush")
 		return
 	}
+	s.changed(access.Cluster, "")
 	var failed error
 	var under []chan error
 	for _, k := range s.keys(0) {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -27,6 +28,8 @@ type Options struct {
 	Access Authorizer
 	// Clock is the time of entries and of commands that block.
 	Clock clock.Clock
+	// Audit records refusals and changes, and delays failed logins; nil does neither.
+	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
 	// Flush lets clients delete every key at once.

@@ -21,6 +21,9 @@ type session struct {
 	principal access.Principal
 	tenant    string // "" is the default
 
+	// aborted is closed when the connection is given up.
+	aborted chan struct{}
+
 	streams map[string]*stream // by key
 	packer  packer
 	open    []*adding // being filled, each for another stream
@@ -76,6 +79,7 @@ const (
 
 func newSession(s *Server, p peer, who access.Principal) *session {
 	x := &session{server: s, peer: p, principal: who, streams: map[string]*stream{}, wake: make(chan struct{}, 1)}
+	x.aborted = make(chan struct{})
 	x.init()
 	x.about.id, x.about.since = s.ids.Add(1), s.opts.Clock.Now()
 	return x
@@ -142,17 +146,18 @@ func (s *session) run(c *command, args [][]byte) {
 func (s *session) refuse(c *command, args [][]byte) string {
 	switch {
 	case !s.known() && (c == nil || !c.has(anybody)):
+		s.server.opts.Audit.Denied(s.entry("", "not logged in"))
 		return errNoAuth
 	case c == nil:
 		return s.server.table.unknown(args)
 	case c.arity > 0 && len(args) != c.arity, len(args) < -c.arity:
 		return "ERR wrong number of arguments for '" + c.full + "' command"
-	case c.cluster != 0 && s.authorize(c.cluster, access.Cluster, "") != nil:
+	case c.cluster != 0 && !s.allows(c.cluster, access.Cluster, ""):
 		return refusal(s.principal, c.full, false)
 	}
 	if c.needs != 0 {
 		for _, key := range c.keysOf(args) {
-			if s.authorize(c.needs, access.Topic, string(key)) != nil {
+			if !s.allows(c.needs, access.Topic, string(key)) {
 				return refusal(s.principal, c.full, true)
 			}
 		}
@@ -171,7 +176,7 @@ func (s *session) authorize(a access.Action, t access.Type, name string) error {
 
 // mayCreate reports whether the client may create a stream; if not, that was answered.
 func (s *session) mayCreate(key []byte) bool {
-	if s.authorize(access.Create, access.Topic, string(key)) != nil {
+	if !s.allows(access.Create, access.Topic, string(key)) {
 		s.Error(refusal(s.principal, "", true))
 		return false
 	}

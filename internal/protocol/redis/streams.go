@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // stream is what a key stands for: a topic of one partition, or one partition of a topic
@@ -127,6 +128,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		s.Error(errorText(err))
 		return nil, false
 	}
+	s.changed(access.Topic, string(key))
 	return s.read(key)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // Names of attributes of queues that the code itself looks at.
@@ -231,7 +232,11 @@ func (r *request) checkRedrive(source string, c *Config) error {
 	case !target.Config().admits(source):
 		return invalid(redrivePolicy, text, "The dead-letter queue does not allow this queue as a source.")
 	}
-	return nil
+	// Dead letters leave one queue and enter another: AMQP asks for the same two rights.
+	if err := r.allowed(access.Consume, source); err != nil {
+		return err
+	}
+	return r.allowed(access.Produce, target.Name())
 }
 
 // arn returns the name of a queue for all of Amazon's services.

@@ -60,7 +60,7 @@ type request struct {
 // allowed returns nil if the caller may do something to a queue of the request's
 // tenant.
 func (r *request) allowed(a access.Action, name string) error {
-	err := r.Access.Authorize(r.Caller, a, access.Resource{Tenant: r.tenant, Type: access.Topic, Name: name})
+	err := r.Authorize(r.Access, a, access.Resource{Tenant: r.tenant, Type: access.Topic, Name: name})
 	if err != nil {
 		return aws.ErrAccessDenied.Say("Access to the resource %s is denied.", r.urlOf(name))
 	}

@@ -81,6 +81,12 @@ type PutAccessKey struct{ AccessKey }
 // DeleteAccessKey deletes an access key. ErrUnknownKey.
 type DeleteAccessKey struct{ ID string }
 
+// PutToken adds a token. ErrInvalidUser, ErrUnknownUser, ErrTooMany.
+type PutToken struct{ Token }
+
+// DeleteToken deletes a token. ErrUnknownToken.
+type DeleteToken struct{ ID string }
+
 // ChangeQuota changes the quota for a user, a client or an address. ErrInvalidQuota,
 // ErrTooMany.
 type ChangeQuota struct {
@@ -91,6 +97,8 @@ type ChangeQuota struct {
 func (*PutUser) command()              {}
 func (*PutAccessKey) command()         {}
 func (*DeleteAccessKey) command()      {}
+func (*PutToken) command()             {}
+func (*DeleteToken) command()          {}
 func (*ChangeQuota) command()          {}
 func (*PutVerifier) command()          {}
 func (*DeleteVerifier) command()       {}
@@ -119,6 +127,8 @@ const (
 	kindPutAccessKey         = 12
 	kindDeleteAccessKey      = 13
 	kindChangeQuota          = 14
+	kindPutToken             = 15
+	kindDeleteToken          = 16
 )
 
 func appendTexts(dst []byte, kind byte, texts ...string) []byte {
@@ -168,6 +178,14 @@ func (c *PutAccessKey) AppendTo(dst []byte) []byte {
 func (c *DeleteAccessKey) AppendTo(dst []byte) []byte {
 	return appendTexts(dst, kindDeleteAccessKey, c.ID)
 }
+
+// AppendTo implements Command.
+func (c *PutToken) AppendTo(dst []byte) []byte {
+	return appendToken(appendTexts(dst, kindPutToken, c.ID), &c.Token)
+}
+
+// AppendTo implements Command.
+func (c *DeleteToken) AppendTo(dst []byte) []byte { return appendTexts(dst, kindDeleteToken, c.ID) }
 
 // AppendTo implements Command.
 func (c *ChangeQuota) AppendTo(dst []byte) []byte {
@@ -230,6 +248,10 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &PutAccessKey{readAccessKey(&r, readText(&r))}
 	case kindDeleteAccessKey:
 		cmd = &DeleteAccessKey{readText(&r)}
+	case kindPutToken:
+		cmd = &PutToken{readToken(&r, readText(&r))}
+	case kindDeleteToken:
+		cmd = &DeleteToken{readText(&r)}
 	case kindChangeQuota:
 		c := &ChangeQuota{For: readSubjects(&r)}
 		for range r.Count(math.MaxInt32, 3) {

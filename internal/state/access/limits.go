@@ -10,7 +10,8 @@ const (
 	// MinIterations and MaxIterations bound those of SCRAM, as Kafka does.
 	MinIterations = 4096
 	MaxIterations = 16384
-	// MaxAccessKeys and MaxQuotas bound a cluster.
+	// MaxTokens, MaxAccessKeys and MaxQuotas bound a cluster.
+	MaxTokens     = 1 << 14
 	MaxAccessKeys = 1 << 16
 	MaxQuotas     = 1 << 14
 	// MinKeyID is the length of the shortest id of an access key, in bytes.

@@ -17,6 +17,7 @@ const (
 	pageUser      = 'u' // a user, by name
 	pageRules     = 'a' // the rules of a principal, by name
 	pageAccessKey = 'k' // an access key, by id
+	pageToken     = 't' // a token, by id
 	pageQuota     = 'q' // a quota, by whom it is for
 )
 
@@ -54,6 +55,12 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 			return dst, false
 		}
 		return appendAccessKey(append(dst, pageVersion), key), true
+	case pageToken:
+		t := s.snapshot.token(k.name)
+		if t == nil {
+			return dst, false
+		}
+		return appendToken(append(dst, pageVersion), t), true
 	case pageQuota:
 		q, ok := s.snapshot.quotas.Get(hashOf(k.name), k.name)
 		if !ok {
@@ -126,6 +133,13 @@ func (s *State) RestorePage(key, value []byte) error {
 			next := *s.snapshot
 			next.keys = replaced(s.snapshot.keys, name, &k, true)
 			s.snapshot = &next
+		}
+	case name != "" && key[0] == pageToken:
+		t := readToken(&r, name)
+		if err := t.check(); err != nil {
+			r.Fail("token %q: %v", name, err)
+		} else if r.Err() == nil {
+			s.snapshot = s.snapshot.withToken(name, &t)
 		}
 	case name != "" && key[0] == pageQuota:
 		if q := readQuota(&r, name); r.Err() == nil {

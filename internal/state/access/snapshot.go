@@ -15,6 +15,7 @@ type Snapshot struct {
 	rules     immutable.Map[string, *ruleSet] // by principal
 	everybody *ruleSet                        // the rules of Any
 	keys      immutable.Map[string, *AccessKey]
+	tokens    immutable.Map[string, *Token]
 	quotas    immutable.Map[string, *Quota] // by quotaKey
 }
 

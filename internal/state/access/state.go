@@ -43,6 +43,11 @@ func (s *State) Apply(cmd Command) (created bool, err error) {
 		s.change(cmd.Name, nil)
 		s.changeRules(cmd.Name, nil)
 		s.dropKeys(func(k *AccessKey) bool { return k.User == cmd.Name })
+		s.dropTokens(cmd.Name)
+	case *PutToken:
+		return false, s.putToken(cmd.Token)
+	case *DeleteToken:
+		return false, s.deleteToken(cmd.ID)
 	case *PutVerifier:
 		return s.putVerifier(cmd)
 	case *DeleteVerifier:

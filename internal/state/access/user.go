@@ -20,6 +20,8 @@ var (
 	ErrUnknownUser = errors.New("no such user")
 	// ErrUnknownKey: no access key of this id.
 	ErrUnknownKey = errors.New("no such access key")
+	// ErrUnknownToken: no token of this id.
+	ErrUnknownToken = errors.New("no such token")
 	// ErrTooMany refuses what would pass a limit of limits.go.
 	ErrTooMany = errors.New("limit reached")
 )

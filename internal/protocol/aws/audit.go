@@ -1,0 +1,72 @@
+package aws
+
+import (
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// protocolName is the name of this protocol in logs.
+const protocolName = "aws"
+
+// Authorizer returns nil if who may do a to r. It may be called from any goroutine.
+type Authorizer interface {
+	Authorize(who access.Principal, a access.Action, r access.Resource) error
+}
+
+// question is a permission that an operation has asked for; the zero value is none.
+type question struct {
+	action   access.Action
+	resource access.Resource
+}
+
+// Authorize returns nil if the caller may do a to r. Services ask through it, so that the
+// audit log can name what was denied or changed. It is for the request's own goroutine.
+func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) error {
+	err := by.Authorize(c.Caller, a, r)
+	if err != nil {
+		c.denied = question{a, r}
+	} else if audit.Changes(a) {
+		c.change = question{a, r}
+	}
+	return err
+}
+
+// audit records an operation that has ended with err, if it was denied or changes definitions.
+// A listing that leaves out what the caller may not see is no refusal.
+func (x *exchange) audit(err error) {
+	c, log := &x.call, x.s.opts.Audit
+	entry := func(q question, failure string) audit.Entry {
+		who := c.Caller
+		who.Tenant = q.resource.Tenant
+		return audit.Entry{
+			Protocol: protocolName, Who: who, Operation: x.service.Name + ":" + x.operation.Name,
+			Target: audit.Of(q.resource.Type, q.resource.Name), Error: failure,
+		}
+	}
+	failure := ""
+	if err != nil {
+		failure = AsError(err).Type
+	}
+	switch {
+	case c.denied.action != 0 && strings.HasPrefix(failure, "AccessDenied"):
+		log.Denied(entry(c.denied, "may not "+c.denied.action.String()+" it"))
+	case c.change.action != 0:
+		log.Changed(entry(c.change, failure))
+	}
+}
+
+// failLogin audits a request whose signature is missing or wrong, and returns err when it may
+// be answered. An unknown key id is not named: it may be a secret in the wrong place.
+func (x *exchange) failLogin(err error) error {
+	e := audit.Entry{Protocol: protocolName, Who: listen.Caller(x.r), Operation: "signature", Error: AsError(err).Type}
+	if keys := x.s.opts.Keys; keys != nil {
+		if key, known := keys.Key(x.call.Key); known {
+			e.Who.Name, e.Target = key.User, "access key '"+x.call.Key+"'"
+		}
+	}
+	x.s.opts.Audit.FailLogin(e, x.r.Context().Done())
+	return err
+}

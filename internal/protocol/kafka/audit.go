@@ -1,0 +1,85 @@
+package kafka
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// The audit log follows from the permissions that a handler asks for, so a new operation needs
+// no code of its own to be audited. Reflection is used only for calls that change definitions.
+
+// allows reports whether the caller may do a to the resource of type t called name. The row
+// of the table must list (a, t). A refusal is audited now, a change when the call is answered.
+func (c *call) allows(a access.Action, t access.Type, name string) bool {
+	if !c.may(a, t, name) {
+		c.server.opts.Audit.Denied(c.entry(c.api.name, audit.Of(t, name), "may not "+a.String()+" it"))
+		return false
+	}
+	if audit.Changes(a) {
+		c.changes(audit.Of(t, name))
+	}
+	return true
+}
+
+// may is allows without the audit log. It is for questions whose "no" refuses nothing, such
+// as what a listing shows.
+func (c *call) may(a access.Action, t access.Type, name string) bool {
+	return c.server.authorize(c, a, t, name) == nil
+}
+
+// changes names something that the call changes. Handlers that only ask for a permission on
+// the cluster use it to be more precise, and then the cluster itself is not named.
+func (c *call) changes(target string) {
+	if len(c.targets) == 1 && c.targets[0] == audit.Of(access.Cluster, "") {
+		c.targets = c.targets[:0]
+	}
+	c.targets = append(c.targets, target)
+}
+
+func (s *session) entry(operation, target, failure string) audit.Entry {
+	return audit.Entry{Protocol: protocolName, Who: s.principal, Operation: operation, Target: target, Error: failure}
+}
+
+// auditChanges writes a line for each target of an answered call.
+func (c *call) auditChanges() {
+	if len(c.targets) == 0 || validatesOnly(c.request) {
+		return
+	}
+	failure := ""
+	if codes := errorCodes(reflect.ValueOf(c.response).Elem(), nil); codes != nil {
+		failure = fmt.Sprint("the response has the error codes ", codes)
+	}
+	slices.Sort(c.targets)
+	for _, target := range slices.Compact(c.targets) {
+		c.server.opts.Audit.Changed(c.entry(c.api.name, target, failure))
+	}
+}
+
+func validatesOnly(req kmsg.Request) bool {
+	if req == nil {
+		return false
+	}
+	field := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
+	return field.IsValid() && field.Bool()
+}
+
+// errorCodes appends the error codes anywhere in a part of a response, each once.
+func errorCodes(v reflect.Value, codes []int64) []int64 {
+	if code := v.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 && !slices.Contains(codes, code.Int()) {
+		codes = append(codes, code.Int())
+	}
+	for i := range v.NumField() {
+		if list := v.Field(i); list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Struct {
+			for j := range list.Len() {
+				codes = errorCodes(list.Index(j), codes)
+			}
+		}
+	}
+	return codes
+}

@@ -1,0 +1,40 @@
+package redis
+
+import (
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// entry describes the current command for the audit log. Its arguments are left out: they may
+// be passwords or messages.
+func (s *session) entry(target, failure string) audit.Entry {
+	e := audit.Entry{Protocol: protocolName, Who: s.principal, Target: target, Error: failure}
+	if c := s.about.latest.Load(); c != nil {
+		e.Operation = strings.ToUpper(strings.ReplaceAll(c.full, "|", " "))
+	}
+	return e
+}
+
+// allows reports whether the client may do a to a resource, and audits a refusal.
+func (s *session) allows(a access.Action, t access.Type, name string) bool {
+	if s.authorize(a, t, name) == nil {
+		return true
+	}
+	s.server.opts.Audit.Denied(s.entry(audit.Of(t, name), "may not "+a.String()+" it"))
+	return false
+}
+
+// changed audits that the current command has created or deleted a resource.
+func (s *session) changed(t access.Type, name string) {
+	s.server.opts.Audit.Changed(s.entry(audit.Of(t, name), ""))
+}
+
+// failLogin audits a failed login, and returns when it may be answered.
+func (s *session) failLogin(user string) {
+	e := s.entry("", "wrong name or password, or no permission in the vhost")
+	e.Who.Name = user
+	s.settle()
+	s.server.opts.Audit.FailLogin(e, s.aborted)
+}

@@ -1,0 +1,106 @@
+package server
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/oauth"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// errLogin is all that an HTTP client learns of why its login failed.
+var errLogin = errors.New("wrong name or password, or a token that is not valid")
+
+// prepareLogins opens the audit log and the OAuth key set, before any client is served.
+func (s *Server) prepareLogins() error {
+	out := s.log
+	if path := s.opts.Config.Log.AuditFile; path != "" {
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+		if err != nil {
+			return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
+		}
+		s.auditFile, out = f, slog.New(slog.NewJSONHandler(auditWriter{f, s.log}, nil))
+	}
+	s.audit = audit.New(out, s.opts.Clock)
+	c := &s.opts.Config.Kafka.OAuth
+	if c.JWKS == "" {
+		return nil
+	}
+	tokens, err := oauth.New(oauth.Options{
+		Keys: c.JWKS, Issuer: c.Issuer, Audience: c.Audience, UserClaim: c.UserClaim, Clock: s.opts.Clock, Logger: s.log,
+	})
+	if err != nil {
+		return &Refusal{Setting: "kafka.oauth-jwks", Err: err, Way: "name the file or the URL of the provider's JSON Web Key Set"}
+	}
+	s.oauth = tokens
+	return nil
+}
+
+// auditWriter writes to the audit file. A line that the file refuses goes to the server's log,
+// since slog would drop it silently.
+type auditWriter struct {
+	file *os.File
+	log  *slog.Logger
+}
+
+func (w auditWriter) Write(line []byte) (int, error) {
+	n, err := w.file.Write(line)
+	if err != nil {
+		w.log.Error("cannot write to the audit file", "error", err, "line", strings.TrimSpace(string(line)))
+	}
+	return n, err
+}
+
+func (s *Server) closeAudit() {
+	s.audit.Flush()
+	if s.auditFile != nil {
+		s.closing("the audit file", s.auditFile.Close())
+	}
+}
+
+// Audit returns the node's audit log.
+func (s *Server) Audit() *audit.Log { return s.audit }
+
+// Identify returns who sends an HTTP request, by its Basic credentials or its Bearer token.
+// A token also works as its user's password, for tools that only know Basic. Without
+// credentials the principal has no name. Wrong ones are audited, and the error is returned
+// after the delay of a failed login. The server must be serving.
+func (s *Server) Identify(r *http.Request) (access.Principal, error) {
+	who := listen.Caller(r)
+	owner := func(token string) string {
+		return s.Broker().UserSnapshot().TokenUser(token, s.opts.Clock.Now().UnixMilli(), who.Loopback)
+	}
+	if name, password, ok := r.BasicAuth(); ok {
+		who.Name = name
+		return who, s.concludeLogin(r, who, "Basic", name != "" && owner(password) == name || s.Broker().Authenticate(name, password, who.Loopback))
+	}
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		who.Name = owner(strings.TrimSpace(token))
+		return who, s.concludeLogin(r, who, "Bearer", who.Name != "")
+	}
+	return who, nil
+}
+
+// CheckPassword is Identify for a name and a password from a login form. It takes no token,
+// which the session that follows would outlive.
+func (s *Server) CheckPassword(r *http.Request, name, password string) error {
+	who := listen.Caller(r)
+	who.Name = name
+	return s.concludeLogin(r, who, "form", s.Broker().Authenticate(name, password, who.Loopback))
+}
+
+func (s *Server) concludeLogin(r *http.Request, who access.Principal, mechanism string, ok bool) error {
+	entry := audit.RequestOf(r.Context())
+	if ok {
+		entry.Who.Name = who.Name
+		return nil
+	}
+	entry.Recorded = true
+	s.audit.FailLogin(audit.Entry{Protocol: protocolHTTP, Who: who, Operation: mechanism, Error: errLogin.Error()}, r.Context().Done())
+	return errLogin
+}
