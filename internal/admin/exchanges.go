@@ -106,6 +106,7 @@ func (c *call) changeBinding(change func(*broker.Binding, *broker.Session, func(
 	if err != nil {
 		return nil, err
 	}
+	c.concerns("binding of '%s' to exchange '%s' by '%s'", x.Destination, x.Source, x.Key)
 	return nil, wait(c.Context(), func(done func(error)) { change(x, nil, done) })
 }
 

@@ -109,6 +109,11 @@ func TestOneMechanicalName(t *testing.T) {
 				needs = append(needs, "--"+protocol+"-"+other)
 			}
 		}
+		for _, other := range []string{"kafka.oauth-jwks", "kafka.oauth-issuer", "kafka.oauth-audience"} {
+			if strings.HasPrefix(s.key, "kafka.oauth-") && other != s.key {
+				needs = append(needs, "--"+flagName(other)+"=x")
+			}
+		}
 		switch s.key {
 		case "cluster.seeds":
 			needs = []string{"--cluster-secret-file=x"}

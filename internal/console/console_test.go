@@ -35,6 +35,7 @@ func start(t *testing.T) *world {
 	t.Helper()
 	o := config.Default()
 	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
+	o.Redis.Listen = ""
 	w := &world{t: t}
 	s, err := server.Start(t.Context(), server.Options{Config: o, Version: "v1", FS: vfs.NewMem(), HTTP: func(s *server.Server) http.Handler {
 		w.c = newConsole(s)

@@ -88,7 +88,7 @@ func TestTokens(t *testing.T) {
 		"no expiry":               {with(`"exp"`, `"x"`), "no expiry"},
 		"other issuer":            {with("idp", "other"), "issuer"},
 		"other audience":          {with("polylog", "other"), "audience"},
-		"no user":                 {with(`"ann"`, "7"), "no user name"},
+		"no user":                 {with(`"sub"`, `"name"`), "no user name"},
 		"unknown key":             {token("b", good), "not in the key set"},
 		"encryption key":          {token("e", good), "not in the key set"},
 		"signed by another key":   {signed("b", `{"alg":"EdDSA","kid":"a"}`, good), "signature"},
