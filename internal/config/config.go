@@ -29,6 +29,7 @@ type Config struct {
 		TLSAdvertise               string
 		TLSPrincipalMapping        string
 		LoginLifetime              time.Duration
+		AllowWithoutRules          bool
 		OAuth                      OAuth
 	}
 	AMQP struct {

@@ -88,6 +88,10 @@ var settings = []setting{
 		func(c *Config) any { return &c.Kafka.LoginLifetime }, atMost(365 * 24 * time.Hour),
 	},
 	{
+		"kafka.allow-without-rules", "let Kafka clients that have logged in do everything with a resource that no access rule matches (Kafka: allow.everyone.if.no.acl.found)",
+		func(c *Config) any { return &c.Kafka.AllowWithoutRules }, nil,
+	},
+	{
 		"kafka.oauth-jwks", "file or URL of an OAuth provider's public keys; empty: OAUTHBEARER is not offered (Kafka: sasl.oauthbearer.jwks.endpoint.url)",
 		func(c *Config) any { return &c.Kafka.OAuth.JWKS }, nil,
 	},

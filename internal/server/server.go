@@ -293,7 +293,8 @@ func (s *Server) serveKafka() {
 	}
 	s.kafka = kafka.New(kafka.Options{
 		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
-		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime, Tokens: s.oauth, Audit: s.audit,
+		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
+		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit,
 	})
 	s.accept(protocolKafka, s.kafka.Serve)
 }

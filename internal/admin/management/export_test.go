@@ -16,7 +16,7 @@ func Routes() (all []Route) {
 // Get takes messages from a queue and gives them back, at most count and no more
 // after most bytes; it returns how many there were.
 func Get(n Node, queue string, count, most int) (int, error) {
-	c, err := (&api{node: n}).dial(context.Background(), &request{user: "guest", password: "guest"}, "/")
+	c, err := (&api{node: n}).dial(context.Background(), &request{user: "guest"}, "/")
 	if err != nil {
 		return 0, err
 	}

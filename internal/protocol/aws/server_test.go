@@ -287,6 +287,9 @@ func TestAuthentication(t *testing.T) {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, r)
 		code, _, _ := strings.Cut(w.Header().Get("X-Amzn-Query-Error"), ";")
+		if c.status == http.StatusOK {
+			c.caller.Host, _, _ = strings.Cut(r.RemoteAddr, ":")
+		}
 		if w.Code != c.status || code != c.code || who.Account != c.account || who.Caller != c.caller {
 			t.Errorf("%s: %d %s, %q %+v", c.name, w.Code, w.Body, who.Account, who.Caller)
 		}

@@ -35,7 +35,7 @@ var operations = map[access.Type][]struct {
 		{5, access.Create},
 		{7, access.Admin},
 		{8, access.Describe},
-		{9, access.Admin},
+		{9, access.ClusterAction},
 		{10, access.DescribeConfigs},
 		{11, access.AlterConfigs},
 		{12, access.Produce},

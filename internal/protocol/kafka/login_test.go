@@ -260,3 +260,18 @@ func TestLoginsExpire(t *testing.T) {
 	c.send(metadataRequest(8))
 	c.closed()
 }
+
+func TestAllowWithoutRules(t *testing.T) {
+	r := newRig(t, func(s *Server) { s.opts.AllowWithoutRules = true })
+	others := allow("bob", access.Topic, "bob-", access.OpRead)
+	others.Matching, others.Host = access.Prefixed, "192.0.2.1"
+	r.user("ann", "pw", others)
+	c := dial(t, r.abroad())
+	c.chooses(1, "PLAIN")
+	c.says("\x00ann\x00pw")
+	for name, want := range map[string]int16{"free": errUnknownTopicOrPartition, "bob-1": errTopicAuthorizationFailed} {
+		if got := c.ask(metadataRequest(8, name)).(*kmsg.MetadataResponse).Topics[0].ErrorCode; got != want {
+			t.Errorf("%s: code %d, want %d", name, got, want)
+		}
+	}
+}

@@ -31,6 +31,9 @@ type Options struct {
 	Access Authorizer
 	// Policy says who may ask for things without having said who it is.
 	Policy access.Policy
+	// AllowWithoutRules lets clients that have logged in do everything with a resource that no
+	// rule matches.
+	AllowWithoutRules bool
 	// Subjects makes users' names of the subjects of clients' certificates.
 	Subjects listen.Mapping
 	// Tokens checks logins by OAUTHBEARER, which is not offered if it is nil.
@@ -115,7 +118,11 @@ func (s *Server) Shutdown(ctx context.Context) {
 
 // authorize asks whether the caller may do a to a resource.
 func (s *Server) authorize(c *call, a access.Action, t access.Type, name string) error {
-	return s.opts.Access.Authorize(c.principal, a, access.Resource{Tenant: c.principal.Tenant, Type: t, Name: name})
+	err := s.opts.Access.Authorize(c.principal, a, access.Resource{Tenant: c.principal.Tenant, Type: t, Name: name})
+	if err != nil && s.opts.AllowWithoutRules && c.principal.Name != "" && !s.opts.Broker.UserSnapshot().HasRuleFor(t, name) {
+		return nil
+	}
+	return err
 }
 
 // splitAddress splits host:port; an address without a port has port 0.

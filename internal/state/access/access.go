@@ -35,9 +35,10 @@ const (
 	Replay // read again what was consumed
 	DescribeConfigs
 	AlterConfigs
+	ClusterAction // what Kafka's brokers ask of each other; it is only ever shown
 )
 
-var actionNames = [...]string{"", "produce", "consume", "describe", "create", "delete", "alter", "admin", "replay", "describe configs of", "alter configs of"}
+var actionNames = [...]string{"", "produce", "consume", "describe", "create", "delete", "alter", "admin", "replay", "describe configs of", "alter configs of", "act as a node of"}
 
 // String returns the action's name.
 func (a Action) String() string {

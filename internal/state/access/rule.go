@@ -75,6 +75,7 @@ var allowing = [...]operations{
 	Replay:          setOf(OpAll, OpRead),
 	DescribeConfigs: setOf(OpAll, OpDescribeConfigs, OpAlterConfigs),
 	AlterConfigs:    setOf(OpAll, OpAlterConfigs),
+	ClusterAction:   setOf(OpAll, OpClusterAction),
 }
 
 // denying are those of which a rule must deny none.
@@ -89,6 +90,7 @@ var denying = [...]operations{
 	Replay:          setOf(OpAll, OpRead),
 	DescribeConfigs: setOf(OpAll, OpDescribeConfigs),
 	AlterConfigs:    setOf(OpAll, OpAlterConfigs),
+	ClusterAction:   setOf(OpAll, OpClusterAction),
 }
 
 // supported are the operations that rules for a type may name.

@@ -77,10 +77,13 @@ func merged(all []grant, g grant) []grant {
 	return append(all, g)
 }
 
+// holdsFor reports whether a grant applies to a client at host; Any asks about every host.
+func (v *grant) holdsFor(host string) bool { return v.host == Any || v.host == host || host == Any }
+
 // sum adds what grants say to somebody from a host.
 func (v *grant) sum(all []grant) {
 	for i := range all {
-		if g := &all[i]; g.host == Any || g.host == v.host {
+		if g := &all[i]; g.holdsFor(v.host) {
 			v.allow |= g.allow
 			v.deny |= g.deny
 		}
@@ -98,7 +101,7 @@ func (s *ruleSet) ask(v *grant, t Type, name string) {
 		v.sum(s.prefixed[place{t, name[:n]}])
 	}
 	for i := range s.regexes {
-		if g := &s.regexes[i]; g.t == t && (g.host == Any || g.host == v.host) && g.pattern.Match(name) {
+		if g := &s.regexes[i]; g.t == t && g.holdsFor(v.host) && g.pattern.Match(name) {
 			v.allow |= g.allow
 			v.deny |= g.deny
 		}
@@ -131,4 +134,19 @@ func (s *Snapshot) judge(who Principal, a Action, r Resource) (allowed, denied b
 		}
 	}
 	return v.allow&allow != 0, v.deny&deny != 0
+}
+
+// HasRuleFor reports whether any rule, for whichever principal and host, matches a resource of
+// the default tenant. Permissions do not count. Its cost grows with the number of principals.
+func (s *Snapshot) HasRuleFor(t Type, name string) bool {
+	if t == Cluster {
+		name = ClusterName
+	}
+	for _, set := range s.rules.All() {
+		v := grant{host: Any}
+		if set.ask(&v, t, name); v.allow|v.deny != 0 {
+			return true
+		}
+	}
+	return false
 }
