@@ -100,7 +100,7 @@ func ascii(s []byte) bool {
 	return true
 }
 
-// LongString is a string behind four bytes of length.
+// LongString is a string with a four-byte length prefix.
 func (c *Coder) LongString(v *[]byte) {
 	if c.writing {
 		c.b = append(binary.BigEndian.AppendUint32(c.b, uint32(len(*v))), *v...)

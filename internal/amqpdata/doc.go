@@ -1,9 +1,7 @@
-// Package amqpdata is what AMQP 0-9-1's methods and messages are made of: its elementary
-// fields, and the properties of a message as clients send them and records keep them.
-// The protocol reads and writes them; the broker reads them when a message is
-// dead-lettered.
+// Package amqpdata encodes and decodes AMQP 0-9-1's elementary fields and message
+// properties. The protocol uses it, and so does the broker for dead-lettering.
 //
-// Byte slices of what was read alias the bytes it was read from.
+// Decoded byte slices alias the input.
 package amqpdata
 
 import "errors"

@@ -94,7 +94,7 @@ func (p *Properties[T]) AppendTo(b []byte) []byte {
 	return c.b
 }
 
-// Overlay gives p the properties that o has.
+// Overlay copies the properties that are set in o to p.
 func (p *Properties[T]) Overlay(o *Properties[T]) {
 	for _, f := range []struct {
 		flag uint16

@@ -1,5 +1,5 @@
-// Package clock is the seam through which everything above pure state sees
-// time, so that the simulator can own it.
+// Package clock abstracts time for everything above the pure state machines, so that
+// the simulator can control it.
 package clock
 
 import "time"
@@ -17,7 +17,7 @@ type Clock interface {
 	AfterFunc(d time.Duration, f func()) Timer
 }
 
-// Timer is a function that waits to run.
+// Timer is a scheduled function call.
 type Timer interface {
 	// Stop keeps the function from running; false if it has started already.
 	Stop() bool

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Virtual is a clock for tests and the simulator: time passes only when it is
-// told to, and due functions run in the goroutine that tells it, in the order
-// of their times (those of the same time in the order they were set).
+// Virtual is a clock for tests and the simulator. Time passes only in Advance, which
+// runs due functions on its own goroutine, ordered by time and then by when they were
+// set.
 type Virtual struct {
 	mu     sync.Mutex
 	wall   time.Time
@@ -17,7 +17,7 @@ type Virtual struct {
 	seq    uint64
 }
 
-// NewVirtual returns a clock that stands at a wall time.
+// NewVirtual returns a clock set to the given wall time.
 func NewVirtual(start time.Time) *Virtual { return &Virtual{wall: start} }
 
 // Now implements Clock.

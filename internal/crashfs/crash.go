@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Crash returns what a crash now may leave; fs itself goes on. With no rng it
-// leaves exactly what was synced. The result depends on the seed and on what
-// was done to fs, and on nothing else.
+// Crash returns a possible state after a machine crash; fs is unaffected. With a nil
+// rng exactly the synced data survives. The result depends only on the seed and the
+// operations on fs.
 func (fs *FS) Crash(rng *rand.Rand) *FS {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -21,8 +21,8 @@ func (fs *FS) Crash(rng *rand.Rand) *FS {
 	return c
 }
 
-// Kill returns what the next process finds when only this one dies: everything,
-// though not all of it would survive a crash.
+// Kill returns the state after a process kill: all data is present, and unsynced data
+// stays unsynced.
 func (fs *FS) Kill() *FS {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

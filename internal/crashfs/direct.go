@@ -8,10 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Direct gives a file system files that are written and read past the page
-// cache, as osfs has them: each WriteAt is a write and a sync of the file below, so that
-// whoever watches the operations of FS can crash in between, and what is
-// not aligned is refused.
+// Direct emulates osfs's direct I/O. Each WriteAt is a write and a sync of the
+// underlying file, so that a test can crash between them. Unaligned access is refused.
 type Direct struct{ vfs.FS }
 
 // directPage is what everything must be a multiple of.

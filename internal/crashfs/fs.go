@@ -1,14 +1,11 @@
-// Package crashfs is a file system in memory for tests that can lose what was
-// not synced, as a crash of the machine does, at the granularity of bytes and
-// as a function of a seed alone.
+// Package crashfs is an in-memory file system for tests. It simulates machine crashes
+// by losing unsynced data at byte granularity, deterministically from a seed.
 //
-// It stands beside Pebble's crashable memory file system, which keeps or loses
-// blocks of 4 KiB and single names in no order: no journaling file system
-// forgets the creation of a file and remembers a later one in the same
-// directory, and Pebble, which counts on that, does not survive it. Here the
-// names of a directory change in the order in which they were changed, and
-// which of the changes survive is a prefix. Of every unsynced write any part
-// may survive, without those before it.
+// Pebble's crashable MemFS loses 4 KiB blocks and directory entries in any order. No
+// journaling file system loses a file's creation but keeps a later one in the same
+// directory, and Pebble itself relies on that. Here a prefix of each directory's
+// changes survives. Any part of an unsynced write may survive, independently of earlier
+// writes.
 package crashfs
 
 import (
@@ -85,16 +82,15 @@ func (n *node) move(m move) {
 // New returns an empty file system.
 func New() *FS { return &FS{root: newDir(), locks: map[string]bool{}} }
 
-// SetQuota makes the disk full at so many bytes; 0 for no limit.
+// SetQuota sets the disk's capacity in bytes; 0 means unlimited.
 func (fs *FS) SetQuota(bytes int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.quota, fs.hidden = bytes, false
 }
 
-// SetHiddenQuota makes the disk full at so many bytes as btrfs does at the limit of a
-// quota group: GetDiskUsage knows nothing of it, and since nothing is written in place
-// a write needs room beside what it replaces.
+// SetHiddenQuota emulates a btrfs quota: GetDiskUsage does not show it, and overwrites
+// need free space too.
 func (fs *FS) SetHiddenQuota(bytes int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -389,8 +385,8 @@ func (n *node) allocated() int64 {
 
 func (n *node) size() int64 { return max(int64(len(n.data)), n.reserved) }
 
-// room refuses to let a file grow to a size, for which so many bytes are written, if
-// that is beyond the quota.
+// room returns ENOSPC if growing a file to size, by writing the given number of bytes,
+// would exceed the quota.
 func (fs *FS) room(n *node, size, written int64) error {
 	grow := size - n.size()
 	if fs.hidden {

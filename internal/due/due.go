@@ -1,25 +1,23 @@
-// Package due keeps things in the order in which they come due, and finds each
-// of them again when it is moved or taken out: an implicit heap whose items
-// know their place in it.
+// Package due is a priority queue ordered by deadline: an intrusive heap whose items
+// can be updated or removed in logarithmic time.
 //
-// Nothing in it is random and ties are the item's own to break, so that pure
-// state and the simulator can depend on its order. It is not safe for use by
-// several goroutines.
+// Items break their own ties, so the order is deterministic, as pure state and the
+// simulator require. It is not safe for concurrent use.
 package due
 
 import "container/heap"
 
-// Place is where an item stands in a Queue. An item embeds one; its zero value
-// stands in none. An item that is to stand in several queues needs one for
-// each, and so a type for each.
+// Place is an item's position in a Queue. Items embed it; the zero value means not
+// queued. An item needs a separate Place, and thus a separate type, for each queue that
+// it is in.
 type Place struct{ at int } // 1 is the first, 0 is none
 
-// Queued reports whether the item stands in a queue.
+// Queued reports whether the item is in a queue.
 func (p *Place) Queued() bool { return p.at > 0 }
 
 func (p *Place) place() *Place { return p }
 
-// Item is a pointer to what embeds a Place and knows its order.
+// Item is a pointer to an ordered type that embeds Place.
 type Item[T any] interface {
 	// Before reports whether the item comes due before another one. No two
 	// items of a queue may be equal in this order.
@@ -27,7 +25,7 @@ type Item[T any] interface {
 	place() *Place
 }
 
-// Queue is items in their order. Its zero value is empty and ready.
+// Queue is a priority queue. The zero value is empty and ready to use.
 type Queue[T Item[T]] struct{ items items[T] }
 
 // Len returns how many items there are.
@@ -36,17 +34,16 @@ func (q *Queue[T]) Len() int { return len(q.items) }
 // First returns the item that comes due first, of a queue that is not empty.
 func (q *Queue[T]) First() T { return q.items[0] }
 
-// All returns the items in no order that means anything, until the next change.
+// All returns the items in unspecified order. The slice is valid until the next change.
 func (q *Queue[T]) All() []T { return q.items }
 
-// Has reports whether x stands in this queue.
+// Has reports whether x is in this queue.
 func (q *Queue[T]) Has(x T) bool {
 	at := x.place().at
 	return at > 0 && at <= len(q.items) && q.items[at-1].place() == x.place()
 }
 
-// Set puts x where it belongs: it is new, or what its order depends on has
-// changed. It takes logarithmic time.
+// Set inserts x, or repositions it after its order changed, in logarithmic time.
 func (q *Queue[T]) Set(x T) {
 	if at := x.place().at; at > 0 {
 		heap.Fix(&q.items, at-1)
@@ -55,7 +52,7 @@ func (q *Queue[T]) Set(x T) {
 	heap.Push(&q.items, x)
 }
 
-// Remove takes x out if it stands in the queue. It takes logarithmic time.
+// Remove removes x, if queued, in logarithmic time.
 func (q *Queue[T]) Remove(x T) {
 	if at := x.place().at; at > 0 {
 		heap.Remove(&q.items, at-1)

@@ -1,7 +1,6 @@
-// Package immutable has collections that never change: what adds or removes returns a
-// new collection, which shares with the old one all but the few pieces it had to copy.
-// So a state machine can hand its present state to any goroutine, and the next change
-// costs what it changes, however much there is.
+// Package immutable provides persistent collections: an update returns a new collection
+// that shares most of its structure with the old one. A state machine can thus hand a
+// snapshot to any goroutine without copying it.
 //
-// All of it may be read from several goroutines at once.
+// All collections are safe for concurrent reads.
 package immutable

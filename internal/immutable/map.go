@@ -15,8 +15,8 @@ type Map[K comparable, V any] struct {
 	size int
 }
 
-// level is a level: slots in the order of the bits of the bitmap. Below the last
-// level, where hashes have no more bits, it is a plain list.
+// level is a trie node, with slots in bitmap order. Once the hash bits are exhausted it
+// is a plain list.
 type level[K comparable, V any] struct {
 	bitmap uint32
 	slots  []slot[K, V]
@@ -98,7 +98,7 @@ func Find[V any](m Map[string, V], hash uint64, key []byte) (v V, ok bool) {
 	return v, false
 }
 
-// Put returns the map with another value of a key.
+// Put returns a copy of the map with key set to v.
 func (m Map[K, V]) Put(hash uint64, key K, v V) Map[K, V] {
 	root, added := m.root.put(slot[K, V]{hash: hash, key: key, value: v}, 0)
 	if added {

@@ -35,7 +35,7 @@ func (s *Set[T]) Len() int {
 	return len(s.page)
 }
 
-// Page returns all elements, to be read only, if they are on one page; else nil.
+// Page returns the elements, read-only, if they are on one page, and otherwise nil.
 func (s *Set[T]) Page() []T { return s.page }
 
 // Pages calls fn with the elements in their order, some at a time, to be read only.
@@ -177,7 +177,7 @@ func (s Set[T]) change(elements []T, add bool) Set[T] {
 	return Set[T]{root: next[0]}
 }
 
-// change returns the nodes in whose place n was, with sorted elements more, or fewer.
+// change adds or removes sorted elements and returns the nodes that replace n.
 func (n *node[T]) change(elements []T, add bool) []*node[T] {
 	if n.kids == nil {
 		page := changed(n.page, elements, add)
@@ -235,7 +235,7 @@ func appendNode[T Ordered[T]](list []*node[T], n *node[T]) []*node[T] {
 	return append(list, n)
 }
 
-// changed returns a copy of a page with sorted elements more, or fewer.
+// changed returns a copy of a page with the sorted elements added or removed.
 func changed[T Ordered[T]](page, elements []T, add bool) []T {
 	size := len(page)
 	if add {

@@ -8,15 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// OpenDirect opens a file, a new one if there is none, that is written past the
-// page cache: each WriteAt is on the disk when it returns, and so is what is
-// needed to read it back (open(2), O_DIRECT and O_DSYNC). Where in the file and
-// in memory the bytes lie, and how many they are, must be multiples of 4 KiB,
-// which suits all disks. Not every file system can: some refuse to open, some
-// to write.
+// OpenDirect opens or creates a file with O_DIRECT and O_DSYNC (open(2)): each WriteAt
+// is durable on return, including the metadata needed to read it. Offset, length and
+// buffer address must be multiples of 4 KiB, which suits all disks. File systems
+// without direct I/O fail either the open or the write.
 //
-// Such a file may be read through other handles: what they had in the page
-// cache is dropped by each write.
+// Other handles may read the file: each write invalidates the cached pages.
 func (fs FS) OpenDirect(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|syscall.O_DIRECT|syscall.O_DSYNC, 0o666)
 	if err != nil {
@@ -25,8 +22,8 @@ func (fs FS) OpenDirect(name string, _ vfs.DiskWriteCategory) (vfs.File, error) 
 	return direct{f}, nil
 }
 
-// OpenDirectRead opens a file that is read past the page cache, neither using nor
-// filling it. The same must be multiples of 4 KiB.
+// OpenDirectRead opens a file for reads that bypass the page cache, aligned as for
+// OpenDirect.
 func (fs FS) OpenDirectRead(name string) (vfs.File, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
 	if err != nil {
@@ -61,7 +58,7 @@ func (f direct) Stat() (vfs.FileInfo, error) {
 	return info{i}, nil
 }
 
-// info is what a file is, for those who do not ask which device it lies on.
+// info is a vfs.FileInfo without a device id.
 type info struct{ os.FileInfo }
 
 func (info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }

@@ -1,4 +1,3 @@
-// Package osfs is the machine's own file system, as Pebble's vfs shows it,
-// with more: files that are written past the page cache, the removal of large ones
-// little by little, and writes that wait for room on a full disk.
+// Package osfs extends Pebble's vfs for the real file system with direct I/O, gradual
+// deletion of large files, and writes that wait for space on a full disk.
 package osfs

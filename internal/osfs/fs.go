@@ -17,5 +17,5 @@ var _ vfs.FS = FS{}
 // New returns the machine's file system.
 func New() FS { return FS{system{vfs.Default}, &reaper{}} }
 
-// Unwrap returns Pebble's file system, which this one is but for how it opens and removes files.
+// Unwrap returns the underlying Pebble file system.
 func (fs FS) Unwrap() vfs.FS { return fs.FS }

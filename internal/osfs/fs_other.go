@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// OpenReadWrite opens a file, a new one if there is none, that says so when it
-// cannot be given blocks; Pebble's does nothing then.
+// OpenReadWrite opens or creates a file whose Preallocate reports ENOSYS. Pebble's
+// would silently do nothing.
 func (fs FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.OpenReadWrite(name, c, opts...)
 	if err != nil {

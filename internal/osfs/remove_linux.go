@@ -7,14 +7,12 @@ import (
 	"time"
 )
 
-// Remove removes a file. Of a large one the name is gone on return and the blocks
-// are given back little by little afterwards: to free 64 MiB at once makes every
-// write on the disk wait for 10 to 40 ms, where the file system tells the disk what
-// it no longer needs.
+// Remove removes a file. A large one is unlinked at once and its blocks are freed
+// gradually: with discard enabled, freeing 64 MiB at once stalls all writes to the disk
+// for 10 to 40 ms.
 //
-// They are freed at once where others have the file, by another name or a handle,
-// which keep what is in it; where much waits to be freed; and on a disk that is
-// nearly full.
+// It is a plain unlink if the file has another name or handle, too many files are
+// queued, or the disk is nearly full.
 func (fs FS) Remove(name string) error {
 	f := fs.reaper.claim(name)
 	if err := fs.FS.Remove(name); err != nil || f == nil {
@@ -34,8 +32,7 @@ const (
 	freedPause = time.Millisecond
 	// maxDying is how many files wait to be freed.
 	maxDying = 64
-	// scarce is the part of a disk that is free when there is no time to lose: one
-	// in so many.
+	// With less than 1/scarce of the disk free, files are freed at once.
 	scarce = 16
 )
 
@@ -43,7 +40,7 @@ const (
 type reaper struct {
 	mu    sync.Mutex
 	dying []*os.File
-	busy  bool // a goroutine is at it
+	busy  bool // the goroutine is running
 }
 
 // claim opens a file that is worth freeing in pieces, nil for others.
@@ -57,12 +54,12 @@ func (r *reaper) claim(name string) *os.File {
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
-		return nil // to remove it says what is wrong, if that is anything
+		return nil // the removal will report any real error
 	}
 	return f
 }
 
-// add has a file freed whose name is gone.
+// add queues an unlinked file to be freed.
 func (r *reaper) add(f *os.File) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,9 +111,9 @@ func short(f *os.File) bool {
 	return err != nil || s.Bavail < s.Blocks/scarce
 }
 
-// unshared reports whether nobody else has a file: it has no other name, and is
-// not open elsewhere, or there would be no lease (fcntl(2), F_SETLEASE). One that
-// has no name cannot be opened any more.
+// unshared reports whether f is the last reference to its file: it has no links, so it
+// cannot be reopened, and a write lease is granted (fcntl(2), F_SETLEASE), so it is not
+// open elsewhere.
 func unshared(f *os.File) bool {
 	i, err := f.Stat()
 	if err != nil {

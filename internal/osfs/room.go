@@ -14,14 +14,13 @@ func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Insist returns a file system like fs, whose changes do not fail for want of room as
-// long as makeRoom is true, which may free some, or wait for it: they are then tried
-// again. It is asked by whoever writes, at the same time from several goroutines.
+// Insist wraps fs so that operations that fail for lack of space are retried while
+// makeRoom returns true. makeRoom may free space or wait; it is called concurrently on
+// the writers' goroutines.
 //
-// Only this finds out about all kinds of full disks. What statfs tells knows nothing
-// of quotas, and where nothing is ever written in place (btrfs, ZFS) even a write
-// into blocks that a file has may find no room. A sync is not tried again: what was
-// to be written may be lost by then.
+// Only a failed write detects every kind of full disk: statfs ignores quotas, and
+// copy-on-write file systems (btrfs, ZFS) need space even to overwrite. Syncs are not
+// retried, because the dirty data may already be lost.
 func Insist(fs vfs.FS, makeRoom func() bool) vfs.FS { return insistent{fs, makeRoom} }
 
 // InsistFile is Insist for an open file.

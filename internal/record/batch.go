@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Checks says against what Validate holds a batch.
+// Checks selects the optional rules of Validate.
 type Checks struct {
 	// MaxSize is the largest acceptable batch in bytes, header included; 0
 	// means any.
@@ -79,7 +79,7 @@ func one(b []byte) (Header, error) {
 	return ParseHeader(b)
 }
 
-// check holds the header against the rules that hold for every stored batch.
+// check applies the rules for every stored batch.
 func (h *Header) check() error {
 	switch {
 	case h.LastOffsetDelta < 0:
@@ -92,7 +92,7 @@ func (h *Header) check() error {
 	return nil
 }
 
-// checkProduced holds the header against the rules for clients.
+// checkProduced applies the rules for batches from clients.
 func (h *Header) checkProduced() error {
 	switch {
 	case h.Count == 0 || int64(h.Count) != int64(h.LastOffsetDelta)+1:

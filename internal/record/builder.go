@@ -15,8 +15,8 @@ type Builder struct {
 	// batch is room for the header, then the records.
 	batch   []byte
 	started bool
-	// sum is the checksum of the records up to summed: of a large batch it is taken
-	// little by little, while the bytes are at hand.
+	// sum is the checksum of the records up to summed, computed incrementally while they
+	// are in the CPU cache.
 	sum    uint32
 	summed int
 }
@@ -98,8 +98,8 @@ func (b *Builder) Count() int { return int(b.header.Count) }
 // Size returns the length of the batch in bytes if it were not compressed.
 func (b *Builder) Size() int { return max(HeaderSize, len(b.batch)) }
 
-// Batch returns the finished batch. One that is not compressed lies where it was
-// built, and is good until Reset; more may be added for a longer one.
+// Batch returns the finished batch. An uncompressed one aliases the builder's buffer
+// and is valid until Reset. More records may still be added.
 func (b *Builder) Batch() ([]byte, error) {
 	b.begin()
 	if b.header.Codec() != None {

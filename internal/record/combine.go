@@ -1,7 +1,7 @@
 package record
 
-// Checksums of much are taken part by part, each where its bytes were just made,
-// while they lie in that processor's cache, and put together by arithmetic.
+// Large checksums are computed in parts, each while its bytes are in the CPU cache, and
+// combined arithmetically.
 //
 // A CRC is a remainder of polynomials over GF(2). With c the value so far and s
 // that of n bytes alone (beginning with 0), the value over both is s plus c
@@ -35,8 +35,8 @@ func multiply(a, b uint32) (product uint32) {
 	return product
 }
 
-// Combine continues a CRC32C over n bytes whose own CRC32C is sum. It takes as long
-// as to sum up 5 KB.
+// Combine extends crc over n bytes whose own CRC32C is sum. It costs as much as
+// checksumming 5 KB.
 func Combine(crc, sum uint32, n int) uint32 {
 	for k := 0; n > 0 && crc != 0; k, n = k+1, n>>1 {
 		if n&1 != 0 {

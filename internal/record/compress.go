@@ -112,7 +112,7 @@ func newZstdEncoder(level zstd.EncoderLevel) func() *zstd.Encoder {
 	})
 }
 
-// DefaultLevel is the level that Kafka gives a codec that nobody gave one.
+// DefaultLevel returns Kafka's default compression level for the codec.
 func (c Codec) DefaultLevel() int32 {
 	switch c {
 	case Gzip:

@@ -1,5 +1,4 @@
-// Package record is the vocabulary at the bottom of the house: the identifiers
-// every floor shares, and the one canonical record and batch (the Kafka v2
-// record batch) with its header walk, validation, checksum,
-// compression and construction.
+// Package record defines the identifiers shared by all layers and the canonical record
+// batch (Kafka's v2 format): parsing, validation, checksums, compression and
+// construction.
 package record

@@ -79,8 +79,8 @@ type Header struct {
 	Count           int32
 }
 
-// ParseHeader reads the fixed part at the beginning of b and judges nothing
-// but its presence: ErrTruncated is the only error. It allocates nothing.
+// ParseHeader reads the fixed part at the start of b without validating it or
+// allocating. ErrTruncated is the only error.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) < HeaderSize {
 		return Header{}, ErrTruncated
@@ -147,12 +147,10 @@ func (h *Header) DeleteHorizon() bool { return h.Attributes&attrDeleteHorizon !=
 // HasProducer reports whether the batch came from an idempotent producer.
 func (h *Header) HasProducer() bool { return h.ProducerID != NoProducer }
 
-// LastSequence returns the sequence number of the last record; numbers go
-// round from MaxInt32 to 0.
+// LastSequence returns the last record's sequence number, wrapping from MaxInt32 to 0.
 func (h *Header) LastSequence() int32 { return AddSequence(h.BaseSequence, h.LastOffsetDelta) }
 
-// AddSequence returns the producer sequence n records after seq, both not
-// negative; numbers go round from MaxInt32 to 0.
+// AddSequence returns seq+n, wrapping from MaxInt32 to 0. Neither may be negative.
 func AddSequence(seq, n int32) int32 {
 	if seq > math.MaxInt32-n {
 		return n - (math.MaxInt32 - seq) - 1
@@ -165,8 +163,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // checksum returns the CRC-32C of a whole batch.
 func checksum(batch []byte) uint32 { return crc32.Checksum(batch[posAttr:], castagnoli) }
 
-// Sealed returns the part of a batch that its checksum covers, which is its end, and
-// that checksum, as CRC32C has it.
+// Sealed returns the suffix of a batch that its checksum covers, and the stored CRC32C.
 func Sealed(batch []byte) (b []byte, sum uint32) {
 	return batch[posAttr:], binary.BigEndian.Uint32(batch[posCRC:])
 }

@@ -10,8 +10,8 @@ const (
 	// of output: clients use windows of up to 8 MiB, `--long` ones more.
 	maxZstdWindow = 32 << 20
 
-	// sumStep is how many bytes of records Builder sums up at a time, while they lie
-	// in the processor's cache.
+	// sumStep is how many bytes Builder checksums at a time, while they are in the CPU
+	// cache.
 	sumStep = 16 << 10
 
 	// maxPooledBuffer is the largest decompression buffer that is kept for

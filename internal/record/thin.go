@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Thinning says what is to become of batches that log compaction passes over. It
-// is reused from batch to batch and is not safe for concurrent use.
+// Thinning removes records from batches for log compaction. It is reusable and not safe
+// for concurrent use.
 type Thinning struct {
-	// Keep reports whether a record stays. Its bytes are gone when it returns.
+	// Keep reports whether to keep a record, whose bytes are valid only during the call.
 	Keep func(*Record) bool
-	// Horizon, if not 0, is the time in ms from which on tombstones may be
-	// removed. It is noted in a batch that keeps one and has no such note yet
-	// (KIP-534); with Always in any batch that has none.
+	// Horizon, if not 0, is the time in ms from which tombstones may be removed
+	// (KIP-534). It is stored in a batch that has none yet and keeps a tombstone, or
+	// with Always in any batch that has none.
 	Horizon int64
 	Always  bool
 
@@ -21,12 +21,10 @@ type Thinning struct {
 	raw   []byte // of those that stay
 }
 
-// Thin makes of a valid batch one with fewer records and appends it to dst.
-// Base offset, last offset, producer and codec stay, so that nothing but gaps
-// within the batch shows; the largest timestamp is that of what is left. It
-// returns how many records are left; if there are none, or all of them without
-// a new note, nothing is appended and changed is true or false. Errors are
-// those of Records.
+// Thin appends a filtered copy of a valid batch to dst and returns how many records are
+// left. Base offset, last offset, producer and codec are preserved; the largest
+// timestamp is recomputed. Nothing is appended if no record is left, or if changed is
+// false. Errors are those of Records.
 func (t *Thinning) Thin(dst, batch []byte) (out []byte, left int, changed bool, err error) {
 	h, err := one(batch)
 	if err != nil {
@@ -80,8 +78,8 @@ func (t *Thinning) Thin(dst, batch []byte) (out []byte, left int, changed bool, 
 	return out, left, true, err
 }
 
-// AppendEmpty appends a batch that has the place of another, and no records: who reads on
-// from its offsets goes on behind them.
+// AppendEmpty appends an empty batch with the offset range of batch, so that a reader
+// advances past that range.
 func AppendEmpty(dst, batch []byte) ([]byte, error) {
 	h, err := one(batch)
 	if err != nil {

@@ -11,15 +11,15 @@ import (
 var ErrInvalid = errors.New("invalid regular expression")
 
 const (
-	// maxSteps is after how many steps a match is given up: a few milliseconds.
+	// maxSteps bounds the work of one match to a few milliseconds.
 	maxSteps = 1 << 17
-	// maxDepth bounds how deep look-arounds lie within each other.
+	// maxDepth bounds the nesting of look-arounds.
 	maxDepth = 8
 )
 
 // Expr is an expression, compiled once. It may be used from any goroutine.
 type Expr struct {
-	simple *regexp.Regexp // nil if that does not know the expression
+	simple *regexp.Regexp // nil if the expression needs look-around
 	looks  *program
 }
 

@@ -8,9 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// Run says where consecutive records of a partition lie. Given to AddRuns and
-// Import.Add, Pos and Len count within the data of the entry or the bytes
-// added.
+// Run locates consecutive records of a partition. For AddRuns and Import.Add, Pos is
+// relative to the entry's data or to the bytes added.
 type Run = segment.Run
 
 // RunFlags say what kind of records a run holds.
@@ -26,26 +25,25 @@ const (
 // AllLevels as a level means every priority level of a partition.
 const AllLevels uint8 = 0xff
 
-// Entry is an entry of a group's Raft log. Data is immutable from the moment
-// it is given to Append and may be shared with readers for as long as they
-// like; what Entries returns must not be changed either.
+// Entry is an entry of a group's Raft log. Data is immutable once passed to Append or
+// returned by Entries, and readers may retain it.
 type Entry struct {
 	Index record.Index
 	Term  record.Term
 	Kind  uint8 // Raft's entry type, not interpreted
 	Data  []byte
-	// Splices are parts of the data that lie elsewhere: it is put together in the
-	// log. They and Data are then immutable until Append's done is called. By then,
-	// unless with an error, Data has become the whole, as it lies in Chunk, which is
-	// held for the caller to release, and Splices is nil.
+	// Splices are parts of the data held in other buffers; the WAL assembles them. They
+	// and Data must not change until Append's done is called. On success Data is then
+	// the assembled entry inside Chunk, which the caller must release, and Splices is
+	// nil.
 	Splices []Splice
 	Chunk   *Chunk
 }
 
-// Splice is a part of an entry's data that lies elsewhere.
+// Splice is a part of an entry's data that is held in a separate buffer.
 type Splice = wal.Splice
 
-// Chunk is memory of the log. It is released by who was given it.
+// Chunk is a reference-counted WAL buffer. Its recipient must release it.
 type Chunk = wal.Chunk
 
 // Spliced returns the size of data with its splices, in bytes.
@@ -60,7 +58,7 @@ func (e *Entry) Whole() []byte { return wal.Join(make([]byte, 0, e.Size()), e.Da
 // HardState is what a Raft member must not forget.
 type HardState struct {
 	Term   record.Term
-	Vote   uint64 // Raft's id of who got it
+	Vote   uint64 // Raft id of the member voted for
 	Commit record.Index
 }
 
@@ -68,9 +66,8 @@ type HardState struct {
 type Append struct {
 	Group     record.ShardID
 	HardState *HardState // nil if unchanged
-	// Entries are consecutive. If the first one's index is not above the last
-	// of the log, the log's end from there on is replaced; it is never at or
-	// below an applied index.
+	// Entries are consecutive. They replace any existing entries from the first index
+	// on, which must be above the applied index.
 	Entries []Entry
 	// Sync asks for durability before done is called. Without it done only
 	// waits for the write.
@@ -87,8 +84,8 @@ type GroupCut struct {
 	Applied record.Index
 	Term    record.Term // of the entry Applied
 	Conf    []byte      // the members as of Applied, not interpreted
-	// Pages are those changed since the previous cut; for Import and Bootstrap
-	// all there are.
+	// Pages are those changed since the previous cut; all pages for Import and
+	// Bootstrap.
 	Pages []Page
 	// CompactTo is the last index that the Raft log may forget: at most
 	// Applied, less to keep entries for followers that lag.
@@ -112,7 +109,7 @@ const (
 	// DiskFull means that new records must be refused; settles, deletes, hard
 	// states and checkpoints still find room.
 	DiskFull
-	// Dead means that the store acknowledges nothing any more.
+	// Dead means that the store has failed and acknowledges no more writes.
 	Dead
 )
 
@@ -120,13 +117,12 @@ const (
 type Health struct {
 	State HealthState
 	Err   error // the cause when Dead
-	// Free and Total are the bytes of the file system as of the last look; 0
-	// if unknown.
+	// Free and Total are the file system's bytes at the last check; 0 if unknown.
 	Free, Total uint64
-	// FullBelow is how many bytes must be free for the disk not to be full.
+	// FullBelow is the free space in bytes below which the disk counts as full.
 	FullBelow uint64
-	// Debt is the bytes of files that ought to have been rewritten, as a share
-	// of what is allowed: from 1 on, appends of records must wait.
+	// Debt is the size of the files awaiting a rewrite, as a fraction of the limit. At 1
+	// or more, record appends must wait.
 	Debt float64
 }
 

@@ -7,21 +7,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// appending is a call of Append on its way through the lane.
+// appending is an Append call in progress.
 type appending struct {
 	s       *Store
 	batch   wal.Batch
 	entries []*entry // one per entry frame, in the order of the frames
-	spliced []*Entry // those of the caller's that have splices, in that order
+	spliced []*Entry // the caller's entries that have splices, in the same order
 	done    func(error)
 }
 
 var appendings = sync.Pool{New: func() any { return new(appending) }}
 
-// Append queues additions to the logs of groups and never blocks. They are in
-// the logs on return; done is called from Flush once they are durable (see
-// Append.Sync; one that asks is enough for all), in the order of Append. An
-// error is final: the store is dead.
+// Append queues additions to the groups' logs and never blocks. They are readable on
+// return. Flush calls done, in Append order, once they are written, and synced if any
+// of them sets Sync. An error is final: the store is dead.
 //
 // Appends of one group must not be concurrent.
 func (s *Store) Append(batch []Append, done func(error)) {
@@ -30,9 +29,9 @@ func (s *Store) Append(batch []Append, done func(error)) {
 	if a.batch.Done == nil {
 		a.batch.Done = a.finish // once, since it allocates
 	}
-	// What Raft has accepted cannot be refused any more, and a later frame of
-	// the group must not overtake it: so all of it may use the reserve, and
-	// Health turns records away earlier.
+	// Entries that Raft has accepted cannot be refused or overtaken by later frames of
+	// the group, so all may use the reserve. Health makes callers refuse records
+	// earlier.
 	a.batch.Reserve = true
 	a.batch.Sync = false
 	for i := range batch {
@@ -47,8 +46,8 @@ func (a *appending) add(in *Append) {
 	a.batch.Sync = a.batch.Sync || in.Sync
 	first := len(a.entries)
 	var bytes int64
-	// Entries stay for as long as the log has them, what they point to until it is
-	// written: in one piece the former would keep the latter in memory.
+	// Two allocations: entries live as long as the log has them, their data only until
+	// it is written. A single allocation would pin the data.
 	made, unwrittens := make([]entry, len(in.Entries)), make([]unwritten, len(in.Entries))
 	for i := range in.Entries {
 		e, m := &in.Entries[i], &made[i]
@@ -70,7 +69,7 @@ func (a *appending) add(in *Append) {
 	}
 	if in.HardState != nil {
 		l.hard = *in.HardState
-		// Behind the entries: the commit index may count on them.
+		// After the entries, because the commit index may refer to them.
 		a.batch.Frames = append(a.batch.Frames, wal.Frame{
 			Kind: wal.KindHardState, Group: in.Group, Index: l.compacted + 1,
 			Body: in.HardState.appendTo(make([]byte, 0, hardStateSize)),
@@ -83,8 +82,8 @@ func (a *appending) add(in *Append) {
 	a.s.stats.Appended.Add(uint64(bytes))
 }
 
-// joined makes an entry's data the whole that a frame has become. It is called
-// while the lane calls Done, when it still keeps all that it has just written.
+// joined points the entry's Data at the assembled frame. It must be called from the
+// lane's Done, while the lane still holds the chunk.
 func (e *Entry) joined(at wal.Position, f *wal.Frame) {
 	if !f.Chunk.Hold() {
 		panic("store: the log lets go of an entry before it has told of it")
@@ -123,12 +122,12 @@ func (a *appending) finish(pos []wal.Position, err error) {
 	}
 }
 
-// Flush writes what is queued and syncs it, calls what waits for that, and
-// reports whether there was anything.
+// Flush writes and syncs the queued appends, calls their callbacks, and reports whether
+// there were any.
 func (s *Store) Flush() bool {
 	some := s.lane.Flush()
 	if some {
-		s.rouseTail()
+		s.watchTail()
 	}
 	return some
 }

@@ -12,21 +12,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// ballast is a file that only holds room: removed when the disk is full, so
-// that a checkpoint can still be written, without which nothing is ever freed.
-// It lies beside the checkpoint, which may have a disk of its own. The WAL's pool
-// does the same for the log.
+// ballast is a file that reserves disk space. It is removed when the disk is full so
+// that a checkpoint can still be written; only checkpoints free files. It is in the
+// checkpoint's directory, which may be on its own disk. The WAL's pool does the same
+// for the log.
 type ballast struct {
 	mu sync.Mutex
-	// whole says that the file is there. spent says that it was given up and is not
-	// there again: the disk counts as full until then, whatever statfs says.
+	// whole is set while the file exists. spent is set from its removal until it is
+	// recreated; meanwhile the disk counts as full regardless of statfs.
 	whole, spent atomic.Bool
 }
 
 func (s *Store) ballastPath() string { return s.o.FS.PathJoin(s.stateDir(), ballastName) }
 
-// findBallast looks for the file of an earlier life, which commit e10f93a kept in the
-// data directory itself.
+// findBallast finds the file left by a previous run. Commit e10f93a kept it in the data
+// directory itself.
 func (s *Store) findBallast() error {
 	old := s.o.FS.PathJoin(s.o.Dir, ballastName)
 	if _, err := s.o.FS.Stat(old); err == nil {
@@ -41,9 +41,9 @@ func (s *Store) findBallast() error {
 	return nil
 }
 
-// fillBallast makes the file, if it is not there and the disk has room for it and as
-// much beside it. Where the file system does not say what room it has, as one in
-// memory, there is no ballast. That there is no room is no error.
+// fillBallast creates a missing ballast file if twice its size is free. A file system
+// that does not report free space, such as an in-memory one, gets none. Lack of space
+// is not an error.
 func (s *Store) fillBallast() error {
 	b := &s.ballast
 	b.mu.Lock()
@@ -69,7 +69,7 @@ func (s *Store) fillBallast() error {
 	return nil
 }
 
-// dropBallast gives the room back and reports whether there was any.
+// dropBallast removes the ballast file and reports whether that freed space.
 func (s *Store) dropBallast() bool {
 	b := &s.ballast
 	b.mu.Lock()
@@ -82,6 +82,6 @@ func (s *Store) dropBallast() bool {
 		return false
 	}
 	b.spent.Store(true)
-	s.wakeRewriter() // who puts it back
+	s.wakeRewriter() // it recreates the ballast
 	return true
 }

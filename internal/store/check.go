@@ -7,8 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// probeName is a file that is made, and removed, to see whether a folder can be
-// written.
+// probeName is a temporary file that tests whether a directory is writable.
 const probeName = "PROBE"
 
 // Check returns the error with which Open would refuse the data directory at once:
@@ -26,7 +25,7 @@ func Check(fs vfs.FS, dir string) error {
 		return dirError(dir, err)
 	}
 	if _, err := fs.Stat(fs.PathJoin(dir, lockName)); oserror.IsNotExist(err) {
-		return nil // nothing has been opened there
+		return nil // the directory was never opened
 	}
 	lock, err := lockDir(fs, dir)
 	if err != nil {
@@ -41,8 +40,8 @@ func Check(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// checkParent finds out whether a directory could be made, by making the first one of
-// its path that is missing.
+// checkParent tests whether dir can be created, by creating and removing the first
+// missing directory of its path.
 func checkParent(fs vfs.FS, dir string) error {
 	first := dir
 	for up := fs.PathDir(first); up != first; up = fs.PathDir(first) {

@@ -14,10 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// NeedsCheckpoint reports whether the log has grown enough since the last
-// checkpoint, or enough can be freed by one: anything at all once the disk is
-// full. Compaction asks for one too, since it goes only so far as a checkpoint
-// does.
+// NeedsCheckpoint reports whether the log has grown enough since the last checkpoint,
+// or a checkpoint would free enough space (any, on a full disk). Compaction also
+// requests one, because it only processes checkpointed records.
 func (s *Store) NeedsCheckpoint() bool {
 	if s.since.bytes.Load() >= s.o.CheckpointBytes || s.since.entries.Load() >= checkpointEntries ||
 		s.since.runs.Load() >= checkpointRuns || s.since.compact.Load() {
@@ -27,11 +26,11 @@ func (s *Store) NeedsCheckpoint() bool {
 	return dead >= deadBytes || dead > 0 && s.room() == DiskFull
 }
 
-// Checkpoint makes the cuts durable, all or none, compacts the logs and frees
-// files. It blocks on the disk and runs beside everything but itself, Import's
-// Commit and Bootstrap, for which it waits. An error that does not wrap ErrDead,
-// for want of room on the disk above all, leaves everything as it was: the same
-// cuts, or later ones that hold their pages too, are to be tried again.
+// Checkpoint atomically makes the cuts durable, compacts the logs and frees files. It
+// blocks on the disk. It is serialized with itself, Import.Commit and Bootstrap, and
+// concurrent with everything else. An error that does not wrap ErrDead (typically a
+// full disk) changes nothing; the caller must retry with the same cuts, or later ones
+// that include their pages.
 func (s *Store) Checkpoint(cuts []GroupCut) error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
@@ -59,24 +58,24 @@ func (s *Store) Checkpoint(cuts []GroupCut) error {
 	return nil
 }
 
-// cut is a checkpoint in the making.
+// cut is a checkpoint in progress.
 type cut struct {
 	checkpoint.Cut
 	groups  map[record.ShardID]checkpoint.Group // after the cut
 	sealed  []wal.FileInfo
-	free    []wal.FileNum // WAL files to give back
+	free    []wal.FileNum // WAL files to recycle
 	removed []*file       // files to forget
 }
 
-// pending is what the next checkpoint says beside the cuts. It outlives a
-// checkpoint that could not be written.
+// pending holds the store's own changes for the next checkpoint. It survives a failed
+// one.
 type pending struct {
 	files      map[checkpoint.FileID]checkpoint.File
 	partitions map[record.PartitionID]checkpoint.Partition
 	forgotten  []record.PartitionID
 	stale      []*segment.Index // versions that the checkpoint makes obsolete
-	// unnamed says that indexes were written whose names are not durable yet,
-	// perhaps by a checkpoint that has failed since.
+	// unnamed is set while new index files still need a directory sync, possibly from a
+	// failed checkpoint.
 	unnamed bool
 }
 
@@ -86,9 +85,9 @@ func (p *pending) clear() {
 	p.forgotten, p.stale = nil, nil
 }
 
-// newCut works out what a checkpoint says and writes the run indexes that it
-// counts on. With reset, the cuts replace the groups' whole state, and frames
-// before that position no longer count.
+// newCut builds a checkpoint and writes the run indexes that it needs. With reset, the
+// cuts replace the groups' whole state, and their frames before that position are
+// ignored.
 func (s *Store) newCut(cuts []GroupCut, reset *wal.Position) (*cut, error) {
 	c := &cut{groups: maps.Clone(s.durable)}
 	for i := range cuts {
@@ -99,7 +98,7 @@ func (s *Store) newCut(cuts []GroupCut, reset *wal.Position) (*cut, error) {
 		c.Groups = append(c.Groups, gc)
 		c.groups[gc.ID] = gc.Group
 	}
-	active := s.lane.Active() // before the look at the sealed ones: none may be missed
+	active := s.lane.Active() // read before Sealed, so that no file is missed
 	c.sealed = s.lane.Sealed()
 	c.WALFrom = uint64(c.walFrom(active))
 	c.NextSegment = s.nextSegment.Load()
@@ -139,7 +138,7 @@ func (s *Store) groupCut(in *GroupCut, reset *wal.Position) (checkpoint.GroupCut
 	return out, nil
 }
 
-// reached tells how far the log is durable.
+// reached returns the durable end of the log.
 func (s *Store) reached() checkpoint.End {
 	at := s.lane.End()
 	return checkpoint.End{File: uint64(at.File), Offset: at.Offset}
@@ -177,9 +176,9 @@ func (c *cut) applied(f *wal.FileInfo) bool {
 	return true
 }
 
-// writeIndexes writes the indexes of all WAL files with runs that no durable
-// index has. The newest file comes first: while apply goes on, what a later
-// index has of a partition is then never without what precedes it.
+// writeIndexes writes the index of every WAL file that has runs not yet durably
+// indexed. It starts with the newest file, so that each partition's indexed runs form a
+// prefix even though apply keeps adding runs.
 func (s *Store) writeIndexes(c *cut) error {
 	for _, f := range slices.Backward(s.files.all()) {
 		if f.level > 0 || f.isFinal() {
@@ -187,8 +186,7 @@ func (s *Store) writeIndexes(c *cut) error {
 		}
 		i, sealed := slices.BinarySearchFunc(c.sealed, wal.FileNum(f.num), func(w wal.FileInfo, n wal.FileNum) int { return cmp.Compare(w.Num, n) })
 		final := sealed && c.applied(&c.sealed[i])
-		// Before the look at the runs: what is added meanwhile makes it dirty
-		// again.
+		// Clear the flag first: runs added from now on set it again.
 		dirty := f.dirty.Swap(false)
 		if f.spans.Load() == 0 || !dirty && !final {
 			continue
@@ -281,7 +279,7 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 	}
 }
 
-// settlePartitions takes over the floors and drops that the cut covers.
+// settlePartitions adds the floors and drops that the cut covers to the checkpoint.
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })
@@ -297,12 +295,12 @@ func (s *Store) settlePartitions(c *cut) {
 	}
 }
 
-// gather lists what the checkpoint says of files and partitions, and what
-// nothing wants any more.
+// gather adds the pending file and partition records to the cut, and lists the files to
+// free.
 func (s *Store) gather(c *cut) {
 	for _, f := range s.files.all() {
-		// A WAL file may still serve the Raft log; as a segment it is done with
-		// once no more runs can come.
+		// A WAL file stops being a segment once it can get no more runs, although the
+		// Raft log may still need it.
 		if f.spans.Load() == 0 && (f.isFinal() || f.num < c.WALFrom) {
 			c.removed = append(c.removed, f)
 			c.Removed = append(c.Removed, f.id())
@@ -330,7 +328,7 @@ func (s *Store) gather(c *cut) {
 	}
 }
 
-// commit makes a cut durable and takes its consequences.
+// commit makes a cut durable, then compacts the logs and frees files.
 func (s *Store) commit(c *cut) error {
 	if err := s.roomFor(&c.Cut); err != nil {
 		return err
@@ -369,8 +367,8 @@ func (s *Store) commit(c *cut) error {
 	return nil
 }
 
-// discard forgets a file that the checkpoint no longer has, and removes what
-// is not the lane's. What cannot be removed is left to the next start.
+// discard forgets a file that the checkpoint no longer lists, and removes its index and
+// any level 1 data. Failed removals are left to the next start.
 func (s *Store) discard(f *file) {
 	s.files.remove(f.id())
 	s.pieces.forget(f)
@@ -394,9 +392,9 @@ func (s *Store) removeIndex(x *segment.Index) {
 	_ = s.o.FS.Remove(x.Path)
 }
 
-// oldestInMemory returns the oldest WAL file whose runs stay in memory, with its
-// records. Those of older files are found through their indexes, also where the
-// records are in memory: runs of small batches take as much room as these.
+// oldestInMemory returns the oldest WAL file whose runs and records are kept in memory.
+// Older runs are looked up in the indexes even if their records are cached, because for
+// small batches the runs take as much memory as the records.
 func (s *Store) oldestInMemory() wal.FileNum {
 	if s.lane == nil { // not open yet
 		return 0
@@ -405,8 +403,8 @@ func (s *Store) oldestInMemory() wal.FileNum {
 	return oldest
 }
 
-// shedRuns lets go of the runs in memory whose index is final and whose
-// records have left memory.
+// shedRuns frees the in-memory runs whose index is final and whose records have been
+// evicted.
 func (s *Store) shedRuns() {
 	oldest := s.oldestInMemory()
 	for _, f := range s.files.all() {

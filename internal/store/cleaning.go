@@ -12,38 +12,37 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// cleaning is the compaction of a partition under way. It goes in rounds. A
-// round first reads what is dirty and notes the last offset of each key, until
-// the memory for keys is full; then it rewrites the partition up to there, from
-// its beginning, without the records that were replaced. Between its steps the
-// partition may be rewritten otherwise, trimmed or dropped.
+// cleaning is a partition's compaction in progress. Each round scans dirty records for
+// the last offset of each key until the key map is full, then rewrites the partition
+// from its start to that point without the superseded records. Between steps the
+// partition may be rewritten, trimmed or dropped.
 type cleaning struct {
 	s   *Store
 	p   *partition
 	how Compaction
-	// A round compacts what is dirty in [from, upto), and what lies below is held
-	// against it; the last one ends at until.
+	// A round collects the keys in [from, upto) and filters everything below upto with
+	// them. The last round ends at until.
 	from, upto, until record.Offset
 
 	keys keyMap
-	// at is where reading goes on; once it is at upto, rewriting goes on at next.
+	// at is the next offset to scan. Once it reaches upto, next is the next to rewrite.
 	at, next record.Offset
-	some     bool // keys were noted
-	// open are the producers that have written data since their last marker,
-	// begun those as of next.
+	some     bool // the round has scanned a batch
+	// open holds the producers with data since their last marker; begun is its value at
+	// next.
 	open, begun map[int64]bool
 
 	thin    record.Thinning
-	horizon int64 // when tombstones that are compacted now may go
-	expired bool  // the tombstones of the batch at hand may go
-	marking bool  // the batch at hand is a marker, which stays
+	horizon int64 // delete horizon for tombstones first compacted now
+	expired bool  // the current batch's delete horizon has passed
+	marking bool  // the current batch is a marker to keep
 	buf     []byte
 }
 
 func newCleaning(s *Store, d *dirt, how *Compaction) *cleaning {
 	c := &cleaning{s: s, p: d.p, how: *how, until: d.upto}
 	c.thin.Keep = c.keep
-	// Readers have all of the time from now on, whatever log time says.
+	// Give readers the full retention from now, even if log time lags.
 	now := max(s.o.Clock.Now().UnixMilli(), int64(how.At), 1)
 	c.horizon = now + min(how.DeleteRetention, math.MaxInt64-now)
 	c.begin(d.from)
@@ -57,8 +56,8 @@ func (c *cleaning) begin(from record.Offset) {
 	c.keys.reset(int64(c.until-from), c.s.o.CompactionBytes)
 }
 
-// step reads on, begins a job, or ends a round or all; it reports false once
-// there is nothing to do.
+// step scans more keys, starts a job, or ends the round or the compaction. It reports
+// false if it cannot make progress.
 func (c *cleaning) step(budget int) (bool, error) {
 	if !c.p.stillWanted() {
 		c.s.cleaning = nil
@@ -86,7 +85,7 @@ func (c *cleaning) step(budget int) (bool, error) {
 	return true, nil
 }
 
-// read notes the keys of some batches.
+// read adds the keys of the next batches to the key map.
 func (c *cleaning) read(budget int) error {
 	res := Result{Lasting: true, own: true}
 	defer res.Release()
@@ -104,8 +103,8 @@ func (c *cleaning) read(budget int) error {
 			c.some = true
 			return err
 		}
-		// The round ends before this batch. What was noted of it is true all the
-		// same. A batch that does not even fit alone is passed over; see wide.
+		// End the round before this batch; the keys already added remain valid. A batch
+		// too large for an empty map is skipped; see wide.
 		if c.upto = h.BaseOffset; !c.some {
 			c.upto = h.LastOffset() + 1
 		}
@@ -114,7 +113,7 @@ func (c *cleaning) read(budget int) error {
 	})
 }
 
-// note takes down the keys of a batch and reports whether they fit.
+// note adds a batch's keys to the key map and reports whether all fit.
 func (c *cleaning) note(h *record.Header, records []byte) (fits bool, err error) {
 	if h.Control() || c.aborted(h) {
 		return true, nil
@@ -135,8 +134,8 @@ func (c *cleaning) aborted(h *record.Header) bool {
 	return h.Transactional() && c.how.Aborted != nil && c.how.Aborted(h.ProducerID, h.BaseOffset)
 }
 
-// unlessUnreadable passes over batches that cannot be read: nobody looks inside
-// before they are stored (docs/adr, "decompression"), and they stay as they are.
+// unlessUnreadable ignores errors from unparsable batches. Records are not validated on
+// produce (ADR 3), so such batches are kept unchanged.
 func unlessUnreadable(err error) error {
 	if errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrTooLarge) {
 		return nil
@@ -144,15 +143,14 @@ func unlessUnreadable(err error) error {
 	return err
 }
 
-// keep decides on a record. One without a key cannot be told from others, and
-// goes, as in Kafka.
+// keep reports whether a record survives. Records without a key are removed, as in
+// Kafka.
 func (c *cleaning) keep(r *record.Record) bool {
 	return c.marking || r.Key != nil && (r.Value != nil || !c.expired) && !c.keys.superseded(r.Key, r.Offset)
 }
 
-// batch decides on a batch whose first offset is base: what is left of it, nil
-// if nothing is, and whether that is less or other than it was. The result is
-// valid until the next call.
+// batch compacts a batch whose first offset is base. It returns the remainder (nil if
+// empty), valid until the next call, and whether the batch changed.
 func (c *cleaning) batch(b []byte, base record.Offset) (left []byte, changed bool, err error) {
 	record.SetBaseOffset(b, base)
 	h, err := record.ParseHeader(b)
@@ -178,9 +176,8 @@ func (c *cleaning) batch(b []byte, base record.Offset) (left []byte, changed boo
 	return c.thinned(b)
 }
 
-// wide reports whether a batch may have had more keys than there is memory for.
-// Then older records of those that were left out are still there, and its
-// tombstones must never go.
+// wide reports whether a batch may have more keys than the key map holds. Older records
+// of the omitted keys then remain, so its tombstones must never be removed.
 func (c *cleaning) wide(h *record.Header) bool {
 	return int64(h.LastOffsetDelta) >= keysIn(c.s.o.CompactionBytes)
 }
@@ -199,10 +196,10 @@ func (c *cleaning) thinned(b []byte) (left []byte, changed bool, err error) {
 	return out, true, nil
 }
 
-// marker decides on a transaction's marker. That of a commit goes once the
-// transaction has no other record left and readers have had their time. That of
-// an abort stays as long as the log says that the transaction was aborted:
-// without it readers would take the producer's next one for a part of that.
+// marker compacts a transaction marker. A commit marker is removed once its transaction
+// has no records left and its delete horizon has passed. An abort marker stays while
+// the transaction is listed as aborted; without it, readers would discard the
+// producer's next transaction too.
 func (c *cleaning) marker(b []byte, h *record.Header) (left []byte, changed bool, err error) {
 	data := c.open[h.ProducerID]
 	delete(c.open, h.ProducerID)
@@ -224,7 +221,7 @@ func (c *cleaning) marker(b []byte, h *record.Header) (left []byte, changed bool
 	return c.thinned(b)
 }
 
-// newJob makes a job of the next piece of the partition, nil if all is done.
+// newJob returns a job for the next part of the partition, or nil at the end of the round.
 func (c *cleaning) newJob() *job {
 	if c.next >= c.upto {
 		return nil
@@ -236,9 +233,8 @@ func (c *cleaning) newJob() *job {
 	return j
 }
 
-// chunk takes up the spans from next on, as many as go into one job. A job
-// begins dry: it only reads, until it finds something to remove. So what needs
-// no compaction costs no write.
+// chunk selects the job's spans, starting at next. A job starts as a dry run and writes
+// only once it finds something to remove, so clean data costs no write.
 func (j *job) chunk() {
 	c := j.clean
 	j.keys, j.spans, j.cuts, j.cur, j.mem = j.all, nil, nil, nil, nil
@@ -275,7 +271,7 @@ func (j *job) chunk() {
 // passed notes that a job is done.
 func (c *cleaning) passed(j *job) { c.next, c.begun = j.hi, c.open }
 
-// thin moves what compaction leaves of a window's runs.
+// thin compacts and writes a window's runs.
 func (j *job) thin(w *window) error {
 	for i := range w.items {
 		it := &w.items[i]
@@ -283,7 +279,7 @@ func (j *job) thin(w *window) error {
 			return err
 		} else if changed && j.dry {
 			j.dry = false
-			j.chunk() // once more from the beginning, and writing this time
+			j.chunk() // start over, writing this time
 			return nil
 		}
 	}
@@ -293,10 +289,10 @@ func (j *job) thin(w *window) error {
 	return nil
 }
 
-// thinRun moves what is left of a run, as runs without gaps, and reports whether
-// that is less.
+// thinRun writes a run's surviving batches as gapless runs and reports whether anything
+// changed.
 func (j *job) thinRun(it *item, body []byte) (changed bool, err error) {
-	run := it.run // what is left since the last gap
+	run := it.run // the output run since the last gap
 	run.Len = 0
 	for base := it.run.Base; len(body) > 0; {
 		n, last, err := batchAt(body, base)
@@ -328,7 +324,7 @@ func (j *job) thinRun(it *item, body []byte) (changed bool, err error) {
 	return changed, nil
 }
 
-// toOwn makes sure that there is an output for one partition.
+// toOwn opens the single-partition output if needed.
 func (j *job) toOwn() (err error) {
 	if j.single == nil {
 		j.single, err = j.s.newOutput()
@@ -355,7 +351,7 @@ func (o *output) extend(run *Run, it *item, batch []byte, base, last record.Offs
 	return nil
 }
 
-// put adds the run to the index of the output, if there is something in it.
+// put adds a non-empty run to the output's index.
 func (j *job) put(run *Run) {
 	if run.Len > 0 {
 		j.single.index.Add(run)
@@ -363,8 +359,7 @@ func (j *job) put(run *Run) {
 	}
 }
 
-// install puts what the job has written in the place of what it has read;
-// s.cutting is held.
+// install replaces the job's input spans with its output; s.cutting is held.
 func (j *job) install() {
 	s, c := j.s, j.clean
 	spans := []span{}
@@ -384,18 +379,18 @@ func (j *job) install() {
 	s.since.dead.Add(gone)
 }
 
-// moved notes that level 0 runs of a partition lie in a file no more; s.cutting
+// moved records that a partition's runs (priority level 0) have left a file; s.cutting
 // is held.
 func (s *Store) moved(p record.PartitionID, g *gap) {
 	f := g.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// A copy, since the old list may be part of a checkpoint in the making.
+	// Copy, because a checkpoint in progress may hold the old list.
 	list := slices.DeleteFunc(slices.Clone(f.info.Moved), func(m checkpoint.Moved) bool {
 		return m.Partition == p && m.Level == 0 && m.From >= g.from && m.Below <= g.below
 	})
 	f.info.Moved = append(list, checkpoint.Moved{Partition: p, From: g.from, Below: g.below})
-	if f.info.Gen > 0 { // else no checkpoint knows the file
+	if f.info.Gen > 0 { // otherwise no checkpoint lists the file
 		s.pending.files[f.id()] = f.info
 	}
 }

@@ -19,21 +19,21 @@ type Compaction struct {
 	Below, Overdue record.Offset
 	// At is the log time at which that was decided.
 	At record.LogTime
-	// DirtyPermille is the share of uncompacted bytes from which on it is worth
-	// while, in thousandths.
+	// DirtyPermille is the share of uncompacted bytes that triggers compaction, in
+	// thousandths.
 	DirtyPermille int32
-	// DeleteRetention is how long a tombstone, or the marker of a transaction that
-	// has left nothing else, stays once it was compacted the first time, in ms.
+	// DeleteRetention is how long a tombstone, or the marker of an emptied transaction,
+	// is kept after its first compaction, in ms.
 	DeleteRetention int64
-	// Aborted reports whether what a producer wrote in a transaction at an offset
-	// below Below was aborted. It is called from any goroutine.
+	// Aborted reports whether a producer's transactional record at an offset below Below
+	// was aborted. It must be safe for concurrent use.
 	Aborted func(producer int64, o record.Offset) bool
 }
 
-// SetCompaction says, from apply of entry i of group g, how a partition is
-// compacted from now on; nil: it is not. It takes effect with the first
-// checkpoint that covers i, so that what has replaced a record is never less
-// durable than its removal. i is 0 for what a checkpoint has restored.
+// SetCompaction sets how a partition is compacted, as of entry i of group g; nil
+// disables compaction. It takes effect with the first checkpoint that covers i, so that
+// a record's replacement is durable before its removal. i is 0 when restoring a
+// checkpoint.
 func (s *Store) SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *Compaction) {
 	part := s.partitions.make(p)
 	s.partitions.compact(part, c != nil)
@@ -51,9 +51,8 @@ func (s *Store) SetCompaction(g record.ShardID, i record.Index, p record.Partiti
 	}
 }
 
-// SetEnd says that the offsets of a partition below next were given away, also
-// if the last records before it have been compacted away where this node got
-// its data from.
+// SetEnd records that a partition's offsets below next are assigned, even if the member
+// that supplied the data had compacted the last of them away.
 func (s *Store) SetEnd(p record.PartitionID, next record.Offset) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -61,7 +60,7 @@ func (s *Store) SetEnd(p record.PartitionID, next record.Offset) {
 	part.next = max(part.next, next)
 }
 
-// compact notes whether compaction looks after a partition.
+// compact adds a partition to the compacted set, or removes it.
 func (t *partitionTable) compact(p *partition, yes bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +71,7 @@ func (t *partitionTable) compact(p *partition, yes bool) {
 	}
 }
 
-// toCompact returns the partitions that compaction looks after.
+// toCompact returns the partitions with compaction enabled, ordered by id.
 func (t *partitionTable) toCompact() []*partition {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -84,14 +83,13 @@ func (t *partitionTable) toCompact() []*partition {
 	return ps
 }
 
-// compaction is what a partition knows of its compaction: how it is to be done,
-// as apply has set it and as checkpoints cover it (see floor), and how far it
-// was done.
+// compaction holds a partition's compaction settings, both applied and checkpointed
+// (see floor), and its progress.
 type compaction struct {
 	now, old, durable       *Compaction
 	nowAt, oldAt, durableAt record.Index
 	cleaned                 record.Offset
-	// broken says that damage was met; it would be met again.
+	// broken is set after damage was found, which a retry would hit again.
 	broken bool
 }
 
@@ -109,7 +107,8 @@ func (c *compaction) put(i record.Index, v *Compaction) {
 	c.now, c.nowAt = v, i
 }
 
-// cut takes over what a cut at index i covers and reports whether that is all.
+// cut makes the settings covered by a cut at index i durable and reports whether they are the
+// latest.
 func (c *compaction) cut(i record.Index) bool {
 	switch {
 	case c.nowAt <= i:
@@ -121,15 +120,15 @@ func (c *compaction) cut(i record.Index) bool {
 	return c.durable == c.now
 }
 
-// dirt is what of a partition can be compacted, in bytes of records.
+// dirt describes the compactable range of a partition.
 type dirt struct {
 	p          *partition
 	from, upto record.Offset // not compacted yet
-	share      float64       // of that
+	share      float64       // dirty bytes as a fraction of all bytes below upto
 	overdue    bool
 }
 
-// due reports whether it is worth while.
+// due reports whether compaction should run.
 func (d *dirt) due(c *Compaction) bool {
 	return d.from < d.upto && (d.overdue || d.share > float64(c.DirtyPermille)/1000)
 }
@@ -184,8 +183,7 @@ func (s *span) share(from, upto record.Offset) float64 {
 	return float64(s.bytes) * float64(n) / float64(s.last+1-s.first)
 }
 
-// compactionWaits reports whether the partition would be compacted if only a
-// checkpoint covered what apply has allowed.
+// compactionWaits reports whether compaction is due and only waits for a checkpoint.
 func (p *partition) compactionWaits() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -218,8 +216,8 @@ func (s *Store) dirtiest() (best dirt, how Compaction, ok bool) {
 	return best, how, ok
 }
 
-// clean takes compaction one step further, within about budget bytes, or begins
-// a job that does, and reports whether there was anything to do.
+// clean runs one compaction step of about budget bytes, or starts a job, and reports
+// whether there was work.
 func (s *Store) clean(budget int) (bool, error) {
 	if s.cleaning == nil {
 		d, how, ok := s.dirtiest()
@@ -236,8 +234,8 @@ func (s *Store) clean(budget int) (bool, error) {
 	return did, nil
 }
 
-// giveUp ends a compaction because of an error. It returns true without one if
-// that was for something that the next look knows.
+// giveUp ends a compaction after an error. It returns true, nil if the partition merely
+// changed concurrently, so that the caller plans again.
 func (s *Store) giveUp(c *cleaning, err error) (bool, error) {
 	s.cleaning = nil
 	switch {
@@ -251,16 +249,15 @@ func (s *Store) giveUp(c *cleaning, err error) (bool, error) {
 	return false, fmt.Errorf("compacting partition %d: %w", c.p.id, err)
 }
 
-// stillWanted reports whether the partition is to be compacted, now that work on
-// it has begun.
+// stillWanted reports whether a compaction in progress should continue.
 func (p *partition) stillWanted() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.compaction.now != nil && !p.drop.dropped
 }
 
-// cleaned notes that the partition was compacted below an offset. A checkpoint
-// makes that last and frees what it has left behind.
+// cleaned records that the partition is compacted below an offset, and requests a
+// checkpoint to persist that and free the old files.
 func (s *Store) cleaned(p *partition, below record.Offset) {
 	p.mu.Lock()
 	p.compaction.cleaned = max(p.compaction.cleaned, below)
@@ -273,8 +270,8 @@ func (s *Store) cleaned(p *partition, below record.Offset) {
 	s.since.compact.Store(true)
 }
 
-// leaves reports whether runs at hi or above would stay in a file whose index is
-// final. Nothing says so of single runs there: they are moved all or none.
+// leaves reports whether hi splits a span in a file whose index is final. Such a span
+// can only be moved whole.
 func (p *partition) leaves(hi record.Offset) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -283,14 +280,14 @@ func (p *partition) leaves(hi record.Offset) bool {
 	return i < len(c.spans) && c.spans[i].first < hi && c.spans[i].file.isFinal()
 }
 
-// gap is where a file has no run of a partition any more.
+// gap is an offset range of a partition that has been moved out of a file.
 type gap struct {
 	f           *file
 	from, below record.Offset
 }
 
-// compacted puts spans in the place of the level 0 runs from lo to below hi, and
-// returns where those lay.
+// compacted replaces the runs of priority level 0 in [lo, hi) with spans, and returns
+// the gaps left in the old files.
 func (p *partition) compacted(lo, hi record.Offset, spans []span) (gaps []gap) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -300,7 +297,7 @@ func (p *partition) compacted(lo, hi record.Offset, spans []span) (gaps []gap) {
 	c := p.makeChain(0)
 	low := max(p.floor.durable, c.floor.durable)
 	kept := c.spans[:0:0]
-	ends := map[*file]record.Offset{} // of what stays in a file below
+	ends := map[*file]record.Offset{} // per file, the end of the last span kept
 	for _, s := range c.spans {
 		switch {
 		case s.last < lo || s.first >= hi:

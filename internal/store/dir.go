@@ -57,8 +57,8 @@ func lockDir(files vfs.FS, dir string) (io.Closer, error) {
 	if err == nil {
 		return lock, nil
 	}
-	// A file that cannot be made is an error with its path; a lock that is held is one
-	// without, of another kind on every system.
+	// Failing to create the file gives a PathError. A held lock gives some other,
+	// system-specific error.
 	var path *fs.PathError
 	if !errors.As(err, &path) && !errors.Is(err, syscall.EROFS) {
 		return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
@@ -66,8 +66,7 @@ func lockDir(files vfs.FS, dir string) (io.Closer, error) {
 	return nil, dirError(dir, err)
 }
 
-// dirError names the directory, and says when the reason is that it cannot be
-// written.
+// dirError adds the directory to err, and ErrReadOnly if it is not writable.
 func dirError(dir string, err error) error {
 	if errors.Is(err, syscall.EROFS) || oserror.IsPermission(err) {
 		return fmt.Errorf("%s: %w: %w", dir, ErrReadOnly, err)
@@ -84,11 +83,11 @@ func makeDirs(o *Options) error {
 	return syncDir(o.FS, o.Dir)
 }
 
-// makePath makes a directory and those above it that are missing, and makes the names of
-// these durable. Others above are not touched: they may be of a kind that cannot be
-// synced (autofs, squashfs), or not this user's to open.
+// makePath creates dir and its missing parents, and syncs the new directory entries.
+// Other ancestors are not touched: they may not support sync (autofs, squashfs) or be
+// unreadable to this user.
 func makePath(fs vfs.FS, dir string) error {
-	var above []string // of those that are made
+	var above []string // parents of the new directories
 	for at := dir; ; at = fs.PathDir(at) {
 		if _, err := fs.Stat(at); err == nil || fs.PathDir(at) == at {
 			break
@@ -161,8 +160,8 @@ func checkFormat(o *Options) error {
 }
 
 func writeFormat(o *Options, path string) error {
-	// Whoever made the directory, and those above it, may have ended before their names
-	// were durable. That is only likely for the last ones, so it is no condition.
+	// The process that created the path may have exited without syncing it. That is
+	// likely only for the last components, so errors are ignored.
 	for at, up := o.Dir, o.FS.PathDir(o.Dir); up != at; at, up = up, o.FS.PathDir(up) {
 		_ = syncDir(o.FS, up)
 	}

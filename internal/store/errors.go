@@ -10,9 +10,9 @@ var (
 	ErrLocked = errors.New("the data directory is in use by another process")
 	// ErrReadOnly reports that the data directory cannot be written.
 	ErrReadOnly = errors.New("the data directory cannot be written")
-	// ErrNewerFormat is what every NewerFormatError is.
+	// ErrNewerFormat matches every NewerFormatError.
 	ErrNewerFormat = errors.New("the data directory was written by a newer version")
-	// ErrDamaged is what every DamageError is.
+	// ErrDamaged matches every DamageError.
 	ErrDamaged = errors.New("stored data is damaged")
 	// ErrDead reports that a write or sync has failed and the store no longer
 	// acknowledges anything; the error wraps the cause.
@@ -26,7 +26,7 @@ var (
 	// ErrOffsetOutOfRange reports an offset below a partition's floor or above
 	// its end.
 	ErrOffsetOutOfRange = errors.New("the offset is out of range")
-	// ErrOnDisk reports that a read which was to keep to memory would need a file.
+	// ErrOnDisk reports that a memory-only read would need a file.
 	ErrOnDisk = errors.New("the records are not in memory")
 	// ErrNoPartition reports a partition that never had a run here, or was
 	// dropped.

@@ -21,26 +21,26 @@ type file struct {
 	num   uint64
 	path  string // of a level 1 file
 
-	spans atomic.Int64 // of partitions, that lie here
-	live  atomic.Int64 // bytes of bodies that are still wanted, about
-	runs  atomic.Int64 // added, wanted or not
+	spans atomic.Int64 // number of spans in this file
+	live  atomic.Int64 // approximate bytes of live bodies
+	runs  atomic.Int64 // runs ever added, live or not
 	// settled is how many of the live bytes are those of settled records, as of
 	// the last survey.
 	settled atomic.Int64
 	dirty   atomic.Bool // runs were added that no durable index has
 
-	// seen says which pieces of lookBytes of a WAL file were read before, and which
-	// twice.
+	// Bitmaps of a WAL file's blocks of lookBytes that were read once (seen) and twice
+	// (again).
 	seen, again [maxLooked / 64]atomic.Uint64
 
-	// shared says which pieces of a level 1 file were read for all readers; see pieces.
+	// shared is a bitmap of a level 1 file's pieces that have been cached; see pieces.
 	shared [maxShared / 64]atomic.Uint64
 	// final is the index once it holds all runs that the file will ever have.
 	final atomic.Pointer[segment.Index]
 
 	mu     sync.Mutex
 	chains []chainKey // with spans here whose runs are in memory
-	// What the checkpoint says, or will say with the next one.
+	// The file's record in the current or next checkpoint.
 	info    checkpoint.File
 	index   *segment.Index
 	damaged bool // a read failed: rewriting would fail too
@@ -147,8 +147,8 @@ func (s *Store) readFile(f *file, b []byte, off int64) error {
 	return s.readError(f, off, err)
 }
 
-// prefetch has the kernel read a part of a data file into the page cache: in large
-// pieces, which takes a quarter of the processor time of reading what is not there.
+// prefetch asks the kernel to load part of a data file into the page cache. Its large
+// reads take a quarter of the CPU time of cache misses.
 func (s *Store) prefetch(f *file, off, bytes int64) {
 	if f.level == 0 {
 		s.lane.Prefetch(wal.FileNum(f.num), off, bytes)
@@ -157,7 +157,7 @@ func (s *Store) prefetch(f *file, off, bytes int64) {
 	}
 }
 
-// readError says what it means that a read failed, if it did.
+// readError translates a file read error, which may be nil.
 func (s *Store) readError(f *file, off int64, err error) error {
 	switch {
 	case err == nil:
@@ -170,8 +170,8 @@ func (s *Store) readError(f *file, off int64, err error) error {
 	return s.explain(fmt.Errorf("reading records: %w", err))
 }
 
-// looked reports whether most of the bytes of a WAL file from off on were read
-// twice before.
+// looked reports whether at least half of the n bytes at off in a WAL file were already
+// read twice.
 func (f *file) looked(off, n int64) bool {
 	first, end := looks(off, n)
 	seen := int64(0)
@@ -181,7 +181,7 @@ func (f *file) looked(off, n int64) bool {
 	return 2*seen >= end-first
 }
 
-// look notes that they are read.
+// look records a read of n bytes at off.
 func (f *file) look(off, n int64) {
 	first, end := looks(off, n)
 	for i := first; i < end; i++ {
@@ -191,8 +191,8 @@ func (f *file) look(off, n int64) {
 	}
 }
 
-// looks returns what stands for bytes in file.seen: the pieces that they fill, so
-// that neighbours do not share any, or else the one in their middle.
+// looks maps a byte range to bits of file.seen: the blocks that it covers fully, so
+// that adjacent ranges share none, or failing that the block at its middle.
 func looks(off, n int64) (first, end int64) {
 	if first, end = (off+lookBytes-1)/lookBytes, (off+n)/lookBytes; first >= end {
 		first = (off + n/2) / lookBytes
@@ -201,13 +201,13 @@ func looks(off, n int64) (first, end int64) {
 	return min(first, maxLooked), min(end, maxLooked)
 }
 
-// hasLongRuns reports whether the runs of a WAL file are so long on average.
+// hasLongRuns reports whether f is a WAL file whose average run has at least the given size.
 func (f *file) hasLongRuns(least int64) bool {
 	runs := f.runs.Load()
 	return f.level == 0 && runs > 0 && f.live.Load()/runs >= least
 }
 
-// pieced reports whether piece n was read for all readers once.
+// pieced reports whether piece n has been cached before, or is beyond maxShared.
 func (f *file) pieced(n int64) bool {
 	return n >= maxShared || f.shared[n/64].Load()&(1<<(n%64)) != 0
 }
@@ -217,11 +217,9 @@ func (f *file) setPieced(n int64) { f.shared[n/64].Or(1 << (n % 64)) }
 // readPiece reads size bytes of a data file, or a few more around them, into
 // pooled memory, and returns where that begins in the file.
 //
-// Much of a WAL file that was not read twice is read past the page cache, as it
-// was written: one reader who catches up would only push out of the cache what
-// others need, and to fill it takes longer. Who comes later reads through the
-// cache, so that many who catch up together need the disk three times and not many
-// times.
+// Large WAL ranges use direct I/O for their first two reads: filling the page cache is
+// slower, and a single lagging reader would only evict useful pages. Later reads use
+// the page cache, so any number of readers cost three disk reads.
 func (s *Store) readPiece(f *file, off, size int64) (b *[]byte, at int64, err error) {
 	if f.level > 0 || size < directBytes || !s.lane.Direct() || f.looked(off, size) {
 		b = getRead(int(size))
@@ -243,8 +241,8 @@ func (s *Store) pathOf(f *file) string {
 	return wal.FilePath(s.o.FS, s.walDir(), wal.FileNum(f.num))
 }
 
-// explain turns the damage of a segment, of the checkpoint or of a WAL file that
-// is read as a segment into the store's.
+// explain converts damage errors of the segment, checkpoint and wal packages to the
+// store's.
 func (s *Store) explain(err error) error {
 	var d *segment.DamageError
 	var c *wal.CorruptionError

@@ -7,10 +7,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// FindID finds where in the offsets [from, limit) the records with an entry id of at
-// least id begin: no record below the returned offset has one, and all from there on do.
-// It is limit if there are none. Ids rise with offsets, so it looks at a few runs
-// only; it may read indexes from the disk, and no records. Errors: ErrNoPartition.
+// FindID returns the offset in [from, limit) at which entry ids reach id: earlier
+// records have smaller ids and later ones do not. It returns limit if all are smaller.
+// It is a binary search that may read indexes from disk, but no records. Errors:
+// ErrNoPartition.
 func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
 	part := s.partitions.get(p)
 	if part == nil {
@@ -35,7 +35,7 @@ func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryI
 	}
 	var it runIter
 	defer it.release()
-	// Who reads on from the end is here most often.
+	// Probe the end first: most callers are tailing.
 	for at := limit - 1; from < limit; at = from + (limit-from)/2 {
 		it.drop()
 		it.reset(s, p, 0, at)

@@ -33,7 +33,7 @@ func (s *Store) FindMaxTime(p record.PartitionID, from, limit record.Offset) (Fo
 	return s.search(p, from, limit, func(q *query) (Found, bool, error) {
 		var best peak
 		for len(q.spans) > 0 {
-			// Level by level: only within one do spans not overlap.
+			// Level by level, because spans of different levels overlap.
 			f, ok, err := q.maxOfLevel()
 			if err != nil {
 				return Found{}, false, err
@@ -78,7 +78,7 @@ func (s *Store) search(p record.PartitionID, from, limit record.Offset, find fun
 	return Found{}, false, fmt.Errorf("searching partition %d from offset %d: %w too often", p, from, errGone)
 }
 
-// look finds the spans.
+// look collects the spans that overlap the query.
 func (q *query) look() error {
 	p := q.p
 	p.mu.RLock()
@@ -96,7 +96,7 @@ func (q *query) look() error {
 	return nil
 }
 
-// inside reports whether all of first to last is asked for.
+// inside reports whether [first, last] is within the query's range.
 func (q *query) inside(first, last record.Offset) bool { return first >= q.from && last < q.limit }
 
 // runs calls yield for the runs of a span that overlap, until it returns false.
@@ -143,10 +143,10 @@ func (q *query) batches(r *Run, yield func(h *record.Header, records []byte) (bo
 	return nil
 }
 
-// records calls yield for the records of a batch that are asked for, until it
-// returns false. A batch whose records cannot be read counts as one record with
-// the batch's largest timestamp: nobody looks inside before it is stored
-// (docs/adr, "decompression"), and one such batch must not blind the search.
+// records calls yield for a batch's records in the query's range, until it returns
+// false. An unparsable batch counts as one record with the batch's largest timestamp:
+// records are not validated on produce (ADR 3), and one bad batch must not break the
+// search.
 func (q *query) records(h *record.Header, records []byte, yield func(o record.Offset, ts int64) bool) error {
 	err := h.Records(records, func(r record.Record) error {
 		if r.Offset < q.from {
@@ -228,9 +228,9 @@ func (q *query) maxOfRun(r *Run) (f Found, ok bool, err error) {
 	return f, ok, err
 }
 
-// peak keeps the first of the largest timestamps offered. What lies wholly
-// inside of the range asked for is judged by its largest timestamp and looked
-// into only in the end; so what is offered must not overlap.
+// peak tracks the first occurrence of the largest timestamp. A candidate entirely
+// within the query's range is ranked by its maximum and searched only if it wins, so
+// candidates must not overlap.
 type peak struct {
 	found Found
 	ok    bool

@@ -9,18 +9,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is what the last look at the file system has shown.
+// disk is the result of the last free-space check.
 type disk struct {
 	mu          sync.Mutex
 	free, total uint64 // 0: unknown
 	state       HealthState
 
-	looked atomic.Int64 // when Health had it looked at, by the monotonic clock
+	looked atomic.Int64 // monotonic time of Health's last check
 }
 
-// LookAtDisk asks the file system how full it is. Health and Run call it from time
-// to time; a simulator calls it itself. Where the log, the segments and the checkpoint
-// have different disks, the one counts that is worst off.
+// LookAtDisk checks the free disk space. Health and Run call it periodically; a
+// simulator calls it directly. If log, segments and checkpoint are on different disks,
+// the fullest one counts.
 func (s *Store) LookAtDisk() {
 	d := &s.disk
 	d.mu.Lock()
@@ -39,7 +39,7 @@ func (s *Store) LookAtDisk() {
 	}
 	if d.state != before {
 		s.report(d.state, u)
-		s.wakeRewriter() // who sees to it that there is room again
+		s.wakeRewriter() // it reclaims space
 	}
 }
 
@@ -56,8 +56,8 @@ func (s *Store) report(now HealthState, u vfs.DiskUsage) {
 	}
 }
 
-// judge says how full the disk is. To leave a state takes a little more room
-// than it took to enter it, so that the answer does not flutter.
+// judge classifies the disk's free space, with hysteresis so that the state does not
+// flap.
 func (o *Options) judge(u vfs.DiskUsage, before HealthState) HealthState {
 	full := o.fullBelow(u.TotalBytes)
 	warn := max(full, cmp.Or(o.WarnBelow, min(u.TotalBytes/warnShare, warnBytes)))
@@ -76,15 +76,14 @@ func (o *Options) judge(u vfs.DiskUsage, before HealthState) HealthState {
 	return Healthy
 }
 
-// fullBelow returns how much of a disk must be free for it not to be full.
+// fullBelow returns the free space below which a disk of the given size counts as full.
 func (o *Options) fullBelow(total uint64) uint64 {
 	return cmp.Or(o.FullBelow, min(total/fullShare, fullBytes))
 }
 
-// HasRoom reports whether an entry of so many bytes can be appended. Small ones always
-// can: the WAL has a file in reserve, and Health says in time that the disk is full.
-// One that needs a file of its own size asks the disk, which must have room for
-// largeRoom of them beside what it must keep free.
+// HasRoom reports whether an entry of the given size can be appended. Small ones always
+// can: the WAL has a reserve file, and Health reports a full disk early. An entry that
+// may need its own file requires largeRoom times its size above the full threshold.
 func (s *Store) HasRoom(entryBytes int) bool {
 	if int64(entryBytes) <= s.o.WALFileSize/2 {
 		return true
@@ -93,9 +92,9 @@ func (s *Store) HasRoom(entryBytes int) bool {
 	return err != nil || u.TotalBytes == 0 || u.AvailBytes >= s.o.fullBelow(u.TotalBytes)+largeRoom*uint64(entryBytes)
 }
 
-// TakesEntries reports whether a member of a group should take entries that the others
-// have: not while writes find no room, or half of the room is gone below which the disk
-// counts as full. It can catch up later; a write that waits for room holds up all groups.
+// TakesEntries reports whether this node should accept replicated entries. It should
+// not while writes fail for lack of space, or free space is below half the full
+// threshold: a follower can catch up later, but a blocked write stalls all groups.
 func (s *Store) TakesEntries() bool {
 	if s.short.Load() {
 		return false
@@ -105,8 +104,8 @@ func (s *Store) TakesEntries() bool {
 	return s.disk.total == 0 || s.disk.free >= s.o.fullBelow(s.disk.total)/2
 }
 
-// Health tells what the store can do. It is cheap, and knows of the disk what was so
-// diskInterval ago at most: others may fill it while nothing is written here.
+// Health returns the store's health. It is cheap. Its disk figures are refreshed every
+// diskInterval even without writes, since other programs may fill the disk.
 func (s *Store) Health() Health {
 	if err := s.Err(); err != nil {
 		return Health{State: Dead, Err: err}
@@ -123,18 +122,17 @@ func (s *Store) Health() Health {
 	return h
 }
 
-// room tells how full the disk is, by the last look at it and by what
-// writes have met.
+// room returns the disk state, based on the last check and on failed writes.
 func (s *Store) room() HealthState {
 	if sp := s.lane.Space(); sp.Full && sp.Pool == 0 || s.ballast.spent.Load() {
-		return DiskFull // what is left serves what was accepted already
+		return DiskFull // the remaining space is for entries already accepted
 	}
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	return s.disk.state
 }
 
-// weigh works out the debt anew, after files have come, gone or changed hands.
+// weigh recomputes the rewrite debt after the set of files has changed.
 func (s *Store) weigh() {
 	_, cs := s.candidates()
 	s.debt.Store(math.Float64bits(s.o.Rewriting.debt(cs)))

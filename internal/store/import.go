@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// ErrConflict reports that the partition has got records since the import
-// looked: it must begin anew.
+// ErrConflict reports that a partition received records during the import, which must
+// be restarted.
 var ErrConflict = errors.New("the import overlaps with records that came meanwhile")
 
 // Import installs a snapshot of a group: first the data that this node lacks,
@@ -114,11 +114,10 @@ func (im *Import) finishFile() error {
 	return nil
 }
 
-// Commit makes the data and the cut durable, all at once: the group's pages
-// are replaced, and its log begins anew behind cut.Applied. Until it returns,
-// the group must not append, read its log or step. It flushes by itself. After
-// ErrConflict, or another error that does not wrap ErrDead, the import must be
-// aborted and begun anew.
+// Commit atomically makes the data and the cut durable: the group's pages are replaced
+// and its log restarts after cut.Applied. Until it returns, the group must not append,
+// read its log or step. It flushes the WAL itself. After ErrConflict, or any error that
+// does not wrap ErrDead, abort the import and start over.
 func (im *Import) Commit(cut GroupCut) error {
 	s := im.s
 	if im.ended {
@@ -171,8 +170,8 @@ func (im *Import) commit(cut *GroupCut) error {
 	return s.commit(c)
 }
 
-// markReset writes a group's hard state once more, and returns where: there
-// its log begins anew. Until the checkpoint says so this means nothing.
+// markReset rewrites a group's hard state and returns its position, at which the
+// group's log will restart. It has no effect until a checkpoint records that position.
 func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 	l := s.Log(g)
 	hs := l.HardState()
@@ -190,8 +189,8 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 			finished.Store(true)
 		},
 	})
-	// Whoever flushes it: Flush has nothing to do only when the batch is done,
-	// since flushes exclude each other.
+	// Another goroutine may flush the batch. This does not spin, because flushes exclude
+	// each other.
 	for !finished.Load() {
 		s.lane.Flush()
 	}

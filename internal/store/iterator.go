@@ -11,8 +11,7 @@ type located struct {
 	Run
 	f    *file
 	body []byte // nil if it must be read from the file
-	// chunk is where body lies. The iterator holds it as long as the run is among
-	// those looked up.
+	// chunk contains body. The iterator holds it while the run is in its buffer.
 	chunk *wal.Chunk
 }
 
@@ -23,17 +22,16 @@ type runIter struct {
 	s     *Store
 	p     *partition
 	level uint8
-	// from is where the look-up goes on: runs that end before are done with.
+	// from is the offset of the next look-up.
 	from record.Offset
 	// inMemory says that files are not to be read.
 	inMemory bool
 
 	buf []located // runs looked up and not yet taken
-	// held are the chunks of those in memory, each once for runs that follow each
-	// other.
+	// held are the chunks of buf's in-memory runs; consecutive runs share one reference.
 	held []*wal.Chunk
 	pos  int
-	cur  *segment.Cursor // over the span at hand, if that is on disk
+	cur  *segment.Cursor // over the current span, if its runs are on disk
 	in   span
 	end  bool
 }
@@ -43,14 +41,14 @@ func (it *runIter) reset(s *Store, p *partition, level uint8, from record.Offset
 	*it = runIter{s: s, p: p, level: level, from: from, buf: it.buf[:0], held: it.held[:0]}
 }
 
-// release lets go of what the iterator refers to.
+// release drops all of the iterator's references.
 func (it *runIter) release() {
 	clear(it.buf[:cap(it.buf)])
 	it.drop()
 	*it = runIter{buf: it.buf[:0], held: it.held}
 }
 
-// drop lets go of the chunks of the runs looked up.
+// drop releases the held chunks.
 func (it *runIter) drop() {
 	for i, c := range it.held {
 		c.Release()
@@ -74,7 +72,7 @@ func (it *runIter) memory(l *located, e *entry) {
 	l.body, l.chunk = c.Bytes(int64(l.Pos), int(l.Len)), c
 }
 
-// recent finds the body of a run that an index has named in the log's memory.
+// recent looks in the WAL's cache for the body of a run that came from an index.
 func (it *runIter) recent(l *located) {
 	file, pos, n := wal.FileNum(l.f.num), int64(l.Pos), int(l.Len)
 	if last := len(it.held) - 1; last < 0 || !it.held[last].Covers(file, pos, n) {
@@ -88,8 +86,8 @@ func (it *runIter) recent(l *located) {
 	l.body = l.chunk.Bytes(pos, n)
 }
 
-// head returns the next run, nil behind the last. want bounds the bytes of
-// bodies that are looked up ahead.
+// head returns the next run, or nil at the end. want bounds the look-ahead, in body
+// bytes.
 func (it *runIter) head(want int) (*located, error) {
 	for it.pos == len(it.buf) {
 		if it.end {
@@ -105,8 +103,8 @@ func (it *runIter) head(want int) (*located, error) {
 // advance takes the head.
 func (it *runIter) advance() { it.pos++ }
 
-// reach returns where the bytes end that are worth reading together with the
-// head: those of the runs behind it in the same file, without much between.
+// reach returns the file position up to which one read should extend: the end of the
+// head and of the runs that closely follow it.
 func (it *runIter) reach() int64 {
 	r := &it.buf[it.pos]
 	end := int64(r.Pos) + int64(r.Len)
@@ -120,8 +118,8 @@ func (it *runIter) reach() int64 {
 	return end
 }
 
-// wanted returns how many bytes of the runs looked up lie in the head's file from
-// a position in the head up to end, and where the last of them ends.
+// wanted returns how many bytes of the buffered runs are in [pos, end) of the head's
+// file, and where the last of those runs ends. pos is inside the head.
 func (it *runIter) wanted(pos, end int64) (bytes, upTo int64) {
 	f := it.buf[it.pos].f
 	for i := it.pos; i < len(it.buf); i++ {
@@ -136,9 +134,9 @@ func (it *runIter) wanted(pos, end int64) (bytes, upTo int64) {
 	return bytes, upTo
 }
 
-// extent returns how far in the head's file there is something to be read for
-// whoever goes on: in a WAL file, which its partitions share, up to the end, in
-// a level 1 file about as far as the bytes of the partition go.
+// extent returns the read-ahead limit in the head's file: the end of a WAL file, where
+// partitions interleave, or the estimated end of the partition's data in a level 1
+// file.
 func (it *runIter) extent() int64 {
 	r := &it.buf[it.pos]
 	if r.f.level == 0 || it.in.file == nil {

@@ -9,10 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// keyMap knows the last offset of each of a bounded number of keys. It keeps 16
-// bytes of a key's SHA-256 in place of the key, so that its size is fixed before
-// the first key comes and nobody can make two keys look alike; among 10^9 keys
-// the odds that any two do are below 10^-20.
+// keyMap maps a bounded number of keys to their last offsets. It stores 16 bytes of
+// each key's SHA-256, so its size is fixed in advance and collisions are impractical to
+// craft; among 10^9 keys the odds of one are below 10^-20.
 type keyMap struct {
 	slots []keySlot
 	used  int
@@ -47,14 +46,13 @@ func keysIn(bytes int64) int64 {
 	return max(n-n/freeSlots-1, 1)
 }
 
-// digest returns what stands for a key.
+// digest returns the first 16 bytes of a key's SHA-256.
 func digest(key []byte) (hi, lo uint64) {
 	sum := sha256.Sum256(key)
 	return binary.LittleEndian.Uint64(sum[:]), binary.LittleEndian.Uint64(sum[8:])
 }
 
-// slot returns the place of a key: where it is, or the free one where it
-// belongs.
+// slot returns the key's slot, or the free slot where it belongs.
 func (m *keyMap) slot(hi, lo uint64) *keySlot {
 	i, _ := bits.Mul64(hi, uint64(len(m.slots)))
 	for {
@@ -68,8 +66,8 @@ func (m *keyMap) slot(hi, lo uint64) *keySlot {
 	}
 }
 
-// put notes that a key has a record at an offset above those noted before. It
-// reports false if the key is new and does not fit.
+// put records a key's latest offset. It reports false if the key is new and the map is
+// full.
 func (m *keyMap) put(key []byte, o record.Offset) bool {
 	hi, lo := digest(key)
 	s := m.slot(hi, lo)

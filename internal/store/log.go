@@ -19,8 +19,8 @@ type entry struct {
 	term record.Term
 	kind uint8
 	size uint32
-	// data is the entry's bytes until a flush has written them. Then at is where
-	// they lie, also in chunk, for as long as that can be held.
+	// data holds the entry's bytes until they are flushed. Afterwards at is their WAL
+	// position, and chunk caches them until it is evicted.
 	data  atomic.Pointer[unwritten]
 	at    wal.Position
 	chunk atomic.Pointer[wal.Chunk]
@@ -41,7 +41,7 @@ func (e *entry) hold() *wal.Chunk {
 	return nil
 }
 
-// landed says that a flush has written the entry.
+// landed records where a flush has written the entry.
 func (e *entry) landed(at wal.Position, c *wal.Chunk) {
 	e.at = at
 	e.chunk.Store(c)
@@ -56,7 +56,7 @@ type Log struct {
 
 	mu            sync.RWMutex
 	hard          HardState
-	compacted     record.Index // the last index forgotten
+	compacted     record.Index // the last compacted index
 	compactedTerm record.Term
 	entries       []*entry // those above compacted
 	reset         wal.Position
@@ -171,13 +171,13 @@ func (l *Log) slice(lo, hi record.Index, maxBytes int) ([]*entry, error) {
 		size += int(all[n].size)
 		n++
 	}
-	// A copy, since compaction moves what is behind the slice.
+	// Copy, because compaction modifies the backing array.
 	return append([]*entry(nil), all[:n]...), nil
 }
 
-// readEntries reads the data of found[cold:] that out lacks, neighbours in one
-// read, and verifies it: nothing else would tell a damaged command before every
-// member has applied it.
+// readEntries reads the data of found[cold:] that out lacks, coalescing adjacent reads.
+// It verifies the checksums; otherwise a damaged command could be replicated to every
+// member.
 func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 	for i := cold; i < len(found); {
 		if out[i].Data != nil || found[i].size == 0 {
@@ -212,8 +212,7 @@ func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 	return nil
 }
 
-// push puts entries behind the log, in place of what is there from the first
-// one's index on.
+// push appends entries, replacing any existing ones from index first on.
 func (l *Log) push(first record.Index, es []*entry) {
 	if first <= l.compacted || first > l.last()+1 {
 		panic(fmt.Sprintf("store: entry %d appended to a log of group %d that holds %d to %d",
@@ -240,7 +239,7 @@ func (l *Log) compact(i record.Index, t record.Term) {
 	l.entries, l.compacted, l.compactedTerm = rest, i, t
 }
 
-// restart empties the log behind a snapshot.
+// restart empties the log after a snapshot was installed.
 func (l *Log) restart(g *checkpoint.Group) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

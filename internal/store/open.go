@@ -14,10 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// recover brings the store to the state in which it was left: what the
-// checkpoint says, then the WAL above it. It reads the tops of the run indexes
-// but no record, whatever is retained. It changes nothing, above all removes
-// nothing, before it knows that nothing is missing.
+// recover loads the checkpoint and reads the WAL after it. Of retained data it reads
+// only the indexes' spans. It modifies and removes no data until it has verified that
+// nothing is missing.
 func (s *Store) recover() error {
 	err := s.findBallast()
 	if err != nil {
@@ -63,7 +62,7 @@ func (s *Store) recover() error {
 	return s.freeFiles(st)
 }
 
-// openCheckpoint opens the database. It is made only where nothing else is.
+// openCheckpoint opens the database, creating it only if there is no WAL and no segment.
 func (s *Store) openCheckpoint(used bool) (err error) {
 	segments, err := s.o.FS.List(s.segmentDir())
 	if err != nil {
@@ -88,7 +87,7 @@ func (s *Store) plantLoss() {
 	}
 }
 
-// restore takes over what the checkpoint says of groups and partitions.
+// restore loads groups and partitions from the checkpoint.
 func (s *Store) restore(st *checkpoint.State) {
 	if st.Meta != nil {
 		m := Meta(*st.Meta)
@@ -144,7 +143,7 @@ func (s *Store) removeOrphans(st *checkpoint.State) error {
 	return nil
 }
 
-// loadFiles reads the tops of all run indexes.
+// loadFiles reads the spans of all run indexes.
 func (s *Store) loadFiles(st *checkpoint.State) error {
 	seen := map[record.PartitionID]bool{}
 	for i := range st.Files {
@@ -205,8 +204,8 @@ func (s *Store) checkData(f *file) error {
 	return nil
 }
 
-// loadSpan hangs a span of an index into its partition. The runs of a file
-// that will get more are loaded into memory, where those will join them.
+// loadSpan attaches an index's span to its partition. If the file can still get more
+// runs, the span's runs are loaded into memory.
 func (s *Store) loadSpan(f *file, in *segment.Span) error {
 	p := s.partitions.make(in.Partition)
 	if p.drop.dropped {
@@ -258,9 +257,9 @@ func newSpan(f *file, in *segment.Span) span {
 	return span{file: f, first: in.First, last: in.Last, maxTime: in.MaxTimestamp, bytes: uint32(in.Bytes), records: uint32(in.Records), block: in.Block}
 }
 
-// arrange sorts the spans of a loaded partition and drops those that its
-// floors have passed: they are listed as long as their file is, also when a
-// compaction that began before has put others in their place.
+// arrange sorts a loaded partition's spans and drops those below its floors. Indexes
+// list such spans as long as their file exists, even if an earlier compaction has
+// replaced them.
 func (p *partition) arrange() error {
 	for _, c := range p.chains {
 		low := max(p.floor.durable, c.floor.durable)
@@ -284,7 +283,7 @@ func (p *partition) arrange() error {
 	return nil
 }
 
-// visit takes a frame of the WAL that recovery reads.
+// visit processes one WAL frame during recovery.
 func (s *Store) visit(pos wal.Position, fr wal.Frame) error {
 	l := s.Log(fr.Group)
 	if fr.Kind == wal.KindHardState {
@@ -301,7 +300,7 @@ func (s *Store) visit(pos wal.Position, fr wal.Frame) error {
 	s.since.bytes.Add(wal.FrameSize(len(fr.Body)))
 	s.since.entries.Add(1)
 	if fr.Index <= l.compacted {
-		l.entries = l.entries[:0] // it discarded what followed it at the time
+		l.entries = l.entries[:0] // this entry truncated the log when it was written
 		return nil
 	}
 	if fr.Index > l.last()+1 {
@@ -312,8 +311,8 @@ func (s *Store) visit(pos wal.Position, fr wal.Frame) error {
 	return nil
 }
 
-// checkLogs checks that no log ends below its checkpoint, and raises the hard
-// states to what the rest proves.
+// checkLogs checks that no log ends below its checkpoint, and raises commit indexes and
+// terms to match checkpoint and log.
 func (s *Store) checkLogs(st *checkpoint.State) error {
 	for i := range st.Groups {
 		g := &st.Groups[i]
@@ -334,8 +333,8 @@ func (s *Store) checkLogs(st *checkpoint.State) error {
 	return nil
 }
 
-// checkFiles checks that every WAL file that the checkpoint counts on is there.
-// Those that recovery reads, the lane looks after.
+// checkFiles checks that every WAL file listed in the checkpoint exists. The lane
+// checks those that recovery reads.
 func (s *Store) checkFiles(st *checkpoint.State, have []wal.FileNum) error {
 	for i := range st.Files {
 		n := wal.FileNum(st.Files[i].Num)
@@ -346,8 +345,7 @@ func (s *Store) checkFiles(st *checkpoint.State, have []wal.FileNum) error {
 	return nil
 }
 
-// freeFiles gives back the WAL files that nothing wants: a crash came between
-// the checkpoint and their freeing.
+// freeFiles frees unreferenced WAL files left by a crash right after a checkpoint.
 func (s *Store) freeFiles(st *checkpoint.State) error {
 	var free []wal.FileNum
 	for _, f := range s.lane.Sealed() {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// output is a level 1 file in the making: its bodies and its run index.
+// output is a level 1 file being written, with its run index.
 type output struct {
 	s     *Store
 	num   uint64
@@ -16,8 +16,7 @@ type output struct {
 	index *segment.IndexWriter
 }
 
-// finished is a level 1 file that is whole and synced, its name in the
-// directory excepted.
+// finished is a complete, synced level 1 file. Its directory is not synced yet.
 type finished struct {
 	file  *file
 	spans []segment.Span
@@ -84,13 +83,13 @@ func (d *finished) discard(s *Store) {
 	_ = s.o.FS.Remove(d.file.path)
 }
 
-// install hangs the spans of finished files into their partitions, in place
-// of those that the given levels have in the files old. s.cutting is held: a
-// checkpoint says either all of it or nothing.
+// install attaches the spans of finished files to their partitions, replacing the given
+// levels' spans in the files old. s.cutting is held, so checkpoints see the change
+// atomically.
 func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]bool) {
 	added := map[chainKey][]span{}
 	for _, k := range replaced {
-		added[k] = nil // even if nothing of it is wanted any more
+		added[k] = nil // even if it has no live records left
 	}
 	for _, d := range done {
 		s.files.add(d.file)
@@ -134,8 +133,8 @@ func (p *partition) replace(level uint8, spans []span, old map[*file]bool) {
 	c.spans = kept
 }
 
-// hasRoomFor reports whether a span from offset first on would lie behind all
-// that the partition has.
+// hasRoomFor reports whether a span starting at first would follow all of the
+// partition's records.
 func (p *partition) hasRoomFor(first record.Offset) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

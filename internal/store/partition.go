@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// partition knows where the records of a partition lie.
+// partition indexes the locations of one partition's records.
 type partition struct {
 	id record.PartitionID
 
@@ -21,20 +21,19 @@ type partition struct {
 	group record.ShardID
 	// next is one above the last offset ever added.
 	next record.Offset
-	// chains are the levels, in order; nearly always one.
+	// chains has one element per priority level, in order; nearly always one.
 	chains []*chain
 	// floor holds for all levels.
 	floor floor
 	drop  drop
-	// unsaved says that the store's list of partitions to save has this one.
+	// unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
-	// dead is the bytes of the spans that the floors have passed, as far as
-	// passed has counted them.
+	// dead is the size of the spans below the floors at the last call of passed.
 	dead int64
 
 	compaction compaction
-	// settled reads which records are settled, if those are not kept;
-	// hasSettled says that the last survey has found some above the floor.
+	// settled is non-nil if settled records may be dropped. hasSettled is set if the
+	// last survey found any above the floor.
 	settled    Settled
 	hasSettled atomic.Bool
 
@@ -49,14 +48,14 @@ type chain struct {
 	spans []span
 }
 
-// span is a stretch of a chain that lies in one file without a gap that
-// another file fills. It is what memory holds of old data, so it is small.
+// span is a part of a chain that is in one file, uninterrupted by runs of other files.
+// Spans of all retained data stay in memory, so the type is kept small.
 type span struct {
 	file        *file
 	first, last record.Offset
 	maxTime     int64  // the largest timestamp
 	bytes       uint32 // of bodies
-	records     uint32 // that were wanted when the index became final
+	records     uint32 // live records when the index became final
 	// block is where the file's final index lists the runs. Until there is
 	// one, and as long as their records are in memory, mem has them.
 	block uint32
@@ -65,10 +64,10 @@ type span struct {
 
 func compareSpans(a, b span) int { return cmp.Compare(a.first, b.first) }
 
-// floor is an offset below which nothing is wanted, as apply has raised it and
-// as checkpoints may use it: with a cut at index i counts what was set at or
-// before i. One earlier value is kept, the first after the last cut, so that a
-// floor that moves all the time is at most one checkpoint behind.
+// floor is an offset below which records are dead. It tracks both the applied and the
+// checkpointed value: a cut at index i may only use a value set at or before i. The
+// first value after the last cut is also kept, so that a constantly moving floor lags
+// by at most one checkpoint.
 type floor struct {
 	now, old     record.Offset
 	nowAt, oldAt record.Index
@@ -130,7 +129,7 @@ func (p *partition) makeChain(level uint8) *chain {
 	return c
 }
 
-// add appends a run whose Pos is counted within its file.
+// add appends a run whose Pos is relative to its file.
 func (p *partition) add(f *file, r *memRun) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -192,8 +191,8 @@ func (p *partition) prune(all bool) {
 	p.dead = 0
 }
 
-// passed returns by how many bytes the spans that nothing wants any more have
-// grown since it was last asked; p.mu is held.
+// passed returns the bytes of spans that have become dead since the last call; p.mu is
+// held.
 func (p *partition) passed() int64 {
 	var dead int64
 	for _, c := range p.chains {
@@ -210,14 +209,14 @@ func (p *partition) passed() int64 {
 	return max(grown, 0)
 }
 
-// release tells the file that the span no longer wants it.
+// release removes the span from its file's live counts.
 func (s *span) release() {
 	s.file.live.Add(-int64(s.bytes))
 	s.file.spans.Add(-1)
 }
 
-// settle applies what a cut covers, as applied tells by group, returns what the
-// checkpoint shall say of the partition, and reports whether more is to come.
+// settle makes durable the changes that a cut covers, given each group's applied index.
+// It returns the partition's checkpoint record and whether changes remain.
 func (p *partition) settle(applied func(record.ShardID) record.Index) (rec checkpoint.Partition, more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -251,7 +250,7 @@ type partitionTable struct {
 	// unsaved are those with a floor, a drop or a compaction that no checkpoint
 	// has yet.
 	unsaved []*partition
-	// compacted are those that compaction looks after.
+	// compacted are those with compaction enabled.
 	compacted map[record.PartitionID]*partition
 	// settling are those whose settled records are not kept.
 	settling map[record.PartitionID]*partition

@@ -12,46 +12,44 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// pieces is the one owner of the memory in which data files are read for those
-// who catch up: pieces of up to a size, a bounded number of them, shared by all
-// readers. Each is read by one of them, or ahead of them, while others that want
-// it wait; its bytes never change, and each batch in it is verified once. A piece
-// that somebody uses stays; when all are used readers read for themselves
-// (readPiece). So do those who come when it was read twice: through the page cache,
-// which then has it for the next ones.
+// pieces is the read cache for data files, shared by all catch-up readers. It holds a
+// bounded number of pieces. One reader, or read-ahead, loads a piece while the others
+// wait; its bytes are then immutable, and each batch in it is verified once. A piece in
+// use is never evicted. Readers bypass the cache (readPiece) if it has no room, or if
+// the range was already read twice, in which case they use the page cache.
 //
-// Files are cut at multiples of the size. But where most runs are long each of
-// them is read by itself, as one or several pieces: a reader then reads nothing
-// that he does not want, though he and those of the other partitions are far apart.
+// Pieces are aligned to their size. In files of long runs, each run instead forms its
+// own pieces, so that nothing is read in vain when the readers of different partitions
+// are far apart.
 //
-// In a WAL file of shorter runs a reader wants one partition of many. To read all
-// of a piece pays if the readers of the others are near, which shows only
-// afterwards: each piece that is given up, and each that was asked for and not
-// read, says how much of it was wanted while it was remembered, and yield is the recent
-// average. Where that is low readers read what they want, for themselves.
+// In a WAL file of short runs, a reader needs only one of many interleaved partitions.
+// Loading a whole piece pays only if the other partitions' readers are nearby, which is
+// known only in hindsight. So evicted and declined pieces record how much of them was
+// requested, and yield is the moving average. While it is low, readers bypass the
+// cache.
 type pieces struct {
 	size int64        // of a piece, in bytes; a multiple of pages
-	max  int          // number of them
-	kept atomic.Int32 // how many lasting results hold; see keep
+	max  int          // maximum number of pieces
+	kept atomic.Int32 // pieces pinned by lasting results; see keep
 
 	mu    sync.Mutex
-	mem   *memory // of all pieces; nil before there was one
+	mem   *memory // backs all pieces; allocated on first use
 	byKey map[pieceKey]*piece
-	free  []*piece // in no one's use
+	free  []*piece // unused
 	made  int
 	clock uint64 // counts calls of acquire
 	ahead int    // pieces that were read ahead and not used yet
-	// asked remembers what was wanted of pieces that are not here, in a ring.
+	// asked is a ring of the recent demand for uncached pieces.
 	asked   [askedPieces]asked
 	askedAt int
-	yield   float64 // bytes wanted per byte of a piece; at most 1 each
+	yield   float64 // average used fraction of a piece, 0 to 1
 
-	resting bool   // somebody comes to look whether the memory is in use
-	rested  uint64 // what clock was when they last did
+	resting bool   // the idle timer is armed
+	rested  uint64 // clock at the last idle check
 
-	wishes chan extent // to be read ahead
+	aheadQueue chan extent // to be read ahead
 
-	// cached is what the kernel was asked lately to have in the page cache, a ring.
+	// cached is a ring of recent page cache prefetches.
 	cached   [askedCached]pieceKey
 	cachedAt int
 }
@@ -66,31 +64,30 @@ type pieceKey struct {
 type extent struct {
 	pieceKey
 	n   int64
-	run bool // they are those of a long run
+	run bool // the extent is part of a long run
 }
 
-// asked is how many bytes of a piece were wanted.
+// asked is the number of bytes requested from an uncached piece.
 type asked struct {
 	key   pieceKey
 	bytes int64
 }
 
-// piece is a part of a file. What is not said to be otherwise belongs to
-// pieces.mu.
+// piece is a cached part of a file. pieces.mu guards its fields unless noted.
 type piece struct {
 	owner *pieces
 	extent
 	users  int
-	used   uint64 // when, in pieces.clock
-	wanted int64  // bytes, by all users
+	used   uint64 // pieces.clock at the last use
+	wanted int64  // bytes requested by all users
 	ahead  bool   // it was read ahead and is not used yet
-	lost   bool   // it can no longer be found
+	lost   bool   // it was removed from byKey
 
-	loading sync.Mutex // held by who reads it
-	failed  bool       // it could not be read; by loading
-	buf     []byte     // by loading; then immutable
-	// verified has a bit for each stretch of stride bytes in which a batch begins
-	// that was verified: no two can begin in one.
+	loading sync.Mutex // held while the piece is read from disk
+	failed  bool       // the read failed; guarded by loading
+	buf     []byte     // guarded by loading, then immutable
+	// verified has one bit per stride bytes, set if a verified batch starts there. At
+	// most one batch starts in a stride.
 	verified []atomic.Uint64
 }
 
@@ -98,15 +95,15 @@ const stride = 32
 
 var _ [record.HeaderSize - stride - 1]struct{} // no batch is shorter
 
-// newPieces sizes the pieces by the WAL's files, so that small stores of tests
-// have several in a file, too.
+// newPieces scales the piece size to the WAL file size, so that the small files of
+// tests also have several pieces.
 func newPieces(fileSize int64) pieces {
 	size := int64(pieceBytes)
 	for size > 4*wal.PageSize && size > fileSize/8 {
 		size /= 2
 	}
 	return pieces{
-		size: size, max: maxPieces, yield: 1, byKey: map[pieceKey]*piece{}, wishes: make(chan extent, maxPieces),
+		size: size, max: maxPieces, yield: 1, byKey: map[pieceKey]*piece{}, aheadQueue: make(chan extent, maxPieces),
 	}
 }
 
@@ -128,11 +125,10 @@ func (c *pieces) of(r *located, pos int64) extent {
 	return extent{pieceKey{r.f, at}, (min(end, begin+most)+page-1)&^(page-1) - at, true}
 }
 
-// acquire returns a piece for use until release. It is nil if the piece is not
-// here and is not worth to be read either, for want bytes of it and what others
-// have wanted lately, or if there is no memory. With load the caller reads it,
-// and must call loaded. next says that it is the first use of a piece that follows
-// another and is no run's.
+// acquire pins a piece, of which the caller needs want bytes, until release. It returns
+// nil if the piece is uncached and either demand is too low or the cache has no room.
+// If load is set, the caller must read it and call loaded. next reports the first
+// sequential use of an aligned piece, which should trigger read-ahead.
 func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,7 +138,7 @@ func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 		c.use(p, want)
 		return p, false, next
 	}
-	if c.wasHere(x) {
+	if c.readBefore(x) {
 		return nil, false, false
 	}
 	all, worth := want, want >= c.size/worthShare
@@ -159,9 +155,9 @@ func (c *pieces) acquire(x extent, want int64) (p *piece, load, next bool) {
 	return p, true, !x.run && (x.at == 0 || c.byKey[pieceKey{x.f, x.at - c.size}] != nil)
 }
 
-// wasHere reports whether something was read before, so often that it is to be
-// read through the page cache from now on.
-func (c *pieces) wasHere(x extent) bool {
+// readBefore reports whether x has been read often enough to use the page cache from now
+// on.
+func (c *pieces) readBefore(x extent) bool {
 	if x.f.level == 0 {
 		return x.f.looked(x.at, x.n)
 	}
@@ -178,8 +174,8 @@ func (c *pieces) use(p *piece, want int64) {
 	}
 }
 
-// worth reports whether a piece of which want bytes are wanted now, and all with
-// what others have asked for, is to be read whole.
+// worth adds want bytes to a piece's recent demand. It returns the total and whether
+// that justifies loading the piece.
 func (c *pieces) worth(k pieceKey, want int64) (all int64, worth bool) {
 	at := -1
 	for i := range c.asked {
@@ -207,24 +203,23 @@ func (c *pieces) worth(k pieceKey, want int64) (all int64, worth bool) {
 	return all, false
 }
 
-// learn takes note of how much was wanted of a piece. Those who want little of a
-// file do not count: for them no piece is read.
+// learn updates yield with a piece's demand. Demand too small to cause a load is
+// ignored.
 func (c *pieces) learn(wanted int64) {
 	if wanted >= c.size/worthShare {
 		c.yield += (min(float64(wanted)/float64(c.size), 1) - c.yield) / yieldSpan
 	}
 }
 
-// spent reports whether a piece has served: all of it was wanted, or nobody came
-// for it any more. Until then it stays for those who are a little behind, and who
-// is far ahead of them must read for himself: else he would take away what they
-// need next, which throws them back further.
+// spent reports whether a piece may be evicted: nearly all of it was read, or it has
+// long been unused. Until then it is kept for lagging readers, and a reader far ahead
+// bypasses the cache; evicting their next pieces would make them lag further.
 func (c *pieces) spent(p *piece) bool {
-	return p.wanted >= p.n-p.n/8 || c.clock-p.used > patience
+	return p.wanted >= p.n-p.n/8 || c.clock-p.used > pieceMaxIdle
 }
 
-// take makes a piece for x, out of the one that was not used for longest of
-// those that have served if need be; nil if there is none. Its loading is locked.
+// take allocates a piece for x, evicting the least recently used spent piece if needed.
+// It returns the piece with loading locked, or nil.
 func (c *pieces) take(x extent) *piece {
 	var p *piece
 	switch n := len(c.free); {
@@ -268,15 +263,15 @@ func (c *pieces) take(x extent) *piece {
 	return p
 }
 
-// older reports whether p was not used for longer than o. Among those that were
-// read ahead at once the place decides, so that a simulation can be repeated.
+// older reports whether p was used less recently than o. Ties are broken by position to
+// keep simulations deterministic.
 func (p *piece) older(o *piece) bool {
 	return cmp.Or(
 		cmp.Compare(p.used, o.used), cmp.Compare(p.f.level, o.f.level), cmp.Compare(p.f.num, o.f.num), cmp.Compare(p.at, o.at),
 	) < 0
 }
 
-// drop makes a piece one that cannot be found.
+// drop removes a piece from the cache's index.
 func (c *pieces) drop(p *piece) {
 	delete(c.byKey, p.pieceKey)
 	p.lost = true
@@ -289,7 +284,7 @@ func (c *pieces) drop(p *piece) {
 	}
 }
 
-// loaded says that the reader of a piece has filled n bytes of it.
+// loaded ends the loading of a piece, of which n bytes were read.
 func (p *piece) loaded(n int, err error) {
 	if p.failed = err != nil && n == 0; p.failed {
 		p.owner.mu.Lock()
@@ -302,15 +297,14 @@ func (p *piece) loaded(n int, err error) {
 	p.loading.Unlock()
 }
 
-// wait returns once a piece that is used was read, and reports whether it was.
+// wait blocks until a pinned piece is loaded and reports whether the read succeeded.
 func (p *piece) wait() bool {
 	p.loading.Lock()
 	defer p.loading.Unlock()
 	return !p.failed
 }
 
-// keep lets a lasting result hold one piece more, and reports whether others can
-// spare it.
+// keep reserves a pin for a lasting result. It reports false if their quota is used up.
 func (c *pieces) keep() bool {
 	if int(c.kept.Add(1)) > c.max/keptShare {
 		c.kept.Add(-1)
@@ -319,15 +313,15 @@ func (c *pieces) keep() bool {
 	return true
 }
 
-// leave says that of a piece in use so many bytes more, or fewer, were taken than
-// was said to be wanted.
+// leave corrects a piece's demand by the difference between bytes taken and bytes
+// announced.
 func (p *piece) leave(more int64) {
 	p.owner.mu.Lock()
 	p.wanted += more
 	p.owner.mu.Unlock()
 }
 
-// release ends a use.
+// release unpins the piece.
 func (p *piece) release() {
 	c := p.owner
 	c.mu.Lock()
@@ -337,7 +331,7 @@ func (p *piece) release() {
 	}
 }
 
-// forget drops the pieces of a file that is given up.
+// forget drops the pieces of a removed file.
 func (c *pieces) forget(f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -358,8 +352,8 @@ func (c *pieces) forget(f *file) {
 	}
 }
 
-// rouse reports whether from now on somebody must call rest from time to time.
-func (c *pieces) rouse() bool {
+// armIdleCheck reports whether the caller must start the timer that calls rest.
+func (c *pieces) armIdleCheck() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	was := c.resting
@@ -367,8 +361,8 @@ func (c *pieces) rouse() bool {
 	return !was
 }
 
-// rest lets go of the memory if there was no use for it since the last call, and
-// reports whether it must be called again.
+// rest frees the cache if it was unused since the last call, and reports whether to
+// call again.
 func (c *pieces) rest() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -380,7 +374,7 @@ func (c *pieces) rest() bool {
 	return c.resting
 }
 
-// empty lets go of the memory that nobody uses.
+// empty drops all pieces and frees the memory of the unpinned ones.
 func (c *pieces) empty() {
 	for _, p := range c.byKey {
 		c.drop(p)
@@ -390,30 +384,29 @@ func (c *pieces) empty() {
 	}
 }
 
-// isVerified reports whether the batch that begins at byte i was.
+// isVerified reports whether the batch at byte i has been verified.
 func (p *piece) isVerified(i int) bool {
 	return p.verified[i/stride/64].Load()&(1<<(i/stride%64)) != 0
 }
 
 func (p *piece) setVerified(i int) { p.verified[i/stride/64].Or(1 << (i / stride % 64)) }
 
-// wish asks for a piece to be read ahead, if it is not here and there is room for
-// it: half of the memory may wait for readers who are yet to come.
-func (c *pieces) wish(x extent) {
+// queueAhead queues an uncached piece for read-ahead, which may fill at most half of the
+// cache.
+func (c *pieces) queueAhead(x extent) {
 	c.mu.Lock()
-	wanted := c.byKey[x.pieceKey] == nil && !c.wasHere(x) && c.ahead < c.max/2
+	wanted := c.byKey[x.pieceKey] == nil && !c.readBefore(x) && c.ahead < c.max/2
 	c.mu.Unlock()
 	if wanted {
 		select {
-		case c.wishes <- x:
+		case c.aheadQueue <- x:
 		default:
 		}
 	}
 }
 
-// acquirePiece returns the piece that holds position pos of a run, read, for use
-// until release, if it is worth while; else nil. upTo is where in the file the
-// caller's interest ends.
+// acquirePiece returns the piece x, loaded and pinned until release, or nil if the
+// caller should bypass the cache. upTo is the file position at which read-ahead stops.
 func (s *Store) acquirePiece(x extent, want, upTo int64) *piece {
 	if !s.settled(x) {
 		return nil
@@ -424,7 +417,7 @@ func (s *Store) acquirePiece(x extent, want, upTo int64) *piece {
 		return nil
 	}
 	if next {
-		s.wishAhead(x, upTo)
+		s.queueFollowing(x, upTo)
 	}
 	if load {
 		s.loadPiece(p)
@@ -436,8 +429,7 @@ func (s *Store) acquirePiece(x extent, want, upTo int64) *piece {
 	return p
 }
 
-// again sees to it that what is wanted once more, as much of a file that was read
-// before, and what follows it are in the page cache.
+// again prefetches a previously read piece, and those after it, into the page cache.
 func (s *Store) again(x extent, want, upTo int64) {
 	for range cachedAhead {
 		if x.at >= upTo || !s.settled(x) {
@@ -447,18 +439,18 @@ func (s *Store) again(x extent, want, upTo int64) {
 			s.prefetch(x.f, x.at, x.n)
 		}
 		if x.run {
-			return // wishRuns knows what follows
+			return // queueRuns prefetches the following runs
 		}
 		x.at += x.n
 	}
 }
 
-// uncached reports whether the kernel is to be asked for what was here before, for
-// want bytes of it, and takes note that it is.
+// uncached reports whether a read of want bytes should prefetch x into the page cache,
+// and if so records the prefetch.
 func (c *pieces) uncached(x extent, want int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.wasHere(x) || want < c.size/2 && (c.yield < 0.5 || want < c.size/worthShare) || slices.Contains(c.cached[:], x.pieceKey) {
+	if !c.readBefore(x) || want < c.size/2 && (c.yield < 0.5 || want < c.size/worthShare) || slices.Contains(c.cached[:], x.pieceKey) {
 		return false
 	}
 	c.cached[c.cachedAt] = x.pieceKey
@@ -466,8 +458,7 @@ func (c *pieces) uncached(x extent, want int64) bool {
 	return true
 }
 
-// settled reports whether a piece will never change: nothing is written there
-// any more.
+// settled reports whether x is completely written and thus immutable.
 func (s *Store) settled(x extent) bool {
 	if x.f.level > 0 {
 		return true
@@ -476,12 +467,11 @@ func (s *Store) settled(x extent) bool {
 	return wal.FileNum(x.f.num) < end.File || wal.FileNum(x.f.num) == end.File && x.at+x.n <= end.Offset
 }
 
-// loadPiece reads a piece that was taken: a WAL file past the page cache, as it
-// was written, since to fill the cache takes more processor time than all the
-// rest of a fetch.
+// loadPiece reads a newly allocated piece. WAL files use direct I/O, because filling
+// the page cache takes more CPU time than all the rest of a fetch.
 func (s *Store) loadPiece(p *piece) {
-	if s.pieces.rouse() {
-		s.resting.later(s.o.Clock, timerPieces, restAfter, s.restPieces)
+	if s.pieces.armIdleCheck() {
+		s.resting.later(s.o.Clock, timerPieces, piecesIdleTimeout, s.evictIdlePieces)
 	}
 	f, n := p.f, 0
 	var err error
@@ -499,9 +489,9 @@ func (s *Store) loadPiece(p *piece) {
 	p.loaded(n, err)
 }
 
-// wishAhead asks for the pieces behind x to be read ahead, up to a place in its
-// file. Behind a WAL file comes the next one.
-func (s *Store) wishAhead(x extent, upTo int64) {
+// queueFollowing queues the pieces after x for read-ahead, up to file position upTo. From a
+// WAL file it continues into the next.
+func (s *Store) queueFollowing(x extent, upTo int64) {
 	for range aheadPieces {
 		if x.at += x.n; x.at >= upTo {
 			if x.f.level > 0 {
@@ -516,13 +506,12 @@ func (s *Store) wishAhead(x extent, upTo int64) {
 		if !s.settled(x) {
 			return
 		}
-		s.pieces.wish(x)
+		s.pieces.queueAhead(x)
 	}
 }
 
-// wishRuns asks for the long runs to be read ahead that are the next of a
-// partition, as many as hold so many bytes.
-func (s *Store) wishRuns(next []located, bytes int64) {
+// queueRuns queues a partition's next long runs for read-ahead, up to the given bytes.
+func (s *Store) queueRuns(next []located, bytes int64) {
 	for i := range next {
 		r := &next[i]
 		if r.body != nil || bytes <= 0 {
@@ -533,18 +522,18 @@ func (s *Store) wishRuns(next []located, bytes int64) {
 			if !x.run || !s.settled(x) {
 				return
 			}
-			s.pieces.wish(x)
+			s.pieces.queueAhead(x)
 			s.again(x, x.n, x.at+x.n)
 			pos, bytes = x.at+x.n, bytes-x.n
 		}
 	}
 }
 
-// ReadAhead does one step of reading what readers who catch up will want next,
-// and reports whether there was one. Run sees to it.
+// ReadAhead loads one queued piece and reports whether there was one. Run does this in
+// the background.
 func (s *Store) ReadAhead() bool {
 	select {
-	case x := <-s.pieces.wishes:
+	case x := <-s.pieces.aheadQueue:
 		s.readAhead(x)
 		return true
 	default:
@@ -555,14 +544,14 @@ func (s *Store) ReadAhead() bool {
 func (s *Store) readAhead(x extent) {
 	c := &s.pieces
 	c.mu.Lock()
-	if c.byKey[x.pieceKey] != nil || c.wasHere(x) || c.ahead >= c.max/2 {
+	if c.byKey[x.pieceKey] != nil || c.readBefore(x) || c.ahead >= c.max/2 {
 		c.mu.Unlock()
 		return
 	}
 	p := c.take(x)
 	if p != nil {
 		p.used, p.ahead = c.clock, true
-		p.users++ // only so that it stays
+		p.users++ // pin it while it loads
 		c.ahead++
 	}
 	c.mu.Unlock()
@@ -579,7 +568,7 @@ func (s *Store) runReadAhead(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case x := <-s.pieces.wishes:
+		case x := <-s.pieces.aheadQueue:
 			s.readAhead(x)
 		}
 	}

@@ -8,9 +8,8 @@ type Rewriting struct {
 	// file is worth rewriting: readers of old data would read it in too small
 	// pieces. Default 32 KiB.
 	ShortRun int64
-	// MinFiles is how many such files are waited for, so that one rewrite
-	// brings much of each partition together; MaxFiles bounds what one rewrite
-	// takes. Defaults 4 and 8.
+	// MinFiles is how many such files must accumulate, so that a rewrite makes much of
+	// each partition contiguous; MaxFiles bounds one rewrite. Defaults 4 and 8.
 	MinFiles, MaxFiles int
 	// MaxDebt is the bytes of files worth rewriting at which Health.Debt is 1.
 	// Default 1 GiB.
@@ -18,8 +17,8 @@ type Rewriting struct {
 	// OwnFile is the bytes from which a partition's part of a rewrite gets a
 	// file of its own. Default 8 MiB.
 	OwnFile int64
-	// CompactChunk is the bytes of records that compaction replaces at a time,
-	// and so, about, what it needs on the disk. Default 256 MiB.
+	// CompactChunk is the bytes of records that compaction replaces at a time, and thus
+	// roughly the free space that it needs. Default 256 MiB.
 	CompactChunk int64
 }
 
@@ -45,16 +44,16 @@ func (r *Rewriting) defaults() {
 type candidate struct {
 	level   uint8
 	size    int64 // on disk
-	live    int64 // of bodies still wanted, but for those of settled records
+	live    int64 // of live bodies, before subtracting settled
 	settled int64
 	runs    int64
 	ready   bool // it may be rewritten now
 }
 
-// dead reports whether most of the file is wanted by nobody.
+// dead reports whether less than half of the file is live.
 func (c *candidate) dead() bool { return 2*c.wanted() < c.size }
 
-// wanted returns how many bytes a rewrite writes, about.
+// wanted estimates the bytes that a rewrite would write.
 func (c *candidate) wanted() int64 { return max(c.live-c.settled, 0) }
 
 // short reports whether the file's runs are too short to be read well. A level
@@ -63,9 +62,8 @@ func (c *candidate) short(r *Rewriting) bool {
 	return c.level == 0 && c.runs > 0 && c.live/c.runs < r.ShortRun
 }
 
-// plan chooses what the next rewrite takes, oldest first: nothing, or up to
-// MaxFiles of the files worth rewriting. Files with nothing wanted in them
-// need no rewrite.
+// plan chooses up to MaxFiles files for the next rewrite, oldest first. Files without
+// live data need no rewrite.
 func (r *Rewriting) plan(files []candidate) (chosen []int) {
 	short, dead := 0, 0
 	var size int64
@@ -91,8 +89,8 @@ func (r *Rewriting) plan(files []candidate) (chosen []int) {
 	return slices.Clip(chosen)
 }
 
-// debt returns the bytes of files worth rewriting beyond those that the plan
-// waits for, as a share of what is allowed.
+// debt returns the size of the files worth rewriting as a fraction of MaxDebt, not
+// counting those still accumulating toward MinFiles.
 func (r *Rewriting) debt(files []candidate) float64 {
 	var short, dead int64
 	waiting := 0

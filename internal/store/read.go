@@ -17,9 +17,9 @@ import (
 // set. Records that are in memory are neither copied (but small ones) nor
 // read; sealed data is verified.
 //
-// dst.Next is where to go on: after the last batch, or at from if there was
-// none. Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrDamaged; dst then has
-// nothing of this read.
+// dst.Next is the offset for the next read: after the last batch, or from if there was
+// none. Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrDamaged; nothing is then added
+// to dst.
 func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error {
 	part := s.partitions.get(p)
 	if part == nil {
@@ -60,7 +60,7 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 			return err
 		}
 		if r != nil && r.Base >= limit && r.Base < asked && w.next == from && from < limit {
-			return errGone // compaction has left nothing below the end that this read began with
+			return errGone // compaction removed everything below this read's limit
 		}
 		if r == nil || r.Base >= limit {
 			break
@@ -86,14 +86,14 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 	if dst.Next = w.next; w.full && !dst.own {
 		w.ahead(max(dst.Ahead, min(maxBytes, aheadBytes)))
 	}
-	// What a floor passes disappears even while it is read; nothing at or above
-	// the floor ever does.
+	// The floor may have passed from during the read. Records at or above it never
+	// disappear.
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.readable(from)
 }
 
-// readable reports why nothing can be read from an offset; p.mu is held.
+// readable returns an error if the offset cannot be read; p.mu is held.
 func (p *partition) readable(from record.Offset) error {
 	if p.drop.dropped {
 		return ErrNoPartition
@@ -159,38 +159,36 @@ type walker struct {
 	next        record.Offset
 	full        bool
 
-	// What is at hand of a file: memory of the result alone, or a piece that
-	// others read too.
+	// The current window into a file: a private buffer or a shared piece.
 	chunk   []byte
 	chunkAt int64
 	chunkOf *file
 	piece   *piece // nil: the result's own
-	pinned  bool   // the result keeps the piece
-	copies  bool   // what is taken of the piece is too little to keep it
+	pinned  bool   // the result pins the piece
+	copies  bool   // too little of the piece is needed to pin it
 	untold  int64  // bytes taken of the piece less those announced
 	joined  int64  // where in the file the last batch taken ended, if it is the last buffer
 
-	// Up to where in which file the pieces have been told what is wanted.
+	// The file and position up to which the cache has declined this read.
 	told   int64
 	toldOf *file
 }
 
-// enough reports whether a run of a file is left for the next read: no more than a
-// part of it can be taken, if that, which would be read for little, and half of
-// what may be taken is there.
+// enough reports whether to leave an on-disk run for the next read: it does not fit
+// whole, and the result is at least half full.
 func (w *walker) enough(r *located, maxBytes int) bool {
 	return !w.minOne && int(r.Len) > w.left && w.left <= maxBytes/2
 }
 
-// ahead has what the next read will want be read, if those are long runs.
+// ahead requests read-ahead of the following long runs.
 func (w *walker) ahead(bytes int) {
 	for i := range w.dst.iters {
 		it := &w.dst.iters[i]
-		w.s.wishRuns(it.buf[it.pos:], int64(bytes))
+		w.s.queueRuns(it.buf[it.pos:], int64(bytes))
 	}
 }
 
-// open has other bytes of a file at hand.
+// open replaces the current window, releasing its piece unless pinned.
 func (w *walker) open(chunk []byte, f *file, at int64, p *piece) {
 	if w.piece != nil {
 		if w.untold != 0 {
@@ -204,8 +202,8 @@ func (w *walker) open(chunk []byte, f *file, at int64, p *piece) {
 	w.chunk, w.chunkAt, w.chunkOf, w.piece, w.pinned, w.joined = chunk, at, f, p, false, -1
 }
 
-// want reports whether the batch from base to last, of size bytes, is to be
-// taken; it is skipped if not, unless the walk is full.
+// want reports whether to take a batch of size bytes that ends at offset last. If not,
+// the batch is skipped, or w.full is set.
 func (w *walker) want(last record.Offset, size int) bool {
 	if last < w.from {
 		return false
@@ -220,8 +218,8 @@ func (w *walker) want(last record.Offset, size int) bool {
 	return true
 }
 
-// batchAt returns the size and the last offset of the batch at the beginning
-// of b, which must reach that far.
+// batchAt returns the size and last offset of the batch at the start of b, which must
+// contain its header.
 func batchAt(b []byte, base record.Offset) (size int, last record.Offset, err error) {
 	if size, err = record.Size(b); err != nil {
 		return 0, 0, err
@@ -265,9 +263,8 @@ func (w *walker) memory(r *located) error {
 	return nil
 }
 
-// file takes batches from a run that must be read, the head of it. What a
-// header says counts only once the batch is verified, also of a batch that is
-// passed over: the offsets of those behind it hang on it.
+// file takes batches from the on-disk run at the iterator's head. Skipped batches are
+// verified too, because later offsets depend on their headers.
 func (w *walker) file(r *located, it *runIter) error {
 	base, skip := w.resume(r)
 	pos, end := int64(r.Pos)+int64(skip), int64(r.Pos)+int64(r.Len)
@@ -302,8 +299,8 @@ func (w *walker) file(r *located, it *runIter) error {
 	return nil
 }
 
-// take verifies a batch of a file, unless another reader of the same memory
-// has, and adds it if it is wanted.
+// take verifies a batch, unless another reader of the piece already has, and adds it if
+// it is in range.
 func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Offset) error {
 	batch, err := w.view(it, pos, int64(n))
 	if err != nil {
@@ -336,7 +333,7 @@ func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Off
 	return nil
 }
 
-// pin makes the result keep the piece at hand, and reports whether it may.
+// pin pins the current piece for the result and reports whether that was allowed.
 func (w *walker) pin() bool {
 	if !w.pinned && (!w.dst.Lasting || w.s.pieces.keep()) {
 		w.pinned = true
@@ -345,8 +342,8 @@ func (w *walker) pin() bool {
 	return w.pinned
 }
 
-// view returns n bytes of the file of the run at it's head, from what is at
-// hand, a piece, or memory that it reads them into.
+// view returns n bytes at pos of the head run's file, from the current window, the
+// cache or a private read.
 func (w *walker) view(it *runIter, pos, n int64) ([]byte, error) {
 	f := it.buf[it.pos].f
 	if !w.has(f, pos, n) {
@@ -364,14 +361,14 @@ func (w *walker) view(it *runIter, pos, n int64) ([]byte, error) {
 	return w.chunk[at : at+n], nil
 }
 
-// has reports whether bytes of a file are at hand.
+// has reports whether the current window contains the range.
 func (w *walker) has(f *file, pos, n int64) bool {
 	at := pos - w.chunkAt
 	return f == w.chunkOf && at >= 0 && at+n <= int64(len(w.chunk))
 }
 
-// share gets n bytes of a file at hand from the piece that they lie in, or,
-// copied, from several. It reports whether it could.
+// share moves the window to n bytes at pos using the cache, copying them if they span
+// several pieces. It reports whether it succeeded.
 func (w *walker) share(it *runIter, pos, n int64) bool {
 	f := it.buf[it.pos].f
 	if w.dst.own || n > maxJoined*w.s.pieces.size || f == w.toldOf && pos < w.told {
@@ -400,7 +397,7 @@ func (w *walker) share(it *runIter, pos, n int64) bool {
 	return true
 }
 
-// enter gets the piece that holds a position at hand.
+// enter makes the piece containing pos the current window.
 func (w *walker) enter(it *runIter, pos int64) bool {
 	r := &it.buf[it.pos]
 	f := r.f

@@ -90,13 +90,13 @@ func TestTailRests(t *testing.T) {
 	defer x.s.Close()
 	for round := range 2 {
 		x.put(20, 50, int64(round+1), 1)
-		c.Advance(tailRestAfter)
+		c.Advance(tailIdleTimeout)
 		if x.s.Usage().Tail == 0 {
 			t.Fatal("the tail is gone a moment after it was written")
 		}
-		c.Advance(tailRestAfter)
+		c.Advance(tailIdleTimeout)
 		if tail := x.s.Usage().Tail; tail != 0 {
-			t.Errorf("%d bytes are in memory, though nothing was written for %v", tail, tailRestAfter)
+			t.Errorf("%d bytes are in memory, though nothing was written for %v", tail, tailIdleTimeout)
 		}
 	}
 }

@@ -9,19 +9,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// What is in memory only to make reading faster is given up when there was no use for
-// it for a while: pieces when nobody reads files, recent records when nobody writes or
-// reads them. A server that nobody needs is small in the end, whatever it did before.
+// Idle caches are freed: pieces when no file is read, recent records when none is
+// written or read. An idle server thus shrinks, whatever its earlier load.
 
-// resting tells when recent records are to be given up.
+// resting holds the timers that free idle caches.
 type resting struct {
-	watched atomic.Bool // restTail is to come
-	// end of the log and bytes read from memory, the last time; restTail's.
+	watched atomic.Bool // evictIdleTail is scheduled
+	// The log end and the bytes read from memory at the last call of evictIdleTail, which owns
+	// them.
 	end  wal.Position
 	read uint64
 
 	mu     sync.Mutex
-	timers [2]clock.Timer // of restTail and restPieces
+	timers [2]clock.Timer // of evictIdleTail and evictIdlePieces
 	closed bool
 }
 
@@ -30,8 +30,8 @@ const (
 	timerPieces
 )
 
-// later runs f once d has passed, unless the store is closed by then: a timer that waited
-// on would keep all of its memory.
+// later runs f after d. Closing the store stops the timer, which would otherwise keep
+// the store's memory reachable.
 func (r *resting) later(c clock.Clock, timer int, d time.Duration, f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,45 +51,42 @@ func (r *resting) close() {
 	}
 }
 
-// SetCache has so many bytes of what was written last stay in memory, at least
-// Options.TailBytes. What lies beyond that is given back before it returns. Any
-// goroutine.
+// SetCache sets how many bytes of recent records are cached, at least
+// Options.TailBytes. Any excess is freed before it returns. It is safe for concurrent
+// use.
 func (s *Store) SetCache(bytes int64) { s.lane.Keep(bytes) }
 
-// Cached returns how many bytes of memory recent records have, or had and the next
-// ones will have. Any goroutine.
+// Cached returns the bytes allocated for recent records, including buffers awaiting
+// reuse. It is safe for concurrent use.
 func (s *Store) Cached() int64 { return s.lane.Held() }
 
-// rouseTail is called after each write.
-func (s *Store) rouseTail() {
+// watchTail arms the tail's idle timer. It is called after each write.
+func (s *Store) watchTail() {
 	if !s.resting.watched.Load() && s.resting.watched.CompareAndSwap(false, true) {
-		s.resting.later(s.o.Clock, timerTail, tailRestAfter, s.restTail)
+		s.resting.later(s.o.Clock, timerTail, tailIdleTimeout, s.evictIdleTail)
 	}
 }
 
-// restTail gives up the tail if nothing was written, or read from it, since the last
-// time.
-func (s *Store) restTail() {
+// evictIdleTail evicts the tail if it was neither written nor read since the last call.
+func (s *Store) evictIdleTail() {
 	end, read := s.lane.End(), s.stats.TailReads.Load()
 	if end != s.resting.end || read != s.resting.read {
 		s.resting.end, s.resting.read = end, read
-		s.resting.later(s.o.Clock, timerTail, tailRestAfter, s.restTail)
+		s.resting.later(s.o.Clock, timerTail, tailIdleTimeout, s.evictIdleTail)
 		return
 	}
 	s.resting.watched.Store(false)
 	s.lane.Forget()
 }
 
-// restPieces sees to it that memory for reading is not kept for long when
-// nobody reads.
-func (s *Store) restPieces() {
+// evictIdlePieces frees the piece cache if it is idle, and otherwise rearms its timer.
+func (s *Store) evictIdlePieces() {
 	if s.pieces.rest() {
-		s.resting.later(s.o.Clock, timerPieces, restAfter, s.restPieces)
+		s.resting.later(s.o.Clock, timerPieces, piecesIdleTimeout, s.evictIdlePieces)
 	}
 }
 
-// GiveBack lets go of what is in memory only to make reading faster. It is there
-// again as soon as records are written and read.
+// GiveBack frees the read caches. They refill as records are written and read.
 func (s *Store) GiveBack() {
 	s.lane.Forget()
 	s.pieces.mu.Lock()

@@ -12,34 +12,33 @@ import (
 // Result is best reused: it keeps its memory. Reads add to a Result until
 // Release.
 type Result struct {
-	// Lasting, set by the reader beforehand, says that the result may be kept for
-	// long: what is in the log's memory is copied, and of the memory for files it
-	// holds no more than others can spare.
+	// Lasting, is set by a caller that may keep the result for long. Records in the
+	// WAL's cache are then copied, and only a limited share of the piece cache is
+	// pinned.
 	Lasting bool
-	// OneLevel, set likewise, asks for the records of priority level Level alone.
+	// OneLevel, set by the caller, restricts reads to priority level Level.
 	OneLevel bool
 	Level    uint8
-	// InMemory, set likewise, asks for what needs no file to be read: a read that
-	// would begin with a file answers ErrOnDisk, and others end before it.
+	// InMemory, set by the caller, forbids file reads: a read stops before the first
+	// record on disk, or returns ErrOnDisk if it would start there.
 	InMemory bool
-	// Ahead, set likewise, is how many bytes behind those that are taken the next
-	// reads will want: of long runs as much is read ahead, if there is memory for it.
+	// Ahead, set by the caller, is how many bytes of long runs to read ahead, cache
+	// space permitting.
 	Ahead int
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
 	// Size is the sum of their lengths.
 	Size int
-	// Next is where the latest read ended: the offset to go on from.
+	// Next is the offset at which to continue after the latest read.
 	Next record.Offset
-	// More says that the latest read left out what was there to be read, since no
-	// more was wanted at a time.
+	// More reports that the byte limit stopped the latest read before the end.
 	More bool
-	// Runs are those that the batches belong to, in order. Their Pos is
-	// without meaning, and Len is the bytes taken of the run.
+	// Runs are the batches' runs, in order. Pos is meaningless, and Len is the bytes
+	// taken from the run.
 	Runs []Run
 
-	own    bool   // the store reads for itself, which is counted elsewhere
+	own    bool   // an internal read, counted separately in Stats
 	arena  []byte // where copies and patched headers go; never moved, only replaced
 	small  []byte // the first arena, which outlives Release
 	open   bool   // the last buffer is arena[start:] and can grow
@@ -60,8 +59,8 @@ func (r *Result) rewind(m mark) {
 	r.open = false
 }
 
-// Release gives the memory back and empties the result. Nothing that was read
-// may be used afterwards.
+// Release frees the buffers and empties the result. Data that was read must not be used
+// afterwards.
 func (r *Result) Release() {
 	for _, b := range r.reads {
 		putRead(b)
@@ -116,8 +115,8 @@ func (r *Result) Walk(fn func(run *Run, h *record.Header, records []byte) error)
 	return failed
 }
 
-// each calls yield for every batch until it returns false. Of one that is split,
-// rest is what lies behind its patched header.
+// each calls yield for every batch until it returns false. For a split batch, rest is
+// the part after the patched header.
 func (r *Result) each(yield func(run *Run, batch, rest []byte) bool) {
 	run, left := -1, 0
 	for i := 0; i < len(r.Buffers); i++ {
@@ -143,14 +142,14 @@ func (r *Result) each(yield func(run *Run, batch, rest []byte) bool) {
 	}
 }
 
-// Mark is how much a result has at a moment; see Replace.
+// Mark is a position in a result; see Replace.
 type Mark struct{ m mark }
 
-// Mark returns how much the result has now.
+// Mark returns the result's current end.
 func (r *Result) Mark() Mark { return Mark{r.mark()} }
 
-// Replace gives fn every batch that was read since a mark, and puts what it returns in its
-// place, nil leaves it. What fn returns stays as it is until Release.
+// Replace replaces every batch read since the mark with fn's result; nil keeps the
+// batch. The returned bytes must not change until Release.
 func (r *Result) Replace(since Mark, fn func(batch []byte) ([]byte, error)) error {
 	part := Result{Buffers: r.Buffers[since.m.buffers:], Runs: r.Runs[since.m.runs:]}
 	buffers, size, run := [][]byte(nil), since.m.size, since.m.runs-1
@@ -163,7 +162,7 @@ func (r *Result) Replace(since Mark, fn func(batch []byte) ([]byte, error)) erro
 		}
 		whole := batch
 		if rest != nil {
-			whole = append(batch, rest...) // batch has no room behind it
+			whole = append(batch, rest...) // copies, since batch has no spare capacity
 		}
 		other, err := fn(whole)
 		switch {
@@ -191,8 +190,8 @@ func (r *Result) Replace(since Mark, fn func(batch []byte) ([]byte, error)) erro
 	return nil
 }
 
-// grow returns n new bytes of the arena, which begins small and goes on in
-// pooled pieces.
+// grow allocates n bytes from the arena, which starts small and continues in pooled
+// buffers.
 func (r *Result) grow(n int) []byte {
 	if cap(r.arena)-len(r.arena) < n {
 		r.open = false
@@ -214,7 +213,7 @@ func (r *Result) grow(n int) []byte {
 // epoch.
 const headerPatch = 16
 
-// keep makes a chunk that somebody else holds stay until Release.
+// keep adds a reference, until Release, to a chunk that is already held.
 func (r *Result) keep(c *wal.Chunk) {
 	if n := len(r.chunks); n > 0 && r.chunks[n-1] == c {
 		return
@@ -223,8 +222,8 @@ func (r *Result) keep(c *wal.Chunk) {
 	r.chunks = append(r.chunks, c)
 }
 
-// addShared takes a batch that lies in memory which others read too. It reports
-// whether the result points there now, and has not copied all of it.
+// addShared adds a batch from shared memory. It reports whether the result refers to
+// that memory instead of a copy.
 func (r *Result) addShared(batch []byte, base record.Offset, epoch record.Epoch) bool {
 	if len(batch) <= copyBytes {
 		r.addCopy(batch, base, epoch)
@@ -251,9 +250,8 @@ func (r *Result) addCopy(b []byte, base record.Offset, epoch record.Epoch) {
 	r.Buffers = append(r.Buffers, r.arena[r.start:])
 }
 
-// addOwn takes a batch at chunk[at:end], memory of this result alone.
-// Neighbours become one buffer: joined says that the batch before it is the
-// last buffer's end.
+// addOwn adds the batch at chunk[at:end], which the result owns. If joined, it directly
+// follows the last buffer, which is extended.
 func (r *Result) addOwn(chunk []byte, at, end int, joined bool) {
 	r.Size += end - at
 	r.open = false

@@ -11,58 +11,56 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// job is a rewrite under way: the wanted runs of some files go, sorted by
-// partition, level and offset, to new level 1 files.
+// job is a rewrite in progress. It copies the live runs of some files to new level 1
+// files, sorted by partition, level and offset.
 type job struct {
 	s    *Store
 	old  map[*file]bool
 	all  []chainKey        // with runs in the old files
-	many map[chainKey]bool // those with bodies that other partitions want too
+	many map[chainKey]bool // those with bodies shared between partitions
 	keys []chainKey        // those still to come; the first is being worked on
 
 	// The level being worked on.
-	spans []span // of it, that lie in old files, still to come
+	spans []span // its remaining spans in the old files
 	cuts  []bool // spans[i] does not follow the one before it directly
-	cut   bool   // nor does the next run
+	cut   bool   // the same for the next run
 	cur   *segment.Cursor
 	in    span
-	low   record.Offset // nothing below is wanted
+	low   record.Offset // its floor
 	own   bool          // its records go to a file of their own
-	// settled tells what else is not wanted of it; see SetSettled.
+	// settled reads its settled offsets; see SetSettled.
 	settled settledPages
-	// patience is how many runs a step still passes over.
-	patience int
-	// left is the bytes of settled records left behind.
+	// skipsLeft is how many more runs this step may skip.
+	skipsLeft int
+	// left is the bytes of settled records dropped.
 	left     int64
 	thinning record.Thinning
 	thinned  []byte
 
-	// What belongs to a job of compaction: the runs of one partition from lo to
-	// below hi, and no run that begins at stop or above.
+	// For compaction jobs only. They cover one partition's runs in [lo, hi), and no run
+	// that starts at or above stop.
 	clean        *cleaning
 	dry          bool
 	lo, stop, hi record.Offset
-	mem          [][]memRun // those still to come of the span, if its index is not final
+	mem          [][]memRun // the span's remaining runs, if its index is not final
 	bytes, taken int64      // of the spans, and of the runs taken from them
 
 	shared, single *output
 	done           []*finished
-	// moved says where bodies with several targets went, as long as shared is
-	// the file.
+	// moved maps shared bodies to their positions in the current shared output.
 	moved map[bodyKey]uint32
 	win   window
 }
 
-// bodyKey names a body by where it was.
+// bodyKey identifies a body by its old location.
 type bodyKey struct {
 	f   *file
 	pos uint32
 }
 
-// Rewrite does one step, about budget bytes, of rewriting level 0 files into
-// level 1, and reports whether there was anything to do. Its results count
-// from the next checkpoint on. One call at a time has effect; others wait. An
-// error ends the rewrite under way and leaves the files as they were.
+// Rewrite runs one step, about budget bytes, of rewriting files to level 1, and reports
+// whether there was work. Results become durable with the next checkpoint. Calls are
+// serialized. An error aborts the current rewrite and leaves the files unchanged.
 func (s *Store) Rewrite(budget int) (bool, error) {
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
@@ -83,7 +81,7 @@ func (s *Store) Rewrite(budget int) (bool, error) {
 		j.abort()
 		s.job = nil
 		if errors.Is(err, errGone) {
-			return true, nil // a file was dropped under it; the next job knows
+			return true, nil // a file was dropped concurrently; plan again
 		}
 		if j.clean != nil {
 			return s.giveUp(j.clean, err)
@@ -96,8 +94,8 @@ func (s *Store) Rewrite(budget int) (bool, error) {
 	return true, nil
 }
 
-// beginJob begins a job, of rewriting and of compaction in turn, or does a step
-// of the latter's that needs none.
+// beginJob starts a rewrite or compaction job, alternating between them, or runs a
+// compaction step that needs no job.
 func (s *Store) beginJob(budget int) (bool, error) {
 	if s.cleanFirst {
 		if did, err := s.clean(budget); did || err != nil {
@@ -107,7 +105,7 @@ func (s *Store) beginJob(budget int) (bool, error) {
 	}
 	var err error
 	if s.job, err = s.newJob(); s.job != nil || err != nil {
-		return errors.Is(err, errGone), unlessGone(err) // a checkpoint was faster; the next plan knows
+		return errors.Is(err, errGone), unlessGone(err) // a checkpoint removed the file; plan again
 	}
 	return s.clean(budget)
 }
@@ -166,7 +164,7 @@ func (s *Store) newJob() (*job, error) {
 		s.prefetch(f, 0, cs[i].size) // it will be read in the order of partitions
 		_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
 		if err != nil {
-			return nil, j.blame(f, s.explain(err))
+			return nil, j.markDamaged(f, s.explain(err))
 		}
 		j.old[f] = true
 		for k := range spans {
@@ -188,9 +186,8 @@ func (s *Store) newJob() (*job, error) {
 	return j, nil
 }
 
-// blame keeps a damaged file out of later rewrites, so that they go on with
-// the others.
-func (j *job) blame(f *file, err error) error {
+// markDamaged excludes a damaged file from later rewrites, so that they can proceed.
+func (j *job) markDamaged(f *file, err error) error {
 	if errors.Is(err, ErrDamaged) {
 		f.mu.Lock()
 		f.damaged = true
@@ -199,7 +196,7 @@ func (j *job) blame(f *file, err error) error {
 	return err
 }
 
-// begin takes up the level keys[0].
+// begin starts on the level keys[0].
 func (j *job) begin() error {
 	k := j.keys[0]
 	j.take(k)
@@ -208,7 +205,7 @@ func (j *job) begin() error {
 	return err
 }
 
-// take takes up the spans of a level that lie in the old files.
+// take collects a level's spans in the old files.
 func (j *job) take(k chainKey) {
 	j.spans, j.cuts, j.cut, j.cur = j.spans[:0], j.cuts[:0], false, nil
 	j.settled = settledPages{}
@@ -233,10 +230,10 @@ func (j *job) take(k chainKey) {
 	}
 }
 
-// next returns the next run to move; none when the level is done, or the step
-// has passed over enough.
+// next returns the next run to move. ok is false at the end of the level or when
+// skipsLeft runs out.
 func (j *job) next() (it item, ok bool, err error) {
-	for ; j.patience > 0; j.patience-- {
+	for ; j.skipsLeft > 0; j.skipsLeft-- {
 		if j.cur == nil && len(j.mem) == 0 {
 			if len(j.spans) == 0 {
 				return it, false, nil
@@ -248,7 +245,7 @@ func (j *job) next() (it item, ok bool, err error) {
 		}
 		r, err := j.fromSpan()
 		if err != nil {
-			return it, false, j.blame(j.in.file, j.s.explain(err))
+			return it, false, j.markDamaged(j.in.file, j.s.explain(err))
 		}
 		if r == nil {
 			continue
@@ -278,12 +275,12 @@ func (j *job) enter() error {
 	j.in, j.cut = j.spans[0], j.cut || j.cuts[0]
 	j.spans, j.cuts = j.spans[1:], j.cuts[1:]
 	if err := j.open(); err != nil {
-		return j.blame(j.in.file, j.s.explain(err))
+		return j.markDamaged(j.in.file, j.s.explain(err))
 	}
 	return nil
 }
 
-// open begins to read the runs of the span in.
+// open starts reading the runs of the span j.in.
 func (j *job) open() (err error) {
 	if j.in.mem != nil {
 		j.mem = j.in.mem.pieces
@@ -295,7 +292,7 @@ func (j *job) open() (err error) {
 	return err
 }
 
-// fromSpan returns the next run of the span in, nil behind the last.
+// fromSpan returns the next run of the span j.in, or nil at its end.
 func (j *job) fromSpan() (r *Run, err error) {
 	if len(j.mem) > 0 {
 		r = &j.mem[0][0].Run
@@ -310,8 +307,8 @@ func (j *job) fromSpan() (r *Run, err error) {
 	return r, err
 }
 
-// step moves about budget bytes and reports whether there is more to do. What
-// it moves goes to one output.
+// step moves about budget bytes to a single output and reports whether there is more to
+// do.
 func (j *job) step(budget int) (more bool, err error) {
 	if j.shared != nil && j.shared.data.Size() >= rewriteBytes {
 		if err := j.end(&j.shared); err != nil {
@@ -320,7 +317,7 @@ func (j *job) step(budget int) (more bool, err error) {
 	}
 	w := &j.win
 	w.reset()
-	j.patience = windowRuns
+	j.skipsLeft = windowRuns
 	for len(j.keys) > 0 && w.bytes < min(budget, windowBytes) && len(w.items) < windowRuns {
 		it, ok, err := j.next()
 		if err != nil {
@@ -331,7 +328,7 @@ func (j *job) step(budget int) (more bool, err error) {
 			w.add(&it, j.moved)
 			continue
 		}
-		if j.patience == 0 {
+		if j.skipsLeft == 0 {
 			break
 		}
 		w.ends = j.own
@@ -341,7 +338,7 @@ func (j *job) step(budget int) (more bool, err error) {
 			}
 		}
 		if w.ends || j.own && len(w.items) > 0 {
-			break // what comes next goes elsewhere
+			break // the next run goes to another output
 		}
 	}
 	if err := w.read(j); err != nil {
@@ -421,7 +418,7 @@ func (j *job) finish() error {
 	s := j.s
 	if j.dry {
 		j.clean.passed(j)
-		return nil // it stays as it is
+		return nil // nothing to remove
 	}
 	if err := errors.Join(j.end(&j.shared), j.end(&j.single)); err != nil {
 		return err
@@ -468,7 +465,7 @@ type item struct {
 	f   *file
 	cut bool
 	buf int // where in the window its body goes, if that is still to be moved
-	// records is how many are wanted; gone is what is to be left out.
+	// records is the number of live records; gone lists the offsets to drop.
 	records int64
 	gone    []stretch
 }
@@ -477,10 +474,10 @@ type item struct {
 type window struct {
 	items []item
 	own   bool // to a file that has one partition only
-	ends  bool // which is then whole
+	ends  bool // this window completes that file
 	bytes int
 	buf   []byte
-	order []int // items with bodies to read, by where they lie
+	order []int // items with bodies to read, in file order
 	seen  map[bodyKey]bool
 	chunk []byte
 }
@@ -493,8 +490,8 @@ func (w *window) reset() {
 
 func (w *window) body(it *item) []byte { return w.buf[it.buf : it.buf+int(it.run.Len)] }
 
-// add takes a run. moved says which bodies with several targets need not come
-// again; once it is full, others are copied for each target.
+// add adds a run. Shared bodies listed in moved are not read again. Once moved is full,
+// further shared bodies are copied for each partition.
 func (w *window) add(it *item, moved map[bodyKey]uint32) {
 	it.buf = w.bytes
 	here := false
@@ -520,8 +517,7 @@ func (w *window) add(it *item, moved map[bodyKey]uint32) {
 	}
 }
 
-// read fetches the bodies in the order in which they lie, neighbours at once,
-// and verifies them.
+// read reads the bodies in file order, coalescing adjacent ones, and verifies them.
 func (w *window) read(j *job) error {
 	w.buf = slices.Grow(w.buf[:0], w.bytes)[:w.bytes]
 	slices.SortFunc(w.order, func(a, b int) int {
@@ -541,7 +537,7 @@ func (w *window) read(j *job) error {
 		}
 		w.chunk = slices.Grow(w.chunk[:0], int(end-start))[:end-start]
 		if err := j.s.readFile(first.f, w.chunk, start); err != nil {
-			return j.blame(first.f, err)
+			return j.markDamaged(first.f, err)
 		}
 		j.s.stats.RewriteRead.Add(uint64(end - start))
 		for ; n < m; n++ {
@@ -549,7 +545,7 @@ func (w *window) read(j *job) error {
 			body := w.body(it)
 			copy(body, w.chunk[int64(it.run.Pos)-start:])
 			if err := verifyRun(&it.run, body); err != nil {
-				return j.blame(it.f, j.s.damage(j.s.pathOf(it.f), int64(it.run.Pos), err.Error()))
+				return j.markDamaged(it.f, j.s.damage(j.s.pathOf(it.f), int64(it.run.Pos), err.Error()))
 			}
 		}
 	}

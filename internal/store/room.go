@@ -9,21 +9,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// The log and the checkpoint must be written, or nothing can be acknowledged and
-// nothing freed. What is free by statfs only tells when to begin refusing records:
-// that a write finds no room is known from the write alone (osfs.Insist). It is then
-// tried again until it succeeds, first with the room that spare files and the ballast
-// have held, then with what others free.
+// Log and checkpoint writes must succeed, or nothing can be acknowledged or freed.
+// statfs only decides when to start refusing records; a write can still fail for lack
+// of space (osfs.Insist). It is then retried until it succeeds: first after deleting
+// the ballast and spare files, then while waiting for space to be freed externally.
 
-// makeRoom is asked by writes that must be and find no room. It gives something up, or
-// waits a moment if nothing is left; false if there is nobody to wait for room: before
-// Run has begun and once it was told to end.
+// makeRoom is called when a mandatory write fails for lack of space. It deletes a
+// reserve file, or waits briefly if none is left, and reports whether to retry. It
+// waits only while Run is running.
 func (s *Store) makeRoom() bool {
 	if !s.short.Swap(true) {
 		s.o.Logger.Error("a write found no room on the disk, whatever is said to be free: " +
 			"records are refused until there is room again; reads, commits and deletes go on")
 	}
-	defer s.wakeRewriter() // who sees when that is
+	defer s.wakeRewriter() // it detects when space is available again
 	if give := s.giveUpSpare.Load(); s.dropBallast() || give != nil && (*give)() {
 		return true
 	}
@@ -42,18 +41,18 @@ func (s *Store) makeRoom() bool {
 	}
 }
 
-// expectRoom has writes wait for room from now until ctx is done.
+// expectRoom makes writes wait for disk space until ctx is done.
 func (s *Store) expectRoom(ctx context.Context) { s.running.Store(&ctx) }
 
-// relax notes that writes find room again.
-func (s *Store) relax() {
+// clearNoRoom records that writes succeed again.
+func (s *Store) clearNoRoom() {
 	if s.short.Swap(false) {
 		s.o.Logger.Info("writes find room on the disk again")
 	}
 	s.stuck.Store(false)
 }
 
-// dropSpare gives up a spare file of a log that is not open.
+// dropSpare deletes a spare WAL file before the lane is open.
 func (s *Store) dropSpare() bool {
 	dropped, err := wal.DropSpare(s.o.FS, s.walDir())
 	return dropped && err == nil
@@ -62,8 +61,7 @@ func (s *Store) dropSpare() bool {
 // roomUnknown is more than any disk has.
 const roomUnknown = 1 << 62
 
-// roomLeft returns the bytes that statfs says are free where a directory lies,
-// roomUnknown if it does not say.
+// roomLeft returns the free bytes on dir's file system, or roomUnknown.
 func (s *Store) roomLeft(dir string) uint64 {
 	u, err := s.o.FS.GetDiskUsage(dir)
 	if err != nil || u.TotalBytes == 0 {
@@ -75,8 +73,8 @@ func (s *Store) roomLeft(dir string) uint64 {
 // errNoRoom reports that a checkpoint was not tried.
 var errNoRoom = fmt.Errorf("there is no room for a checkpoint: %w", syscall.ENOSPC)
 
-// roomFor looks whether there is room for a checkpoint, and makes some if there is
-// none: one that cannot be written is better tried again later than waited for.
+// roomFor checks that a checkpoint fits on the disk, dropping the ballast if needed.
+// Failing early and retrying is better than blocking in the write.
 func (s *Store) roomFor(c *checkpoint.Cut) error {
 	need := uint64(checkpointRoom)
 	for i := range c.Groups {
@@ -91,7 +89,7 @@ func (s *Store) roomFor(c *checkpoint.Cut) error {
 	return nil
 }
 
-// roomToOpen sees to it that the checkpoint's database has room while it is opened.
+// roomToOpen frees enough space to open the checkpoint database.
 func (s *Store) roomToOpen() error {
 	for s.roomLeft(s.stateDir()) < checkpointRoom {
 		if !s.makeRoom() {

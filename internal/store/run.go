@@ -6,11 +6,10 @@ import (
 	"time"
 )
 
-// Run drives the WAL's pool, Rewrite and the looks at the disk until ctx is
-// done, and returns why the store died, if it did. Flush is left to whoever
-// appends (replica.Host.Run), who knows best when to wait for the disk. While
-// nothing happens it sleeps, except that it looks from time to time whether a
-// disk that was full has room again.
+// Run drives the WAL's pool, rewrites, read-ahead and disk checks until ctx is done. It
+// returns the store's fatal error, if any. Flushing is left to the appender
+// (replica.Host.Run), which knows best when to block on the disk. When idle, Run wakes
+// only to poll a full disk.
 func (s *Store) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	s.expectRoom(ctx)
@@ -28,8 +27,7 @@ func (s *Store) Run(ctx context.Context) error {
 	return s.Err()
 }
 
-// filled has the disk looked at, until it has room, when the WAL found none for
-// another file.
+// filled starts polling the disk if the WAL had no space for another file.
 func (s *Store) filled() {
 	if s.lane.Space().Full {
 		s.wakeRewriter()
@@ -43,13 +41,13 @@ func (s *Store) wakeRewriter() {
 	}
 }
 
-// Fill does one step of preparing WAL files ahead of need and reports whether
-// there is more to do. Run sees to it.
+// Fill runs one step of preallocating WAL files and reports whether there is more to
+// do. Run does this in the background.
 func (s *Store) Fill() bool { return s.lane.Fill() }
 
 // runRewriter rewrites whenever a checkpoint has made files ready for it.
 func (s *Store) runRewriter(ctx context.Context) {
-	// The disk belongs to the first clients for a moment.
+	// Leave the disk to the first clients after startup.
 	if again := s.after(startDelay); !s.pause(ctx, again) {
 		return
 	}
@@ -67,11 +65,11 @@ func (s *Store) runRewriter(ctx context.Context) {
 			}
 			again = s.after(diskInterval)
 		} else {
-			s.relax()
+			s.clearNoRoom()
 		}
 		if err := s.rewriteAll(ctx); err != nil && s.Err() == nil {
 			s.o.Logger.Warn("a rewrite was given up; it will be tried again", "error", err)
-			if again == nil { // a full disk is looked at sooner
+			if again == nil { // a full disk is polled sooner
 				again = s.after(retryInterval)
 			}
 		}
@@ -81,7 +79,7 @@ func (s *Store) runRewriter(ctx context.Context) {
 	}
 }
 
-// pause waits for a checkpoint or the channel, and reports whether ctx lives.
+// pause waits for a wake-up or for again, and reports whether ctx is still active.
 func (s *Store) pause(ctx context.Context, again <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
@@ -92,8 +90,8 @@ func (s *Store) pause(ctx context.Context, again <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// rewriteAll rewrites until nothing more is due. While produce traffic flows
-// it rests twice as long as it works, unless the debt grows.
+// rewriteAll rewrites until nothing is due. Under produce traffic it pauses twice as
+// long as it works, unless the debt is high.
 func (s *Store) rewriteAll(ctx context.Context) error {
 	for ctx.Err() == nil {
 		appended, began := s.stats.Appended.Load(), s.o.Clock.Mono()

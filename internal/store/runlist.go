@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// memRun is a run whose Pos is counted within its file.
+// memRun is a run whose Pos is relative to its file.
 type memRun struct {
 	Run
 	e *entry // nil if not known to be in memory

@@ -7,10 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// AddRuns makes the records of an applied entry readable. Calls of one group
-// are in the order of the log; within a partition offsets only grow. Runs over
-// the same body come one after the other. Runs whose offsets are there already
-// are ignored: replay adds them again. runs is not kept.
+// AddRuns makes an applied entry's records readable. A group must call it in log order,
+// with increasing offsets per partition and with runs that share a body adjacent. Runs
+// already present, as in replay, are ignored. runs is not retained.
 func (s *Store) AddRuns(g record.ShardID, i record.Index, runs []Run) {
 	if len(runs) == 0 {
 		return
@@ -49,9 +48,8 @@ func shared(runs []Run, n int) bool {
 	return same > 1
 }
 
-// SetFloor says, from apply of entry i of group g, that records of a
-// partition's level below o are no longer wanted. Floors only rise. They are
-// part of the next checkpoint that covers i.
+// SetFloor discards the records of a partition's level below o, as of entry i of group
+// g. Floors only rise. They become durable with the next checkpoint that covers i.
 func (s *Store) SetFloor(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -71,8 +69,7 @@ func (s *Store) SetFloor(g record.ShardID, i record.Index, p record.PartitionID,
 	}
 }
 
-// DropPartition says, from apply of entry i of group g, that nothing of a
-// partition is wanted any more. Its id is never used again.
+// DropPartition deletes a partition, as of entry i of group g. Its id is never reused.
 func (s *Store) DropPartition(g record.ShardID, i record.Index, p record.PartitionID) {
 	part := s.partitions.make(p)
 	part.mu.Lock()

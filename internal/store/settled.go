@@ -11,24 +11,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// Settled tells which records of queues are settled, so that nobody wants them
-// any more although the floor has not passed them. It reads that from the pages
-// of a group's checkpoint: so what a rewrite leaves behind is never newer than
-// what a restart knows, and costs no memory. Its methods are called from any
-// goroutine.
+// Settled identifies queue records that are settled but still above the floor. It
+// decodes the pages of a group's checkpoint, so it needs no memory, and a rewrite never
+// drops a record that a restart would consider unsettled. It must be safe for
+// concurrent use.
 type Settled interface {
-	// PageAt returns the key of the page that tells of offset o of a partition.
-	// Keys sort by partition, then offset.
+	// PageAt returns the key of the page that covers offset o of a partition. Keys sort
+	// by partition, then offset.
 	PageAt(p record.PartitionID, o record.Offset) []byte
-	// ReadPage calls yield with the stretches of settled records, first to last,
-	// that a page tells of, in order. It reports a page that cannot be read.
+	// ReadPage calls yield with each inclusive range of settled offsets in a page, in
+	// order. It returns an error for a malformed page.
 	ReadPage(key, value []byte, yield func(p record.PartitionID, first, last record.Offset)) error
 }
 
-// SetSettled says that settled records of a partition of group g are not kept:
-// files in which many are, are rewritten without them. With nil, all are kept
-// from now on. The last record of a partition always stays, so that a reader who
-// has seen it knows that it has seen all.
+// SetSettled lets rewrites drop the settled records of a partition of group g; nil
+// keeps them from now on. A partition's last record is always kept, so that readers can
+// tell that they have reached the end.
 func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -37,11 +35,11 @@ func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	s.partitions.settle(part, by != nil)
 }
 
-// NoteSettled tells that so many bytes of records were settled above a floor,
-// about: when they are many, a checkpoint is worth while.
+// NoteSettled adds the approximate bytes of records settled above a floor. Enough of
+// them trigger a checkpoint.
 func (s *Store) NoteSettled(bytes int64) { s.since.dead.Add(bytes) }
 
-// settle notes whether the settled records of a partition are looked at.
+// settle adds a partition to the settling set, or removes it.
 func (t *partitionTable) settle(p *partition, yes bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,8 +50,7 @@ func (t *partitionTable) settle(p *partition, yes bool) {
 	}
 }
 
-// settlers returns, by group, what reads the pages of the partitions that are
-// looked at, and those partitions.
+// settlers returns each group's Settled, and the settling partitions ordered by id.
 func (t *partitionTable) settlers() (by map[record.ShardID]Settled, ps []*partition) {
 	by = map[record.ShardID]Settled{}
 	t.mu.RLock()
@@ -72,7 +69,7 @@ func (t *partitionTable) settlers() (by map[record.ShardID]Settled, ps []*partit
 	return by, ps
 }
 
-// stretch is the offsets from first to last.
+// stretch is an inclusive offset range.
 type stretch struct{ first, last record.Offset }
 
 // overlap returns how many offsets two stretches share.
@@ -80,22 +77,21 @@ func (x stretch) overlap(first, last record.Offset) int64 {
 	return max(int64(min(x.last, last)-max(x.first, first))+1, 0)
 }
 
-// settledPages reads what is settled of a partition.
+// settledPages reads a partition's settled offsets from the checkpoint.
 type settledPages struct {
 	s     *Store
 	p     record.PartitionID
 	group record.ShardID
-	by    Settled // nil: nothing is
-	// low is the floor, below which nothing is wanted either, end the offset of
-	// the last record, which stays.
+	by    Settled // nil if there are none
+	// low is the floor; end is the offset of the last record, which is always kept.
 	low, end record.Offset
 
-	// list is what is settled of the offsets from at to below upto.
+	// list caches the settled ranges in [at, upto).
 	at, upto record.Offset
 	list     []stretch
 }
 
-// pagesOf begins to read; p.mu is held.
+// pagesOf returns a reader of p's settled offsets; p.mu is held.
 func (s *Store) pagesOf(p *partition, low record.Offset) settledPages {
 	x := settledPages{s: s, p: p.id, group: p.group, low: low, end: p.next - 1}
 	if p.hasSettled.Load() {
@@ -104,7 +100,7 @@ func (s *Store) pagesOf(p *partition, low record.Offset) settledPages {
 	return x
 }
 
-// clip returns what of a stretch need not be kept.
+// clip excludes the partition's last record from a range.
 func (x *settledPages) clip(first, last record.Offset) stretch {
 	if fault.On(fault.DropUnsettled) && first%2 == 0 {
 		last++
@@ -112,7 +108,7 @@ func (x *settledPages) clip(first, last record.Offset) stretch {
 	return stretch{first, min(last, x.end-1)}
 }
 
-// scan calls yield with what is settled from an offset to another, in order.
+// scan calls yield with the settled ranges that overlap [from, to], in order.
 func (x *settledPages) scan(from, to record.Offset, yield func(stretch)) error {
 	if from < x.low {
 		yield(x.clip(from, min(x.low-1, to)))
@@ -130,8 +126,8 @@ func (x *settledPages) scan(from, to record.Offset, yield func(stretch)) error {
 	return nil
 }
 
-// within returns the stretches that have something settled from an offset to
-// another. The result stays as it is.
+// within returns the settled ranges that overlap [first, last]. Later calls do not
+// modify the result.
 func (x *settledPages) within(first, last record.Offset) ([]stretch, error) {
 	if x.by == nil {
 		return nil, nil
@@ -166,7 +162,7 @@ func count(list []stretch, first, last record.Offset) (n int64) {
 	return n
 }
 
-// tally counts what is settled of the spans of a partition.
+// tally counts the settled offsets in each span of a partition.
 type tally struct {
 	pages settledPages
 	spans []talliedSpan
@@ -177,7 +173,7 @@ type talliedSpan struct {
 	settled int64
 }
 
-// take takes up the spans of a partition; p.mu is held.
+// take resets the tally to a partition's spans; p.mu is held.
 func (t *tally) take(s *Store, p *partition) {
 	t.pages, t.spans = s.pagesOf(p, p.floor.durable), t.spans[:0]
 	for _, c := range p.chains {
@@ -191,8 +187,8 @@ func (t *tally) take(s *Store, p *partition) {
 	slices.SortFunc(t.spans, func(a, b talliedSpan) int { return compareSpans(a.span, b.span) })
 }
 
-// add counts a stretch. Stretches come in order, and so do their spans: those
-// that end before are passed for good unless spans overlap.
+// add counts a settled range, searching the spans from index from. Ranges must come in
+// order; next is the from for the next call.
 func (t *tally) add(first, last record.Offset, from int) (next int) {
 	y := t.pages.clip(first, last)
 	for from < len(t.spans) && t.spans[from].last < y.first {
@@ -204,10 +200,8 @@ func (t *tally) add(first, last record.Offset, from int) (next int) {
 	return from
 }
 
-// dead returns how many bytes of a span nobody wants. Between the records of one
-// level lie those of others: what is wanted of those counts as if it were the
-// span's, so that this is never too much, and nothing where a rewrite has just
-// removed all that it can.
+// dead estimates a span's dead bytes. Live offsets of interleaved levels count as the
+// span's own, so the estimate is never too high, and is zero right after a rewrite.
 func (x *talliedSpan) dead() int64 {
 	wanted := int64(x.last-x.first) + 1 - x.settled
 	if wanted >= int64(x.records) {
@@ -216,9 +210,8 @@ func (x *talliedSpan) dead() int64 {
 	return int64(float64(x.bytes) * (1 - float64(wanted)/float64(x.records)))
 }
 
-// survey works out how much of each file is settled, once after a checkpoint. It
-// costs what the pages of partitions with something settled above their floor
-// take; others have none.
+// survey computes each file's settled bytes, once per checkpoint. Only partitions with
+// settled records above their floor have pages to read.
 func (s *Store) survey() error {
 	if s.surveyed.Swap(true) {
 		return nil
@@ -279,8 +272,7 @@ func (s *Store) surveyGroup(g record.ShardID, by Settled, ps []*partition, dead 
 	return nil
 }
 
-// weigh returns how many bytes of spans of the partition being worked on are
-// wanted.
+// weigh estimates the live bytes in the given spans of the partition.
 func (x *settledPages) weigh(spans []span) (bytes int64, err error) {
 	t := tally{pages: *x}
 	for i := range spans {
@@ -298,9 +290,8 @@ func (x *settledPages) weigh(spans []span) (bytes int64, err error) {
 	return bytes, err
 }
 
-// sift takes what is wanted of a run, and reports false if that is nothing. What
-// several partitions point to is copied for this one only if that makes it much
-// less.
+// sift determines a run's live records and reports false if there are none. A shared
+// body is copied for this partition only if the copy is much smaller.
 func (j *job) sift(it *item) (bool, error) {
 	gone, err := j.settled.within(it.run.Base, it.run.Last)
 	if err != nil {
@@ -309,7 +300,7 @@ func (j *job) sift(it *item) (bool, error) {
 	all := int64(it.run.Last-it.run.Base) + 1
 	it.records = all - count(gone, it.run.Base, it.run.Last)
 	if it.run.Flags&segment.Control != 0 || it.records == all {
-		return true, nil // a marker ends what readers must leave out
+		return true, nil // readers need markers to end aborted ranges
 	}
 	if it.run.Flags&segment.Shared == 0 || it.records*sharedShare < all {
 		it.gone = gone
@@ -321,9 +312,9 @@ func (j *job) sift(it *item) (bool, error) {
 	return it.records > 0, nil
 }
 
-// writeSifted moves what is wanted of a run, as runs without gaps.
+// writeSifted writes a run's live records as gapless runs.
 func (j *job) writeSifted(out *output, it *item, body []byte) error {
-	run := it.run // what is left since the last gap
+	run := it.run // the output run since the last gap
 	run.Len = 0
 	records, size := int64(0), len(body)
 	put := func() {
@@ -355,8 +346,8 @@ func (j *job) writeSifted(out *output, it *item, body []byte) error {
 	return nil
 }
 
-// siftBatch returns what is wanted of a batch, nil if nothing is. It is valid
-// until the next call.
+// siftBatch returns a batch without its settled records, or nil if none remain. The
+// result is valid until the next call.
 func (j *job) siftBatch(b []byte, base record.Offset, wanted int64, gone []stretch) ([]byte, error) {
 	if wanted == 0 {
 		return nil, nil

@@ -11,18 +11,17 @@ type Stats struct {
 	// TailReads and FileReads are the bytes that Read served from memory and
 	// from files.
 	TailReads, FileReads atomic.Uint64
-	// PiecesRead is the bytes of files that were read into memory which readers
-	// share.
+	// PiecesRead is the bytes loaded into the shared read cache.
 	PiecesRead atomic.Uint64
-	// IndexWritten, RewriteRead, RewriteWritten and CheckpointWritten are the
-	// bytes that stood beside the one write of every record.
+	// IndexWritten, RewriteRead, RewriteWritten and CheckpointWritten are the bytes of
+	// I/O in addition to the WAL's writes.
 	IndexWritten, RewriteRead, RewriteWritten, CheckpointWritten atomic.Uint64
-	// Checkpoints and Rewrites were finished; FilesFreed were given back.
+	// Checkpoints and Rewrites count completed ones; FilesFreed counts freed files.
 	Checkpoints, Rewrites, FilesFreed atomic.Uint64
-	// Compactions of a partition were finished, and have removed Compacted bytes
-	// of records.
+	// Compactions counts completed compactions, Compacted the record bytes that they
+	// removed.
 	Compactions, Compacted atomic.Uint64
-	// Settled is the bytes of settled records that rewrites have left behind.
+	// Settled is the bytes of settled records that rewrites have dropped.
 	Settled atomic.Uint64
 	// LastCompaction is when the last one was finished, in ms since the Unix
 	// epoch; 0: none yet. DirtyPermille is the largest share of uncompacted bytes
@@ -36,11 +35,11 @@ type Usage struct {
 	// and IndexBytes their sizes.
 	WALFiles, SegmentFiles             int
 	WALBytes, SegmentBytes, IndexBytes int64
-	// Wanted is the bytes of records that partitions still want.
+	// Wanted is the bytes of live records.
 	Wanted int64
 	// Tail is the bytes of entries in memory.
 	Tail int64
-	// Partitions have records here.
+	// Partitions is the number of partitions known to the store.
 	Partitions int
 }
 
@@ -50,7 +49,7 @@ func (s *Store) Stats() *Stats {
 	return &s.stats
 }
 
-// Usage looks at what is held; its cost grows with the number of files.
+// Usage returns the current usage; its cost grows with the number of files.
 func (s *Store) Usage() Usage {
 	var u Usage
 	for _, f := range s.files.all() {

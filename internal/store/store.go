@@ -29,7 +29,7 @@ type Options struct {
 	// TailBytes is how many bytes of recent entries are always kept in memory, with
 	// what is known of each; default DefaultTailBytes. SetCache adds to them.
 	TailBytes int64
-	// Memory is where they lie; default the Go heap.
+	// Memory allocates the buffers for recent entries; default the Go heap.
 	Memory wal.Memory
 	// CheckpointBytes is how much WAL may follow a checkpoint before
 	// NeedsCheckpoint says so, and so bounds recovery; default
@@ -48,7 +48,7 @@ type Options struct {
 	// Salt yields random bytes for file salts; default crypto/rand. A
 	// simulator injects its own.
 	Salt io.Reader
-	// Clock times the looks at the disk that Run takes; default clock.System.
+	// Clock drives disk checks and timers; default clock.System.
 	Clock clock.Clock
 	// Logger defaults to discarding.
 	Logger *slog.Logger
@@ -80,10 +80,8 @@ func (o *Options) defaults() error {
 // Store is the open log of one node. All methods may be called from any
 // goroutine unless they say otherwise.
 //
-// Locks, in the order in which they may be taken: rewriting; cutting;
-// partition; file; then the tables, the tail, the logs and what the disk has
-// shown, none of which is held while another lock is taken. Only the first two
-// are held while a file is read or written.
+// Lock order: rewriting; cutting; partition; file; then the leaf locks of the tables,
+// the tail, the logs and the disk state. Only the first two are held during file I/O.
 type Store struct {
 	o      Options
 	lock   io.Closer
@@ -113,23 +111,22 @@ type Store struct {
 		compact                    atomic.Bool
 	}
 
-	// cutting is held by whoever makes a checkpoint.
+	// cutting serializes checkpoints.
 	cutting sync.Mutex
 	pending pending
 	ballast ballast
 
-	// What makeRoom needs: who gives up a spare file of the log, nil while that is being
-	// opened, and for how long writes wait for room.
+	// For makeRoom: the function that deletes a spare WAL file (nil while the lane is
+	// being opened), and the context that bounds waiting for space.
 	giveUpSpare atomic.Pointer[func() bool]
 	running     atomic.Pointer[context.Context]
-	// short says that a write has found no room, stuck that one has waited for it.
+	// short is set once a write has failed for lack of space, stuck once one has waited.
 	short, stuck atomic.Bool
-	// durable is what the last checkpoint says of each group; it is replaced,
-	// never changed.
+	// durable holds each group's record in the last checkpoint. It is copy-on-write.
 	durableMu sync.RWMutex
 	durable   map[record.ShardID]checkpoint.Group
 
-	// rewriting is held by whoever works on level 1 files.
+	// rewriting serializes rewrite and compaction steps.
 	rewriting   sync.Mutex
 	nextSegment atomic.Uint64
 	job         *job
@@ -173,7 +170,7 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Err returns nil while the store lives, else ErrDead wrapping the cause.
+// Err returns nil until the store fails, then ErrDead wrapping the cause.
 func (s *Store) Err() error {
 	if p := s.dead.Load(); p != nil {
 		return *p
@@ -181,7 +178,7 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// die makes the store stop acknowledging, and returns why it does not.
+// die marks the store as failed and returns the resulting error.
 func (s *Store) die(cause error) error {
 	if errors.Is(cause, wal.ErrClosed) {
 		return fmt.Errorf("%w: %w", ErrClosed, cause)
@@ -221,9 +218,9 @@ func (s *Store) Meta() (Meta, bool) {
 	return Meta{}, false
 }
 
-// Bootstrap writes the identity of a new node and the first state of its
-// groups, durably and all at once. A log without an identity is the rest of a
-// node that has lost its checkpoint, and no place to begin another.
+// Bootstrap atomically and durably writes a new node's identity and its groups' initial
+// state. It fails if the log has entries: that indicates a node that lost its
+// checkpoint.
 func (s *Store) Bootstrap(m Meta, cuts []GroupCut) error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
@@ -246,7 +243,7 @@ func (s *Store) Bootstrap(m Meta, cuts []GroupCut) error {
 	return nil
 }
 
-// Applied returns what the durable checkpoint says of a group.
+// Applied returns a group's applied index, term and members from the durable checkpoint.
 func (s *Store) Applied(g record.ShardID) (i record.Index, t record.Term, conf []byte, ok bool) {
 	s.durableMu.RLock()
 	defer s.durableMu.RUnlock()
@@ -260,16 +257,14 @@ func (s *Store) LoadPages(g record.ShardID, yield func(key, value []byte) error)
 	return s.explain(s.db.Pages(g, yield))
 }
 
-// PagesBetween walks likewise over those whose keys lie between two; the second
-// is excluded.
+// PagesBetween is LoadPages for the keys in [from, to).
 func (s *Store) PagesBetween(g record.ShardID, from, to []byte, yield func(key, value []byte) error) error {
 	return s.explain(s.db.PagesBetween(g, from, to, yield))
 }
 
-// Close fails what is queued with ErrClosed and closes all files. It writes no
-// checkpoint but notes how far the log had come, so that the next start finds
-// out if somebody has cut it short. Run must have returned. A second call does
-// nothing.
+// Close fails queued appends with ErrClosed and closes all files. It writes no
+// checkpoint but records the log's end, so that the next start detects truncation. Run
+// must have returned. A second call does nothing.
 func (s *Store) Close() error {
 	if s.closed.Swap(true) {
 		return nil
@@ -282,7 +277,7 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// noteEnd is left out on a disk without room: nobody waits for some any more.
+// noteEnd records the log's end, except on a full disk: Close cannot wait for space.
 func (s *Store) noteEnd() error {
 	s.cutting.Lock()
 	defer s.cutting.Unlock()

@@ -12,14 +12,13 @@ type Meta struct {
 	Node    record.NodeID
 }
 
-// Group is what a checkpoint says of a Raft group.
+// Group is a Raft group's checkpoint record.
 type Group struct {
 	ID      record.ShardID
 	Applied record.Index
 	Term    record.Term // of the entry Applied
 	Conf    []byte
-	// Compacted is the last index that the log has forgotten, CompactedTerm
-	// its term.
+	// Compacted is the last index removed from the log, CompactedTerm its term.
 	Compacted     record.Index
 	CompactedTerm record.Term
 	// ResetFile and ResetOffset are the WAL position before which frames of
@@ -35,7 +34,7 @@ type Page struct{ Key, Value []byte }
 type GroupCut struct {
 	Group
 	Pages   []Page
-	Replace bool // Pages are all there are
+	Replace bool // Pages replace all of the group's pages
 }
 
 // FileID names a data file: a WAL file (level 0) or a level 1 file.
@@ -49,26 +48,23 @@ type File struct {
 	FileID
 	DataLen int64 // 0 for a WAL file
 	DataCRC uint32
-	// Gen numbers the versions of the run index, Digest stands for its bytes.
+	// Gen is the run index's version, Digest its checksum.
 	Gen    uint32
 	Digest uint32
 	// Final says that the index holds all runs the file will ever have.
 	Final bool
-	// Moved are the runs of the index that compaction has moved elsewhere, or
-	// removed: they do not count any more.
+	// Moved lists the indexed runs that compaction has moved or removed.
 	Moved []Moved
 }
 
-// Moved says that a file's runs of a partition's level from one offset to below
-// another do not count.
+// Moved invalidates a file's runs of one partition and level in [From, Below).
 type Moved struct {
 	Partition   record.PartitionID
 	Level       uint8
 	From, Below record.Offset
 }
 
-// MovedBelow returns the offset from which on the runs of a partition's level
-// count, of those that begin at an offset.
+// MovedBelow returns the first valid offset of a span that starts at first.
 func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset) record.Offset {
 	for i := range f.Moved {
 		if m := &f.Moved[i]; m.Partition == p && m.Level == level && first >= m.From && first < m.Below {
@@ -78,7 +74,7 @@ func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset
 	return first
 }
 
-// Floor is where the wanted records of a partition's level begin.
+// Floor is the first live offset of a partition's level.
 type Floor struct {
 	Level  uint8 // AllLevels for the whole partition
 	Offset record.Offset
@@ -93,7 +89,7 @@ type Partition struct {
 	Cleaned record.Offset
 }
 
-// State is all that a checkpoint says but the pages.
+// State is a checkpoint without its pages.
 type State struct {
 	Meta       *Meta // nil before Bootstrap
 	Groups     []Group
@@ -103,7 +99,7 @@ type State struct {
 	WALFrom uint64
 	// NextSegment is a number above those of all level 1 files.
 	NextSegment uint64
-	// End is a place that the WAL had reached, durably.
+	// End is a position up to which the WAL was durable.
 	End End
 }
 

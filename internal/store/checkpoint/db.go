@@ -28,12 +28,11 @@ var ErrFailed = errors.New("the checkpoint database has failed")
 // ErrMissing reports that there is no database where there must be one.
 var ErrMissing = errors.New("there is no checkpoint database")
 
-// ErrMixed reports that a part of the database is of another moment than the
-// rest: a file was lost, or an older one put in its place.
+// ErrMixed reports that the database's files are from different points in time: one was
+// lost, or replaced by an older copy.
 var ErrMixed = errors.New("cuts are missing between those that are there")
 
-// errUnreadable is what Pebble says of its files when it opens them, in whatever
-// words, unless the system would not let it.
+// errUnreadable wraps Pebble's errors on open, other than operating system errors.
 var errUnreadable = errors.New("its files do not fit together")
 
 // IsDamage reports whether an error of Open, Load or Pages says that stored bytes
@@ -67,8 +66,8 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 		FormatMajorVersion: writtenFormat,
 		Logger:             d.log,
 	}
-	// By default Pebble makes a fatal error of what it finds damaged, wherever it
-	// is just then. Whoever reads gets the error anyway.
+	// By default Pebble treats corruption as fatal on whichever goroutine finds it.
+	// Readers get the error anyway.
 	o.EventListener = &pebble.EventListener{
 		DataCorruption: func(i pebble.DataCorruptionInfo) {
 			d.log.fail(fmt.Errorf("%w: %s: %w", ErrFailed, i.Path, i.Details))
@@ -103,9 +102,9 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 	return d, nil
 }
 
-// markerFS makes a marker file, by which Pebble names the manifest in force,
-// never outlive the manifest's own name in a crash: Pebble syncs both names
-// with one sync of the directory, which orders neither before the other.
+// markerFS syncs the directory before a marker file is created, so that no crash leaves
+// a marker that names a missing manifest. Pebble covers both names with one directory
+// sync, which does not order them.
 type markerFS struct{ vfs.FS }
 
 func (fs markerFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -124,10 +123,10 @@ func (fs markerFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 // Unwrap lets Pebble find the file system beneath.
 func (fs markerFS) Unwrap() vfs.FS { return fs.FS }
 
-// Close closes the database. One whose background work was ended by a failure
-// is left as it is: Pebble would wait for it for ever.
+// Close closes the database. If a failure has ended one of Pebble's goroutines, it does
+// not wait, because Pebble's Close would block forever.
 func (d *DB) Close() error {
-	if d.log.hasFailed() { // whoever met the failure has been told
+	if d.log.hasFailed() { // the failure has already been reported
 		closed := make(chan struct{})
 		go func() {
 			defer close(closed)
@@ -155,8 +154,8 @@ func (d *DB) Commit(c *Cut) (written int, err error) {
 	if c.Meta != nil {
 		set([]byte{keyMeta}, appendMeta(c.Meta))
 	}
-	// Every cut takes away the number of the one before. If a log of Pebble's
-	// that held cuts between others is lost, two numbers are left.
+	// Each cut deletes the previous cut's number. If a Pebble log with intermediate cuts
+	// is lost, two numbers remain.
 	_ = b.Delete(cutKey(d.cut), nil)
 	set(cutKey(d.cut+1), []byte{valueVersion})
 	set([]byte{keyBounds}, appendBounds(c.WALFrom, c.NextSegment))
@@ -184,7 +183,7 @@ func (d *DB) Commit(c *Cut) (written int, err error) {
 	return written, b.Close()
 }
 
-// Reached notes how far the WAL had come when it was closed, durably.
+// Reached durably records the WAL's end at shutdown.
 func (d *DB) Reached(e End) error {
 	if err := d.log.failure(); err != nil {
 		return err
@@ -220,7 +219,7 @@ func (d *DB) Load() (*State, error) {
 	return s, nil
 }
 
-// findCut takes the number of the latest cut, of which there is one.
+// findCut loads the latest cut's number and checks that it is the only one.
 func (d *DB) findCut() error {
 	return d.scan([]byte{keyCut}, []byte{keyCut + 1}, func(k, _ []byte) error {
 		if len(k) != 9 || d.cut != 0 {
@@ -269,7 +268,7 @@ func (d *DB) Pages(g record.ShardID, yield func(key, value []byte) error) error 
 	return d.scan(prefix, pageEnd(g), func(k, v []byte) error { return yield(k[len(prefix):], v) })
 }
 
-// PagesBetween walks likewise over those with keys from one to below another.
+// PagesBetween is Pages for the keys in [from, to).
 func (d *DB) PagesBetween(g record.ShardID, from, to []byte, yield func(key, value []byte) error) error {
 	prefix := pagePrefix(g)
 	return d.scan(append(slices.Clip(prefix), from...), append(slices.Clip(prefix), to...), func(k, v []byte) error {
@@ -323,7 +322,7 @@ type logger struct {
 	failed chan struct{} // closed with the first fatal error
 	exited chan struct{} // closed when a goroutine of Pebble's has been ended
 	once   sync.Once     // closes exited
-	// opening says that Open waits for what is done in the background.
+	// opening is set while pebble.Open runs.
 	opening atomic.Bool
 
 	mu  sync.Mutex
@@ -348,9 +347,9 @@ func (l *logger) Errorf(format string, args ...any) {
 	l.l.Error("checkpoint database: " + fmt.Sprintf(format, args...))
 }
 
-// background is told of errors of work that nobody waits for. Once the database has
-// failed that ends here: Pebble would go on to collect statistics of a damaged table
-// for ever, without a pause. Nor would it stop trying to open on a full disk.
+// background handles errors of Pebble's background work. Once the database has failed
+// it ends the goroutine, because Pebble would retry a damaged table in a tight loop. A
+// full disk during Open counts as a failure for the same reason.
 func (l *logger) background(err error) {
 	if l.opening.Load() && osfs.IsFull(err) {
 		l.fail(fmt.Errorf("%w: %w", ErrFailed, err))

@@ -6,10 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// scheduler lets one compaction run at a time, and none once the database has failed:
-// damage would make the same one fail, and be tried again, without end. Pebble's own
-// looks for work ten times a second for as long as the process lives; this one is asked
-// when there is some, and asks when a compaction has ended.
+// scheduler runs one compaction at a time, and none after a failure, when the same one
+// would be retried forever. Pebble's default scheduler polls ten times a second; this
+// one acts only on requests and completions.
 type scheduler struct {
 	log *logger
 	db  pebble.DBForCompaction // whose locks come before mu
@@ -31,7 +30,7 @@ func newScheduler(l *logger) *scheduler {
 // Register implements pebble.CompactionScheduler.
 func (s *scheduler) Register(_ int, db pebble.DBForCompaction) { s.db = db }
 
-// Unregister returns once the database is asked nothing any more.
+// Unregister waits until no call into the database is in progress.
 func (s *scheduler) Unregister() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +40,7 @@ func (s *scheduler) Unregister() {
 	}
 }
 
-// TrySchedule is how the database asks for leave to compact.
+// TrySchedule grants or refuses the database's request to compact.
 func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +62,7 @@ func (s *scheduler) UpdateGetAllowedWithoutPermission() {}
 func (s *scheduler) Done() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Who is refused while the database is asked is not noticed by it any more.
+	// Loop, because the database does not repeat a request that was refused during begin.
 	for s.refused = true; s.refused && !s.over(); {
 		s.refused = false
 		if s.begin() {
@@ -73,8 +72,8 @@ func (s *scheduler) Done() {
 	s.running = false
 }
 
-// begin asks the database for a compaction and reports whether it has begun one. s.mu
-// is held, but not meanwhile.
+// begin asks the database to start a compaction and reports whether it did. s.mu is
+// held, and released during the call.
 func (s *scheduler) begin() bool {
 	s.asking++
 	s.mu.Unlock()

@@ -10,10 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
-// writtenFormat is the version of Pebble's own files. A database is raised to it as soon
-// as it is opened, and no release that knows only a lower one opens it again. So it is
-// raised only in a release whose notes say that there is no way back from it, and never
-// because a newer Pebble could: it is a number here and not pebble.FormatNewest.
+// writtenFormat is Pebble's file format version. Opening a database upgrades it
+// irreversibly, so it is pinned here instead of following pebble.FormatNewest. Raise it
+// only in a release whose notes say that downgrading is impossible.
 const writtenFormat = pebble.FormatValueSeparation
 
 // Format returns the version of Pebble's files in a directory, 0 if there is none, and the

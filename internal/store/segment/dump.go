@@ -12,9 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Dump writes a readable listing of a run index or level 1 data file to w: a
-// line per span and run of an index, a line per batch of a data file. It goes
-// on behind damage as far as it can, and says where.
+// Dump lists a file to w: a line per span and run of an index, or per batch of a data
+// file. It reports damage and continues where possible.
 func Dump(fs vfs.FS, path string, w io.Writer) error {
 	f, err := fs.Open(path)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrGone reports a file that was removed: its runs lie elsewhere by now, and
-// whoever looked them up looks again.
+// ErrGone reports a removed file. Its runs have moved, and the caller must look them up
+// again.
 var ErrGone = errors.New("the file was removed")
 
 // files reads files at random and keeps a bounded number of them open. All
@@ -74,7 +74,7 @@ func (c *files) acquire(path string) (*handle, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h := c.byKey[path]; h != nil { // someone else was faster
+	if h := c.byKey[path]; h != nil { // another goroutine opened it first
 		_ = f.Close()
 		c.use(h)
 		return h, nil

@@ -12,7 +12,7 @@ import (
 // IndexInfo is what a checkpoint remembers of a run index.
 type IndexInfo struct {
 	Size   int64  // of the index file, in bytes
-	Digest uint32 // stands for all bytes of the index file
+	Digest uint32 // covers the whole index file
 	Runs   uint64
 	Spans  []Span
 }
@@ -53,11 +53,11 @@ func (w *IndexWriter) write(b []byte) {
 	w.off += uint64(n)
 }
 
-// Add appends a run of which all records are wanted. Runs come sorted by
-// partition, level and offset.
+// Add appends a run whose records are all live. Runs must be sorted by partition, level
+// and offset.
 func (w *IndexWriter) Add(r *Run) { w.AddOf(r, int64(r.Last-r.Base)+1) }
 
-// AddOf appends a run of which so many records are wanted; see Add.
+// AddOf is Add with an explicit number of live records.
 func (w *IndexWriter) AddOf(r *Run, records int64) {
 	same := w.runs > 0 && r.Partition == w.prev.Partition && r.Level == w.prev.Level
 	if w.inRuns > 0 && (len(w.block) >= blockBytes || w.inRuns == MaxBlockRuns) {

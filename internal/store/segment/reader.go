@@ -44,8 +44,8 @@ type Index struct {
 	table section
 }
 
-// Open reads the top of the run index at path. Its digest must be the one
-// given. Errors: *DamageError, ErrGone.
+// Open reads the footer and spans of the run index at path and checks its digest.
+// Errors: *DamageError, ErrGone.
 func (r *Reader) Open(path string, digest uint32) (*Index, []Span, error) {
 	x, spans, err := openIndex(r.files.fs, path)
 	if err != nil {
@@ -57,8 +57,7 @@ func (r *Reader) Open(path string, digest uint32) (*Index, []Span, error) {
 	return x, spans, nil
 }
 
-// openIndex does not go through the table of open files: a restart reads the
-// tops of all indexes once.
+// openIndex bypasses the handle cache, since startup opens every index once.
 func openIndex(fs vfs.FS, path string) (*Index, []Span, error) {
 	c := newFiles(fs, 1)
 	defer c.close()
@@ -114,8 +113,8 @@ func (r *Reader) ReadData(path string, p []byte, off int64) error {
 	return r.files.readAt(path, p, off)
 }
 
-// PrefetchData asks the kernel to read so many bytes of a data file into the page
-// cache, in large pieces and without waiting for them. It is only advice.
+// PrefetchData advises the kernel to load a range of a data file into the page cache
+// asynchronously.
 func (r *Reader) PrefetchData(path string, off, bytes int64) {
 	if h, err := r.files.acquire(path); err == nil {
 		_ = h.f.Prefetch(off, bytes)
@@ -140,8 +139,7 @@ func (r *Reader) blockTable(x *Index) ([]blockRef, error) {
 	return refs, nil
 }
 
-// Block returns the runs of a block, shared and immutable; none behind the
-// last block.
+// Block returns a block's runs, shared and immutable, or nil past the last block.
 func (r *Reader) Block(x *Index, block int) ([]Run, error) {
 	refs, err := r.blockTable(x)
 	if err != nil || block >= len(refs) {
@@ -232,8 +230,7 @@ func (r *Reader) Scan(x *Index, s *Span) (*Cursor, error) {
 	return c, err
 }
 
-// Next returns the next run of the span, nil behind the last. It is valid
-// until the next call.
+// Next returns the span's next run, valid until the next call, or nil at the end.
 func (c *Cursor) Next() (*Run, error) {
 	for len(c.runs) == 0 {
 		if err := c.load(); err != nil {

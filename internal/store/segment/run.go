@@ -22,9 +22,9 @@ const (
 	Shared
 )
 
-// Run says where consecutive records of a partition lie: one or more whole
-// batches, back to back, whose offsets count on from Base whatever base
-// offsets and epochs the stored headers show.
+// Run locates consecutive records of a partition: one or more adjacent whole batches.
+// Their offsets start at Base; base offsets and epochs in the stored headers are
+// ignored.
 type Run struct {
 	Partition record.PartitionID
 	// Level is the priority level. The levels of a partition share its

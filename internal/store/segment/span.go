@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Span is the sparse top of an index: a stretch of one partition and level
-// without foreign runs in between, and where in the index its runs begin.
+// Span is an element of an index's sparse top level: an offset range of one partition
+// and level with no runs of other files in between, and the block where its runs start.
 type Span struct {
 	Partition    record.PartitionID
 	Level        uint8
@@ -16,7 +16,7 @@ type Span struct {
 	Runs         uint64
 	Bytes        uint64 // of bodies
 	Shared       uint64 // of bodies that other partitions' runs point to as well
-	Records      uint64 // that were wanted when the index was written
+	Records      uint64 // live records when the index was written
 	Block        uint32 // the block that holds the first run
 }
 
@@ -48,8 +48,8 @@ func (d *decoder) span(prev *Span, version uint8) Span {
 	return s
 }
 
-// minSpanBytes and minBlockBytes are the least that one takes in its section,
-// which bounds what a count may claim.
+// minSpanBytes and minBlockBytes are the minimum encoded sizes, used to validate
+// counts.
 const (
 	minSpanBytes  = 9
 	minBlockBytes = 9

@@ -10,16 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/osfs"
 )
 
-// DirectFS is a file system whose files can be written and read past the page
-// cache. The lane uses it where Options.FS has it and a first write succeeds.
+// DirectFS is a file system with direct I/O. The lane uses it if Options.FS implements
+// it and a test write succeeds.
 type DirectFS interface {
-	// OpenDirect opens a file, a new one if there is none. Each WriteAt through
-	// it is durable on return, with all that is needed to read it back through
-	// other handles, which see it from then on. Offset, length and the address
-	// of the bytes are multiples of 4 KiB.
+	// OpenDirect opens or creates a file. Each WriteAt is durable on return, including
+	// the metadata needed to read it, and visible through other handles. Offset, length
+	// and buffer address must be multiples of 4 KiB.
 	OpenDirect(name string, category vfs.DiskWriteCategory) (vfs.File, error)
-	// OpenDirectRead opens a file that is there for reading, under the same
-	// conditions.
+	// OpenDirectRead opens an existing file for reading, with the same alignment rules.
 	OpenDirectRead(name string) (vfs.File, error)
 }
 
@@ -34,9 +32,8 @@ func Aligned(p []byte) bool {
 // Direct reports whether ReadDirect is any different from ReadAt.
 func (l *Lane) Direct() bool { return l.direct != nil }
 
-// ReadDirect is ReadAt past the page cache, for whole pages into aligned
-// memory: what is read once and is much costs less so. Where that cannot be it
-// does what ReadAt does.
+// ReadDirect is ReadAt with direct I/O, which is cheaper for large one-time reads. It
+// falls back to ReadAt if direct I/O is unavailable or p and off are not page-aligned.
 func (l *Lane) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 	if l.direct == nil || !Aligned(p) || off%pageSize != 0 {
 		return l.ReadAt(n, p, off)
@@ -53,10 +50,10 @@ func (l *Lane) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 	if got == len(p) {
 		return got, nil
 	}
-	return l.ReadAt(n, p, off) // or that knows what is wrong
+	return l.ReadAt(n, p, off) // also yields the proper error
 }
 
-// probeName is the file of the first write. It is gone again at once.
+// probeName is the temporary file that tests direct I/O.
 const probeName = "direct-probe"
 
 // probe finds out whether files can be written directly.
@@ -78,8 +75,8 @@ func (l *Lane) probe() {
 	l.direct = fs
 }
 
-// openActive opens a file for the writer. That its blocks are there does not mean on
-// every file system that they can be written.
+// openActive opens a file for the writer, with retries on a full disk: on some file
+// systems even overwriting needs space.
 func (l *Lane) openActive(path string) (f vfs.File, err error) {
 	if l.direct != nil {
 		f, err = l.direct.OpenDirect(path, category)

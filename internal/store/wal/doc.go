@@ -2,9 +2,8 @@
 // that every Raft group of the node shares, so that one fdatasync serves them
 // all (docs/format/wal.md draws the bytes, ADR 2 has the reasons).
 //
-// Append queues, Flush writes what is queued and syncs once; whatever arrives
-// while a flush runs waits for the next one. There is no timer and no
-// goroutine: Run is a thin driver around Flush and Fill, and a simulator calls
-// the two itself. A file nobody wants goes back to a pool with Free and is
-// later overwritten, not recreated.
+// Append queues a batch; Flush writes the queue and syncs once. Batches that arrive
+// during a flush wait for the next. There is no timer and no goroutine: Run is a thin
+// driver around Flush and Fill, which a simulator calls directly. Free returns an
+// unneeded file to a pool, to be overwritten later.
 package wal

@@ -9,10 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Dump writes a readable listing of one file to w, a line per frame. It goes
-// on behind damage as far as it finds frames, and says where. Whether the last
-// frames are a torn tail or damage depends on the rest of the lane, so that it
-// does not judge.
+// Dump lists one file to w, a line per frame. It reports bad ranges and continues at
+// the next frame. It does not distinguish a torn tail from damage, since that depends
+// on the lane's other files.
 func Dump(fs vfs.FS, path string, w io.Writer) error {
 	f, err := fs.Open(path)
 	if err != nil {
@@ -68,8 +67,8 @@ func printFrame(w io.Writer, off int64, h *header) {
 // errFound ends a look ahead.
 var errFound = errors.New("found")
 
-// skip goes on at the next frame behind a bad place, whose body it cannot
-// check for want of the chain, and reports whether there is one.
+// skip advances past a bad range and reports whether a frame follows. That frame's body
+// cannot be verified, because the checksum chain is broken.
 func (s *scan) skip(w io.Writer, reason string) (bool, error) {
 	var at int64
 	var next header

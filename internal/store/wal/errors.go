@@ -12,9 +12,9 @@ var (
 	ErrLaneDead = errors.New("wal lane is dead")
 	// ErrClosed reports a call after Close.
 	ErrClosed = errors.New("wal lane is closed")
-	// ErrNoSpace reports that the next file could not be had: the disk is full
-	// and what the pool holds is kept for batches with Reserve. Nothing of the
-	// batch was written and the lane lives on.
+	// ErrNoSpace reports that the disk has no space for the next file and the pooled
+	// ones are held for batches with Reserve. Nothing was written, and the lane remains
+	// usable.
 	ErrNoSpace = errors.New("no space for another wal file")
 	// ErrTooLarge reports a body larger than MaxBody or a hard state above its
 	// limit. Nothing of the batch was written.
@@ -34,7 +34,7 @@ type CorruptionError struct {
 	Hint   string // what the operator can do
 }
 
-// hintDamage is the way out of damage.
+// hintDamage tells the operator how to recover.
 const hintDamage = "the log is not opened, since acknowledged data is missing here: restore the file from a copy, " +
 	"or let this node join again as a new member; `polylog debug wal dump` lists what is left"
 

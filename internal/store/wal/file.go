@@ -14,9 +14,8 @@ const formatVersion = 1
 
 var fileMagic = [8]byte{'P', 'O', 'L', 'Y', 'W', 'A', 'L', '\n'}
 
-// fileHeader begins every file. It is durable, together with the hard states
-// behind it, before the file gets its name; so a named file with a bad head is
-// damaged, whatever else is true.
+// fileHeader starts every file. It and the following hard states are synced before the
+// file is renamed into place, so a bad head always means damage.
 type fileHeader struct {
 	version uint16
 	lane    uint16
@@ -72,7 +71,7 @@ func decodeFileHeader(b []byte) (h fileHeader, reason string) {
 
 func validSize(n int64) bool { return n >= MinFileSize && n <= maxFileSize && n%pageSize == 0 }
 
-// check holds the header against the place where the file was found.
+// check compares the header with the expected lane and file number.
 func (h *fileHeader) check(lane uint16, num FileNum) (reason string) {
 	switch {
 	case h.lane != lane:

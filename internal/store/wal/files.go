@@ -15,10 +15,10 @@ type file struct {
 	path string
 
 	h    vfs.File // open for reading, or nil
-	d    vfs.File // the same past the page cache, or nil; only while h is open
+	d    vfs.File // for direct reads, or nil; open only while h is
 	refs int      // reads under way
-	used uint64   // when it was last read, in reads
-	gone func()   // set once freed: what to do when the last read is over
+	used uint64   // files.reads at the last read
+	gone func()   // set once freed; runs after the last read
 }
 
 // files are the named files of a lane and the bounded set of handles to read
@@ -72,7 +72,7 @@ func (t *files) release(f *file) {
 	}
 }
 
-// evict closes the handle that was not read for longest, if there are too many.
+// evict closes the least recently used handle if too many are open.
 func (t *files) evict(keep *file) {
 	if t.open <= maxHandles {
 		return
@@ -88,12 +88,11 @@ func (t *files) evict(keep *file) {
 	}
 }
 
-// direct returns a handle of an acquired file that reads past the page cache,
-// nil if there is none to be had.
+// direct returns an acquired file's handle for direct reads, or nil if unavailable.
 func (t *files) direct(f *file, fs DirectFS) vfs.File {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if f.d == nil && f.gone == nil { // a file that is gone no longer has its name
+	if f.d == nil && f.gone == nil { // a freed file has been renamed
 		if h, err := fs.OpenDirectRead(f.path); err == nil {
 			f.d = h
 		}
@@ -101,7 +100,7 @@ func (t *files) direct(f *file, fs DirectFS) vfs.File {
 	return f.d
 }
 
-// shut closes a file's handles for reading, which have nothing to lose.
+// shut closes a file's read handles; their errors do not matter.
 func (t *files) shut(f *file) {
 	if f.d != nil {
 		_ = f.d.Close()
@@ -126,8 +125,8 @@ func (t *files) seal(info FileInfo) {
 	t.byNum[info.Num].info = info
 }
 
-// retire makes the lane forget a file and returns it acquired, or nil; gone
-// runs when nobody has it any more.
+// retire removes a file from the table and returns it acquired, or nil. gone runs after
+// the last release.
 func (t *files) retire(n FileNum, gone func()) *file {
 	t.mu.Lock()
 	defer t.mu.Unlock()

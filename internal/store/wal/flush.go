@@ -13,10 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Flush writes what is queued, up to about 4 MiB, syncs once if any batch asks
-// for it, calls Done for each, and reports whether there was anything. When
-// there was nothing, and what was synced last is not yet marked so, it writes
-// that mark without a sync.
+// Flush writes up to about 4 MiB of queued batches, syncs once if any asks for it,
+// calls each Done, and reports whether there were any. If there were none, it writes
+// any outstanding durability mark, unsynced.
 func (l *Lane) Flush() bool {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -31,8 +30,7 @@ func (l *Lane) Flush() bool {
 	return true
 }
 
-// gather moves the queue behind the work at hand and reports whether there is
-// any.
+// gather appends the queue to l.work and reports whether there is work.
 func (l *Lane) gather() bool {
 	if l.done > 0 { // what one step left over moves to the front
 		n := copy(l.work, l.work[l.done:])
@@ -82,8 +80,8 @@ func (l *Lane) flushStep() {
 	l.w.recent.trim(l.w.recent.max.Load())
 }
 
-// write puts a batch's frames into the buffer, and full files to disk. An
-// error is either a refusal, with nothing written, or the lane's death.
+// write buffers a batch's frames, rotating files as they fill. After an error either
+// nothing was written or the lane is dead.
 func (l *Lane) write(b *Batch) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -150,8 +148,8 @@ func (l *Lane) plan(b *Batch) (rotations int, fileSize int64, err error) {
 	return rotations, fileSize, nil
 }
 
-// provide takes as many files of a size from the pool as a batch may need, so that
-// it is refused as a whole or not at all.
+// provide reserves all the files that a batch may need, so that it cannot be refused
+// halfway.
 func (l *Lane) provide(n int, size int64, reserve bool) error {
 	for _, s := range l.spares {
 		if s.size >= size {
@@ -220,11 +218,10 @@ func (l *Lane) mark() {
 	_ = l.commit(false) // the lane remembers the error
 }
 
-// rotate seals the active file and goes on in the next, of a size at least. The order is what
-// recovery relies on: the old file is whole and durable before the next one has
-// its name, and so is the next one's head. What seals the old one is not synced:
-// no crash takes the next file's name any more, and somebody who removes the
-// file is found out.
+// rotate seals the active file and continues in a new one of at least the given size.
+// Recovery relies on the order: the old file and the new file's head are durable before
+// the new file is renamed into place. The seal needs no sync; it only serves to detect
+// a later removal of the new file.
 func (l *Lane) rotate(size int64) error {
 	if err := l.w.sync(); err != nil {
 		return fmt.Errorf("sync wal file %d before the next: %w", l.w.num, err)
@@ -255,7 +252,7 @@ func (l *Lane) begin(n FileNum, s spare) error {
 		return fmt.Errorf("open the next wal file: %w", err)
 	}
 	l.w.f, l.w.grown = h, s.written
-	if err := l.begun(n, s.size); err != nil {
+	if err := l.writeHead(n, s.size); err != nil {
 		return fmt.Errorf("begin wal file %d: %w", n, err)
 	}
 	if err := osfs.Insist(fs, l.makeRoom).Rename(path, l.path(n)); err != nil {
@@ -272,9 +269,8 @@ func (l *Lane) begin(n FileNum, s spare) error {
 	return nil
 }
 
-// begun writes and syncs the head of a new file: its header and the last hard
-// state of each group.
-func (l *Lane) begun(n FileNum, size int64) error {
+// writeHead writes and syncs a new file's header and the last hard state of each group.
+func (l *Lane) writeHead(n FileNum, size int64) error {
 	var salt [4]byte
 	if _, err := io.ReadFull(l.o.Salt, salt[:]); err != nil {
 		return fmt.Errorf("draw its salt: %w", err)

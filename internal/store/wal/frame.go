@@ -16,7 +16,7 @@ type FileNum uint64
 type Position struct {
 	File   FileNum
 	Offset int64
-	// Seed is what the chain of checksums was before this frame, for Body.
+	// Seed is the checksum chain's value before this frame, for Body.
 	Seed uint32
 }
 
@@ -43,11 +43,10 @@ const (
 	// the last one of each group at the head of every file. An empty body
 	// makes it forget the group.
 	KindHardState Kind = 2
-	// KindMark says only what is durable; the lane writes it by itself and
-	// never shows it.
+	// KindMark only records the durable sequence. It is internal to the lane.
 	KindMark Kind = 3
-	// KindSeal ends a file: there is a next one, which had its name when this
-	// was written. The lane writes it by itself and never shows it.
+	// KindSeal ends a file and proves that the next one existed. It is internal to the
+	// lane.
 	KindSeal Kind = 4
 )
 
@@ -65,8 +64,8 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Frame is one thing in the log. The body belongs to the caller and must not
-// change between Append and Done.
+// Frame is one WAL record. The caller owns the body and must not change it between
+// Append and Done.
 type Frame struct {
 	Kind      Kind
 	EntryKind uint8 // not interpreted
@@ -74,24 +73,22 @@ type Frame struct {
 	Index     record.Index
 	Term      record.Term
 	Body      []byte
-	// Splices are parts of the body that lie elsewhere and are brought together
-	// with it in the log alone, in the order of At. They, too, must not change
-	// between Append and Done. Only an entry may have some.
+	// Splices are parts of the body in separate buffers, ordered by At. They must not
+	// change between Append and Done either. Only entries may have splices.
 	Splices []Splice
 
-	// Chunk is set by the lane while it calls Done: the memory in which the body
-	// lies from then on, at its Position, for who holds it.
+	// Chunk is set by the lane for Done. It contains the body at its Position; Hold it
+	// to use it afterwards.
 	Chunk *Chunk
 
 	sum uint32 // the checksum of Body alone, if that has sumAhead bytes and no splices
 }
 
-// Splice is a part of a body that belongs before the byte At of what Frame.Body
-// has of it.
+// Splice is a part of a body, to be inserted before byte At of Frame.Body.
 type Splice struct {
 	At    int
 	Bytes []byte
-	Sum   uint32 // CRC32C of Bytes, as 0 begins it
+	Sum   uint32 // CRC32C of Bytes, with seed 0
 }
 
 // Spliced returns the size of a body with its splices, in bytes.

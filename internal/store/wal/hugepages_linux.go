@@ -2,7 +2,6 @@ package wal
 
 import "syscall"
 
-// preferLarge asks for large pages, of which a chunk that is written, read and
-// handed to the disk over and over needs two instead of a thousand. A kernel that
-// has none for it says so, which changes nothing.
+// preferLarge requests huge pages, so that a heavily reused chunk needs two pages
+// instead of a thousand. Failure is harmless.
 func preferLarge(b []byte) { _ = syscall.Madvise(b, syscall.MADV_HUGEPAGE) }

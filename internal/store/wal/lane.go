@@ -29,11 +29,11 @@ type Options struct {
 	// From is the first file that recovery reads; 0 means the first there is.
 	// Earlier files are left alone until freed.
 	From FileNum
-	// End is how far the lane is known to have been durable, as End said: a
-	// lane that ends before is damaged. The zero value knows nothing.
+	// End is a position known to have been durable, from Lane.End. A lane that ends
+	// earlier is damaged. The zero value disables the check.
 	End Position
-	// Accept is asked when everything has been read and nothing is changed
-	// yet; its error ends Open. Default: no questions.
+	// Accept, if set, is called after recovery has read everything and before it
+	// modifies anything. Its error fails Open.
 	Accept func() error
 
 	// PoolTarget is how many files Fill keeps ready (default 2), of which
@@ -41,16 +41,15 @@ type Options struct {
 	// beyond PoolMax (default 8) are deleted. A negative value means 0.
 	PoolTarget, PoolReserve, PoolMax int
 
-	// Keep is how many bytes of what was written last always stay in memory, where
-	// Frame.Chunk says; default none.
+	// Keep is how many recently written bytes always stay in memory (see Frame.Chunk);
+	// default 0.
 	Keep int64
-	// Memory is where they lie; default the Go heap.
+	// Memory allocates chunks; default the Go heap.
 	Memory Memory
 
-	// MakeRoom is asked when a write that must be finds no room on the disk and the
-	// pool has nothing left to give up. True means that it is to be tried again: it
-	// may free something or wait for room. Default: false. It runs within Flush, Free
-	// and Open, at the same time from several goroutines.
+	// MakeRoom is called when a mandatory write finds the disk full and the pool has no
+	// file left to delete. It may free space or wait, and returns true to retry; the
+	// default returns false. Flush, Free and Open call it, possibly concurrently.
 	MakeRoom func() bool
 
 	// Salt yields the random salt of each file; default crypto/rand. A
@@ -104,7 +103,7 @@ type Lane struct {
 	queue  []*Batch
 	left   bool // a flush left some of what it took for the next one
 	active FileNum
-	end    Position // up to where all is durable
+	end    Position // the durable end
 	room   int64    // bytes left in the active file
 	cause  error    // why the lane is dead or closed
 	ready  chan struct{}
@@ -122,10 +121,10 @@ type Lane struct {
 	w        writer
 	heads    heads
 	max      []GroupIndex // of the active file
-	spares   []spare      // taken from the pool for the batch at hand
+	spares   []spare      // taken from the pool for the current batch
 	sequence uint64       // of the last frame written
 	durable  uint64       // of the last frame synced
-	marked   uint64       // the largest durable that a frame says
+	marked   uint64       // the largest durable sequence recorded in a frame
 }
 
 // outcome is what became of a batch in the current step.
@@ -176,10 +175,9 @@ func (l *Lane) Pending() bool {
 // Ready receives a value after batches were queued.
 func (l *Lane) Ready() <-chan struct{} { return l.ready }
 
-// Run drives Flush and Fill until ctx ends and returns the error of the lane,
-// if any. A dead lane goes on answering. A new lane is left without a pool
-// until half of its first file is used: a start does not wait for a disk that
-// is busy with zeros, and a node that is hardly used takes little room.
+// Run drives Flush and Fill until ctx ends and returns the lane's error, if any. A dead
+// lane keeps failing batches. A new lane fills its pool only once its first file is
+// half used, so that startup is fast and a barely used node stays small.
 func (l *Lane) Run(ctx context.Context) error {
 	var filler sync.WaitGroup
 	filler.Go(func() { l.RunFill(ctx, func() {}) })
@@ -195,8 +193,8 @@ func (l *Lane) Run(ctx context.Context) error {
 	}
 }
 
-// RunFill drives Fill alone until ctx ends. It calls rested whenever there is, for
-// now, nothing more to do or no room to do it.
+// RunFill drives only Fill until ctx ends. It calls rested whenever Fill runs out of
+// work or disk space.
 func (l *Lane) RunFill(ctx context.Context, rested func()) {
 	for {
 		select {
@@ -232,8 +230,7 @@ func (l *Lane) Active() FileNum {
 	return l.active
 }
 
-// End returns up to where the lane is durable: the file, and the offset in it,
-// where the next frame after the latest sync begins.
+// End returns the position just after the last synced frame.
 func (l *Lane) End() Position {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -281,8 +278,8 @@ func (l *Lane) ReadAt(n FileNum, p []byte, off int64) (int, error) {
 	return got, fmt.Errorf("read %d bytes at offset %d of wal file %d: %w", len(p), off, n, err)
 }
 
-// Prefetch asks the kernel to read so many bytes of a file into the page cache, in
-// large pieces and without waiting for them. It is only advice.
+// Prefetch advises the kernel to load a range of a file into the page cache
+// asynchronously.
 func (l *Lane) Prefetch(n FileNum, off, bytes int64) {
 	if f, err := l.files.acquire(n); err == nil {
 		_ = f.h.Prefetch(off, bytes)
@@ -324,7 +321,7 @@ func (l *Lane) Free(nums ...FileNum) error {
 	return nil
 }
 
-// recycle gives a freed file that nobody reads any more to the pool.
+// recycle returns a freed file to the pool after its last read.
 func (l *Lane) recycle(s spare) {
 	if l.Err() != nil {
 		return
@@ -335,15 +332,14 @@ func (l *Lane) recycle(s spare) {
 	signal(l.refill)
 }
 
-// GiveUp deletes one of the files that the pool has ready, the reserve's too, so that
-// something else can be written; false if there is none.
+// GiveUp deletes one pooled file, even a reserve one, to free disk space. It reports
+// false if there is none.
 func (l *Lane) GiveUp() bool { return l.pool.giveUp() }
 
-// Trim deletes the files that the pool has ready beyond Options.PoolTarget. They are
-// kept to save work, which on a full disk is the wrong saving.
+// Trim deletes pooled files beyond Options.PoolTarget, for use on a full disk.
 func (l *Lane) Trim() error { return l.pool.trim() }
 
-// makeRoom is asked by writes that cannot be refused.
+// makeRoom frees disk space for a write that cannot be refused.
 func (l *Lane) makeRoom() bool { return l.pool.giveUp() || l.o.MakeRoom() }
 
 // Space says what room the lane has without asking the file system.
@@ -352,7 +348,7 @@ type Space struct {
 	Pool    int64 // bytes of ready files that any batch may use
 	Reserve int64 // bytes of ready files kept for batches with Reserve
 	Files   int   // all files of the lane: active, sealed and pooled
-	Full    bool  // the disk was full when a file was last wanted
+	Full    bool  // the last attempt to create a file found the disk full
 }
 
 // Space reports the room left.
@@ -373,7 +369,7 @@ func (l *Lane) Err() error {
 	return l.cause
 }
 
-// die makes the lane dead; the first cause counts.
+// die marks the lane as failed, keeping the first cause.
 func (l *Lane) die(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

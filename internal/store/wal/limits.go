@@ -17,24 +17,24 @@ const (
 	MaxGroups = 1024
 
 	stepBytes = 4 << 20 // a flush takes no more batches once it holds this much
-	// A chunk has chunkBytes, or one part in chunkShare of what is kept if that is
-	// less, or what a larger frame needs. spareChunks are kept for use again.
+	// A chunk's size is min(chunkBytes, Options.Keep/chunkShare), or more for a large
+	// frame. spareChunks are kept for reuse.
 	chunkBytes  = 4 << 20
 	chunkShare  = 16
 	leastChunk  = 16 << 10
 	spareChunks = 4
-	// chunksAtOnce are given back while whoever writes waits.
+	// chunksAtOnce bounds the chunks freed under one lock, which blocks the writer.
 	chunksAtOnce = 8
-	// A write of less than aheadBelow that goes where a file was never written
-	// takes zeros along up to the next multiple of aheadBytes.
+	// A write smaller than aheadBelow to unwritten blocks is padded with zeros to the
+	// next multiple of aheadBytes.
 	aheadBelow = 64 << 10
 	aheadBytes = 256 << 10
-	// sumAhead is from how many bytes on the checksum of a body is taken by
-	// Append. (To combine two checksums takes as long as one over 5 KB.)
+	// sumAhead is the body size from which Append computes the checksum. Combining two
+	// checksums costs as much as checksumming 5 KB.
 	sumAhead  = 8 << 10
 	fillChunk = 1 << 20 // what one call of Fill, or of erasing a torn tail, writes
-	// Fill leaves one such part of what it takes free on the disk: of a whole
-	// file, what the store needs to write a checkpoint.
+	// Fill requires 1/fillHeadroom more free space than it allocates. For a whole file
+	// that leaves enough for a checkpoint.
 	fillHeadroom = 8
 	maxHandles   = 64             // sealed files kept open for reading
 	readAhead    = 1 << 20        // what recovery reads at once

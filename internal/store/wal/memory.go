@@ -7,19 +7,16 @@ type Memory interface {
 	// Take returns n bytes of arbitrary content, a multiple of pages that begins
 	// on a page boundary.
 	Take(n int) []byte
-	// Give takes back what Take returned and nobody uses any more, cut to what
-	// was used of it.
+	// Give frees a buffer from Take, sliced to its used length.
 	Give(b []byte)
-	// Spare says how many bytes of what is given back may be kept for the next
-	// Take, and returns how many are.
+	// Spare limits the freed bytes kept for reuse and returns how many are kept.
 	Spare(most int64) int64
-	// Rest lets go of all that is kept so.
+	// Rest releases all memory kept for reuse.
 	Rest()
 }
 
-// heapMemory takes chunks from the Go heap. It is for tests and simulators above
-// all: what is given back is overwritten, so that who uses it afterwards is
-// found out, and a process that forgets a lane loses nothing.
+// heapMemory allocates chunks on the Go heap, mainly for tests and simulators: freed
+// chunks are poisoned to expose use after free, and an abandoned lane does not leak.
 type heapMemory struct {
 	mu    sync.Mutex
 	spare []byte
@@ -55,17 +52,16 @@ func (m *heapMemory) Rest() {
 	m.spare = nil
 }
 
-// Mapped takes chunks from the operating system, outside the heap that the
-// garbage collector looks after: it lets a heap grow to twice of what is in use,
-// and nearly all that a busy server uses is recent records. What was given back is
-// kept for the next, as far as Spare allows, at least a few chunks: on a virtual
-// machine new memory may cost more than all else that is done to a record. The rest
-// goes back to the system; to use it then is a fault that ends the process.
+// Mapped allocates chunks outside the Go heap. Recent records are most of a busy
+// server's memory, and the garbage collector would let the heap grow to twice that.
+// Freed chunks are kept for reuse up to the Spare limit, and at least a few, because on
+// a virtual machine fresh memory can cost more than all other work on a record. The
+// rest is unmapped, so use after free crashes the process.
 type Mapped struct {
 	mu   sync.Mutex
 	free [][]byte
 	size int64 // of free, in bytes
-	most int64 // of size
+	most int64 // limit on size
 }
 
 // Take implements Memory.

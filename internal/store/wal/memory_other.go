@@ -2,7 +2,7 @@
 
 package wal
 
-// mapMemory returns memory of the Go heap, where this program knows no other.
+// mapMemory falls back to the Go heap on this platform.
 func mapMemory(n int) []byte { return aligned(n) }
 
 func unmapMemory([]byte) {}

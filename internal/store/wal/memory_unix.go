@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// mapMemory returns memory of the operating system. Where there is none left
-// the process ends, as it does when the Go heap cannot grow.
+// mapMemory maps anonymous memory. It panics on failure, as the runtime does when the
+// heap cannot grow.
 func mapMemory(n int) []byte {
 	b, err := syscall.Mmap(-1, 0, n, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {

@@ -194,8 +194,8 @@ func (l *Lane) headers(named []FileNum) ([]fileHeader, error) {
 	return all, nil
 }
 
-// checkLength finds a file that was cut short: it had its whole length before it
-// had its name.
+// checkLength detects truncation: a file has its full length before it is renamed into
+// place.
 func checkLength(f vfs.File, path string, h *fileHeader) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -240,11 +240,10 @@ func (l *Lane) scan(h fileHeader, next uint64, visit func(pos Position, f Frame)
 	return s, errors.Join(err, f.Close())
 }
 
-// resume makes the newest file the active one. Its tail may be in the page
-// cache and nowhere else: after a sync that failed the kernel takes such pages
-// for clean, and a sync now would do nothing. So what no frame says to be
-// durable is written again, and then synced. Behind it the remains of a torn
-// tail are erased, since the sequence numbers in them will be used again.
+// resume makes the newest file active. Its tail may exist only in the page cache: after
+// a failed sync the kernel considers those pages clean, so another sync would do
+// nothing. Frames not known to be durable are therefore rewritten and synced. A torn
+// tail after them is erased, because its sequence numbers will be reused.
 func (l *Lane) resume(s *scan) error {
 	in, err := l.o.FS.Open(s.path)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FilePath returns where in a lane's directory file n lies.
+// FilePath returns the path of file n in a lane's directory.
 func FilePath(fs vfs.FS, dir string, n FileNum) string { return fs.PathJoin(dir, fileName(n)) }
 
 // Files returns the numbers of the files in a lane's directory, in order.
@@ -47,8 +47,8 @@ func DropSpare(fs vfs.FS, dir string) (bool, error) {
 	return false, nil
 }
 
-// TakeRoom makes a file of a size whose only purpose is the room that it takes,
-// durable but for its name.
+// TakeRoom creates and syncs a file that reserves size bytes. The caller syncs the
+// directory.
 func TakeRoom(fs vfs.FS, path string, size int64) error {
 	h, err := fs.OpenReadWrite(path, category)
 	if err != nil {
@@ -63,8 +63,8 @@ func TakeRoom(fs vfs.FS, path string, size int64) error {
 	return nil
 }
 
-// DropNow removes a file whose room is needed at once: package osfs would free a large
-// one little by little.
+// DropNow removes a file and frees its space at once, bypassing osfs's gradual
+// truncation.
 func DropNow(fs vfs.FS, path string) error { return vfs.Root(fs).Remove(path) }
 
 // Steps returns how often Flush has written something since Open.

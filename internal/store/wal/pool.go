@@ -15,15 +15,14 @@ import (
 // category labels the lane's writes for the file system's statistics.
 const category = vfs.DiskWriteCategory("polylog-wal")
 
-// pool holds files that wait to become part of the lane. Their bytes mean
-// nothing; what counts is that their blocks exist: a write into them does not find
-// the disk full, or, where nothing is written in place, to delete them makes room.
+// pool holds preallocated files for the lane. Only their blocks matter: writing to them
+// cannot hit a full disk, and on copy-on-write file systems deleting them frees space.
 type pool struct {
 	fs      vfs.FS
 	dir     string
 	size    int64
 	target  int // Fill prepares up to this many
-	reserve int // of which the last so many are held back
+	reserve int // how many of them are only for batches with Reserve
 	max     int
 
 	mu    sync.Mutex
@@ -44,8 +43,8 @@ type spare struct {
 	id uint64
 	// size is its length in bytes, once it is ready: the pool's, or more.
 	size int64
-	// written is how far it was written, as far as this process knows: what
-	// comes next costs more to write than what is written over.
+	// written is how far the file is known to have been written. Writes beyond it cost
+	// more than overwrites.
 	written int64
 }
 
@@ -92,10 +91,9 @@ func (p *pool) newID() uint64 {
 	return p.next - 1
 }
 
-// take returns a file to write to. Without a ready one beyond the reserve it
-// takes one that is not filled, or a new one, its blocks allocated at once;
-// only on a full disk does it touch the reserve, and only if it may. A file that is
-// to be larger than the pool's is always new, and deleted when it is freed.
+// take returns a file to write to: a ready one beyond the reserve, or else a newly
+// allocated one. It uses the reserve only if the disk is full and reserve is set. An
+// oversized file is always new, and is deleted when freed.
 func (p *pool) take(size int64, reserve bool) (spare, error) {
 	if size > p.size {
 		return p.extra(size)
@@ -112,7 +110,7 @@ func (p *pool) take(size int64, reserve bool) (spare, error) {
 	if !osfs.IsFull(err) {
 		return spare{}, fmt.Errorf("allocate a wal file: %w", err)
 	}
-	_ = p.excuse(err)
+	_ = p.ignoreFull(err)
 	if reserve {
 		if s, ok := p.pop(0); ok {
 			return s, nil
@@ -136,7 +134,7 @@ func (p *pool) extra(size int64) (spare, error) {
 	return spare{}, fmt.Errorf("allocate a wal file of %d bytes: %w", size, err)
 }
 
-// pop takes a ready file if there are more than so many.
+// pop takes a ready file if there are more than keep.
 func (p *pool) pop(keep int) (spare, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,7 +146,7 @@ func (p *pool) pop(keep int) (spare, bool) {
 	return s, true
 }
 
-// giveUp deletes a ready file at once, whoever it was held back for.
+// giveUp deletes a ready file at once, even a reserve one.
 func (p *pool) giveUp() bool {
 	s, ok := p.pop(0)
 	if !ok {
@@ -204,8 +202,8 @@ func (p *pool) allocate(s *spare) error {
 	return nil
 }
 
-// takeBlocks gives a file its blocks and its length, by which a file is known that was
-// cut short later. It returns how much of it was written for that.
+// takeBlocks allocates a file's blocks and sets its length, so that later truncation is
+// detectable. It returns how many bytes it had to fill.
 func takeBlocks(h vfs.File, size int64) (written int64, err error) {
 	able, err := reserveBlocks(h, size)
 	if err == nil && !able {
@@ -232,7 +230,7 @@ func reserveBlocks(h vfs.File, size int64) (able bool, err error) {
 	return true, err
 }
 
-// makeNoise returns bytes that no file system makes smaller: zeros may take no blocks.
+// makeNoise returns incompressible bytes; zeros might occupy no blocks.
 func makeNoise(n int64) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
@@ -261,7 +259,7 @@ func (p *pool) fill() (more bool, err error) {
 	if p.h == nil {
 		did, err := p.beginFill()
 		if err != nil || p.h == nil {
-			return did && err == nil, p.excuse(err)
+			return did && err == nil, p.ignoreFull(err)
 		}
 	}
 	if p.noise == nil {
@@ -269,18 +267,18 @@ func (p *pool) fill() (more bool, err error) {
 	}
 	n := min(int64(len(p.noise)), p.size-p.file.written)
 	if _, err := p.h.WriteAt(p.noise[:n], p.file.written); err != nil {
-		return false, p.excuse(p.abandon(err))
+		return false, p.ignoreFull(p.abandon(err))
 	}
 	// Synced piece by piece, so that the lane's own syncs never wait for a
 	// whole file.
 	if err := p.h.SyncData(); err != nil {
-		return false, p.excuse(p.abandon(err))
+		return false, p.ignoreFull(p.abandon(err))
 	}
 	if p.file.written += n; p.file.written < p.size {
 		return true, nil
 	}
 	err = p.endFill()
-	return err == nil, p.excuse(err)
+	return err == nil, p.ignoreFull(err)
 }
 
 // beginFill opens the file to fill next, if the pool lacks one, and reports
@@ -290,7 +288,7 @@ func (p *pool) beginFill() (bool, error) {
 	p.mu.Lock()
 	if len(p.ready) >= p.target {
 		p.mu.Unlock()
-		p.noise = nil // idle memory counts
+		p.noise = nil // free it while idle
 		return false, nil
 	}
 	p.mu.Unlock()
@@ -323,10 +321,9 @@ func (p *pool) beginFill() (bool, error) {
 	return true, p.endFill()
 }
 
-// roomFor reports whether the disk has room for so many bytes and leaves some
-// for what others must write on a disk that is nearly full: a pool that took
-// the last bytes would keep a checkpoint from freeing any. A freed file lacks
-// little and so needs little more.
+// roomFor reports whether n bytes can be allocated with headroom to spare: taking the
+// last free bytes would block the checkpoint that frees space. The headroom is
+// proportional, so completing a recycled file needs little.
 func (p *pool) roomFor(n int64) bool {
 	u, err := p.fs.GetDiskUsage(p.dir)
 	return n == 0 || err != nil || u.TotalBytes == 0 || u.AvailBytes >= uint64(n+n/fillHeadroom)
@@ -357,8 +354,8 @@ func (p *pool) abandon(err error) error {
 	return fmt.Errorf("fill a wal file: %w", err)
 }
 
-// putOff keeps what a file has for the next attempt to fill it, unless the disk is
-// full: others need the room.
+// putOff keeps a partly filled file for the next attempt, or deletes it if the disk is
+// full.
 func (p *pool) putOff(s spare, cause error) {
 	if osfs.IsFull(cause) && DropNow(p.fs, p.path(s.id)) == nil {
 		return
@@ -368,8 +365,8 @@ func (p *pool) putOff(s spare, cause error) {
 	p.short = append(p.short, s)
 }
 
-// excuse notes a full disk, which is not an error of the lane.
-func (p *pool) excuse(err error) error {
+// ignoreFull records a disk-full error and suppresses it; other errors pass through.
+func (p *pool) ignoreFull(err error) error {
 	if !osfs.IsFull(err) {
 		return err
 	}

@@ -7,29 +7,27 @@ import (
 	"sync/atomic"
 )
 
-// Chunk is a stretch of a file as it lies in memory. The lane gathers frames in
-// it, writes from it, and keeps the latest ones (Options.Keep), so that what was
-// written lately is read from where it was put together and exists once.
+// Chunk is an in-memory range of a WAL file. The lane assembles frames in it, writes
+// from it and keeps the latest ones (Options.Keep), so the write buffer doubles as the
+// read cache.
 //
-// Its memory is used again when nobody uses it any more, so whoever looks at it
-// must have it held: Hold before, Release afterwards. A chunk that the lane has
-// let go cannot be held anew, and the object itself is never used again, so that
-// an old reference to it finds nothing rather than another chunk's bytes.
+// Its memory is reference-counted and reused: access it only between Hold and Release.
+// Hold fails once the lane has evicted the chunk. The Chunk value itself is never
+// reused, so a stale pointer cannot expose another chunk's bytes.
 type Chunk struct {
 	r    *recent
 	file FileNum
 	base int64 // where in its file it begins, a page boundary
 	mem  []byte
-	n    int // bytes used of mem; the writer's
+	n    int // used bytes of mem; owned by the writer
 
-	// state counts the users; chunkRetired is added once the lane does not keep
-	// it any more.
+	// state is the reference count, plus chunkRetired after eviction.
 	state atomic.Int64
 }
 
 const chunkRetired = 1 << 32
 
-// Hold makes the chunk's bytes stay until Release; false if they may be gone.
+// Hold pins the chunk until Release. It reports false if the chunk was evicted.
 func (c *Chunk) Hold() bool {
 	for {
 		s := c.state.Load()
@@ -59,8 +57,8 @@ func (c *Chunk) Release() {
 	}
 }
 
-// Bytes returns n bytes from a position of the file on, which lie in the chunk.
-// The caller holds it.
+// Bytes returns the n bytes at file offset off, which must be in the chunk. The caller
+// must hold it.
 func (c *Chunk) Bytes(off int64, n int) []byte {
 	if int32(c.state.Load()) <= 0 {
 		panic("wal: a chunk is used by somebody who does not hold it")
@@ -69,7 +67,7 @@ func (c *Chunk) Bytes(off int64, n int) []byte {
 	return c.mem[at : at+n : at+n]
 }
 
-// retire ends the lane's keeping.
+// retire evicts the chunk; its memory is freed after the last Release.
 func (c *Chunk) retire() {
 	c.r.lent.Add(int64(cap(c.mem)))
 	if c.state.Add(chunkRetired) == chunkRetired {
@@ -79,8 +77,8 @@ func (c *Chunk) retire() {
 
 func (c *Chunk) retired() bool { return c.state.Load()&chunkRetired != 0 }
 
-// recent is the lane's memory: the chunks that it keeps, and those that others
-// still hold.
+// recent is the lane's chunk cache. It also accounts for evicted chunks that are still
+// held.
 type recent struct {
 	memory Memory
 	newest int64        // Options.Keep: bytes that are always kept
@@ -116,7 +114,7 @@ func (r *recent) take(file FileNum, base int64, need int) *Chunk {
 	return c
 }
 
-// trim lets go of the oldest chunks beyond the bytes that are to be kept.
+// trim evicts the oldest chunks until at most keep bytes remain.
 func (r *recent) trim(keep int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,16 +136,16 @@ func (r *recent) trim(keep int64) {
 	}
 }
 
-// shrink lets go of the oldest chunks beyond the bytes that are to be kept, a few
-// at a time, since whoever writes waits for it. The newest chunk stays.
+// shrink is like trim, but evicts a few chunks at a time so as not to block the writer,
+// and keeps the newest.
 func (r *recent) shrink(keep int64) {
-	r.spare() // first: what is given back is not to be kept as spare memory
-	for r.letGo(keep) {
+	r.spare() // first, so that evicted chunks are not kept for reuse
+	for r.evictSome(keep) {
 	}
 }
 
-// spare says how much memory may be kept for the next chunks, and returns how many
-// bytes are: what the cache may have and does not use.
+// spare limits the memory kept for reuse to the cache's unused budget, and returns the
+// bytes kept.
 func (r *recent) spare() int64 {
 	r.mu.Lock()
 	kept := r.kept
@@ -155,8 +153,8 @@ func (r *recent) spare() int64 {
 	return r.memory.Spare(max(r.max.Load()-kept, 0))
 }
 
-// letGo is a step of shrink; it reports whether there is more to do.
-func (r *recent) letGo(keep int64) bool {
+// evictSome is a step of shrink; it reports whether there is more to do.
+func (r *recent) evictSome(keep int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := 0
@@ -168,8 +166,8 @@ func (r *recent) letGo(keep int64) bool {
 	return n == chunksAtOnce
 }
 
-// find returns the chunk that holds n bytes of a file from a position on, held for
-// the caller, or nil. It knows all chunks but the one that is being written.
+// find returns the chunk with the n bytes at off in a file, held for the caller, or
+// nil. It ignores the chunk being written.
 func (r *recent) find(file FileNum, off int64, n int) *Chunk {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -186,7 +184,7 @@ func (r *recent) find(file FileNum, off int64, n int) *Chunk {
 	return whole[i]
 }
 
-// drop lets go of the chunks of a file, but the one that is being written.
+// drop evicts a file's chunks, except the one being written.
 func (r *recent) drop(file FileNum) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,7 +195,7 @@ func (r *recent) drop(file FileNum) {
 	for _, c := range whole[from:to] {
 		r.kept -= int64(len(c.mem))
 	}
-	r.memory.Spare(max(r.max.Load()-r.kept, 0)) // the next chunks can have it
+	r.memory.Spare(max(r.max.Load()-r.kept, 0)) // keep their memory for reuse
 	for _, c := range whole[from:to] {
 		c.retire()
 	}
@@ -210,7 +208,7 @@ func (c *Chunk) Covers(file FileNum, off int64, n int) bool {
 	return c.file == file && off >= c.base && off+int64(n) <= c.base+int64(c.n)
 }
 
-// free gives back the memory of a chunk that nobody uses.
+// free releases the memory of an unreferenced chunk.
 func (r *recent) free(c *Chunk) {
 	mem := c.mem[:c.n]
 	c.mem = nil
@@ -218,8 +216,8 @@ func (r *recent) free(c *Chunk) {
 	r.memory.Give(mem)
 }
 
-// Recent returns how many bytes of memory the lane keeps of what it has written,
-// and the oldest file that the newest Options.Keep bytes of them belong to.
+// Recent returns the size of the cached chunks, and the oldest file among their newest
+// Options.Keep bytes.
 func (l *Lane) Recent() (size int64, oldest FileNum) {
 	oldest = l.Active()
 	r := l.w.recent
@@ -238,15 +236,14 @@ func (l *Lane) Recent() (size int64, oldest FileNum) {
 	return r.kept + int64(len(r.chunks[len(r.chunks)-1].mem)), oldest
 }
 
-// Held returns how many bytes of memory the lane has: what it keeps, and what waits
-// to be used again.
+// Held returns the bytes of cached chunks plus the memory kept for reuse.
 func (l *Lane) Held() int64 {
 	size, _ := l.Recent()
 	return size + l.w.recent.spare()
 }
 
-// Keep has the lane keep so many bytes of what was written last from now on, at
-// least Options.Keep. Memory beyond that is given back before it returns.
+// Keep sets the cache size, at least Options.Keep. Any excess is freed before it
+// returns.
 func (l *Lane) Keep(bytes int64) {
 	r := l.w.recent
 	bytes = max(bytes, r.newest)
@@ -254,17 +251,15 @@ func (l *Lane) Keep(bytes int64) {
 	r.shrink(bytes)
 }
 
-// Find returns the chunk that holds n bytes of a file from a position on, held for
-// the caller, who has it released; nil if they are not in memory any more, or were
-// written a moment ago. Where a frame lies in memory after that is known from the
-// frame itself.
+// Find returns the chunk with the n bytes at off in a file; the caller must release it.
+// It returns nil if they were evicted or are in the chunk being written, which is
+// reachable only through Frame.Chunk.
 func (l *Lane) Find(file FileNum, off int64, n int) *Chunk { return l.w.recent.find(file, off, n) }
 
-// Drop lets go of what is in memory of a file that nobody reads any more.
+// Drop evicts the chunks of a file that is no longer read.
 func (l *Lane) Drop(file FileNum) { l.w.recent.drop(file) }
 
-// Forget lets go of all that is kept in memory: it is read from the files from now
-// on.
+// Forget evicts all chunks; later reads use the files.
 func (l *Lane) Forget() {
 	l.flushMu.Lock() // all of it is written
 	defer l.flushMu.Unlock()
@@ -272,6 +267,5 @@ func (l *Lane) Forget() {
 	l.w.recent.memory.Rest()
 }
 
-// Lent returns how many bytes of memory are held by others alone, since the lane
-// does not keep them any more.
+// Lent returns the bytes of evicted chunks that are still held.
 func (l *Lane) Lent() int64 { return l.w.recent.lent.Load() }

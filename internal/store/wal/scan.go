@@ -60,8 +60,8 @@ type scan struct {
 	off      int64  // where the next frame begins; at the end, where the log does
 	sequence uint64 // of that frame
 	chain    uint32
-	proof    uint64 // the largest durable that a frame said
-	tail     int64  // the first frame that said so: what follows it may not be durable
+	proof    uint64 // the largest durable sequence recorded in a frame
+	tail     int64  // offset of the first frame that recorded it; the rest may not be durable
 	torn     int64  // frames of a torn tail begin before this offset
 	max      []GroupIndex
 }
@@ -112,7 +112,7 @@ func (s *scan) run(visit func(pos Position, f *Frame) error) error {
 	return nil
 }
 
-// unsealed is what is wrong with a lane whose newest file is sealed.
+// unsealed returns the error for a seal in the newest file.
 func (s *scan) unsealed() error {
 	return &CorruptionError{
 		File: s.h.num, Path: s.path, Offset: s.off, Hint: hintDamage,
@@ -147,18 +147,16 @@ func (s *scan) frame() (header, []byte, error) {
 	return h, body, nil
 }
 
-// decode reads a header that was written to this file in this life.
+// decode parses a header, rejecting stale ones from the file's previous use.
 func (s *scan) decode(b []byte) (header, bool) {
 	h, ok := decodeHeader(b, s.h.salt)
 	return h, ok && h.lane == s.h.lane && h.file == s.h.num
 }
 
-// judge decides whether what is wrong at s.off is damage or merely the end of
-// the log, where a write was cut short that nobody was told of. It is damage
-// if anything says that the frame was durable: the head of a file is before
-// the file gets its name; all of a file is before there is a next one; and a
-// later frame of this file may say so, which is found by its salted header
-// whatever lies in between.
+// judge decides whether the bad frame at s.off is damage or an unacknowledged torn
+// tail. It is damage if the frame is known to have been durable: it is part of the
+// file's head, there is a next file, or a later frame says so. Later frames are found
+// by their salted headers, whatever is in between.
 func (s *scan) judge(reason string) error {
 	damage := func(proof string, args ...any) error {
 		return &CorruptionError{

@@ -13,12 +13,10 @@ import (
 // frame lies in one chunk.
 type writer struct {
 	f vfs.File
-	// direct says that f is written past the page cache: what is written is
-	// durable.
+	// direct is set if f uses direct I/O, where every write is durable.
 	direct bool
-	// grown is how far the file was written before, by this life of it or an
-	// earlier one. Beyond it a write costs the file system more: it must note
-	// that the blocks hold something now.
+	// grown is how far the file has ever been written. Writing beyond it costs an extent
+	// metadata update.
 	grown int64
 	num   FileNum
 	size  int64
@@ -37,8 +35,8 @@ type writer struct {
 // offset is where the next frame begins.
 func (w *writer) offset() int64 { return w.chunk.base + int64(w.chunk.n) }
 
-// fits reports whether a frame of n bytes, header included, has room. What ends
-// a file has room of its own.
+// fits reports whether a frame of n bytes, header included, fits before the space
+// reserved for mark and seal.
 func (w *writer) fits(n int64) bool { return w.offset()+n <= w.size-endRoom }
 
 // start makes the writer begin at offset 0 of the file w.f.
@@ -49,8 +47,7 @@ func (w *writer) start(h *fileHeader) error {
 	return w.put(w.head[:])
 }
 
-// enter goes on in a new chunk, at a page boundary of the file, with room for need
-// bytes.
+// enter starts a new chunk of at least need bytes at a page-aligned file offset.
 func (w *writer) enter(base int64, need int) {
 	old := w.chunk
 	w.chunk, w.from, w.dirty = w.recent.take(w.num, base, need), 0, false
@@ -85,8 +82,8 @@ func (w *writer) frame(f *Frame, sequence, durable uint64) (int64, error) {
 	return at, nil
 }
 
-// chained continues a chain of checksums over the body, of which it reads no more
-// than was not summed before.
+// chained extends the checksum chain over the body, using precomputed checksums where
+// available.
 func (f *Frame) chained(chain uint32) uint32 {
 	if len(f.Splices) == 0 && len(f.Body) >= sumAhead {
 		return record.Combine(chain, f.sum, len(f.Body))
@@ -100,7 +97,7 @@ func (f *Frame) chained(chain uint32) uint32 {
 	return checksum(chain, f.Body[from:])
 }
 
-// room sees to it that the next n bytes lie together in a chunk that is kept.
+// room ensures that the next n bytes fit in the current chunk and that it is not evicted.
 func (w *writer) room(n int) error {
 	old := w.chunk
 	if old.n+n <= len(old.mem) && !old.retired() {
@@ -161,9 +158,8 @@ func (w *writer) write(end int) error {
 	return nil
 }
 
-// ahead returns where in the chunk a write is to end that ends at end. A small
-// one that goes where the file was never written takes zeros along for those
-// that follow it: one of many then pays for noting the blocks, and not each.
+// ahead extends a write's end within the chunk. A small write to unwritten blocks is
+// padded with zeros, so that the following ones need no extent metadata update.
 func (w *writer) ahead(end int) int {
 	c := w.chunk
 	if at := c.base + int64(end); at > w.grown && c.n-w.from < aheadBelow {
@@ -181,8 +177,8 @@ func (w *writer) sync() error {
 	return w.f.SyncData()
 }
 
-// seal returns what ends the file, as pages, and where they belong, to be
-// written once the next file has its name. Nothing is buffered.
+// seal returns the pages containing the seal frame and their file offset, to be written
+// once the next file is in place. The buffer must be flushed.
 func (w *writer) seal(sequence uint64) (pages []byte, at int64) {
 	h := header{lane: w.lane, kind: KindSeal, file: w.num, sequence: sequence, durable: sequence - 1, chain: w.chain}
 	h.encode(&w.head, w.salt)
