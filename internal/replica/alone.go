@@ -12,41 +12,37 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// A member that is its whole group and leads it needs no Raft to know what is
-// committed: what is durable here. Raft decides that with 57 allocations an entry,
-// so once it has elected this member and has nothing left to do it is put away, and
-// entries go from the queue to the store and from there to the state machine.
+// The leader of a single-member group needs no Raft: an entry is committed once it is
+// durable locally. Raft costs 57 allocations per entry, so it is suspended once it has
+// elected this member and is idle. Entries then go from the queue to the store and on
+// to the state machine.
 //
-// That is safe because nobody else can be elected meanwhile: that takes the vote
-// of this member, which gives none, since it listens to nobody. What others send
-// comes from who was a member once, and to lose messages is something that Raft
-// is made for.
+// This is safe because any other leader would need this member's vote, and it drops all
+// Raft messages meanwhile. They can only come from former members, and Raft tolerates
+// message loss.
 //
-// A change of members needs Raft again. It starts from the store as after a
-// crash, when all that was written is durable and applied, with one difference:
-// it is told the term before this one. So the election, which it wins by its own
-// vote, makes it the leader of the term that it leads already, and nobody
-// notices. No other member can have led in that term: this one has voted, durably,
-// for itself, and a majority was its vote. Its log is what it was, and longer.
-// (ADR 19.)
+// A membership change resumes Raft once all entries are durable and applied. Raft
+// starts from the store as after a crash, but is given the previous term, so its
+// election makes it leader of the current term again. No other member can have led in
+// that term, because this one's durable vote for itself was a majority, and its log has
+// only grown (ADR 19).
 
 var errNotElected = errors.New("the only member was not elected")
 
-// sole is a group's part in leading alone; it means something while Group.node is
-// nil.
+// sole is the state of the Raft bypass, valid while Group.node is nil.
 type sole struct {
 	last    record.Index // given to the store
 	durable record.Index
 }
 
-// mayLeadAlone reports whether Raft can be put away: this member is the group,
-// leads, and all of its log is durable and applied.
+// mayLeadAlone reports whether Raft can be suspended: this is the only member, it
+// leads, and its whole log is durable and applied.
 func (g *Group) mayLeadAlone() bool {
 	return g.node != nil && g.isReady && g.alone() && len(g.inFlight) == 0 && g.held == nil && g.writing == 0 &&
 		!g.members.busy() && len(g.reads.waiting) == 0 && !g.node.HasReady() && g.log.log.LastIndex() == g.Applied()
 }
 
-// leadAlone puts Raft away.
+// leadAlone suspends Raft.
 func (g *Group) leadAlone() {
 	g.node = nil
 	g.sole = sole{last: g.Applied(), durable: g.Applied()}
@@ -59,8 +55,8 @@ func (g *Group) appendAlone(b *batch, data []byte) {
 	g.loop.addAlone(g, store.Entry{Index: b.index, Term: g.term, Kind: uint8(raftpb.EntryNormal), Data: data, Splices: b.splices})
 }
 
-// joined takes an entry from the store that has put it together, to be applied. Its
-// proposals may have been answered meanwhile: then nobody is left to apply it for.
+// joined attaches an entry assembled by the store to its batch. If the batch is no
+// longer in flight, it releases the chunk.
 func (g *Group) joined(e *store.Entry) {
 	for _, b := range g.inFlight {
 		if b.index == e.Index {
@@ -73,8 +69,8 @@ func (g *Group) joined(e *store.Entry) {
 	}
 }
 
-// goOnAlone applies what has become durable, and calls Raft back if a change of
-// members was asked for and everything is.
+// goOnAlone applies newly durable entries, and resumes Raft for a pending membership
+// change once none is in flight.
 func (g *Group) goOnAlone() error {
 	if g.node != nil {
 		return nil
@@ -100,8 +96,8 @@ func (g *Group) goOnAlone() error {
 	return nil
 }
 
-// callRaft has Raft lead again, in the same term. All that was appended is durable
-// and applied.
+// callRaft resumes Raft as leader of the same term. All entries must be durable and
+// applied.
 func (g *Group) callRaft() error {
 	applied := g.Applied()
 	if fault.On(fault.ForgetLast) {
@@ -133,8 +129,8 @@ func (g *Group) callRaft() error {
 	return nil
 }
 
-// readAlone answers the calls of ReadIndex: what was committed when they came is
-// what was answered, and that is applied.
+// readAlone answers ReadIndex calls at once: every acknowledged entry is already
+// applied.
 func (g *Group) readAlone() {
 	for i := range g.reads.waiting {
 		g.reads.waiting[i].index = g.Applied()

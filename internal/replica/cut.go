@@ -17,21 +17,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// A checkpoint is taken when the log has grown enough, or when it would take long to
-// apply it again, and before the host ends. Each loop cuts its groups one after another: a group's state is frozen, and its pages are
-// encoded a slice at a time between other work. When all loops are done, one
-// piece of work writes it, off the loops.
+// A checkpoint is taken when the log has grown enough, when replay would take too long,
+// and at shutdown. Each loop freezes its groups one by one and encodes their pages in
+// time slices between other work. When all loops are done, a background job writes the
+// result.
 
-// cutter sees to one checkpoint at a time.
+// cutter coordinates one checkpoint at a time.
 type cutter struct {
-	// replay is how long it took, in ns, to apply what the latest cut does not have: about
-	// what a restart would take for it. Bytes do not tell: to change a policy is a short
-	// entry, and concerns any number of queues.
+	// replay is the time spent applying entries since the last cut, in ns, which
+	// estimates the restart time. Bytes would not: a short policy change can affect any
+	// number of queues.
 	replay atomic.Int64
 
 	mu      sync.Mutex
-	ended   chan struct{}    // closed when the checkpoint under way is durable; nil: none is
-	perLoop [][]groupCutting // by loop, so that the order is not a matter of chance
+	ended   chan struct{}    // closed when the current checkpoint is durable; nil if there is none
+	perLoop [][]groupCutting // indexed by loop, for a deterministic order
 	left    int
 }
 
@@ -54,7 +54,7 @@ type loopCuts struct {
 type groupCut struct {
 	pending   bool         // a cut was frozen and is not durable yet
 	durable   record.Index // the durable checkpoint
-	compacted record.Index // what the log may have forgotten
+	compacted record.Index // the log may be compacted up to here
 	log       logMarks
 }
 
@@ -65,8 +65,8 @@ func (l *loop) considerCut() {
 	}
 }
 
-// startCut begins a checkpoint unless one is under way. It returns what is closed when
-// either is durable.
+// startCut starts a checkpoint unless one is in progress. ended is closed when that
+// checkpoint is durable.
 func (h *Host) startCut() (ended <-chan struct{}, begun bool) {
 	c := &h.cuts
 	c.mu.Lock()
@@ -83,13 +83,13 @@ func (h *Host) startCut() (ended <-chan struct{}, begun bool) {
 	return c.ended, true
 }
 
-// Checkpoint makes the present state durable, so that the next start has nothing to
-// apply again. It returns nil once it is, or the error of ctx, which changes nothing:
-// the log has it all. Run must be running.
+// Checkpoint makes the current state durable, so that the next start has nothing to
+// replay. It returns ctx's error if ctx ends first, which loses no data. Run must be
+// running.
 func (h *Host) Checkpoint(ctx context.Context) error {
 	for begun := false; !begun; {
 		var ended <-chan struct{}
-		ended, begun = h.startCut() // one that is under way began too early
+		ended, begun = h.startCut() // one already in progress has an older state
 		select {
 		case <-ended:
 		case <-ctx.Done():
@@ -162,7 +162,7 @@ func (g *Group) freeze() (store.GroupCut, error) {
 	}, nil
 }
 
-// finished takes a loop's part; the last one has the checkpoint written.
+// finished collects a loop's cuts; the last call schedules the write.
 func (c *cutter) finished(l *loop) {
 	c.mu.Lock()
 	c.perLoop[l.index] = l.cuts.done
@@ -220,9 +220,9 @@ func (c *groupCutting) durable() {
 	})
 }
 
-// compactTo returns how far the log may be forgotten by a checkpoint taken
-// now. A member alone keeps nothing; others keep a little for members that lag
-// briefly, and a leader keeps more for those it knows to lag, within a bound.
+// compactTo returns how far a checkpoint taken now may compact the log. A sole member
+// keeps nothing; others keep a little for briefly lagging members, and a leader keeps a
+// bounded amount more for those it knows to lag.
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
 	if !g.alone() {
@@ -234,7 +234,7 @@ func (g *Group) compactTo() record.Index {
 	return max(to, g.cut.compacted)
 }
 
-// slowest returns the lowest index that some member still needs what follows.
+// slowest returns the index after which the slowest other member still needs the log.
 func (g *Group) slowest() record.Index {
 	low := lastEntry
 	g.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -249,7 +249,7 @@ func (g *Group) slowest() record.Index {
 	return low
 }
 
-// logMarks knows about how many bytes of log follow an index.
+// logMarks estimates how many bytes of log follow an index.
 type logMarks struct {
 	total uint64
 	marks []logMark
@@ -284,8 +284,7 @@ func (c *groupCut) grew(ents []*raftpb.Entry, step uint64) {
 	}
 }
 
-// before returns the last marked index that at least so many bytes follow, 0
-// if none is known.
+// before returns the last marked index followed by at least the given bytes, or 0.
 func (l *logMarks) before(bytes uint64) record.Index {
 	for _, m := range slices.Backward(l.marks) {
 		if l.total-m.total >= bytes {

@@ -2,15 +2,14 @@ package replica
 
 import "time"
 
-// A disk that is slow, or hangs, must not hold up groups whose other members have
-// disks that work. While a node has groups with other members their loops never wait
-// for the disk (Host.Run), so heartbeats go on; and after a while without a finished
-// write they hand their leaders over, which Raft can do without the own disk. A
-// process whose disk hangs for good ends, so that whoever watches over processes
-// learns of it; but only if others go on without it.
+// A slow or hung disk must not stall groups whose other members are healthy. Loops with
+// replicated groups never block on the disk (Host.Run), so heartbeats continue. If no
+// write completes for a while, they transfer their leaderships, which needs no local
+// write. If the disk stays hung while the other members make progress, the process
+// exits so that its supervisor notices.
 //
-// Time is counted in ticks that the loop has seen, since a process that was stopped
-// for a while has a disk that works.
+// Time is counted in the loop's ticks, so that a paused process is not mistaken for a
+// hung disk.
 
 // waited notes that a write has been finished.
 func (l *loop) waited(writes int) {
@@ -50,9 +49,9 @@ func (l *loop) left() bool {
 	return false
 }
 
-// Stalled returns for how long the disk has not finished a write that others wait
-// for, 0 if it is well, to a tenth of a second. It is known only while there are
-// groups with other members. Any goroutine may call it.
+// Stalled returns how long pending writes have made no progress, in steps of 100 ms; 0
+// if healthy. It is tracked only while there are replicated groups. Any goroutine may
+// call it.
 func (h *Host) Stalled() time.Duration {
 	var most int64
 	for _, l := range h.loops {

@@ -7,5 +7,5 @@
 // thin driver that gives each loop a goroutine, so that a simulator can own
 // every step, the clock, the network and the disk (ADR 4).
 //
-// What an entry means is the business of the group's StateMachine.
+// The group's StateMachine interprets the entries.
 package replica

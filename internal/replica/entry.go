@@ -87,7 +87,7 @@ func parseCutMeta(b []byte) (m cutMeta, err error) {
 	return m, proto.Unmarshal(conf, m.conf)
 }
 
-// asSelf returns what a checkpoint of another member remembers as that of this one.
+// asSelf rewrites another member's encoded cutMeta with this member's id.
 func asSelf(conf []byte, self MemberID) ([]byte, error) {
 	m, err := parseCutMeta(conf)
 	if err != nil {
@@ -110,7 +110,7 @@ func Bootstrap(g record.ShardID, voters ...record.NodeID) (store.GroupCut, error
 	return store.GroupCut{Group: g, Applied: 1, Term: 1, Conf: conf, CompactTo: 1}, err
 }
 
-// joining returns what a node has of a group that it is about to join: only who it is.
+// joining returns the initial cut for joining a group, which holds only the member id.
 func joining(g record.ShardID, self MemberID) (store.GroupCut, error) {
 	conf, err := cutMeta{self: self, conf: &raftpb.ConfState{}}.append(nil)
 	return store.GroupCut{Group: g, Conf: conf}, err

@@ -11,21 +11,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// handOver is leadership on its way to another member. New proposals wait, those in
-// flight commit, and only then Raft transfers: so nobody is left without knowing
-// whether what he asked for was done. What waits is refused as not done when the
-// other one leads, or carried out here if he never does.
+// handOver is a leadership transfer in progress. New proposals are queued and those in
+// flight commit before Raft transfers, so that no outcome is left unknown. Queued
+// proposals are refused if the transfer succeeds, and proposed here if it fails.
 type handOver struct {
 	to    MemberID
 	done  []func(error)
-	asked bool // Raft was
+	asked bool // TransferLeader was called
 	ticks int  // since it began, and again since Raft was asked
 }
 
-// HandOver gives leadership to another member; 0 is whoever has the most of the log.
-// done is called on the group's loop: with nil once this member leads no more, and
-// else with ErrRefused (nobody can take over, or did within a second or two),
-// ErrNotLeader or ErrStopped.
+// HandOver transfers leadership to a node; 0 picks the most up-to-date voter. done runs
+// on the group's loop, with nil once this member has stepped down, or with ErrRefused
+// (no candidate, or none took over within a second or two), ErrNotLeader or ErrStopped.
 func (g *Group) HandOver(to record.NodeID, done func(error)) {
 	ok := g.loop.call(g, func() {
 		g.handOver(g.heir(func(m MemberID) bool { return to == 0 || m.Node() == to }), done)
@@ -50,8 +48,7 @@ func (g *Group) handOver(heir MemberID, done func(error)) {
 	}
 }
 
-// heir returns the voter that could take over soonest among those that may; 0 if
-// there is none.
+// heir returns the most up-to-date other voter that may accepts, or 0.
 func (g *Group) heir(may func(MemberID) bool) (best MemberID) {
 	if g.node == nil || !g.isLeader {
 		return 0
@@ -69,7 +66,7 @@ func (g *Group) heir(may func(MemberID) bool) (best MemberID) {
 	return best
 }
 
-// active is 1 for who has answered lately.
+// active returns 1 for a recently active member, otherwise 0.
 func active(p *tracker.Progress) uint64 {
 	if p.RecentActive {
 		return 1
@@ -86,7 +83,7 @@ func (g *Group) goOnHandingOver() {
 	}
 }
 
-// tickHandOver gives up when Raft has.
+// tickHandOver fails the transfer once Raft has abandoned it.
 func (g *Group) tickHandOver() {
 	h := g.handing
 	if h == nil {
@@ -97,7 +94,7 @@ func (g *Group) tickHandOver() {
 	}
 }
 
-// endHandOver answers those who have asked for it.
+// endHandOver reports the transfer's result to its callers.
 func (g *Group) endHandOver(err error) {
 	if h := g.handing; h != nil {
 		g.handing = nil
@@ -107,7 +104,7 @@ func (g *Group) endHandOver(err error) {
 	}
 }
 
-// heirOf says in an answer to callers who will lead, if Raft does not know yet.
+// heirOf adds the transfer's target to a NotLeaderError that names no leader.
 func (h *handOver) heirOf(err error) error {
 	if not, ok := errors.AsType[NotLeaderError](err); ok && not.Leader == 0 && h != nil {
 		return NotLeaderError{h.to.Node()}
@@ -115,12 +112,12 @@ func (h *handOver) heirOf(err error) error {
 	return err
 }
 
-// abdicate ends a reign in which nothing is committed, although a majority answers:
-// another member may reach those who can write. To hear of a later term is what makes
-// a leader step down; then it lets the others go first.
+// abdicate steps down when nothing commits although a majority responds: another member
+// may reach a majority that can write. It feeds Raft a message with a higher term, and
+// then delays its own campaign.
 func (g *Group) abdicate() {
 	others := slices.DeleteFunc(slices.Clone(g.conf.GetVoters()), func(v uint64) bool { return v == uint64(g.self) })
-	if len(others) == 0 || len(g.offers) > 0 { // who gets a snapshot will write soon
+	if len(others) == 0 || len(g.offers) > 0 { // a member that receives a snapshot will soon be able to write
 		return
 	}
 	g.host.logger.Warn("nothing could be committed for long: another member is to lead", "group", uint32(g.id))

@@ -1,20 +1,17 @@
 package replica
 
-// ProposeQuietly is Propose for a caller that calls Host.Help when it has proposed
-// all it has at hand: until then nobody is told.
+// ProposeQuietly is Propose without waking the loop. The caller must call Host.Help
+// after its last proposal.
 func (g *Group) ProposeQuietly(p Proposal) { g.bring(p) }
 
-// Help sees to what was proposed quietly. A loop that nobody steps at the moment
-// the caller steps itself, for one round of the log's: it writes what waits, waits
-// for the disk, and calls Done of whatever has been decided meanwhile. A caller that
-// has nothing else to do is answered sooner so, and for less processor time: nobody
-// must be woken to do its work, nor to tell it. Where much waits, or the latest step
-// answered more than a caller brings who is one of many, the loop's own goroutine is
-// woken instead: the ones make better use of several cores so, the others share a
-// commit.
+// Help processes quiet proposals. The caller steps each idle loop itself for one
+// commit: it writes the pending entries, waits for the disk, and calls Done for the
+// decided proposals. For an otherwise idle caller this saves two wake-ups. The loop's
+// goroutine is woken instead if many events are pending, to use more cores, or if the
+// last step answered many callers, so that they share a commit.
 //
-// It reports whether the caller has stepped a loop. He must hold no lock that the
-// Done of any proposal may want.
+// It reports whether it stepped a loop. The caller must hold no lock that any
+// proposal's Done may need.
 func (h *Host) Help() (helped bool) {
 	for _, l := range h.loops {
 		switch waiting := l.waiting(); {
@@ -35,8 +32,8 @@ func (l *loop) waiting() int {
 	return len(l.inbox.events)
 }
 
-// help steps the loop for a round of the log's. It returns false, and has done
-// nothing, if somebody steps it already, or its goroutine is to do that.
+// help steps the loop for one commit. It does nothing and returns false if the loop is
+// being stepped or is better left to its goroutine.
 func (l *loop) help(waiting int) bool {
 	if !l.driver.TryLock() {
 		return false
@@ -44,20 +41,20 @@ func (l *loop) help(waiting int) bool {
 	h := l.host
 	if !h.running.Load() || waiting > mostHelped || l.answered > fewAnswered*waiting || l.cuts.active || l.ticking {
 		l.driver.Unlock()
-		return false // a checkpoint's pages take long, and so do other members
+		return false // checkpoint encoding and replication would delay the caller
 	}
 	l.driven.Store(true)
 	l.step()
 	h.flushAppended(l, true)
-	// What is durable is applied and answered, and nothing new begun, for which
-	// the caller would wait too.
+	// Apply and answer durable entries, but propose nothing new, which would delay the
+	// caller.
 	l.round.open = true
 	l.step()
 	l.round.open, l.round.answered = false, 0
 	more := len(l.dirty) > 0 || l.unflushed > 0 || l.cuts.active
 	l.driven.Store(false)
 	l.driver.Unlock()
-	// Not before: who was woken a moment ago found the lock taken.
+	// Signal after unlocking: a goroutine woken earlier found the lock taken.
 	if more || l.waiting() > 0 {
 		signal(l.wake)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Options says what a Host runs on.
+// Options configures a Host.
 type Options struct {
 	// Node is this member in every group.
 	Node record.NodeID
@@ -41,9 +41,9 @@ type Options struct {
 	// the default, 1 MiB. With the largest proposal on top an entry must fit
 	// into half a file of the store's log.
 	EntryBytes int
-	// Alone says that the other members of all groups are lost for good: this one is the
-	// only one from its checkpoint on, whatever the log says. What they alone had is lost
-	// too.
+	// Alone declares all other members permanently lost: from its checkpoint on this is
+	// every group's only member, whatever the log says. Entries that only they had are
+	// lost.
 	Alone bool
 	// Logger receives what an operator must know; nil discards it.
 	Logger *slog.Logger
@@ -67,10 +67,10 @@ type Host struct {
 	loops  []*loop
 	bytes  atomic.Int64 // of proposals held by all groups
 	failed atomic.Bool
-	// flushing: the log's own goroutine is at it. lane wakes it.
+	// flushing: is set while the flush goroutine is writing. lane wakes it.
 	flushing atomic.Bool
 	lane     chan struct{}
-	running  atomic.Bool // Run is, and helpers are welcome
+	running  atomic.Bool // Run is active, so callers may help
 	rest     rest
 	work     workQueue
 	cuts     cutter
@@ -133,9 +133,9 @@ func (h *Host) Open(id record.ShardID, sm StateMachine) (*Group, error) {
 	return g, nil
 }
 
-// Join opens a group that this node is new in, and waits to be added to: as
-// MemberOf(this node, revision), which is made durable first. A node that has joined
-// before may call it again, or Open. ErrOtherReplica: it has another replica's data.
+// Join opens a group to which this node is about to be added as MemberOf(node,
+// revision); that id is made durable first. After a restart either Join or Open may be
+// used. It returns ErrOtherReplica if the node has another replica's data.
 func (h *Host) Join(id record.ShardID, sm StateMachine, revision uint32) (*Group, error) {
 	self := MemberOf(h.node, revision)
 	if _, _, conf, ok := h.store.Applied(id); ok {
@@ -190,12 +190,9 @@ func (h *Host) Working() bool {
 // Run steps everything, the store's Flush included, in goroutines of its own
 // until ctx is done, and returns once they have ended.
 //
-// A loop that is the only one flushes what it has just appended itself, which
-// saves two changes of goroutine. (While it waits for the disk it gathers what
-// arrives; it has nothing better to do.) If that is much, or there are several
-// loops, or other members that must hear of it, a goroutine of the log's own flushes
-// beside them. A caller with nothing
-// better to do does the loop's part and the log's (help.go).
+// A single loop flushes its own appends, which saves two goroutine switches; new
+// proposals accumulate meanwhile. Large writes, several loops or replicated groups use
+// a separate flush goroutine. An idle caller may do the work of both (help.go).
 func (h *Host) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	h.rest.init(h.clock)
@@ -213,10 +210,9 @@ func (h *Host) Run(ctx context.Context) {
 	}
 }
 
-// runLane flushes what loops leave to it until ctx is done. A log that falls
-// idle it flushes once more, with nothing to write: the log notes then up to
-// where it is durable. Idle is what has not been written to for a while, since
-// that note may cost a write to the disk, which the next request would wait for.
+// runLane is the flush goroutine. After an idle period it flushes once more, so that
+// the WAL writes its durability mark. Writing the mark immediately could delay the next
+// request.
 func (h *Host) runLane(ctx context.Context, lane <-chan struct{}) {
 	defer h.rest.timer.Stop()
 	for ctx.Err() == nil {
@@ -243,8 +239,8 @@ func (h *Host) flush() {
 	h.rest.worked()
 }
 
-// stepAndFlush steps a loop and sees to the flushing of what it appended, unless
-// a helper is at it, who sees to it that what he leaves is done.
+// stepAndFlush steps a loop and flushes its appends. It does nothing while a helper
+// holds the loop; the helper signals any remaining work.
 func (h *Host) stepAndFlush(l *loop) bool {
 	if !l.driver.TryLock() {
 		return false
@@ -260,8 +256,8 @@ func (h *Host) stepAndFlush(l *loop) bool {
 	return true
 }
 
-// flushAppended sees to the flushing of what a loop has appended; here says that
-// the caller has nothing better to do.
+// flushAppended flushes a loop's appends or wakes the flush goroutine. here allows
+// blocking the caller.
 func (h *Host) flushAppended(l *loop, here bool) {
 	appended := l.unflushed
 	l.unflushed = 0
@@ -274,8 +270,8 @@ func (h *Host) flushAppended(l *loop, here bool) {
 	}
 }
 
-// rest finds out when nothing has happened for a while. Work costs it a
-// counter; the timer is set anew only when it has run out.
+// rest detects idleness. Activity only increments a counter; the timer is rearmed only
+// after it fires.
 type rest struct {
 	count atomic.Uint64
 	armed atomic.Bool
@@ -302,8 +298,8 @@ func (r *rest) arm() {
 	}
 }
 
-// idle reports, when the timer has run out, whether nothing happened
-// meanwhile; it asks to be called again if not.
+// idle is called when the timer fires. It reports whether there was no activity, and
+// otherwise rearms the timer.
 func (r *rest) idle() bool {
 	r.armed.Store(false)
 	n := r.count.Load()
@@ -315,7 +311,7 @@ func (r *rest) idle() bool {
 	return false
 }
 
-// signal wakes whoever drives.
+// signal sends on wake without blocking.
 func signal(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:
@@ -402,7 +398,7 @@ type workQueue struct {
 	wake chan struct{}
 }
 
-// addIfFew adds what may be left undone if there is much to do.
+// addIfFew queues f, or drops it if the queue is long.
 func (q *workQueue) addIfFew(f func()) {
 	q.mu.Lock()
 	many := len(q.todo) >= maxServing

@@ -6,8 +6,7 @@ const (
 	// maxProposalBytes bounds one proposal; more is ErrTooLarge. It has room for
 	// the largest message of RabbitMQ 3, 128 MiB, and its headers.
 	maxProposalBytes = 130 << 20
-	// maxHostBytes is how many bytes of proposals all groups of a host hold when
-	// another one is refused.
+	// maxHostBytes bounds the proposals held by all of a host's groups.
 	maxHostBytes = 128 << 20
 	// maxUncommittedBytes is when Raft drops proposals. The window of entries
 	// in flight closes long before.
@@ -18,8 +17,8 @@ const (
 	maxMessageBytes     = 1 << 20
 	maxInflightMessages = 256
 	maxInflightBytes    = 16 << 20
-	// maxApplyBytes bounds the entries applied in one go, maxRounds the goes
-	// of one group before others get their turn.
+	// maxApplyBytes bounds the entries applied per Ready, and maxRounds a group's
+	// consecutive Readys before others get a turn.
 	maxApplyBytes = 4 << 20
 	maxRounds     = 4
 
@@ -32,12 +31,12 @@ const (
 	// maxReads bounds the ReadIndex requests of a group that wait.
 	maxReads = 4096
 
-	// maxSpareBodies is how many bytes of memory of entries a loop keeps for use
-	// again; bodyStep is what their sizes are multiples of.
+	// maxSpareBodies bounds the bytes of entry buffers that a loop keeps for reuse.
+	// Their sizes are multiples of bodyStep.
 	maxSpareBodies = 8 << 20
 	bodyStep       = 64 << 10
-	// poison is what it is overwritten with where tests ask for that (tuning.poison):
-	// no version of an entry.
+	// poison overwrites recycled buffers in tests (tuning.poison). It is not a valid
+	// entry version.
 	poison = 0xDB
 
 	// tickInterval is Raft's unit of time. A follower that hears nothing for
@@ -52,18 +51,17 @@ const (
 	stuckTicks = 10 * electionTicks
 	// handOverTicks is how long a leader that hands over waits for what is in flight.
 	handOverTicks = 5
-	// slowDiskTicks is after how long without a finished write a node gives its
-	// leaders away, hungDiskTicks after how long it ends (disk.go).
+	// slowDiskTicks is how long writes may stall before a node transfers its
+	// leaderships, hungDiskTicks before it exits (disk.go).
 	slowDiskTicks = 10
 	hungDiskTicks = 200
-	// peerTicks is how often Status is told how far the members are.
+	// peerTicks is how often Status.Peers is refreshed.
 	peerTicks = 10
 
 	// minTickSpacing keeps a state machine whose deadline stays in the past
 	// (expiry may be held) from ticking without end.
 	minTickSpacing = time.Second
-	// maxDeadlineWait is how long a timer waits at most before it looks again,
-	// in milliseconds.
+	// maxDeadlineWait caps a deadline timer, in milliseconds.
 	maxDeadlineWait = 24 * 60 * 60 * 1000
 
 	// A caller steps a loop itself if at most mostHelped events wait, and the
@@ -74,21 +72,20 @@ const (
 	// restTime is how long nothing is written before the log counts as idle.
 	restTime = 10 * time.Millisecond
 
-	// Callers are waited for to come back (round) after a commit that answered
-	// leastRound to mostRound of them, for at most roundTime; after trials that
-	// failed, up to mostSkipped commits are not tried.
+	// After a commit that answered leastRound to mostRound callers, the loop waits up to
+	// roundTime for their next requests (see round). Failed attempts back off by up to
+	// mostSkipped commits.
 	leastRound  = 8
 	mostRound   = 256
 	roundTime   = 500 * time.Microsecond
 	mostSkipped = 1024
 
-	// encodeSlice is how long a loop encodes pages of a checkpoint before it
-	// looks after its groups again.
+	// encodeSlice is how long a loop encodes checkpoint pages before returning to its
+	// groups.
 	encodeSlice = 2 * time.Millisecond
-	// maxReplay is for how long a restart applies again, about, what no checkpoint has.
+	// maxReplay is the estimated replay time that triggers a checkpoint.
 	maxReplay = time.Second
-	// cutRetry is when a checkpoint is tried again that found no room on the
-	// disk.
+	// cutRetry is the retry delay for a checkpoint on a full disk.
 	cutRetry = time.Second
 
 	// promoteLag is how many entries a learner may be behind to be promoted.
@@ -106,8 +103,8 @@ const (
 	snapshotIdleTicks = 50
 	// snapshotAliveTicks is how often such a sign is given.
 	snapshotAliveTicks = 10
-	// maxServing bounds the questions of other members that wait to be
-	// answered; those beyond are dropped, and asked again.
+	// maxServing bounds queued snapshot requests. Further ones are dropped, and their
+	// senders retry.
 	maxServing = 64
 	// maxPageSessions bounds the checkpoints held open for others to read,
 	// pageSessionIdle how long an unused one is.
@@ -115,7 +112,7 @@ const (
 	pageSessionIdle = 10 * time.Second
 )
 
-// tuning are the limits that tests move.
+// tuning holds the limits that tests override.
 type tuning struct {
 	// entryBytes is when the gathering of proposals for an entry stops.
 	entryBytes int
@@ -130,7 +127,7 @@ type tuning struct {
 	flushHere int
 	// uncommittedBytes is Raft's own limit.
 	uncommittedBytes uint64
-	// groupBytes is the same for one group.
+	// groupBytes bounds the proposals held by one group.
 	groupBytes int64
 	// keepBytes is how much log below its checkpoint a group with other
 	// members keeps for those that lag; keepLeaderBytes is how much a leader
@@ -139,8 +136,7 @@ type tuning struct {
 	keepLeaderBytes uint64
 	// pageBytes bounds the pages in one message of a snapshot.
 	pageBytes int
-	// poison overwrites the memory of entries that is to be used again, so that
-	// who still looks at it is found out.
+	// poison overwrites recycled entry buffers, to expose use after free.
 	poison bool
 }
 

@@ -33,9 +33,8 @@ type LogClock struct {
 	heldTil time.Duration
 }
 
-// Start begins a reign: log time goes on from last, the latest that the
-// group's log holds (0: none), or steps to wall time if that is later. It
-// returns how far it stepped.
+// Start begins a leadership term. Log time continues from last, the latest in the
+// group's log (0: none), or steps to wall time if that is later. It returns the step.
 func (c *LogClock) Start(last record.LogTime, wall time.Time, mono time.Duration) (step time.Duration) {
 	*c = LogClock{at: int64(last) * int64(time.Millisecond), mono: mono}
 	if ahead := wall.UnixNano() - c.at; ahead > 0 {
@@ -76,7 +75,7 @@ func (c *LogClock) Holding() bool {
 	return c.held
 }
 
-// Hold begins, or begins anew, the time in which nothing is deleted.
+// Hold starts or restarts the period in which expiry is suspended.
 func (c *LogClock) Hold() { c.held, c.heldTil = true, c.mono+holdTime }
 
 func (c *LogClock) step(ahead int64) time.Duration {

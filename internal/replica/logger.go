@@ -6,12 +6,11 @@ import (
 	"log/slog"
 )
 
-// raftLogger passes on what Raft logs. Its news are debug material for an
-// operator; its panics mean that the group must not go on, and become a
-// raftPanic, which ends the host in order.
+// raftLogger adapts Raft's logging. Informational messages become debug level; panics
+// become a raftPanic, which stops the host cleanly.
 type raftLogger struct{ log *slog.Logger }
 
-// raftPanic is Raft's word that its state or its storage is beyond repair.
+// raftPanic reports that Raft's state or storage is beyond repair.
 type raftPanic struct{ what string }
 
 func (p *raftPanic) Error() string { return "raft: " + p.what }

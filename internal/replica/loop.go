@@ -11,10 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// loop drives a fixed subset of the groups. What comes from elsewhere (clients,
-// other members, the store, timers) waits in its inbox as events; step takes
-// them all, lets every group that had one go on, and hands all appends of all
-// groups to the store at once.
+// loop drives a fixed subset of the groups. Input from clients, other members, the
+// store and timers arrives as events in its inbox. step drains the inbox, advances
+// every affected group, and passes all their appends to the store at once.
 type loop struct {
 	host   *Host
 	index  int
@@ -27,14 +26,14 @@ type loop struct {
 		messages [2]int // of the events: those that carry nothing, and the others
 		bytes    int    // of these
 		closed   bool
-		wanted   int // of events: so many fill a round
+		wanted   int // number of events that complete a round
 	}
 
 	// driver is held by whoever steps the loop while Run does: its goroutine, or a
 	// helper.
 	driver sync.Mutex
-	// driven: who steps the loop looks into the inbox again after he has set it to
-	// false, so that nobody need be woken for what comes.
+	// driven: is set while the stepping goroutine is certain to recheck the inbox, so
+	// that new events need no wake-up.
 	driven atomic.Bool
 
 	// The rest belongs to whoever steps the loop.
@@ -45,10 +44,10 @@ type loop struct {
 	write     *write   // what this step gives to the store
 	round     round
 	expected  int          // see Group.Expect
-	unflushed int          // bytes given to the store since whoever drives looked; each append counts one more
+	unflushed int          // bytes appended since the last flush decision, plus one per append
 	writes    []*write     // for use again
-	writing   int          // the store is at so many
-	stalled   atomic.Int64 // ticks since it has finished one, while it is at some
+	writing   int          // writes in flight
+	stalled   atomic.Int64 // ticks with writes in flight but none completed
 	body      []byte       // the entry being encoded
 	bodies    bodies       // of entries that are kept until they are applied
 	cuts      loopCuts
@@ -71,7 +70,7 @@ const (
 // event is something for the loop to do.
 type event struct {
 	kind eventKind
-	g    *Group   // whom it concerns: that group goes on afterwards
+	g    *Group   // the group to advance afterwards
 	p    Proposal // evPropose, evRefuse
 	err  error    // evRefuse
 	fn   func()   // evCall
@@ -100,8 +99,7 @@ func (l *loop) put(e event) bool {
 	return ok
 }
 
-// leave is put without waking whoever steps the loop; it reports whether that is
-// to be done.
+// leave is put without the wake-up; it reports whether one is needed.
 func (l *loop) leave(e event) (wake, ok bool) {
 	l.inbox.Lock()
 	if l.inbox.closed {
@@ -136,7 +134,7 @@ func (l *loop) hasPlace(m *Message) bool {
 	return true
 }
 
-// call runs fn on the loop; g, if any, goes on afterwards.
+// call runs fn on the loop and then advances g, if not nil.
 func (l *loop) call(g *Group, fn func()) bool { return l.put(event{kind: evCall, g: g, fn: fn}) }
 
 func (l *loop) receive(g *Group, from record.NodeID, m Message) {
@@ -161,7 +159,7 @@ func (l *loop) step() bool {
 		l.dirty[i].advance()
 	}
 	if len(l.dirty) > 0 {
-		l.considerCut() // what was applied may ask for one, and nothing follow it
+		l.considerCut() // applying may call for one, and no append may follow
 	}
 	clear(l.dirty)
 	l.dirty, l.again = l.again, l.dirty[:0]
@@ -199,11 +197,11 @@ func (l *loop) refuse(e *event) {
 		e.p.Done(ErrStopped)
 	case evRefuse:
 		e.p.Done(e.err)
-	default: // nobody waits for an answer to the others
+	default: // other events need no response
 	}
 }
 
-// touch lets g go on at the end of this step.
+// touch schedules g to advance at the end of this step.
 func (l *loop) touch(g *Group) {
 	if !g.dirty && !l.stopped {
 		g.dirty = true
@@ -211,7 +209,7 @@ func (l *loop) touch(g *Group) {
 	}
 }
 
-// touchLater lets g go on in the next step.
+// touchLater schedules g to advance in the next step.
 func (l *loop) touchLater(g *Group) {
 	if !g.dirty && !l.stopped {
 		g.dirty = true
@@ -233,8 +231,8 @@ func (l *loop) tick() {
 	l.startTicks()
 }
 
-// startTicks sees to the next tick if a group needs it. Groups whose only
-// member leads need none: an idle node sets no timers.
+// startTicks arms the ticker if a group needs it. Single-member leaders do not, so an
+// idle node sets no timers.
 func (l *loop) startTicks() {
 	if l.ticking || l.stopped {
 		return
@@ -377,7 +375,7 @@ func (l *loop) submit() {
 	l.considerCut()
 }
 
-// appended takes a write back from the store.
+// appended handles a completed write.
 func (l *loop) appended(w *write) {
 	if w.err != nil {
 		l.host.fail(w.err)

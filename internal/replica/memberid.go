@@ -2,11 +2,10 @@ package replica
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// MemberID is Raft's id of a node's replica of one group: the node in the low 32
-// bits, and above them the revision of the plan that added the replica; the first
-// members of a group have 0. A node that is added to a group a second time, with
-// nothing of what the first time it had promised, so comes as somebody else: were
-// it taken for the one that it was, entries and votes would count that are gone.
+// MemberID is the Raft id of a node's replica of one group: the node in the low 32
+// bits, and above them the revision of the plan that added the replica (0 for initial
+// members). A node that is added again with empty state thus gets a new id; otherwise
+// Raft would count on entries and votes that it no longer has.
 type MemberID uint64
 
 // MemberOf returns the id of a node's replica.

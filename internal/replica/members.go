@@ -13,43 +13,40 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Place says who keeps a group. The voters are 1, 3 or 5: with an even number one
-// more member can be missed by nobody, and of two the loss of either stops both.
+// Place is a group's desired membership. There are 1, 3 or 5 voters: an even number tolerates
+// no more failures than one fewer, and with two the loss of either stops both.
 type Place struct{ Voters, Learners []MemberID }
 
 // memberChange is the change of members that this leader has under way; there
 // is one at a time.
 //
-// Raft's members count votes by the change once they have applied it, and only
-// the leader knows at first that it is committed. If those who know were lost,
-// the others would, after a restart, ask for the votes of a member that was
-// removed and may be gone for good. So a change is answered only when a further
-// entry is committed, which brought to a majority of the new members, durably,
-// that the change is. A joint change ends with an entry of its own, which Raft
-// proposes by itself; the further one comes behind that.
+// Members use a new configuration once they have applied it, and at first only the
+// leader knows that it is committed. If the members that know were lost, the rest would
+// after a restart need the vote of a removed member, which may be gone. A change is
+// therefore reported only after a further entry commits, which durably tells a majority
+// of the new members that the change is committed. For a joint change, that entry
+// follows the one with which Raft leaves the joint configuration.
 type memberChange struct {
 	// asked proposes the change once Raft leads again (alone.go).
 	asked func()
 	done  func(error)
 	mark  []byte // names the change in the log
 	next  uint64
-	// applied says that the change is, sealed that the entry after it is in the
-	// log.
+	// applied is set once the change is applied, sealed once the following entry is
+	// proposed.
 	applied, sealed bool
 }
 
-// Place takes the next step from the members that there are towards p, and so any
-// leader can go on with what another has begun: who is new becomes a learner, which
-// receives everything and has no vote; when all who are to vote have caught up, the
-// votes change, all at once, and who is to go goes with them. A leader that is to go
-// hands its office over first.
+// Place takes one step from the current membership toward p, so any leader can continue
+// another's change. New members first become learners. Once all future voters have
+// caught up, promotions and removals happen together. A leader that is to be removed
+// first transfers leadership.
 //
-// done is called on the group's loop. settled says that the members are those of p,
-// and will be whatever crashes: only then may one that is gone be taken away for
-// good. Without settled and without an error there is another step to take. The
-// errors are ErrRefused (a change is under way, somebody has not caught up, or p
-// makes no sense: nothing has happened, and later it may), ErrNotLeader, ErrStopped
-// and, if leadership was lost meanwhile, ErrUnknown.
+// done runs on the group's loop. settled means that the membership is durably p; only
+// then may a removed member be destroyed. Neither settled nor an error means that
+// another step is needed. Errors: ErrRefused (a change is in progress, a member has not
+// caught up, or p is invalid; nothing changed), ErrNotLeader, ErrStopped, and
+// ErrUnknown if leadership was lost meanwhile.
 func (g *Group) Place(p Place, done func(settled bool, err error)) {
 	if !g.loop.call(g, func() { g.place(&p, done) }) {
 		done(false, ErrStopped)
@@ -85,7 +82,7 @@ func (g *Group) place(p *Place, done func(settled bool, err error)) {
 	}
 }
 
-// valid reports whether a group can be kept so.
+// valid reports whether p has distinct nodes and an odd number of voters.
 func (p *Place) valid() bool {
 	seen := map[record.NodeID]bool{}
 	for _, m := range slices.Concat(p.Voters, p.Learners) {
@@ -97,8 +94,8 @@ func (p *Place) valid() bool {
 	return len(p.Voters)%2 == 1
 }
 
-// next returns the changes of the next step, none if nothing is left to do; votes
-// says that they change who votes, or who is a member no more.
+// next returns the next step's changes, if any. votes is set if they change voters or
+// remove members.
 func (p *Place) next(conf *raftpb.ConfState) (changes []*raftpb.ConfChangeSingle, votes bool) {
 	add := func(t raftpb.ConfChangeType, m uint64) {
 		changes = append(changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(m)})
@@ -133,13 +130,13 @@ func (p *Place) next(conf *raftpb.ConfState) (changes []*raftpb.ConfChangeSingle
 	return changes, len(changes) > 0
 }
 
-// isMember reports whether somebody is a voter or a learner.
+// isMember reports whether id is a voter or a learner.
 func isMember(conf *raftpb.ConfState, id MemberID) bool {
 	return slices.Contains(conf.GetVoters(), uint64(id)) || slices.Contains(conf.GetLearners(), uint64(id))
 }
 
-// prepared reports whether all who would get a vote have caught up: a voter that
-// has to be sent everything first counts for nothing, and is missed.
+// prepared reports whether all new voters have caught up. A lagging voter raises the
+// quorum without contributing to it.
 func (g *Group) prepared(changes []*raftpb.ConfChangeSingle) bool {
 	for _, c := range changes {
 		if c.GetType() == raftpb.ConfChangeAddNode && !g.caughtUp(MemberID(c.GetNodeId())) && !fault.On(fault.EarlyVote) {
@@ -200,8 +197,7 @@ func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 // joint reports whether a joint change has not ended.
 func (g *Group) joint() bool { return len(g.conf.GetVotersOutgoing()) > 0 }
 
-// changed goes on with the change under way if it is the one in the log that was
-// applied, or its end was.
+// changed advances the pending change after a configuration entry was applied.
 func (g *Group) changed(mark []byte) {
 	if c := &g.members; c.done != nil && !c.applied && bytes.Equal(mark, c.mark) {
 		c.applied = true
@@ -217,8 +213,8 @@ func (g *Group) sealChange() {
 	}
 }
 
-// settled answers the change under way: an empty entry of this leader's own was
-// applied, and it has no others once the change is.
+// settled completes the pending change when this leader's empty entry is applied. After
+// the change, the only such entry is that of sealChange.
 func (c *memberChange) settled() {
 	if done := c.done; done != nil && c.sealed {
 		*c = memberChange{next: c.next}

@@ -12,19 +12,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// leading is a group's part in proposing: it does something only while this
-// member leads.
+// leading is a group's proposal state, used only while this member leads.
 //
-// Proposals wait in queue. When the window allows, those that wait are gathered
-// into an entry, stamped with log time and given to Raft; from then on the entry
-// is in flight, in the order of the log, until it is applied or leadership is
-// lost. A member alone has one small entry in flight at a time: the disk syncs
-// one after the other anyway, and what arrives meanwhile makes one larger entry.
-// Entries worth a write of their own follow each other at once, so that the disk
-// need not wait; and over a network several small ones are on their way. An
-// entry that Raft drops (its own limit is reached,
-// leadership is being transferred) stays in held and goes before anything
-// newer.
+// Proposals wait in queue. When the window allows, they are batched into an entry,
+// stamped with log time and given to Raft. The entry is then in flight until it is
+// applied or leadership is lost. A sole member has one small entry in flight: the disk
+// serializes syncs anyway, and later proposals form one larger entry. Large entries are
+// pipelined to keep the disk busy, and a replicated group pipelines small ones too. An
+// entry that Raft drops (at its own limit, or during a leadership transfer) stays in
+// held, ahead of newer proposals.
 type leading struct {
 	isLeader bool // Raft says that this member leads
 	isReady  bool // and everything of earlier terms is applied
@@ -51,7 +47,7 @@ type leading struct {
 	onTimer  func()
 }
 
-// catching is a call of CatchUp that waits for so many proposals to be answered.
+// catching is a CatchUp call that waits for left more proposals to be answered.
 type catching struct {
 	left int
 	done func()
@@ -65,12 +61,12 @@ type batch struct {
 	answered  bool // its callers were told that the outcome is unknown
 	written   bool // and applied
 
-	// Of a member that leads alone.
+	// Used only while Raft is bypassed.
 	index record.Index
 	data  []byte // the entry, from when it is durable on
 	body  []byte // memory of the loop's that is to be used again
-	bulk  bool   // there is some
-	// What of the entry lies elsewhere until the store has put it together, in chunk.
+	bulk  bool   // body is from the loop's pool
+	// The entry's parts in other buffers, and the chunk in which the store assembles it.
 	splices []store.Splice
 	chunk   *store.Chunk
 }
@@ -96,8 +92,7 @@ func Fits(size int) error {
 	return nil
 }
 
-// bring is Propose without waking whoever steps the loop; it reports whether that
-// is to be done.
+// bring is Propose without the wake-up; it reports whether one is needed.
 func (g *Group) bring(p Proposal) (wake bool) {
 	size := p.Size()
 	e := event{kind: evPropose, g: g, p: p}
@@ -124,7 +119,7 @@ func (g *Group) bring(p Proposal) (wake bool) {
 	return false
 }
 
-// release gives back the room of proposals.
+// release subtracts answered proposals from the byte budgets.
 func (g *Group) release(size int) {
 	g.bytes.Add(-int64(size))
 	g.host.bytes.Add(-int64(size))
@@ -254,7 +249,7 @@ func (g *Group) proposeBatch(b *batch) bool {
 	}
 	if !b.bulk {
 		if g.loop.body = body; cap(body) > 2*g.host.tune.entryBytes {
-			g.loop.body = nil // one large proposal must not stay
+			g.loop.body = nil // do not retain an oversized buffer
 		}
 	}
 	switch {
@@ -279,10 +274,9 @@ func (g *Group) proposeBatch(b *batch) bool {
 	return true
 }
 
-// newBody returns empty memory to encode an entry into, usually the loop's: Raft
-// copies what it is given, and what the state machine may keep has to be copied
-// too. But who leads alone sends entries to nobody, and those of which nothing is
-// kept (Bulk) get memory that is used again when they are applied.
+// newBody returns an empty buffer for encoding an entry. Usually that is the loop's
+// scratch buffer, since the entry is copied anyway. While Raft is bypassed, an entry of
+// Bulk proposals is not copied; it gets a pooled buffer that is recycled after apply.
 func (g *Group) newBody(b *batch) []byte {
 	if b.bulk = g.node == nil && bulk(b.proposals); b.bulk {
 		size := b.bytes + entryHeaderSize
@@ -296,7 +290,7 @@ func (g *Group) newBody(b *batch) []byte {
 	return g.loop.body[:0]
 }
 
-// bulk reports whether there are proposals, of which nothing is kept.
+// bulk reports whether ps is non-empty and all are Bulk.
 func bulk(ps []Proposal) bool {
 	for _, p := range ps {
 		if _, ok := p.(Bulk); !ok {
@@ -306,8 +300,7 @@ func bulk(ps []Proposal) bool {
 	return len(ps) > 0
 }
 
-// reuse gives back the memory of an entry that is applied: the store has written
-// it and looks at it no more.
+// reuse recycles an applied entry's buffer, which the store no longer references.
 func (g *Group) reuse(b *batch) {
 	if !b.bulk {
 		return
@@ -322,7 +315,7 @@ func (g *Group) reuse(b *batch) {
 	b.written = true
 }
 
-// bodies are memory for entries, for use again.
+// bodies is a pool of entry buffers.
 type bodies struct {
 	free  [][]byte
 	bytes int
@@ -345,7 +338,7 @@ func (s *bodies) take(n int) []byte {
 	return b
 }
 
-// put takes memory back. The smallest goes where there is too much.
+// put returns a buffer to the pool, dropping the smallest ones beyond the limit.
 func (s *bodies) put(b []byte) {
 	s.free = append(s.free, b[:0])
 	s.bytes += cap(b)
@@ -388,10 +381,9 @@ func (g *Group) landed() *batch {
 	return b
 }
 
-// tickFlying gives an answer to those who have waited for long while nothing
-// was committed. (A majority answers, or this member would not lead; but one of
-// it may have to be sent a snapshot before it can write.) The entries stay in
-// flight.
+// tickFlying times out proposals and steps down when nothing has committed for
+// stuckTicks. That can happen with a live quorum if one member needs a snapshot first.
+// The entries stay in flight.
 func (g *Group) tickFlying() {
 	if !g.isLeader || g.isReady && len(g.inFlight) == 0 && g.held == nil {
 		g.stuck = 0
@@ -430,7 +422,7 @@ func (g *Group) finish(b *batch, err error) {
 	if b.chunk != nil {
 		b.chunk.Release()
 	}
-	// What may not be written yet still needs its splices.
+	// An entry that may still be written keeps its splices.
 	next := batch{proposals: b.proposals}
 	if b.written {
 		next.splices = b.splices[:0]
@@ -463,8 +455,8 @@ func (g *Group) refuseWaiting(err error) {
 	g.passed(len(queue))
 }
 
-// endReign answers everything that waits for this member's leadership: what is
-// in the log has an unknown fate, the rest is refused with err.
+// endReign handles the loss of leadership: proposals in the log get ErrUnknown, and the
+// rest err.
 func (g *Group) endReign(err error) {
 	g.isLeader, g.isReady = false, false
 	flying := g.inFlight
@@ -481,8 +473,8 @@ func (g *Group) endReign(err error) {
 	g.offers = nil
 }
 
-// armDeadline sees to a tick when the state machine's next deadline passes.
-// While an entry is on its way there is no need: applying it judges deadlines.
+// armDeadline schedules a tick for the state machine's next deadline. None is needed
+// while an entry is in flight, because applying it checks deadlines.
 func (g *Group) armDeadline() {
 	if !g.isReady || g.tickDue || len(g.inFlight) > 0 || g.held != nil {
 		return

@@ -16,8 +16,7 @@ import (
 // errLogShort: the node would vote on a log that it no longer holds.
 var errLogShort = errors.New("the log does not reach its checkpoint")
 
-// raftLog shows a group's log in the store to Raft. It belongs to the group's
-// loop.
+// raftLog implements raft.Storage over the store. The group's loop owns it.
 type raftLog struct {
 	group   record.ShardID
 	storage storage

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// reads are the ReadIndex calls that wait, oldest first. Calls of one step of
-// the loop share one question to the majority.
+// reads holds the pending ReadIndex calls, oldest first. Calls within one loop step
+// share one quorum request.
 type reads struct {
 	waiting []read
-	asked   uint64 // the latest question; its number begins at wall time, so as to be new after a restart
-	fresh   bool   // the latest question has not been put yet
+	asked   uint64 // id of the latest request; starts at wall time to be unique across restarts
+	fresh   bool   // the latest request is not sent yet
 }
 
 type read struct {
@@ -50,7 +50,7 @@ func (g *Group) addRead(done func(error)) {
 	}
 }
 
-// askReads puts the question of this step's calls to Raft.
+// askReads sends this step's read request to Raft.
 func (g *Group) askReads() {
 	if !g.reads.fresh {
 		return
@@ -85,8 +85,7 @@ func (r *reads) answer(applied record.Index) {
 	}
 }
 
-// tickReads gives up what was not answered: the question, or the answer, may
-// have been lost on the way.
+// tickReads times out reads whose request or response may have been lost.
 func (g *Group) tickReads() {
 	if len(g.reads.waiting) == 0 {
 		return
@@ -103,7 +102,7 @@ func (r *reads) end(err error) {
 	r.drop(err, func(*read) bool { return true })
 }
 
-// drop takes out those that which selects and calls them.
+// drop removes the selected reads and completes them with err.
 func (r *reads) drop(err error, which func(*read) bool) {
 	var called []read
 	kept := r.waiting[:0]

@@ -14,9 +14,9 @@ import (
 
 // ready does what Raft asks for: tell who leads, write, send, apply.
 //
-// Messages to other members leave at once, in parallel with the writing. What
-// says that something is durable (an acknowledgement, a vote) is among the
-// responses of a write and leaves when the store says that it is.
+// Messages to other members are sent at once, in parallel with the write.
+// Acknowledgements and votes are the write's responses, and are sent when it is
+// durable.
 func (g *Group) ready(rd raft.Ready) error {
 	g.observe(&rd)
 	var responses []*raftpb.Message
@@ -68,8 +68,7 @@ func (g *Group) observe(rd *raft.Ready) {
 	g.loop.startTicks()
 }
 
-// takeOver begins the reign of this member, which has now applied everything
-// of the terms before.
+// takeOver makes a new leader ready, once it has applied all entries of earlier terms.
 func (g *Group) takeOver() {
 	g.isReady = true
 	mono := g.host.clock.Mono()
@@ -122,8 +121,7 @@ func (g *Group) storeAppend(m *raftpb.Message) (now []*raftpb.Message, err error
 	return nil, nil
 }
 
-// respond delivers what says that something is durable or applied: to Raft
-// itself, or to other members.
+// respond delivers append and apply responses to the local Raft or to other members.
 func (g *Group) respond(ms []*raftpb.Message) {
 	for _, m := range ms {
 		if m.GetTo() != uint64(g.self) {

@@ -2,16 +2,14 @@ package replica
 
 import "github.com/polylog-mq/polylog/internal/clock"
 
-// round lets those that a commit has answered come back before the next one.
+// round delays the next commit briefly, so that the callers just answered can join it.
 //
-// Callers that wait for an answer before they ask again fall into two halves: one
-// waits for the commit under way, the other, just answered, asks while that runs
-// and waits for the next. So each commit serves half of them. Where the callers
-// are quick, to wait until they are back serves all with each, and costs half as
-// many entries and syncs. Whether they are is found out by trying: a round that
-// is not filled in time makes the next trials rare.
+// Synchronous callers tend to split into two halves: one waits for the current commit,
+// while the other, just answered, sends again and waits for the next. If they are
+// quick, waiting for them lets each commit serve all, with half the entries and syncs.
+// The loop probes for this, and backs off after a round that does not fill in time.
 //
-// It is for whoever drives a loop in earnest; who steps it otherwise sees none.
+// Only Host.Run uses rounds; Step does not.
 type round struct {
 	// open: entries are applied and their callers answered, but nothing is
 	// proposed.
@@ -23,8 +21,8 @@ type round struct {
 	skipped  int // how many those were the last time
 }
 
-// try opens a round if one is worth it: the latest commit was for some callers,
-// and not for so many that another entry costs each of them next to nothing.
+// try opens a round if the last commit answered enough callers to gain from it, but not
+// so many that a commit's cost per caller is negligible.
 func (r *round) try() bool {
 	n := r.answered
 	r.answered = 0
@@ -49,8 +47,8 @@ func (r *round) filled(yes bool) {
 	r.skip = r.skipped
 }
 
-// stepRound is step, with a wait for those that it has answered if they are
-// likely to come back at once.
+// stepRound is step, but waits for the answered callers if they are likely to send
+// again at once.
 func (l *loop) stepRound() bool {
 	r := &l.round
 	if !r.try() {

@@ -53,7 +53,7 @@ func (g *Group) signOfLife(from record.NodeID) {
 	}
 }
 
-// tickOffers withdraws offers that nobody takes, so that Raft tries again.
+// tickOffers withdraws idle offers, so that Raft retries.
 func (g *Group) tickOffers() {
 	if len(g.offers) == 0 {
 		return
@@ -104,9 +104,8 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 	}
 }
 
-// pageSessions are the checkpoints that other members are reading. Each is
-// held open at its index, whatever checkpoints are taken meanwhile. They belong
-// to whoever does the host's work.
+// pageSessions are the checkpoints that other members are reading, each pinned at its
+// index. The host's work queue owns them.
 type pageSessions struct {
 	open  []*pageSession // least recently used first
 	count atomic.Int32   // of open
@@ -148,8 +147,8 @@ func (s *pageSessions) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	g.host.send(to, Message{Group: g.id, Snapshot: answer})
 }
 
-// find returns the session that can go on as asked, as the most recently used
-// one; another of the same member is closed.
+// find returns the member's session if it is at the requested position, and marks it
+// most recently used. A session at another position is closed.
 func (s *pageSessions) find(g record.ShardID, to record.NodeID, m *SnapshotMessage) *pageSession {
 	for i, p := range s.open {
 		if p.group != g || p.to != to {
@@ -165,7 +164,7 @@ func (s *pageSessions) find(g record.ShardID, to record.NodeID, m *SnapshotMessa
 	return nil
 }
 
-// add takes up a new session, at the expense of the oldest if there are many.
+// add registers a session, evicting the oldest at the limit.
 func (s *pageSessions) add(p *pageSession) {
 	if len(s.open) >= maxPageSessions {
 		s.close(0)
@@ -186,7 +185,7 @@ func (s *pageSessions) closeAll() {
 	}
 }
 
-// expire has sessions closed that nobody uses.
+// expire schedules the closing of idle sessions.
 func (s *pageSessions) expire(h *Host) {
 	if s.count.Load() == 0 {
 		return
@@ -261,8 +260,8 @@ func sumPages(pages []store.Page) (sum uint32) {
 	return sum
 }
 
-// serveData answers a WantData from a member's own store. What this member,
-// having applied the snapshot's index, does not hold any more, nobody needs.
+// serveData answers a WantData from the local store. This member has applied the
+// snapshot's index, so records that it no longer has are not needed.
 func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 	answer := &SnapshotMessage{Kind: SendData, At: m.At, From: m.From, Range: m.Range}
 	if err := g.readData(answer); err != nil {

@@ -5,8 +5,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// StateMachine is what a group's entries mean. Every method is called on the
-// group's loop, one at a time, and must not block.
+// StateMachine interprets a group's entries. Its methods run on the group's loop, one
+// at a time, and must not block.
 type StateMachine interface {
 	// Encode appends to dst the body of one entry that holds the commands of
 	// batch, in order, and maybe some of its own. It is called on the leader
@@ -29,9 +29,8 @@ type StateMachine interface {
 	// be cheap.
 	NextDeadline() (record.LogTime, bool)
 
-	// LeaderChanged tells who leads; leader is 0 while nobody is known to.
-	// With self true this member leads and has applied every entry of the
-	// terms before.
+	// LeaderChanged reports the leader, 0 if unknown. If self is true, this member leads
+	// and has applied all entries of earlier terms.
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
 
 	// Freeze makes the present state the cut of a checkpoint. The cut before
@@ -97,21 +96,20 @@ type Proposal interface {
 	Done(err error)
 }
 
-// Bulk is a Proposal of whose encoded bytes Apply keeps nothing: the memory of an
-// entry of such alone is used again.
+// Bulk is a Proposal whose encoded bytes Apply does not retain. The buffer of an entry
+// with only such proposals is recycled.
 type Bulk interface {
 	Proposal
-	// Bulk returns how many of its bytes Splice leaves where they lie. They must
-	// not change before Done, and where that says ErrUnknown, never: they may yet
-	// be written.
+	// Bulk returns how many bytes Splice references instead of copying. They must not
+	// change before Done, nor ever after ErrUnknown, since they may still be written.
 	Bulk() (spliced int)
 }
 
-// Splicer is a StateMachine that can leave large parts of proposals where they lie,
-// for the log to put together.
+// Splicer is a StateMachine that can reference large parts of proposals instead of
+// copying them; the WAL assembles the entry.
 type Splicer interface {
 	StateMachine
-	// Splice is Encode for Bulk proposals alone. What it leaves out of dst it
-	// appends to splices, each with the length that dst has then as its place.
+	// Splice is Encode for a batch of Bulk proposals. Parts omitted from dst are
+	// appended to splices, with At set to the current length of dst.
 	Splice(dst []byte, splices []store.Splice, now record.LogTime, batch []Proposal) ([]byte, []store.Splice)
 }

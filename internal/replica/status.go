@@ -9,15 +9,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Status is where a group stands, as its member here sees it.
+// Status is the local member's view of a group.
 type Status struct {
-	Leader record.NodeID // 0: nobody is known to lead
+	Leader record.NodeID // 0 if unknown
 	Term   record.Term
 	// Ready says that this member leads and has applied all entries of earlier terms,
 	// that is, that proposals have a chance.
 	Ready bool
-	// Voters and Learners are as of the last entry applied. Joint says that those who
-	// voted before have a say yet.
+	// Voters and Learners are as of the last applied entry. Joint is set during joint
+	// consensus.
 	Voters, Learners []record.NodeID
 	Joint            bool
 	Applied          record.Index
@@ -34,7 +34,7 @@ type Peer struct {
 	Behind           uint64 // entries
 }
 
-// Status returns where the group stands. Nothing in it may be changed.
+// Status returns the group's status. Its slices must not be modified.
 func (g *Group) Status() Status {
 	s := *g.status.Load()
 	s.Applied = g.Applied()
@@ -44,7 +44,7 @@ func (g *Group) Status() Status {
 	return s
 }
 
-// Shared reports whether other members can lead the group, too or alone.
+// Shared reports whether the group has a voter other than this node.
 func (g *Group) Shared() bool {
 	voters := g.status.Load().Voters
 	return len(voters) != 1 || voters[0] != g.host.node
@@ -57,7 +57,7 @@ func (g *Group) Closed() bool {
 	return g.loop.inbox.closed
 }
 
-// Leader returns who leads, 0 if nobody is known to, and the term.
+// Leader returns the leader, 0 if unknown, and the term.
 func (g *Group) Leader() (record.NodeID, record.Term) {
 	s := g.status.Load()
 	return s.Leader, s.Term
@@ -76,7 +76,7 @@ func (g *Group) Members() (voters, learners []record.NodeID) {
 	return slices.Clone(s.Voters), slices.Clone(s.Learners)
 }
 
-// publish tells any goroutine where the group stands.
+// publish updates the status that other goroutines read.
 func (g *Group) publish() {
 	g.status.Store(&Status{
 		Leader: g.lead, Term: g.term, Ready: g.isReady,
@@ -85,7 +85,7 @@ func (g *Group) publish() {
 	g.peerTicks = 0
 }
 
-// tickPeers tells how far the members are.
+// tickPeers refreshes the members' progress for Status.
 func (g *Group) tickPeers() {
 	if !g.isReady {
 		return

@@ -25,21 +25,21 @@ type Message struct {
 	Snapshot *SnapshotMessage
 }
 
-// Lane says how a message may travel. What is in a lane must never wait for what is
-// in a later one: elections are lost by heartbeats that come late.
+// Lane is a message's priority class. A message must never wait behind one of a later
+// lane, because late heartbeats cause elections.
 type Lane uint8
 
 const (
 	// LaneUrgent is for votes, heartbeats and all answers: they are small.
 	LaneUrgent Lane = iota
-	// LaneLog is for entries, and for the messages of their kind that hold none: one that
-	// overtakes another has all that was sent since be sent again.
+	// LaneLog is for all MsgApp, even empty ones: if one overtook another, Raft would
+	// resend everything after it.
 	LaneLog
 	// LaneBulk is for snapshots.
 	LaneBulk
 )
 
-// Lane returns the message's.
+// Lane returns the message's lane.
 func (m *Message) Lane() Lane {
 	switch {
 	case m.Snapshot != nil:
@@ -78,9 +78,8 @@ const (
 	SendPages
 	// WantData asks for records of Range, from a member that has applied At.
 	WantData
-	// SendData carries Runs whose bytes lie in Body: all that there is from the
-	// first offset asked for (From) to Range.Next. Records that are missing
-	// there are wanted by nobody any more.
+	// SendData carries Runs, with their bytes in Body: all records from the requested
+	// offset (From) to Range.Next. Missing records are no longer needed.
 	SendData
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching

@@ -29,8 +29,8 @@ type groupWait struct {
 	cancelled bool
 }
 
-// answer parks the request behind a local command that has to wait. A request
-// of the same member that waits already is answered: its sender has come again.
+// answer parks the request of a local command that must wait. An earlier waiting
+// request of the same member is superseded and answered.
 func (g *groups) answer(in map[memberKey]*groupWait, key memberKey, local *shard.Command, r group.Reply) {
 	w := local.Result.(*groupWait)
 	local.Result = r
@@ -103,7 +103,7 @@ func (w *groupWait) cancel() {
 	})
 }
 
-// leftAlone takes out a request whose sender has gone.
+// leftAlone removes a request whose connection has closed.
 func (g *groups) leftAlone(w *groupWait) {
 	delete(w.in, w.key)
 	known, ok := g.state.Session(w.key.group, w.key.member)

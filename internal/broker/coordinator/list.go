@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// listPiece is how many entries of a list a shard's loop describes before it does
-// what else waits: some tens of microseconds.
+// listPiece is how many items a shard's loop describes before yielding: some tens of
+// microseconds.
 const listPiece = 500
 
 // listing gathers what the shards of a node hold of one kind.
@@ -59,7 +59,7 @@ func (l *listing[T]) describe(s Shard, names []string, describe func(string) (T,
 func (l *listing[T]) finish(err error) {
 	l.mu.Lock()
 	l.open--
-	if err != nil && !errors.Is(err, replica.ErrNotLeader) { // who leads it lists it
+	if err != nil && !errors.Is(err, replica.ErrNotLeader) { // its leader lists it
 		l.err = err
 	}
 	last := l.open == 0

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// maxLost is how many members are remembered that were given up.
+// maxLost is how many expired members are remembered.
 const maxLost = 256
 
-// lost remembers the members that were taken out of their groups because nothing was heard
-// of them, so that people can be told why a group has rebalanced.
+// lost remembers members whose sessions timed out, to explain rebalances to operators.
 type lost struct {
 	mu      sync.Mutex
 	members [maxLost]string // a ring
@@ -24,8 +23,8 @@ func (l *lost) add(member string, after time.Duration) {
 	l.next = (l.next + 1) % maxLost
 }
 
-// Lost returns after how long without a sign of life a member was taken out of its group, 0
-// if it went otherwise. Of the members of this node's groups the latest are remembered.
+// Lost returns the timeout after which a member was expelled, or 0 if it left in
+// another way. Only recent members of this node's groups are remembered.
 func (co *Coordinator) Lost(member string) time.Duration {
 	l := &co.lost
 	l.mu.Lock()

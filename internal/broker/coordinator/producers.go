@@ -60,8 +60,7 @@ func (co *Coordinator) askProducerIDs() {
 	})
 }
 
-// deal gives ids of a new block to those who wait, and reports whether there
-// are more of them.
+// deal assigns ids from a new block to the waiters and reports whether any remain.
 func (x *producerIDs) deal(first, end int64) (more bool) {
 	x.mu.Lock()
 	x.next, x.end = first, end

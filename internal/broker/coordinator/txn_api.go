@@ -174,9 +174,8 @@ func (co *Coordinator) EndTransaction(c *txn.End, done func(txn.Reply, error)) {
 	})
 }
 
-// EndByHand ends the transactions of a producer in partitions, whatever their
-// coordinator thinks of them: an administrator's way out. The errors are one per
-// partition.
+// EndByHand ends a producer's transactions in the partitions, bypassing the
+// coordinator, for administrators. The errors are one per partition.
 func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts []*shard.Partition, done func(each []error)) {
 	e := &enlisting{each: make([]error, len(parts)), left: 1, done: func(each []error, _ error) { done(each) }}
 	byShard := map[record.ShardID][]int{}

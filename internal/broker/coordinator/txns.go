@@ -24,7 +24,8 @@ type txns struct {
 
 	// sending are the transactional ids whose decision is under way.
 	sending map[string]bool
-	// waiting are those who are told when a decision is applied everywhere.
+	// waiting holds the EndTransaction calls that wait for a decision to be applied
+	// everywhere.
 	waiting map[string][]*endWait
 	// leadership counts the changes of leadership, so that what was begun under one
 	// is not continued under the next.
@@ -143,8 +144,8 @@ func (t *txns) Reset() {
 // Sections implements shard.Component.
 func (t *txns) Sections(add func(shard.Kind, shard.Section)) { add(shard.KindTxn, t.state) }
 
-// delivery is a decision on its way to all that it concerns. Like the definitions
-// of the catalog it is sent again, whole, until everybody has applied it.
+// delivery is a decision being sent to its partitions and groups. It is resent whole
+// until all have applied it.
 type delivery struct {
 	t          *txns
 	d          txn.Decision

@@ -21,8 +21,7 @@ const maxFieldName = 255
 
 // Address is what a dead letter is routed by.
 type Address struct {
-	// Key comes first; Copies are its further keys, Blind those that nobody is
-	// shown.
+	// Key is the routing key; Copies and Blind are the CC and BCC keys.
 	Key     []byte
 	Copies  []string
 	Blind   []string
@@ -52,7 +51,7 @@ func AddressOf(r *record.Record, history []Death, queue string) Address {
 		}
 	}
 	if value, ok := r.Headers.Get(HeaderBlindCopies); ok && json.Unmarshal(value, &a.Blind) != nil {
-		a.Blind = nil // somebody else's header
+		a.Blind = nil // a foreign header of that name
 	}
 	return a
 }
@@ -85,9 +84,8 @@ func tableIn(encoded []byte) route.Table {
 	return p.Headers
 }
 
-// LevelOf returns the priority that a record goes on with which had this level in
-// its queue: that of the message, of which a queue without priorities, or with
-// fewer, knows nothing.
+// LevelOf returns a dead letter's priority: the message's own, which its queue may have
+// capped or ignored, or level if it has none.
 func LevelOf(r *record.Record, level uint8) uint8 {
 	encoded, _ := r.Headers.Get(HeaderProperties)
 	var p properties

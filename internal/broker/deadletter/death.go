@@ -14,8 +14,8 @@ const (
 	// HeaderDeaths holds the record's history of dead-lettering, as JSON. It
 	// stands before all others.
 	HeaderDeaths = "polylog.deaths"
-	// HeaderOrigin says where a record was written first that SQS knows by that: the
-	// partition and the offset, 8 bytes each, big endian.
+	// HeaderOrigin holds a record's original partition and offset, by which SQS
+	// identifies it: 8 bytes each, big endian.
 	HeaderOrigin = "polylog.origin"
 	// HeaderExchange and HeaderRoutingKey say how AMQP has routed the record.
 	HeaderExchange   = "amqp.exchange"
@@ -69,9 +69,8 @@ func AddDeath(history []Death, d Death) []Death {
 	return append([]Death{d}, history...)
 }
 
-// Cycles reports whether a record that has died so often would come to a queue
-// again without anybody having rejected it on the way: it is dropped then, or it
-// would go round for ever.
+// Cycles reports whether dead-lettering to queue would close a cycle without a
+// rejection in it. Such a record is dropped, since it would loop forever.
 func Cycles(history []Death, queue string) bool {
 	for _, d := range history {
 		if d.Reason == "rejected" {
@@ -84,8 +83,8 @@ func Cycles(history []Death, queue string) bool {
 	return false
 }
 
-// WithOrigin returns a record as it goes on from a place in a partition to another
-// partition: it is still known by its first place. It shares the bytes.
+// WithOrigin returns a copy of r for another partition, with HeaderOrigin added unless
+// present. Key and value are shared.
 func WithOrigin(r *record.Record, partition record.PartitionID, offset record.Offset) record.Record {
 	out := record.Record{Timestamp: r.Timestamp, Key: r.Key, Value: r.Value}
 	known := false

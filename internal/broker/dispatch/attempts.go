@@ -38,7 +38,7 @@ func (d *dispatcher) holdsAll(ids []LeaseID) bool {
 	return !slices.ContainsFunc(ids, func(id LeaseID) bool { return !d.Holds(nil, id) })
 }
 
-// attempted notes what a Receive has got that can be repeated.
+// attempted records the leases of a repeatable Receive.
 func (d *dispatcher) attempted(g *request, got []Delivery) {
 	if !g.receive.Again || len(got) == 0 {
 		return
@@ -50,15 +50,15 @@ func (d *dispatcher) attempted(g *request, got []Delivery) {
 	d.attemptsOf()[g.receive.Owner] = ids
 }
 
-// endAttempt forgets the attempt of a lease of which something else becomes now.
+// endAttempt forgets a lease's attempt when the lease is changed or settled.
 func (d *dispatcher) endAttempt(o record.Offset) {
 	if l := d.Set().Loan(o); l != nil && l.Owner != "" && len(d.attempts) > 0 {
 		delete(d.attempts, l.Owner)
 	}
 }
 
-// repeat answers a Receive with what its owner has got before, and reports whether it
-// will.
+// repeat answers a repeated Receive with the same records, and reports whether it is
+// handling the request.
 func (d *dispatcher) repeat(g *request) bool {
 	if !g.receive.Again {
 		return false
@@ -86,7 +86,7 @@ func (d *dispatcher) repeat(g *request) bool {
 	return true
 }
 
-// repeated hands over what was read anew, for as long as the Receive says from now on.
+// repeated delivers the reread records and restarts their lease time.
 func (d *dispatcher) repeated(g *request, c *claim) {
 	var got []Delivery
 	for _, id := range c.chosen {

@@ -9,29 +9,27 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// What becomes of the count of returns of a record that is claimed, if it is not
-// set to a number.
+// Special values of ClaimSpec.Attempts.
 const (
 	CountUp   = lease.CountUp
 	CountKeep = lease.CountKeep
 )
 
-// ClaimSpec says what a Claim takes from whom.
+// ClaimSpec selects the records of a Claim and their new owner.
 type ClaimSpec struct {
-	// Owner is who has the records from now on, For for how many ms: negative
-	// until they are settled or claimed again.
+	// Owner is the new owner. For is the lease duration in ms; negative means until
+	// settled or claimed again.
 	Owner string
 	For   int64
-	// Offsets are the records to claim. If it is nil, all from From on are looked
-	// at, until Max were claimed or Look were looked at.
+	// Offsets are the records to claim. If nil, the claim scans from From until Max were
+	// claimed or Look examined.
 	Offsets   []record.Offset
 	From      record.Offset
 	Max, Look int
-	// MinIdle claims only what an owner has had for so many ms.
+	// MinIdle skips records held for less than this many ms.
 	MinIdle int64
-	// Idle is for how many ms the new owner is taken to have had the records,
-	// Attempts what becomes of the count of returns: CountUp, CountKeep or a
-	// number.
+	// Idle is the new leases' initial idle time in ms. Attempts sets the return count:
+	// CountUp, CountKeep or a number.
 	Idle     int64
 	Attempts int32
 	// IDs asks for the offsets alone: the records have no bytes.
@@ -40,20 +38,18 @@ type ClaimSpec struct {
 	Done func(Claimed, error)
 }
 
-// Claimed is what a Claim has got.
+// Claimed is a Claim's result.
 type Claimed struct {
 	// Deliveries are the records, whose bytes belong to the caller.
 	Deliveries []Delivery
 	// Gone are records that were leased and no longer exist: they are settled.
 	Gone []record.Offset
-	// Next is the offset from which on to look further, -1 if there is nothing
-	// more.
+	// Next is the offset at which to continue, -1 at the end.
 	Next record.Offset
 }
 
-// Claim hands records that are leased to nobody's session to another owner, also
-// those whose time has passed and which nobody has yet. Errors are those of
-// Receive.
+// Claim transfers loans (leases without a session) to another owner, including expired
+// ones not yet redelivered. Errors are those of Receive.
 func (q *Queue) Claim(spec *ClaimSpec) {
 	if spec.For > lease.MaxTime || spec.Idle < 0 || spec.Attempts < CountKeep || len(spec.Owner) > maxOwner ||
 		len(spec.Offsets) > maxReceive || spec.Offsets == nil && (spec.Max < 1 || spec.Max > maxReceive) {
@@ -140,7 +136,7 @@ func (c *claim) read() error {
 	return nil
 }
 
-// take hands over what nobody else has taken meanwhile.
+// take transfers the chosen loans that have not changed meanwhile.
 func (c *claim) take() {
 	d := c.d
 	got := Claimed{Next: c.next}

@@ -1,18 +1,18 @@
-// Package dispatch gives the records of queues to consumers one by one.
+// Package dispatch delivers the records of queues to consumers, one by one.
 //
-// Which record is next, and what a verdict means, package state/lease decides. Here are
-// the sessions and consumers, the reading of records, and the life of a decision: the
-// dispatcher of a queue gives records to consumers that have credit and collects what
-// they settle; once per entry all dispatchers of a shard put what they decided into one
-// report, and what must not be taken back is handed over when that is applied. A record
-// that dies goes to its dead-letter targets in a transfer, first to other shards, then
-// to its own, where it is settled at the same time.
+// Package state/lease decides which record is next and what a verdict means. This
+// package has the sessions and consumers and reads the records. A queue's dispatcher
+// assigns records to consumers with credit and collects their settlements. Once per
+// entry, all dispatchers of a shard log their decisions in one report; deliveries that
+// must be durable first are sent when it is applied. A dead-letter transfer goes first
+// to targets in other shards, then to the queue's own shard, where the same command
+// settles the record.
 //
-// Where other nodes can lead a shard, what this node's clients ask of its queues goes to the
-// leader (seat.go, away.go), who serves them as guests (guest.go).
+// In a replicated shard, clients' queue operations are forwarded to the leader
+// (seat.go, away.go), which keeps proxy sessions for them (guest.go).
 //
-// All of that belongs to the shard's loop, and needs of the shard only what the
-// interface Shard has. The methods of Queues, Queue, Session and Consumer may be called
+// All this state is owned by the shard's loop, and uses the shard only through the
+// interface Shard. The methods of Queues, Queue, Session and Consumer may be called
 // from any goroutine.
 //
 // The package is larger than others, since a dispatcher's parts all work on the same

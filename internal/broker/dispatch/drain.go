@@ -6,19 +6,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Draining says how far the drain of a queue is (QueueSettings.Drain).
+// Draining is the state of a queue's drain (QueueSettings.Drain).
 type Draining uint8
 
-// How far it is.
+// The states of a drain.
 const (
-	// Drained: nothing is left that could leave, or nothing is to.
+	// Drained: no drain is configured, or no record is left to move.
 	Drained Draining = iota
 	DrainRuns
 	// DrainStuck: the queue that the next record is to go to does not exist.
 	DrainStuck
 )
 
-// drainOf returns how far a drain is that nobody has looked at yet.
+// drainOf returns a drain's initial state.
 func drainOf(s *lease.Settings) Draining {
 	if s.Drain.Below > 0 {
 		return DrainRuns
@@ -26,9 +26,9 @@ func drainOf(s *lease.Settings) Draining {
 	return Drained
 }
 
-// drain has records leave the queue if its settings say so: they die, and what takes dead
-// letters to their target, once and in order, takes them to theirs. Some leave at a time,
-// so that consumers and others have their turn.
+// drain moves records out of the queue if its settings say so. They are marked dead and
+// use the dead-letter transfer, which moves them once and in order. It works in
+// batches, so that other work gets a turn.
 func (d *dispatcher) drain() {
 	s := d.Set().Settings().Drain
 	if s.Below == 0 || d.leaving || !d.q.shard.Leads() {
@@ -37,7 +37,7 @@ func (d *dispatcher) drain() {
 	if d.drained = DrainRuns; d.Set().Dying() >= maxLetters {
 		return
 	}
-	d.Receive() // of a message group several leave at a time
+	d.Receive() // allow several records of one message group
 	n := d.leave(&s)
 	d.EndReceive()
 	if n == 0 {
@@ -53,7 +53,7 @@ func (d *dispatcher) drain() {
 	})
 }
 
-// leave lets records die that are to leave, and returns how many.
+// leave marks the next records to move as dead and returns their number.
 func (d *dispatcher) leave(s *lease.Drain) (n int) {
 	for n < maxLetters && !d.limited(&d.drainRate, float64(s.Rate)) {
 		w, ok := d.Next()
@@ -86,7 +86,7 @@ func (d *dispatcher) leave(s *lease.Drain) (n int) {
 	return n
 }
 
-// leftAll notes that nothing more can leave after n records that are just about to.
+// leftAll handles the end of the scan, after n records were marked in this batch.
 func (d *dispatcher) leftAll(n int) {
 	if n == 0 && d.Set().Dying() == 0 {
 		d.drained = Drained
@@ -110,8 +110,8 @@ func (d *dispatcher) drainsTo(r *record.Record) *Queue {
 	return d.q.all.ofTopic(t, r.Key)
 }
 
-// leaver returns what is published in place of a record that leaves, and where. If the
-// queue was deleted meanwhile, it goes to the end of its own.
+// leaver returns the record to publish for a moved one, and its target. If the target
+// was deleted, the record goes to the end of its own queue.
 func (d *dispatcher) leaver(r *record.Record) (record.Record, []*Queue) {
 	to := d.drainsTo(r)
 	if to == nil {

@@ -2,8 +2,7 @@ package dispatch
 
 import "errors"
 
-// What operations on queues answer beside the errors of the floors below; package
-// broker lists and explains all.
+// This package's own errors. Package broker documents the full list.
 var (
 	ErrExclusive       = errors.New("the queue is in exclusive use")
 	ErrConsumerTimeout = errors.New("a delivery was not settled in time")

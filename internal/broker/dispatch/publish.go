@@ -18,8 +18,7 @@ type Facts struct {
 	// Expires says that the records live TTL ms at most.
 	Expires bool
 	TTL     int64
-	// Delay is for how many ms they are held back: 0 for as long as the queue says,
-	// negative for no time.
+	// Delay is the delivery delay in ms: 0 for the queue's default, negative for none.
 	Delay int64
 	// Bytes is the size of the bodies of all records together, which the limits
 	// of queues count.
@@ -38,16 +37,14 @@ func (f *Facts) logged() shard.Facts {
 // Publish is one batch on its way into queues (and topics of one partition). The
 // caller fills the first fields, and may pool and reuse the whole after Done.
 type Publish struct {
-	// Batch is one record batch, whose checksum must be right. It belongs to the
-	// broker until Done; the broker never writes it. If it is large, it goes into the
-	// log from where it lies.
+	// Batch is one record batch with a valid checksum. The broker references it until
+	// Done and never modifies it. A large batch is spliced into the log.
 	Batch []byte
 	// Targets are the queues, each once. A queue that was deleted meanwhile
 	// counts as having taken the batch.
 	Targets []*Queue
 	Facts   Facts
-	// Terms are judged for each queue. With Terms.Once a batch has one record, or those
-	// that belong together: it is repeated as a whole.
+	// Terms are evaluated per queue. Terms.Once deduplicates the batch as a whole.
 	Terms shard.Terms
 	// Done is called once, on a shard's loop or in Publish, when every queue has
 	// answered. It must not block.
@@ -59,8 +56,7 @@ type Publish struct {
 	// Other queues may have the batch. It is ErrUnknownFate if one answered that:
 	// then the batch may yet be written, and its memory must not be changed.
 	Err error
-	// Answer is what the first queue of Targets has made of the batch, if Err is nil. It
-	// means nothing if that queue was deleted meanwhile.
+	// Answer is the first target's result, if Err is nil and that queue still exists.
 	shard.Answer
 
 	publishing
@@ -81,8 +77,8 @@ type publishing struct {
 // publishes keeps its order in every queue. The bytes are stored once per shard.
 func (x *Queues) Publish(p *Publish) { x.publish(p, false) }
 
-// PublishQuietly is Publish for a caller that calls Help when it has published all it
-// has at hand: until then the loops of the shards are not woken.
+// PublishQuietly is Publish without waking the shard loops. The caller must call Help
+// after its last publish.
 func (x *Queues) PublishQuietly(p *Publish) { x.publish(p, true) }
 
 func (x *Queues) publish(p *Publish, quiet bool) {
@@ -153,8 +149,7 @@ func (p *Publish) to(a *shard.Publication, q *Queue, targets []shard.Target) {
 // publisher is a Publish as the shards see it. It implements shard.Publisher.
 type publisher Publish
 
-// Fail takes down what went wrong: what is unknown, or
-// else the first error.
+// Fail keeps the first error, except that ErrUnknown takes precedence.
 func (p *publisher) Fail(err error) {
 	if err == nil {
 		return

@@ -2,22 +2,21 @@ package dispatch
 
 import "time"
 
-// rate smooths the deliveries of a queue: a bucket of tokens, which holds a tenth
-// of a second's.
+// rate is a token bucket with a burst of a tenth of a second.
 type rate struct {
 	tokens float64
 	at     time.Duration // when it was filled last, by the monotonic clock
 	armed  bool
 }
 
-// tooFast reports whether the next delivery has to wait for the queue's rate limit. If
-// so, a timer goes on with it.
+// tooFast reports whether the queue's rate limit delays the next delivery. If so, a
+// timer resumes the dispatcher.
 func (d *dispatcher) tooFast() bool {
 	return d.limited(&d.rate, float64(d.Set().Settings().RateLimit))
 }
 
-// limited reports whether a bucket that gets so many tokens a second is empty; 0 is any
-// number. If so, a timer has the dispatcher go on.
+// limited refills r at limit tokens per second (0: unlimited) and reports whether it is
+// empty. If so, a timer resumes the dispatcher.
 func (d *dispatcher) limited(r *rate, limit float64) bool {
 	if limit == 0 {
 		return false

@@ -9,11 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// ahead has what a queue's consumers want read from the disk beside the shard's
-// loop: the piece that they wait for, and then readingsAhead of those behind it
-// while it is delivered. One goroutine reads them one after the other: to start
-// one takes as long as to read a piece. What is not said to be otherwise belongs to
-// the loop.
+// ahead reads a queue's records from disk outside the shard's loop: the piece that
+// consumers wait for, then up to readingsAhead more. One goroutine reads them in
+// sequence, since starting one costs as much as a read. The loop owns the fields unless
+// noted.
 type ahead struct {
 	loading bool       // something is being read
 	loaded  lease.Want // what for
@@ -23,8 +22,7 @@ type ahead struct {
 	waiting atomic.Int32 // how many are ready, or on their way to the loop; any goroutine
 }
 
-// has reports whether the next piece that is ready tells of a Want. Those before
-// it are given up.
+// has reports whether a prefetched piece covers w, and discards earlier pieces.
 func (a *ahead) has(w lease.Want) bool {
 	if w.Exact || a.level != w.Level {
 		return false
@@ -54,7 +52,7 @@ func (a *ahead) loadingFor(w lease.Want) bool {
 	return a.loading && a.loaded.Exact == w.Exact && a.loaded.Level == w.Level
 }
 
-// readLater reads what a Want says outside the loop, unless it reads already.
+// readLater starts a background read for w, unless one is running.
 func (d *dispatcher) readLater(w lease.Want, l loading) {
 	if d.ahead.loading {
 		return
@@ -65,8 +63,7 @@ func (d *dispatcher) readLater(w lease.Want, l loading) {
 	d.startLoading(w, l, false)
 }
 
-// readOn has what follows a piece that is being delivered read, if that was read
-// from the disk in its full size.
+// readOn prefetches the piece after r, if r was a full-size disk read.
 func (d *dispatcher) readOn(w lease.Want, r *reading) {
 	if n := len(d.ahead.ready); n > 0 {
 		r = d.ahead.ready[n-1]
@@ -91,7 +88,7 @@ func (d *dispatcher) startLoading(w lease.Want, l loading, ahead bool) {
 func (d *dispatcher) load(w lease.Want, l *loading, ahead bool) (more bool) {
 	r := &reading{size: l.size}
 	err := l.into(r, d.queue)
-	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // records of other levels that are gone begin it
+	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other levels
 		l.from = d.part.Floor()
 		err = l.into(r, d.queue)
 	}
@@ -110,7 +107,7 @@ func (d *dispatcher) load(w lease.Want, l *loading, ahead bool) (more bool) {
 	return more
 }
 
-// take takes a piece that was read outside the loop, and goes on with it.
+// take accepts a piece from a background read and resumes the dispatcher.
 func (d *dispatcher) take(w lease.Want, r *reading, ahead bool, err error) {
 	switch {
 	case d.closed:
@@ -119,7 +116,7 @@ func (d *dispatcher) take(w lease.Want, r *reading, ahead bool, err error) {
 	case err != nil && !ahead:
 		d.unreadable(w.From, err)
 		return
-	case err != nil: // who comes there is told
+	case err != nil: // reported when the dispatcher reaches that offset
 	case ahead:
 		d.ahead.level = w.Level
 		d.ahead.ready = append(d.ahead.ready, r)
@@ -131,8 +128,7 @@ func (d *dispatcher) take(w lease.Want, r *reading, ahead bool, err error) {
 	d.workNow()
 }
 
-// loading says what is to be read of a partition. It can be carried out by any
-// goroutine.
+// loading describes a read of a partition. Any goroutine may run it.
 type loading struct {
 	from, limit record.Offset
 	size        int
@@ -144,7 +140,7 @@ type loading struct {
 // into reads what is wanted of a queue's partition.
 func (l *loading) into(r *reading, q *Queue) error {
 	r.res.Ahead = 0
-	if l.size == diskBytes { // whoever drains a queue wants what follows, too
+	if l.size == diskBytes { // a backlog is being drained sequentially
 		r.res.Ahead = drainAhead
 	}
 	r.res.Lasting, r.res.OneLevel, r.res.Level, r.res.InMemory = true, l.one, l.level, l.inMemory

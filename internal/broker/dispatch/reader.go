@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Reader reads the log of a queue, most often a stream, record by record and
-// takes nothing away: control records and those of transactions that are open or
-// were aborted are left out. But for Leave, it is for one goroutine at a time.
+// Reader reads a queue's log, usually a stream's, record by record without consuming
+// it. It skips control records and open or aborted transactions. Except for Leave, it
+// is not safe for concurrent use.
 type Reader struct {
 	q    *Queue
 	next record.Offset
@@ -22,7 +22,7 @@ type Reader struct {
 	reading reading
 	at      int // of reading.records
 	left    atomic.Bool
-	// looks says that nothing is counted.
+	// looks is set for Browse: the reader is not counted in statistics.
 	looks bool
 }
 
@@ -33,8 +33,7 @@ func (q *Queue) Read(from record.Offset) *Reader {
 	return &Reader{q: q, next: from}
 }
 
-// Browse is Read for somebody who only looks: it counts neither as a consumer nor as
-// deliveries.
+// Browse is like Read, but counts neither as a consumer nor as deliveries.
 func (q *Queue) Browse(from record.Offset) *Reader {
 	r := &Reader{q: q, next: from, looks: true}
 	r.left.Store(true)
@@ -57,12 +56,12 @@ func (r *Reader) Fill() (bool, error) {
 			r.reading.size = 0
 			return false, nil
 		}
-		r.reading.records = list[:0] // its memory is wanted again
+		r.reading.records = list[:0] // reuse its memory
 		size := min(max(2*r.reading.size, readLeast), streamRead)
 		l := loading{from: r.next, limit: r.seen, size: size}
 		err := l.into(&r.reading, r.q)
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention was here
+		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the floor
 			continue
 		case errors.Is(err, topic.ErrUnknownPartition):
 			return false, route.ErrUnknownQueue
@@ -97,7 +96,8 @@ func (r *Reader) Interest() shard.Interest {
 	return shard.Interest{Partition: r.q.part, Seen: r.seen, Stable: true}
 }
 
-// Skip is Interest for a reader that cares only about what is not an append.
+// Skip is Interest from the log's current end, for a reader that waits only for events other
+// than appends.
 func (r *Reader) Skip() shard.Interest {
 	r.seen = r.q.part.LastStable()
 	return r.Interest()
@@ -112,7 +112,7 @@ func (r *Reader) forget() {
 	r.reading.forget()
 }
 
-// Leave ends what the reader counts for. Any goroutine.
+// Leave stops counting the reader as a consumer. Any goroutine may call it.
 func (r *Reader) Leave() {
 	if !r.left.Swap(true) {
 		r.q.readers.Add(-1)

@@ -39,8 +39,8 @@ func (r *reading) forget() {
 	r.arena = nil
 }
 
-// emptied empties a list that is used again, and lets go of one that has grown:
-// there may be very many.
+// emptied clears a list for reuse, or drops it if it has grown large, since there may
+// be many queues.
 func emptied[T any](list []T) []T {
 	if cap(list) > idleItems {
 		return nil
@@ -49,8 +49,7 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
-// seek returns the first record at or above o; ok is false if the reading does
-// not tell.
+// seek returns the first record at or above o; ok is false if o is outside the reading.
 func (r *reading) seek(o record.Offset) (f *fetched, ok bool) {
 	if o < r.from || o >= r.next {
 		return nil, false
@@ -62,9 +61,8 @@ func (r *reading) seek(o record.Offset) (f *fetched, ok bool) {
 	return &r.records[i], true
 }
 
-// keep keeps what a dispatcher has read for the next time, as long as there are not too
-// many others: a consumer that asks for one record after the other must not read
-// for each.
+// keep retains a dispatcher's read buffers, for at most keptReadings dispatchers, so
+// that fetching records one by one does not cause a read for each.
 func (q *shardQueues) keep(d *dispatcher) {
 	switch {
 	case d.closed || d.Ready() == 0:
@@ -101,8 +99,8 @@ func (d *dispatcher) reading(w lease.Want) *reading {
 	return &d.reads[w.Level]
 }
 
-// find returns the record that a Want has led to. It is nil if the dispatcher has to
-// look elsewhere, and ok is false if it cannot go on at all.
+// find returns the record for w. It is nil if the dispatcher should try the next Want;
+// ok is false if it must stop for now.
 func (d *dispatcher) find(w lease.Want) (f *fetched, ok bool) {
 	r := d.reading(w)
 	f, known := r.seek(w.From)
@@ -129,12 +127,11 @@ func (d *dispatcher) find(w lease.Want) (f *fetched, ok bool) {
 	return f, true
 }
 
-// errLater says that a reading is under way, and the dispatcher will go on then.
+// errLater means that a background read is running and will resume the dispatcher.
 var errLater = errors.New("the records are being read")
 
-// read reads on from where a Want says. What was read before is gone afterwards.
-// The shard's loop does not wait for a disk: what is not in memory is read beside
-// it.
+// read replaces r with the records from w.From on. Records not in memory are read in
+// the background, so that the loop never waits for the disk.
 func (d *dispatcher) read(r *reading, w lease.Want) error {
 	if d.ahead.has(w) {
 		d.handOver()
@@ -147,8 +144,7 @@ func (d *dispatcher) read(r *reading, w lease.Want) error {
 		return errLater
 	}
 	d.handOver()
-	// What is read on and on, perhaps between the records of other levels, is read in
-	// larger and larger pieces.
+	// Sequential reads, even across other levels' records, double in size.
 	size := min(max(2*r.size, readLeast), readBytes)
 	if skipped := w.From - r.next; skipped < 0 || skipped > r.next-r.from {
 		size = readLeast
@@ -171,15 +167,15 @@ func (d *dispatcher) read(r *reading, w lease.Want) error {
 	return err
 }
 
-// unreadable says that a queue cannot go on.
+// unreadable logs a read error that stalls the queue.
 func (d *dispatcher) unreadable(o record.Offset, err error) {
 	if !errors.Is(err, replica.ErrStopped) {
 		d.q.log.Error("a queue cannot be read", "partition", d.part.ID(), "offset", o, "reason", err)
 	}
 }
 
-// parse takes the batches of a reading apart. Control records and those of
-// aborted transactions are no records for consumers.
+// parse splits a reading's batches into records, skipping control records and aborted
+// transactions.
 func (r *reading) parse(p *shard.Partition) error {
 	aborted := p.Aborted(nil, r.from, min(r.next, p.LastStable()))
 	err := r.res.Walk(func(run *store.Run, h *record.Header, records []byte) error {

@@ -10,19 +10,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// ReceiveSpec says what a Receive wants.
+// ReceiveSpec holds a Receive's parameters.
 type ReceiveSpec struct {
-	// Owner names who has the records, in at most 255 bytes; it may be empty.
+	// Owner names the receiver, in at most 255 bytes; it may be empty.
 	Owner string
-	// Again says that Owner names this very Receive: one that is repeated within five
-	// minutes gets the same records with the same leases, which last anew, unless
-	// something has become of one of them.
+	// Again makes Owner an attempt id: a repeat within five minutes gets the same
+	// records and leases, with their time restarted, unless one of them has changed or
+	// ended.
 	Again bool
 	// Max is how many records it takes, from 1 to 4,096; it takes fewer if they
 	// are large.
 	Max int
-	// For is for how many ms it has them, at most ten years; negative until they
-	// are settled or claimed.
+	// For is the lease duration in ms, at most ten years; negative means until settled
+	// or claimed.
 	For int64
 	// Wait is how long it waits for the first record if there is none.
 	Wait time.Duration
@@ -68,7 +68,7 @@ func (d *dispatcher) receive(g *request) {
 	}
 }
 
-// waitNoLonger answers a Receive that waits for its first record.
+// waitNoLonger ends a Receive's wait with an empty result.
 func (d *dispatcher) waitNoLonger(g *request) {
 	g.waits = false
 	if g.place != nil {
@@ -105,7 +105,7 @@ func (d *dispatcher) lend(get *request, w lease.Want, f *fetched) {
 	}
 }
 
-// received has what a Receive has got handed over in its time.
+// received queues a completed Receive's records for delivery.
 func (d *dispatcher) received(g *request) {
 	d.EndReceive()
 	d.handovers.add(&handover{get: g, deliveries: g.got})
@@ -136,7 +136,7 @@ func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error,
 	}, done)
 }
 
-// outcomes are the errors for what a dispatcher makes of a verdict.
+// outcomes maps the dispatcher's outcomes to errors.
 var outcomes = [...]error{
 	lease.Stands: nil, lease.WasSettled: ErrSettled, lease.WasOver: ErrLeaseOver, lease.WasLost: ErrLeaseLost,
 }
@@ -165,7 +165,7 @@ func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.Leads():
 			refuse(replica.ErrNotLeader)
-		case d == nil: // nobody has ever taken a record from this topic
+		case d == nil: // the topic was never consumed as a queue
 			refuse(route.ErrUnknownQueue)
 		default:
 			fn(d)
@@ -173,16 +173,16 @@ func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 	})
 }
 
-// Lent is a record that is leased to nobody's session.
+// Lent describes a loan: a lease without a session.
 type Lent struct {
 	Lease LeaseID
 	Owner string
-	// Idle is for how many ms the owner has it, Left how many ms of its time are
-	// left: negative if it lasts until it is claimed.
+	// Idle is the ms since delivery, Left the ms until expiry; negative if it never
+	// expires.
 	Idle, Left int64
 	// Attempts is how often it was given back before.
 	Attempts int32
-	// Over says that its time has passed, and that nobody else has it yet.
+	// Over is set if the loan has expired and the record was not yet redelivered.
 	Over bool
 }
 

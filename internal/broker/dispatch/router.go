@@ -27,7 +27,7 @@ type Router struct {
 	found  route.Found
 	key    []byte
 	chance *rand.ChaCha8 // nil until it is needed
-	// known holds what was found under the version, kept targets in all.
+	// known caches routes for version; kept is the total number of their targets.
 	version uint64
 	known   map[string]Routes
 	kept    int
@@ -38,8 +38,8 @@ type Router struct {
 // if the message has none.
 func (r *Router) Properties(fn func(name string) []byte) { r.found.Property = fn }
 
-// Inside says that the messages are the broker's own, dead letters say: internal
-// exchanges take those. It is called before the first Route.
+// Inside marks the messages as the broker's own, such as dead letters, which may use
+// internal exchanges. Call it before the first Route.
 func (r *Router) Inside() { r.found.Inside = true }
 
 // NewRouter returns a router for a tenant.
@@ -53,18 +53,16 @@ func (x *Queues) NewRouter(tenant string) *Router {
 func (r *Router) draw() uint64 {
 	if r.chance == nil {
 		var seed [32]byte
-		_ = r.queues.node.Random(seed[:]) // what is missing is only less random
+		_ = r.queues.node.Random(seed[:]) // a failure only reduces randomness
 		r.chance = rand.NewChaCha8(seed)
 	}
 	return r.chance.Uint64()
 }
 
-// Route returns where a message that is published to an exchange goes: to
-// nobody (which is no error), or to queues. Exchange and key are not kept. The
-// headers are those of the message, or nil. ErrUnknownExchange,
-// ErrInternalExchange if clients may not publish to it (see Inside). It takes no lock and,
-// once an (exchange, key) is known, allocates nothing. A headers exchange is asked
-// anew for every message.
+// Route returns a message's target queues, possibly none. exchange and key are not
+// retained; headers may be nil. Errors: ErrUnknownExchange, ErrInternalExchange (see
+// Inside). It takes no lock, and does not allocate for a cached (exchange, key).
+// Results of headers exchanges are never cached.
 func (r *Router) Route(exchange, key []byte, headers route.Table) (Routes, error) {
 	if v := r.queues.node.Routes.Version(); v != r.version {
 		r.forget()
@@ -100,7 +98,7 @@ func (r *Router) remember(routes Routes) {
 	r.kept += len(routes.Queues)
 }
 
-// ask finds out where a message goes that has this key and maybe more.
+// ask routes a message without the cache.
 func (r *Router) ask(exchange, key []byte, more [][]byte, headers route.Table) (routes Routes, varies bool, err error) {
 	if len(exchange) == 0 {
 		routes.addByName(r.queues, r.tenant, key)

@@ -8,13 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Policies for queues hold for topics that were not declared as queues too, as
-// far as workers drain them: each partition's lease set has the default settings
-// and what policies make of them. The sets belong to the shards, whose leaders compare
-// them with the policies when they begin, when a set is made, and when policies
-// change.
+// Queue policies also apply to topics that are consumed as queues: each partition's
+// lease set has the default settings merged with the policies. A shard's leader
+// reconciles them when it takes over, when a set is created, and when policies change.
 
-// openFor gives a partition that has none a lease set.
+// openFor creates a partition's lease set.
 func (q *shardQueues) openFor(x *Queue, refuse func(error), then func()) {
 	q.all.definitions.SettingsFor(x.part, func(settings *QueueSettings) {
 		q.shard.Post(func() {
@@ -38,8 +36,7 @@ func (q *shardQueues) proposeOpen(x *Queue, s *QueueSettings, done func(error)) 
 	q.shard.Propose(shard.KindLease, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// compare holds the set of a partition that this node now leads against the
-// policies.
+// compare reconciles a newly led partition's lease set with the policies.
 func (q *shardQueues) compare(x *Queue) {
 	q.all.definitions.SettingsFor(x.part, func(settings *QueueSettings) {
 		if settings != nil {
@@ -48,8 +45,8 @@ func (q *shardQueues) compare(x *Queue) {
 	})
 }
 
-// changeSettings gives the lease set of a topic's partition other settings, if it has
-// others and is led here. If that fails the next leader finds it.
+// changeSettings updates the lease set of a locally led topic partition if its settings
+// differ. After a failure the next leader retries.
 func (q *shardQueues) changeSettings(x *Queue, settings *QueueSettings) {
 	if x.dispatcher == nil || x.Deleted() || x.declared() {
 		return

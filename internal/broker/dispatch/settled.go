@@ -36,9 +36,8 @@ func (q *shardQueues) keepSettled(x *Queue) {
 	q.shard.KeepSettled(x.part.ID(), settledPages{})
 }
 
-// settledAbove tells the store of records that were settled while the floor is
-// held up far below them. In a queue that is worked on in order the floor follows,
-// and the store knows.
+// settledAbove reports settled bytes to the store when the floor is stuck far below
+// them. Otherwise the store learns of them from the rising floor.
 func (q *shardQueues) settledAbove(r *lease.Report) {
 	for i := range r.Changes {
 		c := &r.Changes[i]

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// ConsumerTimeout returns how long a session may hold a record of the queue, 0 for
-// ever: what the queue's settings say, else the server's.
+// ConsumerTimeout returns how long a session may hold a record, 0 for unlimited: the
+// queue's setting, or by default the server's.
 func (q *Queue) ConsumerTimeout() time.Duration {
 	var ms int64
 	if s := q.Settings(); s != nil {
@@ -23,9 +23,9 @@ func (q *Queue) ConsumerTimeout() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// consumerWatch finds leases that are held for too long. Now and then it notes how many
-// leases were given so far: those of a note that is one timeout old are overdue if they are
-// still held. So no lease needs a time of its own.
+// consumerWatch detects overdue leases without a timestamp per lease. It periodically
+// samples the lease counter; leases covered by a sample older than the timeout are
+// overdue.
 type consumerWatch struct {
 	armed bool
 	notes []watchNote
@@ -36,8 +36,7 @@ type watchNote struct {
 	given uint64
 }
 
-// watchLooks is how often per timeout the watch looks: a lease may last longer by
-// so much of it.
+// watchLooks is the number of samples per timeout. A lease may overrun by one interval.
 const watchLooks = 8
 
 // watchConsumers sets the timer while there are leases and the queue limits their time.
@@ -114,7 +113,7 @@ func (d *dispatcher) timeOut(h *holder, number uint64) {
 	}
 }
 
-// remove forgets a dispatcher that the session is no more at.
+// remove drops the session's holder at one dispatcher.
 func (s *sessionAt) remove(h *holder) {
 	kept := s.holders[:0]
 	for _, x := range s.holders {

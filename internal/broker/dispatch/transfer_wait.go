@@ -8,10 +8,10 @@ type deadWaiter struct {
 	done *gathering
 }
 
-// DeadLettersMoved calls done when the dead letters that the queues have had so far are where
-// they go: who has caused them finds them there, as with a broker that moves them at
-// once. It waits for no more than one move of each queue, and for none that fails:
-// done is called soon, at once or on a shard's loop. Any goroutine may call it.
+// DeadLettersMoved calls done once the queues' current dead letters have reached their
+// targets, so that the client which caused them finds them there. It waits for at most
+// one transfer per queue, and not for a failed one. done runs immediately or on a
+// shard's loop. Any goroutine may call it.
 func (x *Queues) DeadLettersMoved(queues []record.PartitionID, done func()) {
 	all := gather(len(queues), func(error) { done() })
 	for _, id := range queues {
@@ -30,7 +30,7 @@ func (q *shardQueues) waitForDead(id record.PartitionID, done *gathering) {
 		done.answer(nil)
 		return
 	}
-	q.tell(func(error) { // so that what was decided has died
+	q.tell(func(error) { // wait until pending deaths are applied
 		d := q.dispatcherOf(id)
 		if d == nil || d.closed {
 			done.answer(nil)

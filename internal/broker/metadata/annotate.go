@@ -11,20 +11,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// ErrChanged refuses a change of what somebody else has changed since the caller looked;
-// nothing happened.
+// ErrChanged reports a concurrent modification; nothing was changed.
 var ErrChanged = errors.New("it has changed meanwhile")
 
-// QueueChange is a change of a queue, or of a topic that is used as one, that takes place
-// as a whole or not at all.
+// QueueChange is an atomic update of a queue, or of a topic used as one.
 type QueueChange struct {
-	// Was are the notes that the caller has seen (Topic.Notes) and that the change is
-	// based on.
+	// Was is the expected current value of Topic.Notes.
 	Was []byte
 	// Notes replace them.
 	Notes []byte
-	// Settings, if not nil, are what the queue itself asks of the engine from now on.
-	// Policies apply to them as to those that it was declared with.
+	// Settings, if not nil, replace the queue's declared settings. Policies still apply
+	// on top.
 	Settings *lease.Settings
 }
 
@@ -55,8 +52,7 @@ func (x *Metadata) AlterQueue(t *shard.Topic, c *QueueChange, done func(error)) 
 	})
 }
 
-// annotate proposes a change of a queue, and again if the topic has changed in what does
-// not matter for it.
+// annotate proposes a queue change, and retries after an unrelated change of the topic.
 func (m *machine) annotate(t *shard.Topic, c *QueueChange, done func(error)) {
 	cmd, err := m.annotation(t, c)
 	if err != nil {

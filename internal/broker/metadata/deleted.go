@@ -13,7 +13,7 @@ type deletions struct {
 	at map[string]time.Duration // by name, in the default tenant
 }
 
-// note takes down that a topic was deleted.
+// note records a topic's deletion.
 func (d *deletions) note(t *topic.Topic, now time.Duration) {
 	if t.Tenant != "" {
 		return

@@ -1,8 +1,7 @@
-// Package metadata holds what all nodes know: topics, queues, exchanges, bindings,
-// policies, users and parameters.
+// Package metadata holds the cluster-wide definitions: topics, queues, exchanges,
+// bindings, policies, users and parameters.
 //
-// It is the state machine of the metadata group. Its leader sends every definition to
-// the shards that it concerns, again and again until they have applied it (sending.go),
-// and answers when they have. What clients may see is published for any goroutine to
-// read.
+// It is the state machine of the metadata group. The leader sends each definition to
+// the affected shards, retrying until they have applied it (sending.go), and then
+// answers. Client-visible state is published for any goroutine to read.
 package metadata

@@ -2,8 +2,7 @@ package metadata
 
 import "errors"
 
-// What changes of metadata answer beside the errors of the floors below; package broker
-// lists and explains all.
+// This package's own errors. Package broker documents the full list.
 var (
 	ErrUnknownTopicID     = errors.New("no topic with this id")
 	ErrInvalidReplication = errors.New("invalid replication factor")

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Hooks is what the shards, the queues, the coordinator and package broker call of the
-// metadata. Its methods may be called from any goroutine.
+// Hooks is the metadata's internal API for the shards, the queues, the coordinator and
+// package broker. It is safe for concurrent use.
 type Hooks struct{ b *Metadata }
 
 // Open recovers the metadata group and opens it on the node's host. The shards that it
@@ -22,7 +22,7 @@ func (h Hooks) Open(q Queues, g Groups) error {
 	if err := h.b.machine.Join(h.b.machine); err != nil {
 		return fmt.Errorf("opening the metadata group: %w", err)
 	}
-	if h.b.members.Load() == nil { // nothing was restored: the node has yet to be sent all
+	if h.b.members.Load() == nil { // nothing was restored: the node awaits a snapshot
 		h.b.node.PublishSlots(h.b.machine.catalog)
 		h.b.machine.publish()
 	}
@@ -38,8 +38,8 @@ func (h Hooks) Post(fn func()) { h.b.machine.Post(fn) }
 // ShardLed sends at once to a shard that has got a leader on this node.
 func (h Hooks) ShardLed(id record.ShardID) { h.Post(func() { h.b.machine.send(id) }) }
 
-// Gone hands done those of these topics that were deleted: an id that the catalog has
-// given and that no topic has is that of a deleted one, since ids are never given again.
+// Gone passes done the ids of deleted topics: those that the catalog has assigned and
+// no topic has, since ids are never reused.
 func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 	h.Post(func() {
 		var gone []record.TopicID
@@ -52,9 +52,9 @@ func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 	})
 }
 
-// DeleteUnused deletes a queue unless used, which is called on the group's loop, returns
-// true. The node calls it that leads the queue's shard, and so knows who uses it. If it
-// cannot be deleted now, nobody is told.
+// DeleteUnused deletes a queue unless used, called on the group's loop, returns true.
+// The leader of the queue's shard calls it, since it knows the consumers. Failures are
+// ignored.
 func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 	m := h.b.machine
 	m.Post(func() {
@@ -66,8 +66,8 @@ func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 	})
 }
 
-// Owner returns what ends with a session of this node or, if its number is 0, with this
-// incarnation of the node.
+// Owner returns the route.Owner for a session of this node, or with 0 for the node's
+// incarnation.
 func (h Hooks) Owner(session uint64) route.Owner { return h.b.owner(session) }
 
 func (x *Metadata) owner(session uint64) route.Owner {

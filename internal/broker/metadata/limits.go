@@ -4,12 +4,11 @@ import "time"
 
 // Limits.
 const (
-	// confirmDelay (ms) is how long it may take until the log knows what a shard
-	// has applied. Followers see a new topic by then, and who leads next need not
-	// ask the shards again.
+	// confirmDelay bounds, in ms, the delay before a shard's progress is logged.
+	// Followers then see a new topic, and the next leader need not ask the shards again.
 	confirmDelay = 20
-	// changePatience is how long a change waits for a majority, changePause how long
-	// until it is asked again.
+	// changePatience is how long a change waits for a majority, changePause the retry
+	// interval.
 	changePatience = 10 * time.Second
 	changePause    = 50 * time.Millisecond
 

@@ -9,7 +9,7 @@ import (
 // members are the nodes at one moment.
 type members struct {
 	*member.Snapshot
-	changed chan struct{} // closed when there are others
+	changed chan struct{} // closed when the snapshot is replaced
 }
 
 // Members returns the nodes of the cluster and where shards are kept. It takes no lock.
@@ -34,7 +34,7 @@ func (x *Metadata) publishMembers(s *member.Snapshot) {
 	}
 }
 
-// ChangeMembers has a command about members logged. ErrNotLeader, and the errors of
+// ChangeMembers proposes a membership command. Errors: ErrNotLeader and those of
 // package member.
 func (x *Metadata) ChangeMembers(cmd member.Command, done func(member.Result, error)) {
 	x.machine.ProposeOwn(shard.KindMember, cmd.AppendTo(nil), func(result any, err error) {

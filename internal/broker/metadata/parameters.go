@@ -11,8 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Parameter is what an operator has said by name; see parameter.Parameter. Its
-// Tenant is "" if that is the default one.
+// Parameter is a runtime parameter; see parameter.Parameter. The default Tenant is "".
 type Parameter = parameter.Parameter
 
 // ParameterKey names a parameter.
@@ -25,10 +24,10 @@ func (x *Metadata) Parameters() []Parameter { return x.parameters.Load().All() }
 // Parameter returns the value of a parameter, nil if there is none. It takes no lock.
 func (x *Metadata) Parameter(k ParameterKey) []byte { return x.parameters.Load().Value(keyOf(k)) }
 
-// parameters are those at one moment.
+// parameters is a published snapshot of the parameters.
 type parameters struct {
 	*parameter.Snapshot
-	changed chan struct{} // closed when there are others
+	changed chan struct{} // closed when the snapshot is replaced
 }
 
 // publishParameters makes the present parameters readable from any goroutine. The
@@ -44,8 +43,7 @@ func (x *Metadata) publishParameters(s *parameter.Snapshot) {
 	}
 }
 
-// WatchParameters is Parameters with a channel that is closed once there are
-// others.
+// WatchParameters is Parameters with a channel that is closed on the next change.
 func (x *Metadata) WatchParameters() (all []Parameter, changed <-chan struct{}) {
 	p := x.parameters.Load()
 	return p.All(), p.changed
@@ -84,8 +82,8 @@ func (x *Metadata) UserLimit(user, name string) (n int64, ok bool) {
 // clusterName is the global parameter that names the cluster, as in RabbitMQ.
 const clusterName = "cluster_name"
 
-// ClusterName returns what the operator calls the cluster, else a name of its own:
-// federation tells servers apart by it. It takes no lock.
+// ClusterName returns the configured cluster name, or one derived from the cluster id.
+// Federation identifies servers by it. It takes no lock.
 func (x *Metadata) ClusterName() string {
 	var name string
 	v := x.parameters.Load().Value(ParameterKey{Component: parameter.Global, Name: clusterName})
@@ -152,7 +150,7 @@ func (m *machine) checkParameter(cmd parameter.Command) error {
 	return nil
 }
 
-// mayCreate refuses a queue that is one too many for its tenant.
+// mayCreate enforces a tenant's max-queues limit.
 func (m *machine) mayCreate(tenant, name string) error {
 	limit, ok := m.parameters.Snapshot().Limit(ParameterKey{Component: parameter.TenantLimits, Tenant: tenant, Name: parameter.MaxQueues})
 	if !ok || int64(m.queues[tenant]) < limit || m.catalog.Lookup(tenant, name) != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Policy gives queues and exchanges what their declarations do not say; see
-// route.Policy. Its Tenant is "" if that is the default one.
+// Policy supplies settings for matching queues and exchanges; see route.Policy. The
+// default Tenant is "".
 type Policy = route.Policy
 
 // PutPolicy creates a policy, or replaces the one of its name. Exchanges follow it
@@ -62,18 +62,17 @@ const (
 // policyPass compares queues and topics with the policies, in the order of their
 // ids and a few at a time.
 type policyPass struct {
-	// scopes are those to look at in this pass, and next in the one after it; a nil
-	// scope is everything.
+	// scopes are processed in this pass, next in the following one; a nil scope means
+	// everything.
 	scopes, next []*route.QueueScope
 	running      bool
 	last         topic.ID // looked at
 	changes      int      // of policies
 }
 
-// applyPolicies gives the queues of a scope (nil: all), and the lease sets of topics, the
-// settings that policies say. A settings change
-// is a command of its own for each queue: whatever goes wrong, the next leader finds
-// what is missing.
+// applyPolicies reconciles the queues and topic lease sets in a scope (nil: all) with
+// the policies. Each change is a separate command; the next leader redoes any that
+// fail.
 func (m *machine) applyPolicies(scope *route.QueueScope) {
 	p := &m.policyPass
 	p.changes++
@@ -114,7 +113,7 @@ func (m *machine) continuePass() {
 	m.Post(m.continuePass)
 }
 
-// applyTo gives one queue the settings that policies say, if this node leads.
+// applyTo reconciles one queue with the policies, if this node leads.
 func (m *machine) applyTo(t *topic.Topic) {
 	if t.Attributes == nil || !m.Leads() {
 		return
@@ -155,8 +154,7 @@ func declaredSettings(q *route.Queue) (*lease.Settings, error) {
 	return s, nil
 }
 
-// underPolicies returns what policies make of the settings that a queue was
-// declared with.
+// underPolicies returns a queue's declared settings merged with its policies.
 func (m *machine) underPolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
 	s := *declared
 	user, operator := m.routes.QueuePolicies(tenant, name, q)
@@ -173,9 +171,9 @@ func (m *machine) underPolicies(tenant, name string, q *route.Queue, declared *l
 	return &s
 }
 
-// mergePolicy merges a policy into settings as RabbitMQ does: of two limits the lower one
-// counts. What else was declared stands, against a policy; but quorum queues have the
-// policy's overflow. They alone have its delivery limit: a policy for all queues would
+// mergePolicy merges a policy into settings as RabbitMQ does. The lower of two limits
+// wins; otherwise declared values win, except for a quorum queue's overflow. The
+// policy's delivery limit applies only to quorum queues, or a catch-all policy would
 // make others drop messages that RabbitMQ keeps.
 func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowSaid bool) {
 	for name, v := range policy.All() {
@@ -231,7 +229,7 @@ func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowSaid boo
 // overflows are the policies of overflow in their order.
 var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
 
-// small returns n, or the largest number there is room for.
+// small caps n at math.MaxInt32.
 func small(n int64) int32 { return int32(min(n, math.MaxInt32)) }
 
 // limit lowers a limit to n; none stands for no limit, in both.

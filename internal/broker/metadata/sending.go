@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// sendAll sends to every shard what it is owed. One definition at a time is
-// under way per shard: sent, applied there, and only then the next. Whatever goes
-// wrong, the catalog still owes it, and it is sent again: Define is idempotent.
+// sendAll sends each shard its pending definitions, one at a time. A definition stays
+// pending in the catalog until confirmed, and is resent after any failure; Define is
+// idempotent.
 func (m *machine) sendAll() {
 	if !m.Leads() {
 		return
@@ -38,7 +38,7 @@ func (m *machine) send(id record.ShardID) {
 				return
 			}
 			r, ok := revision.(topic.Revision)
-			if !ok { // not applied, or nobody knows
+			if !ok { // not applied, or outcome unknown
 				m.again(id, err)
 				return
 			}
@@ -47,15 +47,14 @@ func (m *machine) send(id record.ShardID) {
 	})
 }
 
-// heard takes note of what a shard has applied: topics whose last change all shards
-// have become visible as they are, and who waited for that is answered. If the
-// shard stands elsewhere than the catalog believed (the definition was stale), this
-// too puts it right. The log is told by the next entry (Encode), or by one of its
-// own if there is none for a while.
+// heard records the revision that a shard has applied, which also corrects a stale
+// assumption of the catalog. Topics whose last change is on all their shards become
+// visible, and their waiters are answered. The progress is logged with the next entry
+// (Encode), or in its own after confirmDelay.
 func (m *machine) heard(id record.ShardID, r topic.Revision) {
 	for _, t := range m.catalog.Heard(id, r) {
 		m.reveal(t)
-		if !m.Group().Shared() { // else when the log says so, to all nodes
+		if !m.Group().Shared() { // otherwise every node answers once this is logged
 			m.settled(t)
 		}
 	}
@@ -63,7 +62,7 @@ func (m *machine) heard(id record.ShardID, r topic.Revision) {
 	m.send(id)
 }
 
-// settled answers who waits for the shards to have applied the last change of a topic.
+// settled answers the callers waiting for a topic's last change to reach its shards.
 func (m *machine) settled(t *topic.Topic) {
 	waiting := m.waiting[t.ID]
 	delete(m.waiting, t.ID)

@@ -15,8 +15,8 @@ import (
 // no lease set: it is read from any offset, and keeps what its age and size
 // allow.
 
-// streamKeys are the settings of a stream's topic that follow from how it was
-// declared and from policies, and that nobody else changes.
+// streamKeys are the topic settings that only a stream's declaration and policies
+// control.
 var streamKeys = [...]string{"cleanup.policy", "max.message.bytes", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms"}
 
 // streamConfig returns the values of streamKeys of a stream.
@@ -44,7 +44,7 @@ func (m *machine) streamConfig(tenant, name string, q *route.Queue) []topic.Conf
 	return config
 }
 
-// applyToStream gives a stream the settings that policies say.
+// applyToStream reconciles a stream's settings with the policies.
 func (m *machine) applyToStream(t *topic.Topic, q *route.Queue) {
 	if !q.IsStream() {
 		return
@@ -60,7 +60,7 @@ func (m *machine) applyToStream(t *topic.Topic, q *route.Queue) {
 	}
 }
 
-// alterable refuses to change what a stream's declaration and policies say.
+// alterable refuses changes to a stream's streamKeys.
 func alterable(t *topic.Topic, a *AlterTopic) error {
 	if t.Attributes == nil || t.Lease != nil {
 		return nil

@@ -16,7 +16,7 @@ import (
 // default tenant too.
 const DefaultTenant = route.DefaultTenantName
 
-// TenantInfo is what is said of a tenant.
+// TenantInfo is a tenant's metadata.
 type TenantInfo = route.TenantInfo
 
 // Tenant reports whether a tenant exists. It takes no lock.
@@ -41,8 +41,8 @@ func (x *Metadata) Tenants() iter.Seq[string] {
 	return slices.Values(names)
 }
 
-// CreateTenant creates a tenant, with the exchanges that every tenant has, or
-// changes what is said of one that exists (created is false). ErrInvalidArgument.
+// CreateTenant creates a tenant with its predeclared exchanges, or updates an existing
+// one's info (created is false). ErrInvalidArgument.
 func (x *Metadata) CreateTenant(name string, info TenantInfo, done func(created bool, err error)) {
 	var err error
 	if info.QueueType, err = route.ParseQueueType(info.QueueType); err != nil {
@@ -54,8 +54,7 @@ func (x *Metadata) CreateTenant(name string, info TenantInfo, done func(created 
 	})
 }
 
-// DescribeTenants hands done the tenants with what is said of them, sorted by
-// name.
+// DescribeTenants passes done the tenants' names and info, sorted by name.
 func (x *Metadata) DescribeTenants(done func(names []string, infos []TenantInfo)) {
 	x.machine.Post(func() {
 		var names []string

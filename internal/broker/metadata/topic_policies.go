@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// topicSettings returns the settings of the lease sets of a topic that was not declared
-// as a queue. What a topic keeps, and that it is kept, its own settings say.
+// topicSettings returns the lease set settings for a topic not declared as a queue.
+// Policies never change its retention or expire it.
 func (m *machine) topicSettings(t *topic.Topic) *lease.Settings {
 	declared := lease.DefaultSettings()
 	settings := *m.underPolicies(t.Tenant, t.Name, definitionOf(t), &declared)

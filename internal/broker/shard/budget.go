@@ -12,7 +12,7 @@ import (
 // may; one that does not ask is refused at the hard limit.
 type budget struct {
 	clock clock.Clock
-	// debt is the store's, as Health tells it.
+	// debt returns the store's Health.Debt.
 	debt func() float64
 	// pause is the level from which connections stop reading, limit the one
 	// from which appends are refused.
@@ -20,8 +20,7 @@ type budget struct {
 
 	used atomic.Int64
 
-	// waiting is how many wait below mu; draining says that somebody waits for
-	// used to become 0.
+	// waiting is len(mu.resume). draining is set once drained has been called.
 	waiting  atomic.Int32
 	draining atomic.Bool
 	mu       struct {
@@ -81,7 +80,7 @@ func (b *budget) accepting(resume func()) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting.Add(1)
-	if b.used.Load() <= b.level() { // what was given back meanwhile woke nobody
+	if b.used.Load() <= b.level() { // recheck: a concurrent give saw no waiter
 		b.waiting.Add(-1)
 		return true
 	}
@@ -90,8 +89,8 @@ func (b *budget) accepting(resume func()) bool {
 	return false
 }
 
-// arm looks again after a while, since nobody tells when the debt has fallen.
-// The lock is held.
+// arm schedules a recheck, since a falling debt sends no notification. The lock is
+// held.
 func (b *budget) arm() {
 	if b.mu.armed {
 		return

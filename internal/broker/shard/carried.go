@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// carried is a command that goes by a lane, at the node that it comes from and, once
-// more, at the leader of its group. It implements Entered.
+// carried is a command sent through a lane. One instance exists on the originating node
+// and, if that does not lead, another on the leader. It implements Entered.
 type carried struct {
 	Place
 	m            *Member
@@ -22,12 +22,12 @@ type carried struct {
 
 	kind Kind
 	body []byte
-	// pub is, instead, a batch for partitions of shard.
+	// pub, if set, replaces kind and body with a batch for partitions of shard.
 	pub   *appendProposal
 	shard *Shard
 
-	// At the node that it comes from: who waits for it, nil once answered; since when;
-	// and whether it was ever handed on.
+	// On the originating node: the waiting proposal (nil once answered), its start time,
+	// and whether it was ever sent.
 	local replica.Proposal
 	since time.Duration
 	sent  bool
@@ -37,8 +37,8 @@ type carried struct {
 	skipped bool
 }
 
-// refusal says why a command has only its number in the log, which the ones behind it
-// need.
+// refusal is why a command was replaced by a placeholder, which keeps the lane's
+// numbers in the log gapless.
 type refusal uint8
 
 const (
@@ -51,12 +51,12 @@ const (
 	refusals
 )
 
-// errors of refusals, by their logged numbers.
+// err returns the error for a logged refusal.
 func (r refusal) err() error {
 	return [...]error{nil, ErrDiskFull, ErrMemoryLow, replica.ErrTooLarge, replica.ErrNoRoom, replica.ErrBusy}[r]
 }
 
-// refusalOf returns how an error is logged that refuses a command for good.
+// refusalOf maps a permanent error to its refusal, and any other to accepted.
 func refusalOf(err error) refusal {
 	for r := accepted + 1; r < refusals; r++ {
 		if errors.Is(err, r.err()) {
@@ -74,7 +74,7 @@ func (p *carried) Size() int {
 	return len(p.body) + ProposalOverhead
 }
 
-// AppendTo implements Entered: first whose command it is, then the command.
+// AppendTo implements Entered: the origin mark, then the command.
 func (p *carried) AppendTo(dst []byte) []byte {
 	start := len(dst)
 	dst = BeginCommand(dst, KindLane)
@@ -120,7 +120,7 @@ func (p *carried) Done(err error) {
 	p.m.decided(p, err)
 }
 
-// mark is what stands in the log before a command that came by a lane.
+// mark precedes a lane's command in the log and identifies its origin.
 type mark struct {
 	node         record.NodeID
 	life, number uint64
@@ -140,9 +140,8 @@ func readMark(payload []byte) (m mark, err error) {
 	return m, nil
 }
 
-// NextCommand returns the next command of an entry that is to be applied, and false if
-// there is none. Who a command came from is taken in here, and what was applied before
-// is left out.
+// NextCommand returns an entry's next command to apply, or false at the end. It
+// consumes origin marks and skips duplicates.
 func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more bool, err error) {
 	l.carried, l.local = false, nil
 	for b.More() {

@@ -8,8 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/clock"
 )
 
-// checkup remembers how the node is, so that appends need not ask each time:
-// the answer grows with the number of files.
+// checkup caches the node's health, which is too costly to compute for every append.
 type checkup struct {
 	clock clock.Clock
 	ask   func() Health

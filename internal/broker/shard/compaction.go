@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// compact tells the store how to compact a partition, as of entry i; 0: as a
-// checkpoint has it. state/topic decides what may be compacted, and the store
-// does it when that pays. What a lease set names must be there: once somebody
-// consumes a topic as a queue it is compacted no further.
+// compact passes a partition's compaction settings to the store, as of entry i (0:
+// restored from a checkpoint). state/topic decides what may be compacted, the store
+// when. A topic consumed as a queue is not compacted, because its lease set refers to
+// its records.
 func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	p := s.parts[st.ID()]
 	if p == nil || st.Dropped() {

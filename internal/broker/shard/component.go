@@ -33,8 +33,8 @@ type Section interface {
 	Restored() error
 }
 
-// Forgetful is a component that keeps something of partitions, and is told when one is
-// gone.
+// Forgetful is a component with per-partition state, notified when a partition is
+// deleted.
 type Forgetful interface {
 	Component
 	Forget(p record.PartitionID)
@@ -54,10 +54,10 @@ type PartitionComponent interface {
 	// Settle is called at the end of an entry, when its records can be read. An error
 	// ends the program.
 	Settle() error
-	// Durable says that the last checkpoint is; see replica.Spiller.
+	// Durable reports that the last checkpoint is durable; see replica.Spiller.
 	Durable()
-	// Finish is called from any goroutine when the node closes: what is left for later
-	// is proposed now.
+	// Finish proposes any deferred work. It is called from any goroutine when the node
+	// closes.
 	Finish()
 }
 

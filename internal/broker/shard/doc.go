@@ -1,7 +1,6 @@
-// Package shard applies the entries of a data shard: it gives batches their offsets,
-// keeps the handles through which connections append and read, wakes those who wait for
-// records, and hands the commands of groups, transactions and queues to their
-// components.
+// Package shard applies a data shard's entries. It assigns offsets to batches, provides
+// the handles through which connections append and read, wakes waiting readers, and
+// passes the commands of groups, transactions and queues to their components.
 //
 // A Node is what all shards of a node share. A Shard is the state machine of one Raft
 // group; it runs on the loop that drives the group, and so does every Component. A
@@ -9,10 +8,17 @@
 //
 // # One way to a shard
 //
-// What a shard or the metadata group has to tell another group goes through the Seat of
-// that group: the end of a transaction, dead letters, definitions, requests for producer
-// ids. Whoever sends keeps what it owes in its own state and sends it again until it is
-// applied; whoever receives applies it once.
+// Commands for another group go through its Seat: transaction decisions, dead letters,
+// definitions, requests for producer ids. The sender keeps pending commands in its own
+// state and retries until they are applied; the receiver applies each once.
 //
-// Errors are named in comments as package broker names them.
+// Comments use package broker's names for errors.
+//
+// # Size
+//
+// The package has more than 4,000 lines because the whole path of a batch is here. Admission,
+// forwarding to the leader (lane.go), encoding, applying and waking readers share one reused
+// proposal and the partition's loop-owned state. Splitting them would export that mutable
+// state and make the parts import each other. Logic that is off this path belongs in a
+// Component or a package under state.
 package shard

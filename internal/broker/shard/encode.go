@@ -9,10 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Encode implements replica.StateMachine. Appends that no other command stands
-// between are sorted by partition, in the order of each one's first, so that
-// the batches of a partition lie together and become one run. The order of one
-// partition's batches is kept, and so is that of everything else.
+// Encode implements replica.StateMachine. Consecutive appends are grouped by partition,
+// in order of first appearance, so that each partition's batches become one run. The
+// order within a partition and of all other commands is preserved.
 func (s *Shard) Encode(dst []byte, now record.LogTime, batch []replica.Proposal) []byte {
 	dst = append(dst, BodyVersion)
 	s.encoding = now
@@ -52,8 +51,8 @@ func (s *Shard) Splice(dst []byte, splices []store.Splice, now record.LogTime, b
 	return dst, splices
 }
 
-// alone reports whether a publish stands in a command of its own: it has several
-// targets, or one that may refuse it.
+// alone reports whether a publish needs its own command: it has several targets, or one
+// that may refuse it.
 func (p *appendProposal) alone(s *Shard) bool {
 	if p.publisher == nil {
 		return false
@@ -62,8 +61,8 @@ func (p *appendProposal) alone(s *Shard) bool {
 	return len(p.targets) > 1 || part != nil && part.gate != nil
 }
 
-// chains reports whether what was chained before may stay unwritten: nothing of
-// the same partition must be written before it.
+// chains reports whether p can join the pending chains. If not, they must be encoded
+// first.
 func (p *appendProposal) chains(s *Shard) bool {
 	if len(s.chains) == 0 {
 		return true
@@ -159,8 +158,8 @@ func (s *Shard) encodeAppends(dst []byte, now record.LogTime, at int) ([]byte, i
 	return dst, at
 }
 
-// appendBatch appends the batch of an append to dst. It returns how many bytes of it
-// are left where they lie.
+// appendBatch appends a's batch to dst and returns how many bytes were spliced instead
+// of copied.
 func (s *Shard) appendBatch(dst []byte, a *appendProposal) (_ []byte, apart int) {
 	if !s.splicing || !a.spliced {
 		return append(dst, a.batch...), 0

@@ -2,8 +2,7 @@ package shard
 
 import "errors"
 
-// What operations answer beside the errors of the floors below; package broker lists
-// and explains all.
+// This package's own errors. Package broker documents the full list.
 var (
 	// ErrDiskFull: produces are refused until space is freed; reads, settles,
 	// deletes and commits go on. Kafka: KAFKA_STORAGE_ERROR.

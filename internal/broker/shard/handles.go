@@ -28,7 +28,7 @@ func (n *Node) ShardOf(id record.PartitionID) *Shard {
 	return nil
 }
 
-// Forget lets go of a handle whose partition is gone.
+// Forget drops a deleted partition's handle.
 func (n *Node) Forget(id record.PartitionID) {
 	n.handles.Lock()
 	defer n.handles.Unlock()
@@ -44,6 +44,5 @@ func (n *Node) PublishSlots(c *topic.Catalog) {
 	n.slots.Store(&slots)
 }
 
-// Home returns the shard that a key without a home of its own (a group's or a
-// transactional id) belongs to.
+// Home returns the shard that a group id or transactional id hashes to.
 func (n *Node) Home(key string) record.ShardID { return n.slots.Load()[topic.SlotOf("", key)] }

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Memory is what the process has of the machine's memory.
+// Memory is the process's memory usage.
 type Memory struct {
 	// Used and Limit are bytes; a Limit of 0 is none. Cache is what recent records
 	// take beside Used: it is given back when others need it.
@@ -21,8 +21,8 @@ type Health struct {
 	Memory Memory
 }
 
-// Low names what there is too little of to take records, in RabbitMQ's words:
-// "memory", "disk". A store that has failed lacks neither.
+// Low lists the resources that block appends, by RabbitMQ's names: "memory", "disk". A
+// store failure is not listed.
 func (h *Health) Low() (resources []string) {
 	if h.Memory.Low {
 		resources = append(resources, "memory")

@@ -8,36 +8,32 @@ import (
 
 // Limits.
 const (
-	// leastSplice is from how many bytes on a batch that is lent goes into the log
-	// from where it lies. (To continue the log's checksum over one takes as long as
-	// to sum up 5 KB.)
+	// leastSplice is the size from which a lent batch is spliced instead of copied.
+	// Combining checksums costs as much as checksumming 5 KB.
 	leastSplice = 8 << 10
 
-	// pauseShare is the part of the bytes under way from which connections pause: far
-	// enough below, so that what they have read already still finds room, in one shard
-	// if need be.
+	// Connections pause at 1/pauseShare of the budget, so that requests already read
+	// still fit, even in a single shard.
 	pauseShare = 4
 
 	// debtFree is the share of the store's allowed debt from which producers
 	// are slowed.
 	debtFree = 0.5
-	// pauseCheck is how often paused connections are looked at when nothing
-	// else wakes them.
+	// pauseCheck is how often the budget is rechecked while connections are paused.
 	pauseCheck = 20 * time.Millisecond
 
-	// healthAge is how old what is known of the store's health may be: far less
-	// than it takes to fill what the store holds back.
+	// healthAge is the maximum age of the cached health: far less than it takes to fill
+	// the store's reserve.
 	healthAge = 10 * time.Millisecond
 
-	// ResendDelay is how long is waited before a command is sent again that a shard did
-	// not take.
+	// ResendDelay is the retry delay for a command that a shard did not accept.
 	ResendDelay = 100 * time.Millisecond
 
 	// ProposalOverhead is what a proposal is charged beside its bytes.
 	ProposalOverhead = 64
 
-	// maxOnce bounds the keys of Terms.Once that the shards of a node keep, of five
-	// minutes: at some 65 bytes each half a GB, and 27,000 a second.
+	// maxOnce bounds a node's Terms.Once keys, which are kept for five minutes: half a
+	// GB at about 65 bytes each, or 27,000 per second.
 	maxOnce = 8 << 20
 
 	// maxMarked bounds the partitions that one mark of a transaction names.

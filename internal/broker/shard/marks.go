@@ -12,10 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Mark is what a transaction's coordinator tells the partitions of a shard: that
-// a producer may write a transaction, or that one has ended. It is a command of
-// its own since it concerns state/dedup as well as state/topic. Applied twice it
-// does what it does once.
+// Mark is a coordinator's command to a shard's partitions: it enlists a producer in a
+// transaction, or ends one. It is a separate command because it affects both
+// state/dedup and state/topic. It is idempotent.
 type Mark struct {
 	Ends     bool
 	Commit   bool // if it ends
@@ -24,8 +23,8 @@ type Mark struct {
 	Number   uint64 // of the producer's transaction
 
 	Partitions []record.PartitionID
-	// batch is the control batch that every partition which the transaction has
-	// written to gets, if it ends. Decoded, it aliases the entry.
+	// Batch is the control batch for each partition that an ending transaction wrote to.
+	// After decoding it aliases the entry.
 	Batch []byte
 	// coordinator is the coordinator's epoch, read from batch when applied.
 	coordinator int32
@@ -140,7 +139,7 @@ func (s *Shard) applyMark(e *replica.Entry, payload []byte, end int) error {
 	return nil
 }
 
-// enlist lets a producer write to a partition, unless its epoch was shut out.
+// enlist lets a producer write to a partition, unless its epoch is fenced.
 func (s *Shard) enlist(m *Mark, p *Partition) error {
 	if known := s.producers.Epoch(p.id, m.Producer); m.Epoch < known {
 		return fmt.Errorf("%w: producer %d enlists with epoch %d after %d", dedup.ErrFenced, m.Producer, m.Epoch, known)

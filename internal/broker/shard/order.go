@@ -6,5 +6,5 @@ import (
 	"slices"
 )
 
-// SortedKeys returns the keys in an order that does not vary.
+// SortedKeys returns the map's keys in ascending order.
 func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

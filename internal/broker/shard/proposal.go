@@ -12,7 +12,7 @@ type Entered interface {
 	place() *Place
 }
 
-// Place is where a proposal stands among those of its entry.
+// Place is a proposal's position within its entry.
 type Place struct{ at int }
 
 func (p *Place) place() *Place { return p }
@@ -68,8 +68,8 @@ func AppendCommands(dst []byte, batch []replica.Proposal) []byte {
 type Locals struct {
 	order []replica.Proposal
 	next  int
-	// carried says that the command at hand came by a lane, and local is who waits for it
-	// here, if anybody does. arrivals are those that are answered when the entry ends.
+	// carried is set if the current command came through a lane; local is its waiting
+	// proposal on this node, if any. arrivals are answered at the end of the entry.
 	carried  bool
 	local    replica.Proposal
 	arrivals []*carried
@@ -93,16 +93,16 @@ func (l *Locals) Begin(batch []replica.Proposal) {
 	}
 }
 
-// carry takes in that the next command came by a lane; fresh says that it is applied.
+// carry notes that the next command came through a lane. fresh means that it will be applied.
 func (l *Locals) carry(fresh bool) {
 	l.carried, l.local = true, nil
-	if l.next < len(l.order) { // proposed here, for whomever
+	if l.next < len(l.order) { // proposed here, from any node's lane
 		l.order[l.next].(*carried).skipped = !fresh
 		l.next++
 	}
 }
 
-// arrived takes in that it is a command of this node.
+// arrived notes that the current command originated on this node.
 func (l *Locals) arrived(p *carried, r refusal) {
 	if p == nil {
 		return
@@ -113,8 +113,8 @@ func (l *Locals) arrived(p *carried, r refusal) {
 	l.arrivals = append(l.arrivals, p)
 }
 
-// taken tells a publish that came by a lane how many of its targets take it: the leader
-// alone knows why the others do not.
+// taken marks a forwarded publish as refused if fewer targets were logged than
+// requested. Only the leader knows the reason.
 func (l *Locals) taken(targets int) {
 	if p, ok := l.local.(*appendProposal); ok && targets < len(p.targets) {
 		p.refused = true

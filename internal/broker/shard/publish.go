@@ -18,17 +18,16 @@ var ErrRejected = errors.New("a queue is full")
 // zero value is ready for Publish; it may be pooled and used again once the publisher
 // has been answered.
 type Publication struct {
-	// Terms are judged for each target.
+	// Terms are evaluated per target.
 	Terms Terms
 
 	proposal appendProposal
 }
 
-// Answer returns what the first target has made of the batch, once the publisher is
-// answered without an error.
+// Answer returns the first target's result, after a successful publish.
 func (a *Publication) Answer() Answer { return a.proposal.said }
 
-// Publisher is told what becomes of a Publication, on the shard's loop.
+// Publisher receives a Publication's outcome, on the shard's loop.
 type Publisher interface {
 	// Fail tells that a partition has not taken the batch. Answered follows.
 	Fail(err error)
@@ -37,13 +36,11 @@ type Publisher interface {
 	Answered(err error)
 }
 
-// Gate is what a partition asks that may refuse records since it is full. It
-// belongs to the shard's loop.
+// Gate lets a full partition refuse publishes. The shard's loop owns it.
 type Gate interface {
 	// Refuses reports whether a publish has to be refused now.
 	Refuses() bool
-	// Entering counts records that are on their way into the partition; negative
-	// numbers end that.
+	// Entering adjusts the count of records in flight to the partition.
 	Entering(records, bytes int64)
 	// Rejected tells of a batch that was refused.
 	Rejected(batch []byte)
@@ -65,12 +62,10 @@ type published struct {
 	refusers []Gate
 }
 
-// Publish appends a batch to partitions of one shard, and to its log only once; p is
-// that of the first target. The publisher is answered once the batch is
-// committed, unless an error is returned: then nothing happens. With quiet set the
-// caller calls replica.Host.Help when it has published all it has at hand. Neither batch nor
-// targets may be changed before the answer. A large batch goes into the log from where
-// it lies.
+// Publish appends a batch to partitions of one shard, logging it once; p is the first
+// target. Unless it returns an error, the publisher is answered after the commit. With
+// quiet, the caller must call replica.Host.Help after its last publish. batch and
+// targets must not change before the answer; a large batch is spliced, not copied.
 func (p *Partition) Publish(a *Publication, by Publisher, batch []byte, targets []Target, f Facts, quiet bool) error {
 	s, x := p.shard, &a.proposal
 	shared := s.Shared()
@@ -120,7 +115,7 @@ func (p *appendProposal) answerPublish(err error) {
 	p.publisher.Answered(err)
 }
 
-// passed tells the gates what becomes of a batch that they were asked for.
+// passed reports the batch's outcome to the gates.
 func (p *appendProposal) passed(err error) {
 	p.entered()
 	if err == nil && p.refused {
@@ -130,8 +125,7 @@ func (p *appendProposal) passed(err error) {
 	}
 }
 
-// failPublish takes down that a target did not take the batch. A queue that is gone
-// counts as having taken it.
+// failPublish records a target's error. A deleted queue counts as success.
 func (p *appendProposal) failPublish(err error) {
 	if !errors.Is(err, topic.ErrUnknownPartition) {
 		p.publisher.Fail(err)
@@ -151,7 +145,7 @@ func (p *appendProposal) accept(s *Shard) []Target {
 			continue
 		}
 		if p.records == 0 {
-			h, _ := record.ParseHeader(p.batch) // it was looked at before
+			h, _ := record.ParseHeader(p.batch) // validated on admission
 			p.records = int64(h.LastOffsetDelta) + 1
 		}
 		if part.gate.Refuses() {
@@ -170,7 +164,7 @@ func (p *appendProposal) accept(s *Shard) []Target {
 	return kept
 }
 
-// entered ends what accept has counted.
+// entered undoes the in-flight counts that accept added.
 func (p *appendProposal) entered() {
 	for _, g := range p.entering {
 		g.Entering(-p.records, -p.facts.Bytes)

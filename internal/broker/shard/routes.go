@@ -17,8 +17,8 @@ type Routes struct {
 // Snapshot returns the present routes.
 func (r *Routes) Snapshot() *route.Snapshot { return r.snapshot.Load() }
 
-// Version counts the changes of the snapshot and the topics that come and go: what was
-// found under another one may be wrong.
+// Version changes with the snapshot and whenever a topic is created or deleted. Routes
+// cached under another version may be stale.
 func (r *Routes) Version() uint64 { return r.version.Load() }
 
 // Watch returns a channel that is closed by the next change.

@@ -2,26 +2,24 @@ package shard
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// Seat is where the commands of a group are decided. Whatever is sent to another
-// shard than one's own goes through it.
+// Seat submits commands to a group, wherever it is led. All commands for other shards
+// go through it.
 type Seat interface {
-	// Propose has a command of a client logged. done is called once, on any loop,
-	// possibly before Propose returns, with what apply made of the command or with
-	// the reason why it was not applied (ErrNotLeader, ErrUnknown, ErrBusy,
-	// ErrStopped).
+	// Propose submits a client's command. done is called once, on any loop and possibly
+	// before Propose returns, with apply's result or an error (ErrNotLeader, ErrUnknown,
+	// ErrBusy, ErrStopped).
 	Propose(kind Kind, body []byte, done func(result any, err error))
-	// ProposeOwn is Propose for commands of the broker's own making, which go on
-	// while it is busy or closing. They must bear being sent again: only that helps
-	// against an unknown fate.
+	// ProposeOwn is Propose for the broker's own commands, which are accepted even while
+	// it is busy or closing. They must be idempotent, since an unknown outcome is
+	// handled by resending.
 	ProposeOwn(kind Kind, body []byte, done func(result any, err error))
 }
 
-// Seat returns the way to the group of a shard, the metadata group among them, whoever
-// leads it.
+// Seat returns the Seat of a data shard or the metadata group.
 func (n *Node) Seat(id record.ShardID) Seat { return n.member(id).Seat() }
 
-// Seat returns the way to the group, whoever leads it. What the node's own part of the
-// group has to say as its leader it proposes by itself: that is void under another one.
+// Seat returns the group's Seat. Commands that are valid only under this node's
+// leadership must be proposed on m directly.
 func (m *Member) Seat() Seat { return seat{m} }
 
 type seat struct{ m *Member }
@@ -51,6 +49,6 @@ func (s seat) ProposeOwn(kind Kind, body []byte, done func(result any, err error
 	s.m.lane.carry(&carried{kind: kind, body: body, local: c})
 }
 
-// Shared reports whether commands go by lanes: others can lead the group, and there is a
-// way to them.
+// Shared reports whether commands use lanes: other nodes can lead the group and there
+// is a transport to them.
 func (m *Member) Shared() bool { return m.node.links.Load() != nil && m.group.Shared() }

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// This file is what components ask of their shard; see dispatch.Shard.
+// This file has the services that a shard offers its components; see dispatch.Shard.
 
 // Expect says, on the loop, that n more functions will be posted soon; see
 // replica.Group.Expect.
@@ -29,7 +29,7 @@ func (s *Shard) LeadsAlone() bool {
 // ConfirmLead asks the majority whether this node leads.
 func (s *Shard) ConfirmLead(done func(error)) { s.group.ReadIndex(done) }
 
-// Answered ends what Submit began, and says what the error means to a client.
+// Answered releases the budget that Submit charged, and translates err for clients.
 func (s *Shard) Answered(p replica.Proposal, err error) error {
 	s.node.Release(p.Size())
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset,
 	return s.readError(err)
 }
 
-// Partition returns a partition that is defined here, else nil.
+// Partition returns a partition of this shard, or nil.
 func (s *Shard) Partition(id record.PartitionID) *Partition { return s.parts[id] }
 
 // Trim removes the records of a partition below an offset, as a part of the entry that
@@ -85,13 +85,13 @@ func (s *Shard) Trim(now record.LogTime, p *Partition, below record.Offset) {
 	s.topics.Trim(now, p.state, below, &s.fx)
 }
 
-// Recompact tells the store anew how a partition is compacted.
+// Recompact updates a partition's compaction settings in the store.
 func (s *Shard) Recompact(p *Partition) { s.compact(s.entry.Index, p.state) }
 
-// KeepSettled tells the store who knows which records of a partition are settled.
+// KeepSettled registers the decoder of a partition's settled records with the store.
 func (s *Shard) KeepSettled(p record.PartitionID, by store.Settled) {
 	s.node.Store.SetSettled(s.id, p, by)
 }
 
-// NoteSettled tells the store that so many bytes more are settled.
+// NoteSettled reports newly settled bytes to the store.
 func (s *Shard) NoteSettled(bytes int64) { s.node.Store.NoteSettled(bytes) }

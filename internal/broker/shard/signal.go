@@ -2,8 +2,8 @@ package shard
 
 import "sync/atomic"
 
-// Signal tells those who wait for something. It costs next to nothing while nobody
-// does. All methods may be called from any goroutine.
+// Signal is a broadcast notification that is nearly free without watchers. It is safe
+// for concurrent use.
 type Signal struct {
 	waiting atomic.Pointer[chan struct{}]
 }
@@ -21,7 +21,7 @@ func (s *Signal) Watch() <-chan struct{} {
 	}
 }
 
-// Tell wakes all that watch.
+// Tell wakes all watchers.
 func (s *Signal) Tell() {
 	if s.waiting.Load() == nil {
 		return

@@ -42,8 +42,7 @@ type waitNode struct {
 type waitList struct {
 	mu    sync.Mutex
 	first *waitNode
-	// n is how many there are, so that an append nobody waits for takes no
-	// lock.
+	// n counts the waiters, so that an append without any takes no lock.
 	n atomic.Int32
 }
 
@@ -85,7 +84,7 @@ func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 		p := parts[i].Partition
 		w.nodes[i] = waitNode{w: w, list: &p.waiters, stable: parts[i].Stable}
 		p.waiters.add(&w.nodes[i])
-		// Only now: an append or a deletion is seen either here or in the list.
+		// Check after linking, so that no append or deletion is missed.
 		if p.watermark(parts[i].Stable) != parts[i].Seen || p.dropped.Load() {
 			w.nodes = w.nodes[:i+1]
 			w.fire(round)
@@ -169,9 +168,8 @@ func (l *waitList) unlink(n *waitNode) {
 	l.n.Add(-1)
 }
 
-// added tells that so many bytes can be read now that could not before, and how
-// many of those that stop at the last stable offset can read. The watermarks
-// must have been moved before.
+// added reports newly readable bytes, in total and below the last stable offset. The
+// watermarks must already be updated.
 func (l *waitList) added(bytes, stable int) {
 	if l.n.Load() == 0 {
 		return
@@ -184,7 +182,7 @@ func (l *waitList) added(bytes, stable int) {
 	})
 }
 
-// changed wakes everybody.
+// changed wakes all waiters.
 func (l *waitList) changed() {
 	if l.n.Load() == 0 {
 		return
@@ -192,8 +190,8 @@ func (l *waitList) changed() {
 	l.each(func(*waitNode) bool { return true })
 }
 
-// each ends the waits that the function chooses, and leaves out those that have
-// ended. It wakes under the lock, which spares a list: wake does not block.
+// each wakes the chosen waiters and unlinks finished ones. It wakes under the lock,
+// which is safe because wake does not block.
 func (l *waitList) each(choose func(*waitNode) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -85,7 +85,7 @@ func (p *Partition) join(id string, producer int64, epoch int16) {
 	p.shard.node.Transactions.Join(add, func(number uint64, err error) {
 		w := &p.writers
 		w.mu.Lock()
-		defer w.mu.Unlock() // until all are under way: nobody may come between
+		defer w.mu.Unlock() // held until all are submitted, so that no batch overtakes them
 		queue := w.joining[producer]
 		delete(w.joining, producer)
 		if err == nil {

@@ -73,7 +73,7 @@ func (a *adding) begin(done func()) {
 		a.all(errTransactionalIDAuthFailed)
 		return
 	}
-	if !a.list(false) { // one that cannot be added keeps out all
+	if !a.list(false) { // one failing partition fails them all
 		a.rest(errOperationNotAttempted)
 		return
 	}

@@ -12,12 +12,11 @@ import (
 // AlterPartitionReassignments, key 45, versions 0-1, and
 // ListPartitionReassignments, key 46, version 0.
 //
-// Where partitions lie is the cluster's own affair, so none is ever on its way:
-// the list is empty, to take back a reassignment is
-// NO_REASSIGNMENT_IN_PROGRESS, and to assign a partition to the replicas that it
-// has is done at once. Any other assignment is INVALID_REPLICA_ASSIGNMENT, or
-// INVALID_REPLICATION_FACTOR where the request forbids another number of
-// replicas (version 1).
+// The cluster places partitions itself, so no reassignment is ever in progress: the
+// list is empty, and cancelling gives NO_REASSIGNMENT_IN_PROGRESS. Assigning a
+// partition to its current replicas succeeds at once. Any other assignment is
+// INVALID_REPLICA_ASSIGNMENT, or INVALID_REPLICATION_FACTOR if the request forbids
+// changing the number of replicas (version 1).
 
 func alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsRequest) {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
@@ -46,7 +45,7 @@ func alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsReq
 	c.reply(resp)
 }
 
-// reassign judges the assignment of one partition.
+// reassign validates one partition's assignment.
 func (c *call) reassign(topic string, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayGrow bool) (code int16, message string) {
 	t := c.server.opts.Broker.Topic(topic)
 	if t == nil || asked.Partition < 0 || int(asked.Partition) >= len(t.Partitions) {

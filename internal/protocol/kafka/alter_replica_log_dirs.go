@@ -10,9 +10,8 @@ import (
 
 // AlterReplicaLogDirs, key 34, versions 1-2.
 //
-// A node has one data folder, the one that DescribeLogDirs tells, and whatever
-// is asked to move there is there already. Any other folder is
-// LOG_DIR_NOT_FOUND.
+// A node has one data folder, which DescribeLogDirs reports. Moving a partition there
+// is a no-op; any other folder is LOG_DIR_NOT_FOUND.
 
 func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
@@ -33,7 +32,7 @@ func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 	c.reply(resp)
 }
 
-// move judges whether a partition lies in a folder.
+// move returns the error code for moving a partition to dir.
 func (c *call) move(dir, topic string, number int32) (code int16) {
 	t := c.server.opts.Broker.Topic(topic)
 	switch {

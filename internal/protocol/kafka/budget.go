@@ -6,7 +6,7 @@ import "sync/atomic"
 // beyond it is cut down to minOutbound.
 type budget struct{ used atomic.Int64 }
 
-// grant counts as many of the wanted bytes as it gives.
+// grant reserves up to want bytes and returns the amount.
 func (b *budget) grant(want int) int {
 	left := maxOutbound - b.used.Load()
 	n := min(want, max(int(left), minOutbound))

@@ -47,7 +47,7 @@ func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 	c.server.opts.Broker.CreatePartitions(wanted, req.ValidateOnly, finish)
 }
 
-// checkGrowth refuses what the broker need not see.
+// checkGrowth validates one topic of the request before it reaches the broker.
 func (c *call) checkGrowth(req *kmsg.CreatePartitionsRequest, asked *kmsg.CreatePartitionsRequestTopic) (code int16, message string) {
 	same := func(o kmsg.CreatePartitionsRequestTopic) bool { return o.Topic == asked.Topic }
 	if i := slices.IndexFunc(req.Topics, same); slices.ContainsFunc(req.Topics[i+1:], same) {

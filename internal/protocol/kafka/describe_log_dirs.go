@@ -9,10 +9,9 @@ import (
 
 // DescribeLogDirs, key 35, versions 1-5.
 //
-// Tells of the node's one data folder how large the file system is and what is
-// free in it (version 4, KIP-827), and how many bytes of batches each partition
-// keeps. Partitions share files, so the sizes do not add up to what the folder
-// takes.
+// Reports the size and free space of the data folder's file system (version 4,
+// KIP-827), and the bytes of batches in each partition. Partitions share files, so
+// their sizes do not add up to the folder's.
 
 func describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()

@@ -11,12 +11,11 @@ import (
 
 // DescribeQuorum, key 55, versions 0-2.
 //
-// Tells where the Raft group of the metadata stands, under the name that Kafka
-// has for its log: who leads it since which term, how far it is applied, who
-// votes. Only this node's own end of the log is known (-1 for the others), and
-// there are no directory ids. There are no controllers apart from the nodes, so
-// the addresses of the voters (version 2) are those of the nodes. Partitions of
-// any other name are UNKNOWN_TOPIC_OR_PARTITION, as in Kafka.
+// Describes the metadata Raft group under Kafka's name for its metadata log: leader,
+// term, applied index and voters. Only this node's log end is known (-1 for the
+// others), and there are no directory ids. There are no separate controllers, so the
+// voters' addresses (version 2) are the nodes'. Other partitions are
+// UNKNOWN_TOPIC_OR_PARTITION, as in Kafka.
 
 const (
 	metadataLog      = "__cluster_metadata"
@@ -51,7 +50,7 @@ func describeQuorum(c *call, req *kmsg.DescribeQuorumRequest) {
 	c.reply(resp)
 }
 
-// quorum tells where the metadata's group stands.
+// quorum describes the metadata group.
 func (c *call) quorum() kmsg.DescribeQuorumResponseTopicPartition {
 	q := c.server.opts.Broker.Quorum()
 	answer := kmsg.NewDescribeQuorumResponseTopicPartition()
@@ -61,7 +60,7 @@ func (c *call) quorum() kmsg.DescribeQuorumResponseTopicPartition {
 	return answer
 }
 
-// replicaStates tells how far members are.
+// replicaStates describes the members' progress.
 func (c *call) replicaStates(members []record.NodeID, applied record.Index) (out []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	for _, id := range members {
 		s := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
@@ -75,7 +74,7 @@ func (c *call) replicaStates(members []record.NodeID, applied record.Index) (out
 	return out
 }
 
-// voterNodes tells where those who vote can be reached.
+// voterNodes returns the voters' endpoints.
 func (c *call) voterNodes() (out []kmsg.DescribeQuorumResponseNode) {
 	q := c.server.opts.Broker.Quorum()
 	for _, e := range c.endpoints() {

@@ -3,13 +3,12 @@
 //
 // # Where things are
 //
-// The table in api.go lists every operation with its versions, the permissions
-// it asks for and its handler; docs/protocol/kafka.md is generated from it. One
-// file per operation, named with Kafka's word for it, says what it does and
-// what is missing. Bytes are the business of the sub-package wire. conn.go is
-// the only file that knows a socket.
+// The table in api.go lists every operation with its versions, permissions and handler;
+// docs/protocol/kafka.md is generated from it. Each operation has a file named after
+// it, which documents its behaviour and gaps. Package wire does the encoding, and
+// conn.go owns the socket.
 //
-// # The way of a request
+// # The path of a request
 //
 // A connection has two goroutines. The reader takes frames off the socket and
 // makes each a call; the writer answers the calls in the order they came, many

@@ -11,11 +11,11 @@ import (
 
 // ElectLeaders, key 43, versions 0-2.
 //
-// Leaders are Raft's to elect, and whoever leads a partition is the replica that
-// is preferred: a partition with a leader answers ELECTION_NOT_NEEDED, one
-// without PREFERRED_LEADER_NOT_AVAILABLE or, to an unclean election, which Raft
-// does not know, ELIGIBLE_LEADERS_NOT_AVAILABLE. A request for all partitions is
-// answered with those without a leader, as by Kafka.
+// Raft elects leaders, and the current leader always counts as preferred. A partition
+// with a leader answers ELECTION_NOT_NEEDED. One without answers
+// PREFERRED_LEADER_NOT_AVAILABLE, or ELIGIBLE_LEADERS_NOT_AVAILABLE for an unclean
+// election, which Raft does not have. As in Kafka, a request for all partitions lists
+// only those without a leader.
 
 // The types of elections.
 const (
@@ -57,7 +57,7 @@ func electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 	c.reply(resp)
 }
 
-// leaderless tells of a topic's partitions that no election can help.
+// leaderless returns the results for a topic's partitions without a leader.
 func leaderless(t *broker.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
 	answer := kmsg.NewElectLeadersResponseTopic()
 	answer.Topic = t.Name
@@ -71,8 +71,7 @@ func leaderless(t *broker.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
 	return answer
 }
 
-// election tells what comes of one in a partition of a topic, which is nil if
-// there is none.
+// election returns the result for one partition. t is nil for an unknown topic.
 func election(t *broker.Topic, number int32, kind int8) (code int16, message *string) {
 	code, text := errElectionNotNeeded, "the partition has a leader, which is the preferred one"
 	switch {

@@ -12,13 +12,11 @@ import (
 
 // Fetch, key 1, versions 4-18.
 //
-// Returns whole record batches as they are stored, from the offsets asked for,
-// once min_bytes are there, an error is, or max_wait has passed. The first
-// batch comes even if it is larger than every limit. Sessions are those of
-// KIP-227. The leader epoch is checked (KIP-320), and a client that says of
-// which epoch its last record is learns where its log and this one part
-// (KIP-595). read_committed stops at the last stable offset and is told which
-// transactions within the records were aborted.
+// Returns whole record batches as stored, once min_bytes are available, an error
+// occurs, or max_wait has passed. The first batch is returned even if it exceeds every
+// limit. Supports fetch sessions (KIP-227), leader epoch checks (KIP-320) and
+// divergence detection by last fetched epoch (KIP-595). read_committed stops at the
+// last stable offset and gets the aborted transactions in the returned range.
 //
 // The wait begins when all earlier requests of the connection are answered.
 // Known gaps: there is no nearer replica to send a client to; followers do not
@@ -28,7 +26,7 @@ import (
 type fetchCall struct {
 	*call
 	req         wire.FetchRequest
-	incremental *fetchSession // the session that the request goes on with
+	incremental *fetchSession // the session that the request continues
 	code        int16         // of the request as a whole
 	parts       []fetchPart
 	began       time.Duration // on the monotonic clock
@@ -46,12 +44,11 @@ type fetchCall struct {
 type fetchPart struct {
 	fetchKey
 	fetchWish
-	// refused is the code that the partition gets unread: it is unknown, or
-	// not the caller's to read.
+	// refused is the error code for an unknown or unauthorized partition.
 	refused   int16
 	partition *broker.Partition
 	found     fetchFound
-	known     bool // out of the answer: the client knows it all
+	known     bool // unchanged, so omitted from the response
 }
 
 // fetchFound is what reading a partition gave.
@@ -225,7 +222,7 @@ func (f *fetchCall) read() (ready bool) {
 		readable++
 		f.readPart(p, maxBytes-size, size == 0)
 		size += p.found.result.Size
-		// Of what is there and was not taken the client need not wait for.
+		// Do not wait if records were left out because of a limit.
 		ready = ready || p.found.code != errNone || p.found.diverges || p.found.result.More
 	}
 	f.charge(size)
@@ -281,8 +278,8 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 
 func (f *fetchCall) committed() bool { return f.req.Isolation == 1 }
 
-// diverging finds out whether the client's log and this one have parted before
-// the offset that it asks for.
+// diverging checks whether the client's log diverges from this one before the fetch
+// offset.
 func (f *fetchCall) diverging(p *fetchPart) (code int16) {
 	epoch, end := p.partition.EpochEnd(record.Epoch(p.lastEpoch))
 	if epoch < 0 || end < 0 {
@@ -322,7 +319,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 	s.waiter.Wait(interests, max(f.minBytes-size, 1), timeout)
 }
 
-// resume goes on after a wait. A server that stops does not wait longer.
+// resume retries the fetch after a wait. During shutdown it does not wait again.
 func (f *fetchCall) resume(c *call, out *wire.Output) bool {
 	left := f.deadline - f.server.opts.Clock.Mono()
 	if !f.read() && left > 0 && !f.pipe.stopped() {
@@ -392,8 +389,8 @@ func (f *fetchCall) topics(fn func(parts []fetchPart)) {
 	}
 }
 
-// settleSession begins a session if the request asks for one, or notes in the
-// one there is what its client is told. It returns the id for the answer.
+// settleSession creates a session if requested, or records the response in the existing
+// one. It returns the session id for the response.
 func (f *fetchCall) settleSession() (id int32) {
 	switch {
 	case f.code != errNone:

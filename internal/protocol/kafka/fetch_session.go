@@ -10,11 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
-// fetchSessions is the server's cache of fetch sessions (KIP-227): what a
-// client wants to fetch, remembered so that each request need only say what
-// has changed, and each answer only what is new. A session is a saving and
-// never an obligation: when there is no room, id 0 says so and the client goes
-// on without.
+// fetchSessions is the cache of fetch sessions (KIP-227), which let requests and
+// responses list only the partitions that changed. Sessions are optional: when the
+// cache is full, the client gets id 0 and continues without one.
 type fetchSessions struct {
 	mu         sync.Mutex
 	byID       map[int32]*fetchSession
@@ -35,7 +33,7 @@ type fetchSession struct {
 	mu      sync.Mutex
 	epoch   int32 // that the next request must have
 	entries map[fetchKey]*list.Element
-	order   *list.List // of *fetchEntry; whoever had data goes to the end
+	order   *list.List // of *fetchEntry; partitions that returned data move to the end
 }
 
 // fetchKey names a partition as the client does: by the topic's name or by its
@@ -50,12 +48,11 @@ type fetchKey struct {
 type fetchEntry struct {
 	fetchKey
 	fetchWish
-	// What the client was told last; -1 after an error, so that the first
-	// answer without one is told again.
+	// The values last sent; -1 after an error, so that the next success is sent too.
 	highWatermark, logStart int64
 }
 
-// fetchWish is what a client wants of a partition.
+// fetchWish is a client's fetch parameters for a partition.
 type fetchWish struct {
 	offset      int64
 	maxBytes    int32
@@ -116,9 +113,9 @@ func (s *fetchSessions) create(now time.Duration, partitions int, byTopicID bool
 	return f
 }
 
-// evict makes room for a session of so many partitions, as KIP-227 says: at the
-// cost of the session longest unused, if that is long enough, or else of the
-// smallest that has had its time and is smaller than the new one.
+// evict makes room for a new session as in KIP-227. It removes the least recently used
+// session if that has been idle for sessionEviction, and otherwise the smallest one
+// that is that old and smaller than the new one.
 func (s *fetchSessions) evict(now time.Duration, partitions int) bool {
 	if f := s.byUse.Front().Value.(*fetchSession); now-f.used > sessionEviction {
 		s.remove(f)
@@ -165,7 +162,7 @@ func (s *fetchSessions) touch(f *fetchSession, now time.Duration, partitions int
 	return true
 }
 
-// nextEpoch returns the epoch that follows: it goes round to 1.
+// nextEpoch returns the next session epoch, wrapping to 1.
 func nextEpoch(e int32) int32 {
 	if e == math.MaxInt32 {
 		return 1
@@ -173,7 +170,7 @@ func nextEpoch(e int32) int32 {
 	return e + 1
 }
 
-// check judges an incremental request against the session.
+// check validates an incremental request against the session.
 func (f *fetchSession) check(epoch int32, byTopicID bool) (code int16) {
 	switch {
 	case f.epoch != epoch:
@@ -223,9 +220,8 @@ func wishOf(w *wire.FetchWalk) fetchWish {
 	return fetchWish{offset: w.Offset, maxBytes: w.MaxBytes, leaderEpoch: w.LeaderEpoch, lastEpoch: w.LastEpoch}
 }
 
-// told notes what an answer says of a partition, and reports whether the answer
-// has to say it: whatever is as the client knows it is left out. The caller
-// holds mu.
+// told records a partition's result and reports whether the response must include it,
+// because it has data or has changed. The caller holds mu.
 func (f *fetchSession) told(key fetchKey, a *fetchFound) bool {
 	element, ok := f.entries[key]
 	if !ok {

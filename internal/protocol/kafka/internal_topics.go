@@ -4,13 +4,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 )
 
-// Kafka keeps committed offsets and transactions in topics of its own. Here they
-// are state of the shards (state/group, state/txn) and no log, yet dashboards,
-// consumers by pattern and scripts that wait for a cluster look for the first of
-// the topics. So it exists, made when a client first looks for a group's
-// coordinator, as in Kafka: an internal topic, with one partition that is always
-// empty. Who reads it sees nothing rather than an error that ends a tool, and a
-// produce to it is INVALID_TOPIC_EXCEPTION.
+// Kafka stores committed offsets and transactions in internal topics. Here they are
+// shard state (state/group, state/txn), but dashboards, pattern subscribers and
+// readiness scripts expect __consumer_offsets. As in Kafka, it is created on the first
+// FindCoordinator for a group. It has one partition, which is always empty, so tools
+// that read it do not fail. Producing to it is INVALID_TOPIC_EXCEPTION.
 const (
 	offsetsTopic     = "__consumer_offsets"
 	transactionTopic = "__transaction_state"
@@ -19,7 +17,7 @@ const (
 // isInternal reports whether clients are told that a topic is the cluster's own.
 func isInternal(name string) bool { return name == offsetsTopic || name == transactionTopic }
 
-// implicitTopic is what is made when a topic is first asked for.
+// implicitTopic returns the definition of an auto-created topic.
 func implicitTopic(name string) broker.NewTopic {
 	t := broker.NewTopic{Name: name, Partitions: -1, Replication: -1}
 	if isInternal(name) {
@@ -28,8 +26,8 @@ func implicitTopic(name string) broker.NewTopic {
 	return t
 }
 
-// makeOffsetsTopic begins to make the topic unless it exists or is being made.
-// That it fails concerns nobody: the next look for a coordinator tries again.
+// makeOffsetsTopic starts creating the topic if needed. Errors are ignored: the next
+// FindCoordinator retries.
 func (s *Server) makeOffsetsTopic() {
 	b := s.opts.Broker
 	if b.Topic(offsetsTopic) != nil || !s.makingOffsets.CompareAndSwap(false, true) {

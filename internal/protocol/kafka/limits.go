@@ -15,22 +15,20 @@ const (
 	maxFrame        = 1 << 20
 	maxListFrame    = 8 << 20
 	maxProduceFrame = 100 << 20 // Kafka's socket.request.max.bytes
-	// maxLoginFrame is the largest request, or token, of who has not said who it is.
+	// maxLoginFrame bounds a request or token of an unauthenticated client.
 	maxLoginFrame = 128 << 10
-	// firstRead is for how much of a frame room is made, in bytes, before the
-	// first of them has come, if the one before it was no larger. Each time it
-	// is filled the room grows to readGrowth times as much, so that who announces
-	// much must also send it.
+	// firstRead is the initial buffer size for a frame, unless the previous frame was
+	// larger. The buffer grows by a factor of readGrowth as it fills, so a client cannot
+	// claim memory just by announcing a large frame.
 	firstRead  = 16 << 10
 	readGrowth = 4
-	// trustedRead is the most that room is made for because the frame before
-	// was as large.
+	// trustedRead caps the initial size taken from the previous frame.
 	trustedRead = 4 << 20
 
 	// idleTimeout ends a connection that has nothing under way and sends
 	// nothing (Kafka's connections.max.idle.ms).
 	idleTimeout = 10 * time.Minute
-	// readTimeout is how long a client may take to fill the room made for its frame.
+	// readTimeout is how long a client may take to fill its current frame buffer.
 	readTimeout = 30 * time.Second
 	// writeTimeout is how long a client may take to accept the next maxWrite
 	// bytes of its answers, or up to twice as long. One that does not read is
@@ -53,10 +51,9 @@ const (
 	// for a first batch that is larger. Clients ask for 50 MiB and more, and
 	// are as fast with less.
 	maxFetchBytes = 8 << 20
-	// maxOutbound is how many bytes of records all connections together may
-	// have read and not yet written. When they are used up a Fetch gets
-	// minOutbound bytes, so that everybody goes on and ten thousand clients
-	// that do not read cost no more than that each.
+	// maxOutbound bounds the record bytes read but not yet sent, across all connections.
+	// Beyond it a Fetch gets minOutbound bytes, so every client makes progress and each
+	// stalled one costs only that much.
 	maxOutbound = 256 << 20
 	minOutbound = 64 << 10
 	// maxPooledParts is the largest number of partitions for which the scratch
@@ -77,7 +74,7 @@ const (
 	// maxBadRecords is how many records of a refused batch are named.
 	maxBadRecords = 100
 
-	// maxMeters is of how many clients is known what they have used of their quotas.
+	// maxMeters bounds the clients whose quota usage is tracked.
 	maxMeters = 1 << 16
 	// maxThrottle is the longest time that a client is told to wait.
 	maxThrottle = 10 * time.Second

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ConnectionInfo is an open connection, as it is to be shown. It never changes.
+// ConnectionInfo describes an open connection. It is immutable.
 type ConnectionInfo struct {
 	// Name is "client -> server", as AMQP's connections are named.
 	Name     string
@@ -14,7 +14,7 @@ type ConnectionInfo struct {
 	ClientID string // "" before the first request
 	// Software is what the client's library said it is, "" if nothing.
 	Software string
-	// User is "" for somebody who has not logged in.
+	// User is "" for an unauthenticated client.
 	User  string
 	Since time.Time
 	TLS   bool
@@ -43,7 +43,7 @@ func (s *Server) CloseConnection(name string) bool {
 	return false
 }
 
-// introduce shows a new connection between these addresses.
+// introduce publishes a new connection's ConnectionInfo.
 func (s *session) introduce(client, server string) {
 	s.about.Store(&ConnectionInfo{
 		Name: client + " -> " + server, Client: client,
@@ -51,16 +51,16 @@ func (s *session) introduce(client, server string) {
 	})
 }
 
-// meet shows what the client calls itself.
+// meet adds the client id to the ConnectionInfo.
 func (s *session) meet(id []byte) {
 	if old := s.about.Load(); old != nil {
 		about := *old
 		about.ClientID = string(id)
-		s.about.CompareAndSwap(old, &about) // else it has just told more
+		s.about.CompareAndSwap(old, &about) // a concurrent update is newer
 	}
 }
 
-// known shows what the client has told of itself since.
+// known updates the ConnectionInfo with client id, user and software.
 func (c *call) known() {
 	if old := c.about.Load(); old != nil {
 		about := *old

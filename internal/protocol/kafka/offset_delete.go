@@ -9,9 +9,9 @@ import (
 
 // OffsetDelete, key 47, version 0.
 //
-// Deletes committed offsets, of topics that no member of the group is subscribed
-// to. A group with members of another type than consumer is refused as a whole,
-// since nobody knows what they subscribe to.
+// Deletes committed offsets of topics that no member subscribes to. A group with
+// members of a protocol type other than consumer is refused, since their subscriptions
+// are unknown.
 
 func offsetDelete(c *call, req *kmsg.OffsetDeleteRequest) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()

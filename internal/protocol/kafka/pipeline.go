@@ -2,10 +2,9 @@ package kafka
 
 import "sync"
 
-// pipeline keeps the calls of one connection in the order they came. The reader
-// adds at its end; the writer works on its head, as soon as that is ready. The
-// writer is the connection's own goroutine, or, for calls that are prompt, one
-// that answers for many connections; only who has claimed the pipeline is.
+// pipeline keeps a connection's calls in arrival order. The reader appends; the writer
+// handles the head once it is ready. The writer is the goroutine that has claimed the
+// pipeline: the connection's own or, for prompt calls, a shared answerer.
 type pipeline struct {
 	mu    sync.Mutex
 	slots [maxInFlight]slot // a call's slot is its number modulo maxInFlight
@@ -13,19 +12,17 @@ type pipeline struct {
 	next  uint64            // number of the call that is added next
 	held  int               // bytes of their frames
 	ended bool              // no call is added any more
-	gone  bool              // the connection is given up: nothing is worked on any more
-	// polling is the head when it waits for something that may never come, and
-	// has an answer for that too.
+	gone  bool              // the connection is aborted
+	// polling is the head while it long-polls; it can be woken to answer at any time.
 	polling *call
-	claimed bool // somebody is the writer
-	owed    bool // he who was could not write all
-	// prompt, if set, has the pipeline claimed, and asks for what is prompt to
-	// be answered. It is called with the lock held.
+	claimed bool // a goroutine is the writer
+	owed    bool // the last writer left unwritten bytes
+	// prompt, if set, passes the claimed pipeline to a shared answerer. It is called
+	// with the lock held.
 	prompt func()
-	// here is what prompt would have done, for who is about to do it himself.
+	// here answers prompt calls on the current goroutine instead.
 	here func()
-	// drained says that the reader has nothing at hand after the latest call. It
-	// is the reader's.
+	// drained is set if no input is buffered after the latest call. The reader owns it.
 	drained bool
 
 	work chan struct{} // wakes the connection's own writer
@@ -91,8 +88,8 @@ func (p *pipeline) ready(c *call) {
 	p.mu.Unlock()
 }
 
-// readyHere is ready for a goroutine with time to answer c, if that is prompt and
-// c's turn has come.
+// readyHere is like ready, but answers c on this goroutine if it is prompt and at the
+// head.
 func (p *pipeline) readyHere(c *call) {
 	p.mu.Lock()
 	p.slots[c.number%maxInFlight].ready = true
@@ -117,8 +114,8 @@ func (p *pipeline) only() bool {
 	return p.drained && p.next-p.first == 1
 }
 
-// wakeWriterLocked sees to it that somebody works on the head, which is ready.
-// Who has claimed the pipeline looks again before he lets go of it.
+// wakeWriterLocked gets a writer for the ready head. A current writer rechecks before
+// it yields.
 func (p *pipeline) wakeWriterLocked() {
 	switch {
 	case p.claimed:
@@ -130,9 +127,8 @@ func (p *pipeline) wakeWriterLocked() {
 	}
 }
 
-// claim makes the caller the writer, if there is something to write and nobody
-// is. It is the connection's own goroutine that calls it; others are given the
-// claim by prompt.
+// claim makes the connection's goroutine the writer, if there is work and no other
+// writer. Answerers get their claim through prompt.
 func (p *pipeline) claim() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,9 +144,8 @@ func (p *pipeline) headReadyLocked() bool {
 	return p.next != p.first && p.slots[p.first%maxInFlight].ready
 }
 
-// yield ends a claim, unless there is more to do for who has it: then it
-// returns false. With promptOnly that is what is prompt; owed says that there
-// are bytes left that could not be written.
+// yield releases the claim, or returns false if the writer has more to do. With
+// promptOnly only prompt calls count. owed means that unwritten bytes remain.
 func (p *pipeline) yield(promptOnly, owed bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -241,7 +236,7 @@ func (p *pipeline) end() {
 	signal(p.room)
 }
 
-// abandon gives up all calls. Those under way come to nothing.
+// abandon drops all calls; the results of those in progress are discarded.
 func (p *pipeline) abandon() {
 	p.mu.Lock()
 	p.overLocked()
@@ -271,7 +266,7 @@ func (p *pipeline) idle() bool {
 	return p.next == p.first
 }
 
-// signal wakes whoever waits on ch, now or the next time.
+// signal wakes the current or next receiver on ch.
 func signal(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
-// This file is what the server's poller does for a connection, and how the connection's
-// own goroutine goes on from there; see listen.Runner. The poller begins calls whose
-// frames have come whole. It leaves the rest of a frame, large frames, a full pipeline, a
-// broker that accepts no more, batches that have to be looked into, and every error.
+// This file is the poller's part of a connection, and the hand-back to the connection's
+// goroutine; see listen.Runner. The poller starts calls whose frames are complete. It
+// hands back on a partial or large frame, a full pipeline, back-pressure, a batch that
+// needs decompression, and any error.
 
-// lendable reports whether the poller may go on with what comes next.
+// lendable reports whether the socket may be lent to the poller.
 func (c *conn) lendable() bool {
 	return !c.session.login.bare && c.session.run.MayLend() && c.in.Buffered() == 0 && len(c.left) == 0
 }
@@ -54,8 +54,8 @@ func (s *Server) reader(src io.Reader) *bufio.Reader {
 	return bufio.NewReaderSize(src, readBuffer)
 }
 
-// take makes calls of what the poller has read, and returns how much that was; see
-// listen.Runner.
+// take starts calls from the bytes that the poller read and returns how many it
+// consumed; see listen.Runner.
 func (c *conn) take(b []byte, alone bool) (n int, more bool) {
 	c.heard = true
 	if alone && c.pipe.idle() && c.produces(b) {
@@ -74,7 +74,7 @@ func (c *conn) take(b []byte, alone bool) (n int, more bool) {
 	return n, more
 }
 
-// produces reports whether a frame that is handled at once begins b.
+// produces reports whether b starts with a request that is handled atOnce.
 func (c *conn) produces(b []byte) bool {
 	key, _, ok := wire.Peek(b[min(len(b), wire.LengthSize):])
 	row := c.session.server.table.lookup(key)
@@ -93,7 +93,7 @@ func (c *conn) cut(b []byte) *wire.Frame {
 	}
 	n, err := wire.FrameLength(head, min(maxLent, c.session.server.table.maxFrameOf(b)))
 	if err != nil || n > len(b) || !c.pipe.fits(n) {
-		return nil // or the reader finds the same
+		return nil // the connection's goroutine will parse it again
 	}
 	f := wire.NewFrame(n)
 	copy(f.B, b)

@@ -16,15 +16,14 @@ import (
 
 // Produce, key 0, versions 3-13.
 //
-// Appends one record batch to each partition named, and answers for each when
-// it is committed: synced here and by a majority. acks=1 is answered like
-// acks=all, since offset and sequence verdict are known only then; acks=0 is
-// not answered, and an error then ends the connection, which is how Kafka tells
-// such a producer to look around. Requests of one connection are under way
-// together and are appended in their order.
+// Appends one record batch to each partition and answers when it is committed: synced
+// locally and on a majority. acks=1 behaves like acks=all, since the offset and the
+// sequence check are known only then. acks=0 gets no response; an error closes the
+// connection, which is how Kafka makes such a producer refresh its metadata. A
+// connection's requests are pipelined and appended in order.
 //
-// A batch is checked by its header alone; what is inside is looked at only
-// where a rule of the topic needs it (docs/adr, "decompression").
+// A batch is validated by its header and checksum; its records are parsed only if a
+// topic setting requires it (ADR 3).
 //
 // Versions 0-2, which carry message formats from before Kafka 0.11, end the
 // connection. They are advertised all the same: librdkafka before 2.11 takes
@@ -35,8 +34,8 @@ import (
 // Known gaps: the request's timeout is not obeyed: an answer comes when the
 // outcome is known, which without a majority may be never.
 
-// produceCall is one Produce request while it is under way. It is pooled, with
-// all that hangs on it: the steady path allocates nothing here.
+// produceCall is a Produce request in progress. It is pooled with its parts, so the
+// steady state does not allocate.
 type produceCall struct {
 	*call
 	req   wire.ProduceRequest
@@ -45,7 +44,7 @@ type produceCall struct {
 	began time.Duration  // on the monotonic clock
 	// pending counts the batches without a verdict, and one for the handler.
 	pending atomic.Int32
-	quiet   bool        // the broker is to be helped
+	quiet   bool        // the reader will call Help
 	kept    atomic.Bool // the request's bytes may be written after its answer
 
 	// The methods below, bound once.
@@ -115,8 +114,8 @@ func produce(c *call) {
 	}
 }
 
-// helps reports whether the reader may as well help the broker: the client waits for
-// this one batch.
+// helps reports whether the reader should step the broker's loop: the client is waiting
+// for this one batch.
 func (p *produceCall) helps() bool {
 	return p.run.MayHelp(len(p.frame.B)) && p.req.Count() == 1 && p.pipe.only()
 }
@@ -240,8 +239,7 @@ func (part *producePart) done(a *broker.Append) {
 	part.owner.settled()
 }
 
-// producedCode is codeOf for batches: a producer that its coordinator has fenced
-// hears so in the words of the log.
+// producedCode is codeOf for batches: a fenced producer gets INVALID_PRODUCER_EPOCH.
 func producedCode(err error) int16 {
 	if errors.Is(err, txn.ErrFenced) {
 		return errInvalidProducerEpoch
@@ -292,8 +290,7 @@ func (p *produceCall) answer(c *call, out *wire.Output) bool {
 	return true
 }
 
-// unheard returns an error if anything went wrong with a request that wants no
-// answer.
+// unheard returns the first error of an acks=0 request.
 func (p *produceCall) unheard() error {
 	for _, part := range p.parts[:p.used] {
 		if part.code != errNone {

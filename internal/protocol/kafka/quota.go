@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Quotas limit what clients use: bytes that they produce and fetch, and the time that the
-// server spends on their requests. Who has used more than a second's worth is answered at
-// once, is told how long to wait (throttle_time_ms), and is not read from for as long.
+// Quotas limit a client's produced bytes, fetched bytes and request time. A client that
+// exceeds one second's allowance is answered at once with throttle_time_ms, and is not
+// read for that long.
 
 // meters count what clients have used. All methods may be called from any goroutine.
 type meters struct {
@@ -20,13 +20,13 @@ type meters struct {
 	all map[meterKey]*meter
 }
 
-// meterKey names who shares a limit: clients of a user, clients of a name, or both.
+// meterKey identifies the clients that share a limit: by user, by client id, or both.
 type meterKey struct{ limit, user, client string }
 
-// meter is a bucket that leaks: it holds what was used and is not yet allowed again.
+// meter is a leaky bucket.
 type meter struct {
 	level float64
-	at    time.Duration // when it held so much
+	at    time.Duration // when level was last updated
 }
 
 // use notes that n more were used of a limit of rate a second, and returns how long the
@@ -37,7 +37,7 @@ func (m *meters) use(key meterKey, rate, n float64, now time.Duration) time.Dura
 	x := m.all[key]
 	if x == nil {
 		if len(m.all) >= maxMeters {
-			clear(m.all) // everybody may use another second's worth
+			clear(m.all) // every client gets a new allowance
 		}
 		if m.all == nil {
 			m.all = map[meterKey]*meter{}
@@ -75,7 +75,7 @@ func quotaFor(s *access.Snapshot, limit, user, client string) (rate float64, key
 	if client == "" {
 		clients = clients[1:]
 	}
-	if user != "" { // quotas of users are for those who have logged in
+	if user != "" { // user quotas apply only to authenticated clients
 		for _, u := range users {
 			for _, c := range clients {
 				if rate, key, ok = try(meterKey{limit, user, client}, named(access.QuotaClient, c), named(access.QuotaUser, u)); ok {
@@ -114,7 +114,7 @@ func (c *call) spend(limit string, n float64) int32 {
 	return int32(wait.Milliseconds())
 }
 
-// mute is until when a client is not read from, by the clock's Mono.
+// mute is the monotonic time until which a client is not read.
 type mute struct{ atomic.Int64 }
 
 // mutedFor returns for how long the client is still not to be read from.

@@ -9,13 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// arrivals says up to which number the dead letters of each lease set have come
-// to a partition.
+// arrivals maps each source lease set to the number of its last dead letter that
+// reached a partition.
 type arrivals map[record.PartitionID]uint64
 
-// Arrived notes that a dead letter of a lease set comes to a partition, which
-// need not have one itself, and reports whether it is the first time. The letters
-// of one set come in the order of their numbers.
+// Arrived records a dead letter's arrival at a partition, which need not have a lease
+// set, and reports whether it is new. A set's dead letters arrive in order of their
+// numbers.
 func (s *State) Arrived(to, from record.PartitionID, number uint64) bool {
 	set := s.sets[to]
 	a := s.arrivalsOf(to)
@@ -54,8 +54,8 @@ func (s *State) forgetLog(id record.PartitionID) {
 	}
 }
 
-// forgetOldest makes room: nobody says when a source is gone for good, but ids
-// only grow, so the lowest are those of the oldest queues.
+// forgetOldest drops the older half of the sources. Their deletion is never announced,
+// but the lowest ids belong to the oldest queues.
 func (a arrivals) forgetOldest() {
 	ids := slices.Sorted(maps.Keys(a))
 	for _, id := range ids[:len(ids)/2] {

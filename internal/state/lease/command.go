@@ -15,26 +15,25 @@ type Command interface {
 	AppendTo(dst []byte) []byte
 }
 
-// Report is what the leader has to say of the shard's sets since the last one.
+// Report holds the leader's changes to the shard's sets since the previous one.
 type Report struct{ Changes []Change }
 
 // Change is a Report's part about one set.
 type Change struct {
 	Partition record.PartitionID
-	// Bytes is the size of the bodies of what Settled and Died name.
+	// Bytes is the total body size of Settled and Died.
 	Bytes int64
 	// Settled records are done with, or were never records for a consumer.
 	Settled []Range
-	// Returned were given back, counted: each has one more attempt, and is then
-	// given again, later, or dies, as the settings say.
+	// Returned are counted returns. Each adds an attempt; the settings decide whether
+	// the record is redelivered, delayed or dead-lettered.
 	Returned []Return
 	// Died are to be dead-lettered, or settled if there is no target.
 	Died []Death
 	// Marks raise how far deliveries may go. One that follows directly on a higher one of
 	// its level lowers it: deliveries have ended there.
 	Marks []Mark
-	// Loans are what becomes of loans, in order, and Term that of the leader who
-	// says so.
+	// Loans are the loan changes, in order; Term is the reporting leader's.
 	Loans []LoanChange
 	Term  record.Term
 
@@ -63,8 +62,8 @@ type Open struct {
 	Settings  *Settings
 }
 
-// LoanChange says what becomes of the loan of a record. But for Lend it names the
-// loan by Term and Counter, and does nothing if the record has another.
+// LoanChange changes a record's loan. Except for Lend, it identifies the loan by Term
+// and Counter, and is ignored if that loan is no longer current.
 type LoanChange struct {
 	What    LoanOp
 	Offset  record.Offset
@@ -72,9 +71,9 @@ type LoanChange struct {
 	Counter uint64
 	// Verdict is that of Settle.
 	Verdict Verdict
-	// New is the number of the loan that Lend and Claim make, Owner whose it is,
-	// and For for how many ms it is given, negative until it is claimed; Extend
-	// says so anew, from now on, and 0 gives the record back.
+	// New, Owner and For are the number, owner and duration in ms (negative: until
+	// claimed) of the loan that Lend or Claim creates. For Extend, For is the new
+	// remaining time, and 0 releases the record.
 	New   uint64
 	Owner string
 	For   int64
@@ -82,8 +81,7 @@ type LoanChange struct {
 	Level uint8
 	Group uint64
 	Size  int32
-	// Idle is for how many ms the owner is taken to have had a claimed record, and
-	// Attempts what becomes of the count of its returns.
+	// For Claim: the initial idle time in ms, and the new return count.
 	Idle     int64
 	Attempts int32
 }
@@ -101,8 +99,7 @@ const (
 	loanOps
 )
 
-// What becomes of the count of returns when a record is claimed, if not set to a
-// number.
+// Special values of LoanChange.Attempts.
 const (
 	CountUp   int32 = -1
 	CountKeep int32 = -2
@@ -137,7 +134,7 @@ func (c *Report) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// lends reports whether anything is said of loans.
+// lends reports whether the report has loan changes.
 func (c *Report) lends() bool {
 	return slices.ContainsFunc(c.Changes, func(x Change) bool { return len(x.Loans) > 0 })
 }
@@ -225,7 +222,7 @@ func (r *reader) settings() *Settings {
 	return s
 }
 
-// step reads an offset that is told as a distance.
+// step reads a delta-encoded offset.
 func (r *reader) step(at *record.Offset) record.Offset {
 	o := *at + record.Offset(r.Varint(-int64(*at), math.MaxInt64-int64(*at)))
 	*at = o

@@ -5,23 +5,23 @@ import (
 	"slices"
 )
 
-// Consumer is somebody who takes records from one dispatcher. The caller fills the
-// exported fields before Dispatcher.Add and does not change them afterwards.
+// Consumer receives records from one dispatcher. The caller sets the exported fields
+// before Dispatcher.Add and must not change them afterwards.
 type Consumer struct {
 	Holder *Holder
-	// Exclusive consumers are alone.
+	// Exclusive forbids other consumers.
 	Exclusive bool
-	// NoAck settles what is given at once.
+	// NoAck settles records on delivery.
 	NoAck bool
 	// Priority: a higher one is served first.
 	Priority int32
-	// User is the caller's.
+	// User is opaque data for the caller.
 	User any
 
 	credit    int64
 	unlimited bool
 	class     *class // nil if it is not at the dispatcher
-	waiting   bool   // it stands in its class's line
+	waiting   bool   // it is in its class's round-robin list
 	prev      *Consumer
 	next      *Consumer
 }
@@ -34,9 +34,9 @@ func (c *Consumer) Credit() int64 {
 	return c.credit
 }
 
-// Holder is who leases belong to: one session at one dispatcher.
+// Holder owns leases: one session at one dispatcher.
 type Holder struct {
-	// User is the caller's.
+	// User is opaque data for the caller.
 	User any
 
 	first     int32 // the newest lease plus 1, 0 if none
@@ -47,8 +47,7 @@ type Holder struct {
 // Leases returns how many leases it has.
 func (h *Holder) Leases() int { return h.leases }
 
-// class is the consumers of one priority. Those with credit stand in line: who
-// has been served goes to its end.
+// class is the consumers of one priority. Those with credit are served round-robin.
 type class struct {
 	priority    int32
 	first, last *Consumer
@@ -82,14 +81,14 @@ func (c *class) remove(x *Consumer) {
 	x.prev, x.next, x.waiting = nil, nil, false
 }
 
-// consumers is who takes records from a dispatcher.
+// consumers is a dispatcher's set of consumers.
 type consumers struct {
 	all     []*Consumer // in the order they came
 	classes []*class    // the highest priority first
-	// single lets only the first of them have records.
+	// single enables single active consumer: only the first is served.
 	single bool
-	// receives stands in line for everybody who waits for records without being a
-	// consumer; its credit is how many they are.
+	// receives is a pseudo-consumer for all waiting Receives; its credit is their
+	// number.
 	receives Consumer
 }
 
@@ -133,7 +132,7 @@ func (c *consumers) remove(x *Consumer) {
 	c.queue(&c.receives)
 }
 
-// wait lets so many wait who are no consumers.
+// wait sets the number of waiting Receives.
 func (c *consumers) wait(n int) {
 	x := &c.receives
 	if x.class == nil {
@@ -165,7 +164,7 @@ func (c *consumers) queue(x *Consumer) {
 	}
 }
 
-// first returns who alone has records if only one may.
+// first returns the single active consumer.
 func (c *consumers) first() *Consumer {
 	if len(c.all) == 0 {
 		return &c.receives
@@ -173,7 +172,7 @@ func (c *consumers) first() *Consumer {
 	return c.all[0]
 }
 
-// pick returns who is to be served next, nil if nobody is.
+// pick returns the next consumer to serve, or nil.
 func (c *consumers) pick() *Consumer {
 	for _, k := range c.classes {
 		if k.first != nil {

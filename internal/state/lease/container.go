@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// A chunk is chunkSize consecutive offsets: what one page tells of.
+// A chunk is chunkSize consecutive offsets, stored in one page.
 const (
 	chunkBits = 13
 	chunkSize = 1 << chunkBits
@@ -75,23 +75,22 @@ func (s *spans) remove(lo, hi uint16) (gone int64) {
 	return gone
 }
 
-// touch says how often an unsettled record of a chunk was given back.
+// touch is the return count of an unsettled record in a chunk.
 type touch struct {
 	at       uint16
 	attempts uint16
 }
 
-// container is what is known of a chunk that is not all settled or all new: the
-// offsets that are settled; those that are held, which means neither settled nor
-// to be given (they wait for their time or their dead-letter target); and the
-// records that were given back.
+// container is the state of a chunk that is neither all settled nor all new: settled
+// offsets, held offsets (unsettled but not deliverable, such as delayed or dying
+// records), and return counts.
 type container struct {
 	settled, held offsets
 	touched       []touch
 	cut           uint32 // since which it is marked as changed
 }
 
-// empty reports whether there is nothing to tell.
+// empty reports whether the container holds no state.
 func (c *container) empty() bool {
 	return c.settled.empty() && c.held.empty() && len(c.touched) == 0
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Discard settles those of the records that are ready, wherever they stand, and
-// returns how many that were. What somebody has, or is about to have, stays.
+// Discard settles the listed records that are ready, at any position, and returns their
+// number. Records that are leased, or about to be, are skipped.
 func (d *Dispatcher) Discard(list []Found) (n int64) {
 	taken := slices.AppendSeq(d.leases.sorted(), maps.Keys(d.away))
 	slices.Sort(taken)

@@ -2,14 +2,14 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// fair is what a dispatcher knows of the tenants of a Fair set: the keys of its records.
-// While a tenant is busy, its records are put aside and others are given first. That is
-// bounded: for each record that is given so many more are looked at.
+// fair is the dispatcher's state for a Fair set, whose tenants are the record keys. A
+// busy tenant's records are put aside in favour of others. The scan is bounded: each
+// delivery allows looksPerRecord more to be skipped.
 type fair struct {
-	// of says whose the records are that are out, out how many each tenant has.
+	// of maps in-flight records to tenants; out counts them per tenant.
 	of  map[record.Offset]uint64
 	out map[uint64]int
-	// aside are the tenants who have records there, few; put counts these.
+	// aside lists the few tenants with skipped records; put counts those records.
 	aside []*aside
 	put   int
 	// looks is how many records may be put aside before one is given.
@@ -22,7 +22,7 @@ type aside struct {
 	records backHeap
 }
 
-// busy reports whether a tenant has a large part of what is out.
+// busy reports whether a tenant has a large share of the records in flight.
 func (d *Dispatcher) busy(tenant uint64) bool {
 	n := int64(d.fair.out[tenant])
 	return n >= busyLeast && n*busyPart > d.Leased()
@@ -47,8 +47,8 @@ func (d *Dispatcher) putAside(w Want, f Found) bool {
 	return true
 }
 
-// first returns what was put aside and is to be given next: that of tenants who are not
-// busy any more or, with all set, whatever came first.
+// first returns the oldest skipped record of a tenant that is no longer busy or, if all
+// is set, of any tenant.
 func (d *Dispatcher) first(all bool) (w Want, ok bool) {
 	x := &d.fair
 	for i := 0; i < len(x.aside); i++ {
@@ -85,7 +85,7 @@ func (d *Dispatcher) dropAside(w Want) bool {
 	return false
 }
 
-// fairOut notes that a tenant has a record, fairGone that nobody has it any more.
+// fairOut counts a tenant's record as in flight; fairGone undoes that.
 func (d *Dispatcher) fairOut(tenant uint64, o record.Offset) {
 	x := &d.fair
 	if x.of == nil {

@@ -5,33 +5,30 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// groups is what a dispatcher knows of message groups, if the set has them. A group is
-// known while one of its records is out, or waits for another. Records that have
-// no group, and all of a set without groups, are never seen here.
+// groups is the dispatcher's state of message groups. A group is tracked while it has a
+// record in flight or parked. Records without a group never appear here.
 type groups struct {
 	all map[uint64]*group
-	// of says of which group a record is that is out, next the same of those that
-	// are ready.
+	// of maps in-flight records to their groups; next does the same for ready ones.
 	of, next map[record.Offset]uint64
 	// parked is how many records wait in all groups together.
 	parked int
 
-	// receive is the number of the receive under way, 0 if there is none: of a
-	// group it may have several. same is the group that it had the last from.
+	// receive numbers the current Receive (0: none), which may take several records of a
+	// group. same is the group of its last record.
 	receive, received, same uint64
 }
 
 // group is the records of one key.
 type group struct {
 	key uint64
-	// out is how many of them somebody has, or are held until later.
+	// out counts its records that are in flight or held.
 	out int
-	// parked are those that wait for that, the first one on top.
+	// parked are the records blocked by those, lowest offset first.
 	parked backHeap
-	// ready says that the first of those that waited is to be given next: it
-	// stands with those that were given back.
+	// ready is set once the first parked record has moved to the requeue heap.
 	ready bool
-	// receive is who has what is out, if it was a receive.
+	// receive is the number of the Receive that took the in-flight records, if any.
 	receive uint64
 }
 
@@ -48,8 +45,8 @@ func (x *groups) group(key uint64) *group {
 	return g
 }
 
-// Receive lets what is given from now on, until EndReceive, belong to one owner,
-// who may have several records of a group.
+// Receive assigns all deliveries until EndReceive to one owner, which may get several
+// records of a group.
 func (d *Dispatcher) Receive() {
 	d.groups.received++
 	d.groups.receive = d.groups.received
@@ -58,9 +55,9 @@ func (d *Dispatcher) Receive() {
 // EndReceive ends what Receive began.
 func (d *Dispatcher) EndReceive() { d.groups.receive, d.groups.same = 0, 0 }
 
-// Blocked reports whether a record that the dispatcher has come to must wait for others
-// of its group, or in a Fair set for those of other keys; the dispatcher then looks on
-// behind it. It is asked before the record is given or dies.
+// Blocked reports whether a record must wait for others of its group or, in a Fair set,
+// for other keys. The dispatcher then scans past it. Call it before the record is
+// delivered or dies.
 func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	switch {
 	case w.Exact:
@@ -71,7 +68,7 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 		return false
 	}
 	l := &d.levels[w.Level]
-	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it comes first all the same
+	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it still blocks its group
 		l.cursor = f.Offset + 1
 		if _, known := d.groups.of[f.Offset]; !known {
 			d.groupOut(f.Group, f.Offset)
@@ -96,7 +93,7 @@ func (d *Dispatcher) park(g *group, x backItem) {
 	d.groups.parked++
 }
 
-// groupOut notes that somebody has a record.
+// groupOut counts a record as in flight for its group.
 func (d *Dispatcher) groupOut(key uint64, o record.Offset) {
 	if key != 0 && d.set.settings.Fair {
 		d.fairOut(key, o)
@@ -113,8 +110,7 @@ func (d *Dispatcher) groupOut(key uint64, o record.Offset) {
 	}
 }
 
-// Gone tells that nobody will have a record any more: the next one of its group
-// can be given.
+// Gone reports that a record will not be delivered again, which unblocks its group.
 func (d *Dispatcher) Gone(o record.Offset) {
 	d.fairGone(o)
 	if key, ok := d.groups.of[o]; ok {
@@ -125,8 +121,8 @@ func (d *Dispatcher) Gone(o record.Offset) {
 	}
 }
 
-// groupBack takes a record back that was out, and reports whether it was. The dispatcher
-// has passed it, or will meet it.
+// groupBack requeues a group's in-flight record and reports whether it was one. passed
+// means that the cursor is already beyond it.
 func (d *Dispatcher) groupBack(o record.Offset, fresh, passed bool) bool {
 	d.fairGone(o)
 	key, ok := d.groups.of[o]
@@ -221,8 +217,7 @@ func (d *Dispatcher) purgeGroups() {
 	clear(d.groups.next)
 }
 
-// Sweep looks for records that were settled otherwise: by retention, or because
-// somebody deleted them.
+// Sweep releases the groups of records that were settled by retention or deletion.
 func (d *Dispatcher) Sweep() {
 	for o := range d.groups.of {
 		if d.set.Settled(o) {

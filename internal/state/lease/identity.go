@@ -2,8 +2,8 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// ID names one lease of one record, so that a late settle never settles somebody
-// else's. It is opaque to protocols, which may keep it for as long as they like.
+// ID identifies one lease of one record, so that a late settlement never affects a
+// newer lease. It is opaque to protocols, which may keep it indefinitely.
 type ID struct {
 	Partition record.PartitionID
 	Offset    record.Offset

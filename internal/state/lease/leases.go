@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// lease is one record in somebody's hands. Leases lie in a table whose places
-// are used again; the number tells an old id from the present one.
+// lease is one record held by a session. Table slots are reused; number distinguishes a
+// stale id from the current one.
 type lease struct {
 	offset     record.Offset
 	holder     *Holder // nil: the place is free

@@ -7,8 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// appendLoans writes what becomes of loans. An offset is told as the distance from
-// the one before.
+// appendLoans encodes the loan changes, with delta-encoded offsets.
 func (c *Change) appendLoans(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, c.Term)
 	dst = codec.AppendUvarint(dst, uint(len(c.Loans)))
@@ -103,7 +102,7 @@ func (p *loanPage) encode(dst []byte) []byte {
 // The bits that end a loan on a page.
 const (
 	loanOver    = 1 << iota
-	loanEarlier // it was lent before: when first follows
+	loanEarlier // it was lent before, and First follows
 	loanFlags   = 1<<iota - 1
 )
 

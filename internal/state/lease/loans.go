@@ -13,23 +13,22 @@ import (
 // Never is the deadline of a loan that does not end by time.
 const Never = record.LogTime(1<<63 - 1)
 
-// Loan is a lease that the log knows of: it was given for a time, or until
-// somebody claims it, and belongs to no session. It outlives the leadership that
-// gave it.
+// Loan is a logged lease without a session. It lasts for a set time or until it is
+// claimed, and survives leader changes.
 type Loan struct {
 	ID
-	// Owner is who has it, as the owner was named.
+	// Owner is the receiver's name.
 	Owner string
 	Level uint8
 	// Group is that of the record, 0 if it has none.
 	Group uint64
 	// Size is that of the record's body, in bytes.
 	Size int32
-	// Since is when it was given, Until when it ends: Never if only a claim can. First is
-	// when the record was lent first, as far as loans tell that have ended by time.
+	// Since and Until are its start and deadline (Never if it does not expire). First is
+	// the time of the record's first loan, carried across expired ones.
 	Since, Until, First record.LogTime
-	// Over says that its time has passed. The record can be given again, and was
-	// not yet: until then a verdict is honoured.
+	// Over is set once it has expired. A verdict is still honoured until the record is
+	// redelivered.
 	Over bool
 }
 
@@ -234,7 +233,7 @@ func (c *LoanChange) loan(now record.LogTime, term record.Term) Loan {
 	}
 }
 
-// until returns when a loan ends that is given for so many ms, negative for ever.
+// until returns the deadline for a duration in ms; negative means Never.
 func until(now record.LogTime, ms int64) record.LogTime {
 	if ms < 0 {
 		return Never
@@ -298,15 +297,15 @@ func (s *State) claim(now record.LogTime, term record.Term, set *Set, l Loan, c 
 	}
 }
 
-// loanEnd is when a loan may end: it does if that is still so.
+// loanEnd is an entry in the deadline heap, possibly stale.
 type loanEnd struct {
 	at     record.LogTime
 	set    record.PartitionID
 	offset record.Offset
 }
 
-// watchLoan sees to it that a loan ends by time. What is noted of loans that have
-// ended otherwise, or were extended, goes when it makes up more than half.
+// watchLoan adds a loan's deadline to the heap. Stale entries are purged whenever the
+// heap has doubled.
 func (s *State) watchLoan(set *Set, l *Loan) {
 	if l.Until == Never || l.Over {
 		return
@@ -348,8 +347,8 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return s.ends[0].at, true
 }
 
-// Tick ends the loans whose time has passed, at most so many; NextDeadline stays
-// in the past while there are more. Each counts as a return.
+// Tick expires up to endsPerTick loans, each as a counted return. NextDeadline stays in
+// the past while more are due.
 func (s *State) Tick(now record.LogTime, fx *Effects) {
 	for range endsPerTick {
 		if len(s.ends) == 0 || s.ends[0].at > now {

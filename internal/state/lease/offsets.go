@@ -111,7 +111,7 @@ type bitmap struct {
 	size, spans int
 }
 
-// from is that of offsets, but for what lies before o.
+// from is offsets.from, except that the span never starts before o.
 func (b *bitmap) from(o uint16) (x span, ok bool) {
 	lo, ok := b.next(o, 0)
 	if !ok {

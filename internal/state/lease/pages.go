@@ -26,7 +26,7 @@ const (
 	pageRoot     = 's' // a set without what follows
 	pageChunk    = 'c' // what is settled, held and given back of chunkSize offsets
 	pageTTLs     = 't' // up to ttlsPerPage changes of the time to live
-	pageArrivals = 'm' // what has come to a partition without a set
+	pageArrivals = 'm' // dead-letter arrivals at a partition without a set
 	pageDying    = 'd' // up to deadPerPage records that wait for their dead-letter target
 	pageLoans    = 'l' // the loans of loansPerPage offsets
 )
@@ -68,7 +68,7 @@ func (s *State) chunk(set *Set, k uint64) *container {
 	return c
 }
 
-// dropEmpty drops a container that was made changeable and tells nothing.
+// dropEmpty deletes an empty container, which must have been touched.
 func (s *State) dropEmpty(set *Set, k uint64) {
 	if set.chunks[k].empty() {
 		delete(set.chunks, k)
@@ -79,8 +79,8 @@ func (s *State) touchDying(set *Set, number uint64) {
 	s.pages.Touch(pageKey{pageDying, set.id, number / deadPerPage})
 }
 
-// Durable tells that the latest cut is durable: some of what it holds leaves
-// memory.
+// Durable reports that the latest cut is durable, so that its full TTL pages can be
+// evicted.
 func (s *State) Durable() { s.shedTTLs() }
 
 // Freeze makes the present state the cut of a checkpoint.

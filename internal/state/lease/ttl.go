@@ -10,11 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ttls says how long records may wait. A record keeps what held when it was
-// appended: the smaller of its own time and the queue's. Neighbours mostly have
-// the same, so what is kept are the places where it changes, numbered as they
-// come, in pages of ttlsPerPage. Pages that are full leave memory with a checkpoint
-// that has them.
+// ttls holds the records' TTLs. Each record keeps the smaller of its own and the
+// queue's TTL at the time of its append. Only the offsets at which that changes are
+// stored, numbered in order, in pages of ttlsPerPage. Full pages are evicted once
+// checkpointed.
 type ttls struct {
 	pages  []ttlPage // without gaps
 	latest int64     // the last change's
@@ -53,7 +52,7 @@ func (t *ttls) any() bool {
 	return len(c) != 1 || c[0].ttl >= 0
 }
 
-// noteTTL takes down how long the records from offset from on may wait.
+// noteTTL records the TTL that applies from offset from on.
 func (s *State) noteTTL(set *Set, from record.Offset, ttl int64) {
 	t := &set.ttls
 	n := len(t.pages)
