@@ -14,36 +14,35 @@ import (
 
 // The components of parameters that federation reads.
 const (
-	// Upstream is that of other servers.
+	// Upstream is the component for upstream servers.
 	Upstream = "federation-upstream"
-	// UpstreamSet is that of lists of them, each with what is otherwise for this list.
+	// UpstreamSet is the component for lists of upstreams, with per-member overrides.
 	UpstreamSet = "federation-upstream-set"
 )
 
-// upstream is another server, and what a link does with it.
+// upstream is the configuration of an upstream server.
 type upstream struct {
 	vhost string        // here
 	uris  []*client.URI // one that answers is used
-	// exchange and queue are their names there, "" if they are the same as here.
+	// exchange and queue are the upstream names; "" means the local name.
 	exchange, queue string
 	tag             string // of the consumer of a queue
 	prefetch        uint16
 	delay           time.Duration // after a failure
 	ack             link.AckMode
-	hops            int64 // over how many servers a message may come
-	trust           bool  // the user that a message names, or else it names none
+	hops            int64 // max-hops
+	trust           bool  // keep messages' user-id instead of removing it
 	cleanup         string
 
-	// Of the queue that an exchange has there: 0 and "" say nothing.
+	// Arguments of an exchange's upstream queue; zero values are omitted.
 	expires, ttl int64 // ms
 	queueType    string
 }
 
-// never is the cleanup that leaves an exchange's queue at the upstream when its link is
-// no longer wanted.
+// never is the cleanup mode that keeps the upstream queue when its link is removed.
 const never = "never"
 
-// settings are all that can be said, RabbitMQ's of all versions.
+// settings lists the fields of all RabbitMQ versions.
 var settings = link.Settings[upstream]{
 	"uri":             func(u *upstream, v any) error { return link.URIs(&u.uris, v, u.vhost) },
 	"exchange":        func(u *upstream, v any) error { return link.Text(&u.exchange, v) },
@@ -80,13 +79,13 @@ func parse(vhost, name string, fields link.Fields) (*upstream, error) {
 		vhost: vhost, tag: "federation-link-" + name, prefetch: link.DefaultPrefetch, delay: link.DefaultDelay, ack: link.OnConfirm, hops: 1,
 	}
 	errs := settings.Apply(u, fields, name)
-	u.delay = max(u.delay, minDelay) // for a link 0 would be never
+	u.delay = max(u.delay, minDelay) // 0 would disable reconnecting
 	return u, errors.Join(append(errs, fields.Missing("uri", name))...)
 }
 
-// Check judges the value of a parameter, and returns the vhosts of this server that it
-// connects to: who sets it must be let into them. Errors are in RabbitMQ's words, a
-// line each, and hold nothing secret.
+// Check validates a parameter's value and returns the local vhosts that it connects to;
+// the user who sets it must have access to them. Errors use RabbitMQ's wording, one per
+// line, and contain no secrets.
 func Check(component, vhost, name string, value []byte) (vhosts []string, err error) {
 	if component == UpstreamSet {
 		_, err := members(name, value)
@@ -121,7 +120,7 @@ func members(name string, value []byte) (list []link.Fields, err error) {
 	return list, errors.Join(errs...)
 }
 
-// merge returns the fields of an upstream with those that a set's member has otherwise.
+// merge returns an upstream's fields with a set member's overrides.
 func merge(upstream, member link.Fields) link.Fields {
 	all := link.Fields{}
 	maps.Copy(all, upstream)

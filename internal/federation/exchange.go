@@ -18,13 +18,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// exchangeEnd is that of a federated exchange. At the upstream its queue is bound to an
-// exchange of its own, the relay, and that as the exchange here is. Each session makes
-// the relay anew, so that it keeps no binding which has gone meanwhile; the one before
-// goes when the new one has all that it needs.
+// exchangeEnd implements a federated exchange. Its upstream queue is bound to an
+// internal exchange, the relay, which mirrors the local bindings. Each session creates
+// a new relay, so that no stale binding survives, and deletes the old one once the new
+// one is complete.
 type exchangeEnd struct {
 	*member
-	// plain says that the upstream knows no exchanges of federation's own type.
+	// plain is set if the upstream lacks the exchange type x-federation-upstream.
 	plain bool
 
 	mirroring sync.Mutex
@@ -35,8 +35,8 @@ type exchangeEnd struct {
 type relay struct {
 	to           link.End
 	name, source string
-	reach        route.Reach // of bindings, which go to the upstream
-	info         wire.Table  // that says whose they are
+	reach        route.Reach // selects the bindings to propagate
+	info         wire.Table  // this server's entry for x-bound-from
 	bound        map[binding]struct{}
 	made         time.Time // when all of them were sent
 }
@@ -162,7 +162,7 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 	return nil
 }
 
-// mirror begins to have a relay bound as the exchange here is.
+// mirror starts mirroring the local bindings to the named relay.
 func (x *exchangeEnd) mirror(ctx context.Context, c link.End, name string) {
 	r := &relay{to: c, name: name, source: x.key.remote, reach: route.Reach{Hops: math.MaxInt64, Tenant: c.URI.Vhost}}
 	if v, ok := c.Server().Get("cluster_name"); ok {
@@ -173,12 +173,12 @@ func (x *exchangeEnd) mirror(ctx context.Context, c link.End, name string) {
 	x.mirroring.Lock()
 	x.relay = r
 	x.mirroring.Unlock()
-	x.look(ctx)
+	x.reconcile(ctx)
 }
 
-// look has the relay follow the bindings here. It waits for no answers: the upstream
-// closes the channel if it refuses one, and the next session makes what is missing.
-func (x *exchangeEnd) look(ctx context.Context) {
+// reconcile updates the relay to match the local bindings, without waiting for replies. If
+// the upstream refuses one it closes the channel, and the next session starts over.
+func (x *exchangeEnd) reconcile(ctx context.Context) {
 	x.mirroring.Lock()
 	defer x.mirroring.Unlock()
 	r := x.relay
@@ -219,13 +219,13 @@ func (x *exchangeEnd) look(ctx context.Context) {
 	r.bound = wanted
 }
 
-// boundFrom is the argument in which bindings have the servers that they came over:
-// each says how many more it may go.
+// boundFrom is the binding argument that lists the servers a binding has passed
+// through, each with its remaining hops.
 const boundFrom = "x-bound-from"
 
-// beyond returns what a binding here is at the upstream, false if it is none there. A
-// binding goes against the messages and as far as they can come: one that another
-// server has made here goes on if its hops allow it, and has not come from there.
+// beyond returns the upstream form of a local binding, or false if it is not
+// propagated. A binding from another server is propagated only if it has hops left and
+// did not come from this upstream.
 func (r *relay) beyond(b *broker.Binding, hops int64) (there binding, ok bool) {
 	arguments := wire.Table(b.Arguments)
 	before, _ := arguments.Get(boundFrom)
@@ -242,7 +242,7 @@ func (r *relay) beyond(b *broker.Binding, hops int64) (there binding, ok bool) {
 	return binding{b.Key, string(link.Through(arguments, boundFrom, info.AppendInt("hops", hops)))}, true
 }
 
-// publish publishes to the exchange here, with the key that a message has there.
+// publish publishes to the local exchange with the message's original routing key.
 func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 	name := []byte(x.key.name)
 	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}

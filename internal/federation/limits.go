@@ -5,18 +5,17 @@ import "time"
 const (
 	// minDelay is the least time between a failure and the next try.
 	minDelay = 100 * time.Millisecond
-	// tidyTime is how long an upstream may take to delete what is no longer wanted.
+	// tidyTime is the timeout for deleting a removed link's upstream queue.
 	tidyTime = 5 * time.Second
-	// checkEvery is how often the bindings at an upstream are made again: somebody may
-	// have deleted its exchange. RabbitMQ looks as often.
+	// checkEvery is how often upstream bindings are redeclared, in case the exchange was
+	// deleted. RabbitMQ uses the same interval.
 	checkEvery = 90 * time.Second
-	// minRest is how long changes are let gather at least before they are looked at
-	// again, and restShare how many times as long as looking took: however much there
-	// is, no more than this share of a core goes into it.
+	// The pause between reconciliations is at least minRest, and restShare times the
+	// duration of the last one, which bounds their CPU share.
 	minRest   = 10 * time.Millisecond
 	restShare = 20
 	// policiesAtOnce is how many queues the metadata group is asked about at a time.
 	policiesAtOnce = 256
-	// maxName is the longest name that AMQP can say, in bytes.
+	// maxName is AMQP's maximum name length, in bytes.
 	maxName = 255
 )

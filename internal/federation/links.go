@@ -16,41 +16,41 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Options say what links stand on.
+// Options holds the links' dependencies.
 type Options struct {
 	Broker *broker.Broker
 	Dialer *link.Dialer
 	Logger *slog.Logger
 }
 
-// Links are those of this node. All methods may be called from any goroutine.
+// Links runs this node's federation links. It is safe for concurrent use.
 type Links struct {
 	opts  Options
 	fleet link.Fleet[key, terms, *member]
 }
 
-// Status is what there is to say about a link.
+// Status describes a link.
 type Status struct {
 	link.Status
 	ID, Vhost string
-	// Queue says that it is a queue's, else an exchange's. Name is the name here, Remote
-	// that at the upstream.
+	// Queue is true for a queue's link, false for an exchange's. Name is the local name,
+	// Remote the upstream one.
 	Queue        bool
 	Name, Remote string
 	Upstream     string // the parameter
-	// URI is the upstream that it is connected to, or was, or will be, without secrets,
-	// and Connection that to this server.
+	// URI is the upstream's address, without secrets. Connection names the local
+	// connection.
 	URI, Connection string
-	// Tag is that of the consumer at a queue's upstream.
+	// Tag is the upstream consumer tag of a queue's link.
 	Tag string
-	// Moved is how many messages came since the link was wanted, or the server started.
+	// Moved counts messages since the link was configured or the server started.
 	Moved uint64
 }
 
 // New returns the links, none of which runs yet.
 func New(o Options) *Links { return &Links{opts: o} }
 
-// Run keeps the links that are wanted until ctx is done. It returns once all have
+// Run maintains the configured links until ctx is done, and returns once all have
 // stopped.
 func (l *Links) Run(ctx context.Context) {
 	defer l.fleet.Wait()
@@ -61,7 +61,7 @@ func (l *Links) Run(ctx context.Context) {
 		servers := upstreamsOf(parameters)
 		l.fleet.Adjust(ctx, l.wanted(ctx, servers), l.build)
 		for _, m := range l.fleet.Members() {
-			m.end.look(ctx)
+			m.end.reconcile(ctx)
 		}
 		var again <-chan time.Time
 		if len(servers) == 0 {
@@ -84,7 +84,7 @@ func (l *Links) Run(ctx context.Context) {
 	}
 }
 
-// Status returns what there is to say about the links, sorted by vhost and name.
+// Status describes all links, sorted by vhost and name.
 func (l *Links) Status() []Status {
 	var list []Status
 	for _, m := range l.fleet.Members() {
@@ -106,7 +106,7 @@ func (l *Links) Status() []Status {
 	return list
 }
 
-// Restart has the link of this id connect anew, now. It reports whether there is one.
+// Restart makes a link reconnect immediately and reports whether it exists.
 func (l *Links) Restart(vhost, id string) bool {
 	for _, m := range l.fleet.Members() {
 		if m.key.vhost == vhost && m.key.id() == id {
@@ -124,8 +124,8 @@ type servers struct {
 	sets      map[string][]link.Fields
 }
 
-// upstreamsOf returns those of the vhosts that have any. What cannot be read, because a
-// version wrote it that knew more, is left out.
+// upstreamsOf returns the upstreams by vhost. It skips unreadable parameters, such as
+// those of a newer version.
 func upstreamsOf(parameters []broker.Parameter) map[string]*servers {
 	all := map[string]*servers{}
 	for _, p := range parameters {

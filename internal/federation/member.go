@@ -16,8 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// key says what a link is about. One that is about something else leaves nothing to
-// the next.
+// key identifies a link. A link with a different key inherits no upstream state.
 type key struct {
 	vhost string
 	// exchange is 0 for the link of a queue, and queue nil for that of an exchange.
@@ -29,25 +28,25 @@ type key struct {
 	// place says which server the upstream is, and how an exchange's queue is declared
 	// there.
 	place string
-	// cluster is what this one is called: at the upstream an exchange's queue has its
-	// name, and messages that have come from here tell it.
+	// cluster is the local cluster name, used in upstream queue names and for loop
+	// detection.
 	cluster string
 }
 
-// terms are how a link goes about it. With others it is another one, which goes on with
-// what waits at the upstream.
+// terms are a link's settings. Changing them restarts the link but keeps its upstream
+// backlog.
 type terms struct {
 	fields string // of the upstream, as JSON
 	policy string // its name
 }
 
-// end is what differs between exchanges and queues.
+// end is the part of a link that differs between exchanges and queues.
 type end interface {
-	// prepare declares what a session needs at the upstream, has it delivered, and says
-	// how that is published here.
+	// prepare declares upstream resources, starts consuming, and returns the local
+	// publisher.
 	prepare(context.Context, *link.Session) (link.Publisher, error)
-	// look follows what has changed here.
-	look(context.Context)
+	// reconcile propagates local changes to the upstream.
+	reconcile(context.Context)
 	// tidy deletes what was declared at the upstream.
 	tidy(context.Context)
 }
@@ -60,16 +59,16 @@ type member struct {
 	key   key
 	terms terms
 	up    *upstream
-	wrong error         // with the fields, which a version wrote that knew more
+	wrong error         // from parsing the fields, if a newer version wrote them
 	moved atomic.Uint64 // messages
 	end   end
 
 	mu    sync.Mutex
-	uri   string // of the upstream that it is connected to, or was, or will be
+	uri   string // of the current, last or next upstream
 	local string // the connection to this server, as it is shown
 }
 
-// Run fetches messages until the link is no longer wanted.
+// Run fetches messages until the link is stopped.
 func (m *member) Run() {
 	if m.wrong != nil {
 		m.Report(link.Terminated, m.wrong.Error())
@@ -81,10 +80,10 @@ func (m *member) Run() {
 	}
 }
 
-// errAgain is returned by a session that will be another one if it is begun anew.
+// errAgain asks for an immediate retry with a plain fanout relay.
 var errAgain = errors.New("the upstream takes no exchanges of federation's own type")
 
-// once returns why a session has ended.
+// once runs a session and returns why it ended.
 func (m *member) once(ctx context.Context) error {
 	err := m.session(ctx)
 	if errors.Is(err, errAgain) {
@@ -123,15 +122,15 @@ func (m *member) connection() string {
 	return fmt.Sprintf("Federation link (upstream: %s, policy: %s)", m.key.upstream, m.terms.policy)
 }
 
-// id names the link for people who have it restarted.
+// id identifies the link in the management API.
 func (k key) id() string {
 	h := fnv.New32a()
 	fmt.Fprintf(h, "%q", []any{k.vhost, k.queue != nil, k.name, k.remote, k.upstream})
 	return fmt.Sprintf("%08x", h.Sum32())
 }
 
-// publisher returns one that publishes every delivery with its properties changed: to
-// an exchange, or with a key, as to says. What to returns false for goes to nobody.
+// publisher returns a Publisher that lets to set each message's exchange, key and
+// properties. If to returns false, an unroutable empty message is published instead.
 func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
 	frameMax := s.Dest.FrameMax()
 	return func(b []byte, d *wire.BasicDeliver, c client.Content) ([]byte, error) {

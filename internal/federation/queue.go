@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// queueEnd is that of a federated queue.
+// queueEnd implements a federated queue.
 type queueEnd struct{ *member }
 
 func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher, error) {
@@ -29,7 +29,7 @@ func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher
 	name := []byte(q.key.name)
 	from := wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("queue", q.key.name)
 	return q.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
-		// Else a queue that is deleted would swallow what is on its way.
+		// Without mandatory, messages to a deleted queue would be dropped silently.
 		to.Mandatory, to.RoutingKey = true, name
 		note(p, from, d)
 		return true
@@ -45,8 +45,8 @@ func (q *queueEnd) declare(c link.End) error {
 	return err
 }
 
-// follow consumes while consumers here find their queue empty, behind those that the
-// upstream has.
+// follow consumes from the upstream, at a lower priority than its own consumers, while
+// local consumers have unused credit.
 func (q *queueEnd) follow(ctx context.Context, c link.End) {
 	tag, consumes := []byte(q.up.tag), false
 	for {
@@ -69,11 +69,11 @@ func (q *queueEnd) follow(ctx context.Context, c link.End) {
 	}
 }
 
-func (q *queueEnd) look(context.Context) {}
-func (q *queueEnd) tidy(context.Context) {}
+func (q *queueEnd) reconcile(context.Context) {}
+func (q *queueEnd) tidy(context.Context)      {}
 
-// note writes into a message where it came from, and the first time how it got into
-// its queue.
+// note records the upstream in a message's headers and, on the first hop, its original
+// exchange and routing key.
 func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
 	visits := int64(1)
 	before, federated := p.Headers.Get(route.ReceivedFrom)

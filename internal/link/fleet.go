@@ -6,31 +6,29 @@ import (
 	"sync"
 )
 
-// Member is what a fleet has for one thing that is wanted.
+// Member is one link in a fleet.
 type Member interface {
 	// Run returns once it is done, or its runner is stopped.
 	Run()
 }
 
-// Fleet runs a member for each K that is wanted, as its W says. All methods may be
-// called from any goroutine.
+// Fleet runs one member per key K, with configuration W. It is safe for concurrent use.
 type Fleet[K, W comparable, M Member] struct {
 	mu      sync.Mutex
-	all     map[K]berth[W, M]
-	leaving []*Runner // not wanted any more; some may have ended
+	all     map[K]fleetEntry[W, M]
+	leaving []*Runner // stopped; some may have ended
 	running sync.WaitGroup
 }
 
-type berth[W comparable, M Member] struct {
+type fleetEntry[W comparable, M Member] struct {
 	as     W
 	runner *Runner
 	member M
 }
 
-// Adjust stops the members that are no longer wanted, or otherwise, and then runs
-// those that are new, until ctx is done. These begin when the others have ended: they
-// may be about the same queues. Once ctx is done it does nothing: what the caller found
-// to be wanted may be half of it.
+// Adjust stops members that were removed or reconfigured and starts new ones, which run
+// until ctx is done. New members wait for the stopped ones to end, since they may use
+// the same queues. Once ctx is done it does nothing, because wanted may be incomplete.
 func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(K, W, *Runner) M) {
 	if ctx.Err() != nil {
 		return
@@ -52,7 +50,7 @@ func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(
 		delete(f.all, k)
 	}
 	if f.all == nil {
-		f.all = map[K]berth[W, M]{}
+		f.all = map[K]fleetEntry[W, M]{}
 	}
 	leaving := slices.Clone(f.leaving)
 	awaitThem := sync.OnceFunc(func() {
@@ -66,7 +64,7 @@ func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(
 		}
 		r := newRunner(ctx)
 		m := build(k, as, r)
-		f.all[k] = berth[W, M]{as, r, m}
+		f.all[k] = fleetEntry[W, M]{as, r, m}
 		f.running.Go(func() {
 			defer close(r.ended)
 			awaitThem()
@@ -78,7 +76,7 @@ func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(
 // Wait waits until all members have ended.
 func (f *Fleet[K, W, M]) Wait() { f.running.Wait() }
 
-// Members returns all members that are wanted.
+// Members returns the current members.
 func (f *Fleet[K, W, M]) Members() []M {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -3,18 +3,18 @@ package link
 import "time"
 
 const (
-	// DefaultPrefetch is that of a link that does not say, in messages, as in RabbitMQ.
+	// DefaultPrefetch is the default prefetch count, as in RabbitMQ.
 	DefaultPrefetch = 1000
-	// DefaultDelay is how long such a one waits after a failure, as in RabbitMQ.
+	// DefaultDelay is the default reconnect delay, as in RabbitMQ.
 	DefaultDelay = 5 * time.Second
 
-	// stopTime is how long a session that is stopped may take to have confirmed what
-	// is under way, and finishTime how long servers may take to agree to the end.
+	// stopTime is how long a stopping session waits for outstanding confirms, and
+	// finishTime how long for the close handshakes.
 	stopTime   = 400 * time.Millisecond
 	finishTime = 5 * time.Second
-	// refusedPause is how long a session waits after the destination has refused a
-	// message: it is delivered again at once.
+	// refusedPause is the back-off after the destination nacks a message, which the
+	// source redelivers immediately.
 	refusedPause = time.Second
-	// batchBytes is how much is published at a time at most, in bytes.
+	// batchBytes bounds the publishes buffered for one write.
 	batchBytes = 256 << 10
 )

@@ -9,8 +9,8 @@ import (
 // Unlimited is the limit of a session that goes on for ever.
 const Unlimited = math.MaxUint64
 
-// progress counts what a session has sent on, and what became of it, and so finds
-// its end. All methods may be called from any goroutine.
+// progress counts a session's publishes and their outcomes, to detect when it is
+// finished. It is safe for concurrent use.
 type progress struct {
 	mu      sync.Mutex
 	changed sync.Cond
@@ -20,7 +20,7 @@ type progress struct {
 	limit   uint64 // of sent
 	stopped bool
 	over    bool
-	refused bool // since pause was asked
+	refused bool // since the last call of pause
 
 	total *atomic.Uint64 // moved, by earlier sessions too
 }
@@ -31,7 +31,7 @@ func newProgress(limit uint64, total *atomic.Uint64) *progress {
 	return p
 }
 
-// take counts one more message that is published, unless there may be none.
+// take counts a publish, or reports false if the limit is reached or the session is over.
 func (p *progress) take() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,7 +42,7 @@ func (p *progress) take() bool {
 	return true
 }
 
-// wait waits until there may be one more, and returns false when there never will.
+// wait blocks until another publish is allowed. It returns false if the session is over.
 func (p *progress) wait() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,8 +52,8 @@ func (p *progress) wait() bool {
 	return !p.over
 }
 
-// settle counts what the destination has answered. What it refused goes back to the
-// source and does not count as moved. It reports whether that was all.
+// settle counts acks (moved) and nacks (refused). Nacked messages return to the source.
+// It reports whether the session is now finished.
 func (p *progress) settle(moved, refused uint64) (last bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,7 +70,7 @@ func (p *progress) settle(moved, refused uint64) (last bool) {
 	return p.look()
 }
 
-// stop lets nothing more be published. It reports whether nothing is under way.
+// stop forbids further publishes and reports whether the session is now finished.
 func (p *progress) stop() (last bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,7 +78,7 @@ func (p *progress) stop() (last bool) {
 	return p.look()
 }
 
-// look finds the end. Only one caller is told.
+// look reports whether the session has just finished. It returns true only once.
 func (p *progress) look() (last bool) {
 	if p.over || p.settled != p.sent || p.sent != p.limit {
 		return false
@@ -88,7 +88,7 @@ func (p *progress) look() (last bool) {
 	return true
 }
 
-// fail is the end before all was done.
+// fail ends the session early.
 func (p *progress) fail() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,8 +96,8 @@ func (p *progress) fail() {
 	p.changed.Broadcast()
 }
 
-// complete reports whether all was done that there was to do, and how many messages
-// were moved in any case.
+// complete reports whether the session reached its limit, and how many messages it
+// moved.
 func (p *progress) complete() (bool, uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,8 +113,7 @@ func (p *progress) pause() bool {
 	return refused
 }
 
-// tally finds how many publishes an answer is about: the server answers one by one,
-// or all that it has not answered up to a number.
+// tally computes how many publishes a single or cumulative confirm newly covers.
 type tally struct {
 	floor uint64              // all up to it are answered
 	above map[uint64]struct{} // and these

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// State is what a link does, in the words of RabbitMQ's shovels.
+// State is a link's state, named as for RabbitMQ's shovels.
 type State string
 
 // The states.
 const (
 	Starting   State = "starting"
 	Running    State = "running"
-	Blocked    State = "blocked"    // the destination takes nothing for now
+	Blocked    State = "blocked"    // the destination has blocked the connection
 	Terminated State = "terminated" // it has failed; it will start again after its delay
 )
 
-// Status is how a link stands.
+// Status is a link's current state.
 type Status struct {
 	State State
 	Since time.Time
@@ -27,8 +27,7 @@ type Status struct {
 	Reason string
 }
 
-// Runner goes on trying, until it is stopped. All methods may be called from any
-// goroutine.
+// Runner restarts a link's session until it is stopped. It is safe for concurrent use.
 type Runner struct {
 	fleet  context.Context //nolint:containedctx // it is as long as the fleet runs
 	ctx    context.Context //nolint:containedctx // and as long as the runner is wanted
@@ -40,7 +39,7 @@ type Runner struct {
 	restart context.CancelFunc // ends the session, or the wait for the next
 }
 
-// What a runner is stopped with by its fleet.
+// Causes with which a fleet cancels a runner.
 var (
 	errUnwanted = errors.New("it is no longer wanted")
 	errReplaced = errors.New("it is wanted otherwise")
@@ -52,8 +51,8 @@ func newRunner(ctx context.Context) *Runner {
 	return r
 }
 
-// Leave calls tidy if the runner was stopped for good: the fleet goes on, and no other
-// runner takes its place. That may take so long, and hardly longer than the fleet runs.
+// Leave calls tidy if the link was removed, rather than replaced or shut down. tidy's
+// context expires after within, or shortly after the fleet stops.
 func (r *Runner) Leave(within time.Duration, tidy func(context.Context)) {
 	if !errors.Is(context.Cause(r.ctx), errUnwanted) {
 		return
@@ -64,21 +63,21 @@ func (r *Runner) Leave(within time.Duration, tidy func(context.Context)) {
 	tidy(ctx)
 }
 
-// Status returns how it stands.
+// Status returns the link's current status.
 func (r *Runner) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.status
 }
 
-// Report says how it stands now.
+// Report sets the link's status.
 func (r *Runner) Report(state State, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.status = Status{state, time.Now(), reason}
 }
 
-// ReportBlocked says whether the destination takes nothing for now.
+// ReportBlocked sets the state to Blocked or Running.
 func (r *Runner) ReportBlocked(is bool) {
 	if is {
 		r.Report(Blocked, "")
@@ -87,15 +86,15 @@ func (r *Runner) ReportBlocked(is bool) {
 	}
 }
 
-// Restart has it begin anew, now.
+// Restart ends the current session or delay and reconnects immediately.
 func (r *Runner) Restart() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restart()
 }
 
-// Try calls once until that returns nil, or the runner is stopped, with a delay after
-// each failure; 0: it waits for a restart.
+// Try calls once until it returns nil or the runner is stopped. After a failure it
+// waits for delay, or for Restart if delay is 0.
 func (r *Runner) Try(log *slog.Logger, delay time.Duration, once func(context.Context) error) {
 	for told := ""; r.ctx.Err() == nil; {
 		ctx, restart := context.WithCancel(r.ctx)
@@ -109,7 +108,7 @@ func (r *Runner) Try(log *slog.Logger, delay time.Duration, once func(context.Co
 			return
 		}
 		if ctx.Err() == nil {
-			if reason := err.Error(); reason != told { // every few seconds, it may be
+			if reason := err.Error(); reason != told { // do not log the same error on every retry
 				log.Warn("the link has failed, and goes on trying", "error", err)
 				told = reason
 			}

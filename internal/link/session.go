@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// Server is this server as an AMQP server.
+// Server opens in-process AMQP connections to the local server.
 type Server interface {
 	Connect(context.Context, *client.Login) (*client.Conn, error)
 }
@@ -34,7 +34,7 @@ type End struct {
 	URI *client.URI
 }
 
-// Dial connects to one of the servers that URIs name, in any order.
+// Dial tries the URIs in random order and returns the first connection made.
 func (d *Dialer) Dial(ctx context.Context, uris []*client.URI, name string) (End, error) {
 	var failed error
 	for _, i := range rand.Perm(len(uris)) {
@@ -59,8 +59,8 @@ func (d *Dialer) Dial(ctx context.Context, uris []*client.URI, name string) (End
 	return End{}, failed
 }
 
-// EnsureQueue makes a queue unless there is one, which may have been declared in any
-// way; if m is passive it is never made. It returns how many messages wait in it.
+// EnsureQueue declares a queue if it is missing and m is not passive; an existing queue
+// may have any arguments. It returns the queue's message count.
 func (e End) EnsureQueue(m wire.QueueDeclare) (waiting uint32, err error) {
 	look, ok := m, wire.QueueDeclareOk{}
 	look.Passive = true
@@ -81,7 +81,7 @@ func NotFound(err error) bool {
 	return is && closed.Code == 404
 }
 
-// Close ends the connection in good order, for which reading is bounded by Within.
+// Close performs the close handshake, bounded by the timeout set with Within.
 func (e End) Close() {
 	defer e.Abort()
 	e.Finish()
@@ -92,7 +92,7 @@ func (e End) Close() {
 	}
 }
 
-// AckMode says when the source may forget a message.
+// AckMode says when a message is acknowledged at the source.
 type AckMode string
 
 // The modes. Only OnConfirm never loses a message.
@@ -102,11 +102,11 @@ const (
 	NoAck     AckMode = "no-ack"
 )
 
-// Publisher appends the publish of a delivery to b. It makes one of each, or the
-// numbers of the two would no longer be the same.
+// Publisher appends the publish for a delivery to b. It must append exactly one, to
+// keep delivery tags and publish sequence numbers equal.
 type Publisher func(b []byte, d *wire.BasicDeliver, m client.Content) ([]byte, error)
 
-// Session is a link between two failures. The fields are set before Run is called.
+// Session is one connected period of a link. Set its fields before calling Run.
 type Session struct {
 	Source, Dest End
 	Ack          AckMode
@@ -115,8 +115,7 @@ type Session struct {
 	// other sessions.
 	Limit uint64
 	Moved *atomic.Uint64
-	// Blocked is told when the destination takes nothing for now, and when it does
-	// again.
+	// Blocked is called when the destination blocks or unblocks the connection.
 	Blocked func(bool)
 
 	*progress
@@ -125,12 +124,11 @@ type Session struct {
 
 var errCancelled = errors.New("the source has cancelled the consumer: the queue is gone, or moves")
 
-// ErrReturned is what a session ends with when the destination has no queue for a
-// message that is published as mandatory.
+// ErrReturned ends a session when the destination returns a mandatory message.
 var ErrReturned = errors.New("the destination's queue is gone")
 
-// Open connects to both ends. Until Run is called, the end of ctx ends the session at
-// once; whoever opens it calls Abort in the end.
+// Open connects to both ends. Until Run is called, cancelling ctx aborts the session.
+// The caller must eventually call Abort.
 func (d *Dialer) Open(ctx context.Context, name string, source, dest []*client.URI) (s *Session, err error) {
 	s = &Session{}
 	if s.Source, err = d.Dial(ctx, source, name); err != nil {
@@ -144,8 +142,7 @@ func (d *Dialer) Open(ctx context.Context, name string, source, dest []*client.U
 	return s, nil
 }
 
-// Prefetch has the source deliver no more than n messages that it may not forget yet;
-// 0: no limit.
+// Prefetch limits the source to n unacknowledged deliveries; 0 means unlimited.
 func (s *Session) Prefetch(n uint16) error {
 	if s.Ack == NoAck {
 		return nil
@@ -162,9 +159,8 @@ func (s *Session) Abort() {
 	s.Dest.Abort()
 }
 
-// Run moves what the source delivers until the limit is reached, ctx is done, or
-// something fails. It reports whether the limit is reached, and how many messages
-// were moved in any case.
+// Run moves messages until the limit is reached, ctx is done, or an error occurs. It
+// reports whether the limit was reached, and how many messages were moved.
 func (s *Session) Run(ctx context.Context) (complete bool, moved uint64, err error) {
 	if s.Ack == OnConfirm {
 		if err := s.Dest.Call(&wire.ConfirmSelect{}, &wire.ConfirmSelectOk{}); err != nil {
@@ -202,7 +198,7 @@ func (s *Session) run(ctx context.Context) error {
 	return err
 }
 
-// finish ends both connections in good order: what was acknowledged is taken in.
+// finish closes both connections gracefully, so that sent acknowledgements are processed.
 func (s *Session) finish() {
 	s.Source.Finish()
 	s.Dest.Finish()
@@ -259,7 +255,7 @@ next:
 	}
 }
 
-// published settles what is not to be confirmed.
+// published settles messages in the modes that do not wait for confirms.
 func (s *Session) published(last, n uint64) {
 	if s.Ack == OnConfirm {
 		return

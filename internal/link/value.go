@@ -32,11 +32,11 @@ func ReadFields(value []byte) (Fields, error) {
 // Has reports whether there is a field.
 func (f Fields) Has(name string) bool { _, there := f[name]; return there }
 
-// Settings are the fields that there can be, and what each does to a C.
+// Settings maps each allowed field to the function that applies it to a C.
 type Settings[C any] map[string]func(*C, any) error
 
-// Apply has fields do what they say, those with longer names last, and returns what is
-// wrong, in RabbitMQ's words: nothing secret. name is the parameter's.
+// Apply applies the fields of the named parameter, longer field names last. Errors use
+// RabbitMQ's wording and contain no secrets.
 func (s Settings[C]) Apply(c *C, fields Fields, name string) (errs []error) {
 	var unknown []string
 	for _, field := range slices.SortedFunc(maps.Keys(fields), func(a, b string) int {
@@ -57,7 +57,7 @@ func (s Settings[C]) Apply(c *C, fields Fields, name string) (errs []error) {
 	return errs
 }
 
-// Missing returns what to say of a field that must be there, nil if it is.
+// Missing returns an error if a required field is absent.
 func (f Fields) Missing(field, name string) error {
 	if f.Has(field) {
 		return nil
@@ -65,18 +65,18 @@ func (f Fields) Missing(field, name string) error {
 	return fmt.Errorf("Key %q not found in %s", field, name) //nolint:staticcheck // RabbitMQ's words
 }
 
-// Actually says what a value should be.
+// Actually returns an error stating the expected and the actual value.
 func Actually(should string, v any) error {
 	return fmt.Errorf("should be %s, actually was %s", should, Show(v))
 }
 
-// Show writes a value for people.
+// Show formats a value for an error message.
 func Show(v any) string {
 	text, _ := json.Marshal(v) // it came as JSON
 	return string(text)
 }
 
-// Number takes a number.
+// Number parses a number.
 func Number(v any) (float64, error) {
 	n, _ := v.(json.Number)
 	f, err := n.Float64()
@@ -86,21 +86,21 @@ func Number(v any) (float64, error) {
 	return f, nil
 }
 
-// Count takes a number that becomes one of AMQP's unsigned 16 bits.
+// Count parses a number and clamps it to 16 unsigned bits.
 func Count(to *uint16, v any) error {
 	n, err := Number(v)
 	*to = uint16(min(max(n, 0), math.MaxUint16))
 	return err
 }
 
-// Seconds takes a time in seconds.
+// Seconds parses a duration in seconds.
 func Seconds(to *time.Duration, v any) error {
 	sec, err := Number(v)
 	*to = time.Duration(max(sec, 0) * float64(time.Second))
 	return err
 }
 
-// Boolean takes a boolean.
+// Boolean parses a boolean.
 func Boolean(to *bool, v any) error {
 	var ok bool
 	if *to, ok = v.(bool); !ok {
@@ -109,7 +109,7 @@ func Boolean(to *bool, v any) error {
 	return nil
 }
 
-// Text takes what becomes a short string of AMQP.
+// Text parses a string that must fit an AMQP short string.
 func Text(to *string, v any) error {
 	var ok bool
 	if *to, ok = v.(string); !ok || len(*to) > math.MaxUint8 {
@@ -118,7 +118,7 @@ func Text(to *string, v any) error {
 	return nil
 }
 
-// OneOf takes one of some words.
+// OneOf parses a string that must be one of words.
 func OneOf[T ~string](to *T, v any, words ...T) error {
 	word, _ := v.(string)
 	if *to = T(word); slices.Contains(words, *to) {
@@ -131,7 +131,7 @@ func OneOf[T ~string](to *T, v any, words ...T) error {
 	return Actually("one of "+strings.Join(list, ", "), v)
 }
 
-// URIs takes one URI or a list of them. Those that name no vhost are of this one.
+// URIs parses one URI or a list of them, with vhost as the default.
 func URIs(to *[]*client.URI, v any, vhost string) error {
 	list, ok := v.([]any)
 	if !ok {
@@ -154,8 +154,8 @@ func URIs(to *[]*client.URI, v any, vhost string) error {
 	return nil
 }
 
-// Vhosts returns those of this server that URIs lead to: who sets a parameter with
-// them must be let in there, for nobody is asked for a password.
+// Vhosts returns the local vhosts that the URIs refer to. Local connections need no
+// password, so the user who sets the parameter must have access to them.
 func Vhosts(uris ...[]*client.URI) (names []string) {
 	for _, u := range slices.Concat(uris...) {
 		if u.Local() {

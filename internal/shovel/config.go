@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// Config is what a shovel does.
+// Config is a shovel's configuration.
 type Config struct {
 	Source      Source
 	Destination Destination
@@ -43,7 +43,7 @@ const (
 	QueueLength = -2 // as many as there are when it begins
 )
 
-// Destination is where messages go. What is nil stays as it came.
+// Destination is where messages go. A nil Exchange or Key keeps the message's own.
 type Destination struct {
 	URIs                 []*client.URI
 	Queue, Exchange, Key *string
@@ -51,7 +51,7 @@ type Destination struct {
 	Predeclared          bool
 	// Properties replace those of the messages.
 	Properties wire.Properties
-	// ForwardHeaders notes in each message where it came through, Timestamp when.
+	// ForwardHeaders adds the x-shovelled header, Timestamp x-shovelled-timestamp.
 	ForwardHeaders, Timestamp bool
 }
 
@@ -75,7 +75,7 @@ func Parse(name string, value []byte) (*Config, error) {
 	return c, errors.Join(append(errs, settings.Apply(c, fields, name)...)...)
 }
 
-// contradictions says what is missing, and what does not go together.
+// contradictions returns errors for missing and mutually exclusive fields.
 func contradictions(shovel string, fields link.Fields) (errs []error) {
 	has := fields.Has
 	wrong := func(is bool, text string) {
@@ -95,8 +95,8 @@ func contradictions(shovel string, fields link.Fields) (errs []error) {
 	return append(errs, fields.Missing("src-uri", shovel), fields.Missing("dest-uri", shovel))
 }
 
-// settings are all that can be said. Of two names for the same thing the newer one
-// counts, which is longer.
+// settings lists all fields. If a setting has two names, the newer one wins because it
+// is longer and thus applied last.
 var settings = link.Settings[Config]{
 	"ack-mode":                  func(c *Config, v any) error { return link.OneOf(&c.Ack, v, link.OnConfirm, link.OnPublish, link.NoAck) },
 	"reconnect-delay":           func(c *Config, v any) error { return link.Seconds(&c.Delay, v) },
@@ -210,6 +210,6 @@ func publishProperties(c *Config, v any) error {
 	return nil
 }
 
-// Vhosts are those of this server that the shovel connects to: who sets it must be
-// let into them.
+// Vhosts returns the local vhosts that the shovel connects to. The user who sets it
+// must have access to them.
 func (c *Config) Vhosts() []string { return link.Vhosts(c.Source.URIs, c.Destination.URIs) }

@@ -15,11 +15,11 @@ const (
 	timestampHeader = "x-shovelled-timestamp"
 )
 
-// publisher makes publishes of deliveries.
+// publisher turns deliveries into publishes.
 type publisher struct {
 	to       *Destination
 	frameMax uint32
-	// hop says where messages came through, if that is wanted.
+	// hop is this shovel's entry for the x-shovelled header.
 	hop    wire.Table
 	method wire.BasicPublish
 }
@@ -27,7 +27,7 @@ type publisher struct {
 func newPublisher(to *Destination, frameMax uint32, hop wire.Table) *publisher {
 	p := &publisher{to: to, frameMax: frameMax, hop: hop}
 	if to.Queue != nil {
-		// Else a queue that is deleted would swallow what is on its way.
+		// Without mandatory, messages to a deleted queue would be dropped silently.
 		p.method.Mandatory, p.method.RoutingKey = true, []byte(*to.Queue)
 	}
 	if to.Exchange != nil {
@@ -64,7 +64,7 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 	return wire.AppendBody(b, client.Channel, m.Body, p.frameMax), nil
 }
 
-// note adds the headers that are wanted.
+// note adds the configured headers.
 func (p *publisher) note(to *wire.Properties) {
 	if p.to.ForwardHeaders {
 		to.Headers = link.Through(to.Headers, routingHeader, p.hop)

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// shovel is one shovel, as long as its parameter stays as it is.
+// shovel is a running shovel. It is replaced when its parameter changes.
 type shovel struct {
 	*link.Runner
 	opts  *Options
@@ -43,10 +43,10 @@ func (sh *shovel) now() Status {
 	return s
 }
 
-// Run moves messages until the shovel is stopped or has moved all that it was to.
+// Run moves messages until the shovel is stopped or has reached its count.
 func (sh *shovel) Run() {
 	config, err := Parse(sh.key.Name, []byte(sh.value))
-	if err != nil { // by a version that knew more
+	if err != nil { // written by a newer version
 		sh.log.Warn("the shovel cannot be read", "error", err)
 		sh.Report(link.Terminated, err.Error())
 		return
@@ -95,7 +95,7 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 	return moved, err
 }
 
-// hop says in a message that it came through here.
+// hop builds this shovel's entry for the x-shovelled header.
 func (sh *shovel) hop(config *Config, from, to *client.URI) wire.Table {
 	t := wire.Table(nil).AppendString("shovelled-by", sh.opts.Broker.ClusterName()).AppendString("shovel-type", "dynamic")
 	t = t.AppendString("shovel-name", sh.key.Name).AppendString("shovel-vhost", route.TenantName(sh.key.Tenant))
@@ -118,8 +118,7 @@ func (sh *shovel) hop(config *Config, from, to *client.URI) wire.Table {
 	return t
 }
 
-// remove deletes the parameter of a shovel that is done, unless it is another's by
-// now.
+// remove deletes a finished shovel's parameter, unless its value has changed.
 func (sh *shovel) remove() error {
 	sh.log.Info("the shovel is done")
 	for _, p := range sh.opts.Broker.Parameters() {

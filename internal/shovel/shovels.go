@@ -11,23 +11,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Component is that of the parameters that are shovels.
+// Component is the parameter component for shovels.
 const Component = "shovel"
 
-// Options say what shovels stand on.
+// Options holds the shovels' dependencies.
 type Options struct {
 	Broker *broker.Broker
 	Dialer *link.Dialer
 	Logger *slog.Logger
 }
 
-// Shovels are those of this node. All methods may be called from any goroutine.
+// Shovels runs this node's shovels. It is safe for concurrent use.
 type Shovels struct {
 	opts  Options
-	fleet link.Fleet[broker.ParameterKey, string, *shovel] // as the parameters' values say
+	fleet link.Fleet[broker.ParameterKey, string, *shovel] // configured by the parameters' values
 }
 
-// Status is what there is to say about a shovel.
+// Status describes a shovel.
 type Status struct {
 	Vhost, Name string
 	link.Status
@@ -66,7 +66,7 @@ func (s *Shovels) Run(ctx context.Context) {
 	}
 }
 
-// Status returns what there is to say about the shovels, sorted by vhost and name.
+// Status describes all shovels, sorted by vhost and name.
 func (s *Shovels) Status() []Status {
 	var list []Status
 	for _, sh := range s.fleet.Members() {
@@ -76,7 +76,7 @@ func (s *Shovels) Status() []Status {
 	return list
 }
 
-// Restart has a shovel connect anew, now. It reports whether there is one.
+// Restart makes a shovel reconnect immediately and reports whether it exists.
 func (s *Shovels) Restart(vhost, name string) bool {
 	for _, sh := range s.fleet.Members() {
 		if route.TenantName(sh.key.Tenant) == vhost && sh.key.Name == name {

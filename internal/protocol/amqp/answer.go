@@ -1,12 +1,11 @@
 package amqp
 
-// Answer writes what is in the outbox without waiting, and leaves to the writer
-// what is much, or what the client does not take at once. The reader calls it that
-// has made the answer itself, and an answerer for what a commit confirms: to wake the
-// writer would cost more than to write. Any goroutine may.
+// Answer writes the outbox without blocking, which is cheaper than waking the writer.
+// Large output, and bytes that the socket does not accept, are left to the writer. A
+// helping reader and the answerers call it; it is safe for concurrent use.
 func (c *conn) Answer() {
 	if !c.writing.TryLock() {
-		c.rouse() // the writer may have looked already
+		c.rouse() // the writer may already have drained the outbox
 		return
 	}
 	done := c.over || c.answerLocked()

@@ -10,8 +10,8 @@ type row struct {
 	id wire.ID
 	// during is the phase in which a method of the connection may come.
 	during phase
-	// needs lists what a client must be allowed to do. Every handler asks for
-	// each of them, through session.allows; none means that everybody may.
+	// needs lists the required permissions, each of which the handler checks through
+	// session.allows. Empty means unrestricted.
 	needs []permission
 	// connection handles the method on channel 0, channel on any other. A nil
 	// one refuses it there.

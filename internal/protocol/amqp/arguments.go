@@ -13,19 +13,18 @@ import (
 // argument is a row of the table of arguments of queue.declare.
 type argument struct {
 	name string
-	// values says what may be given, means what comes of it, both for the
-	// documentation that is generated from the table.
+	// values and means are the columns of the generated documentation.
 	values, means string
-	// apply judges the value and puts it into the settings.
+	// apply validates the value and stores it in the settings.
 	apply func(d *declaration, v wire.Value) error
 }
 
-// declaration is what the arguments of a declaration add up to.
+// declaration is the parsed arguments of a queue declaration.
 type declaration struct {
 	broker.QueueSettings
 	quorum bool
 	keySet bool
-	// tooLong says that the segments of a stream are to be longer than they can be.
+	// tooLong is set if a stream's segment size exceeds the maximum.
 	tooLong bool
 }
 
@@ -33,11 +32,11 @@ type declaration struct {
 // nothing and means nothing, as in RabbitMQ.
 var arguments = []argument{
 	{
-		"x-message-ttl", "integer, 0 to 10 years in ms", "messages expire when they reach the head that old",
+		"x-message-ttl", "integer, 0 to 10 years in ms", "older messages expire when they reach the head",
 		integer(0, lease.MaxTime, func(d *declaration, n int64) { d.MessageTTL = n }),
 	},
 	{
-		"x-expires", "integer, 1 to 10 years in ms", "the queue goes when it is idle for that long",
+		"x-expires", "integer, 1 to 10 years in ms", "the queue is deleted after being idle that long",
 		integer(1, lease.MaxTime, func(d *declaration, n int64) { d.Expires = n }),
 	},
 	{
@@ -57,15 +56,15 @@ var arguments = []argument{
 		}),
 	},
 	{
-		"x-dead-letter-exchange", "string", "where messages go that die",
+		"x-dead-letter-exchange", "string", "the exchange for dead letters",
 		text(func(d *declaration, s string) { d.DeadLetter, d.DeadLetterExchange = true, s }),
 	},
 	{
-		"x-dead-letter-routing-key", "string, with an exchange", "the key that they go with, else their own",
+		"x-dead-letter-routing-key", "string, with an exchange", "the routing key for dead letters; by default their own",
 		text(func(d *declaration, s string) { d.keySet, d.DeadLetterKey = true, s }),
 	},
 	{
-		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "dead letters are never lost, whatever is said",
+		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "ignored: dead letters are never lost",
 		oneOf("dead letter strategy", map[string]func(*declaration){"at-most-once": nil, "at-least-once": nil}),
 	},
 	{
@@ -81,7 +80,7 @@ var arguments = []argument{
 		integer(math.MinInt64, math.MaxInt32, func(d *declaration, n int64) { d.DeliveryLimit = int32(max(n, -1)) }),
 	},
 	{
-		"x-consumer-timeout", "integer, 0 to 10 years in ms", "how long a delivery may stay unacknowledged, else `amqp.consumer-timeout`; 0: for ever",
+		"x-consumer-timeout", "integer, 0 to 10 years in ms", "how long a delivery may stay unacknowledged; default `amqp.consumer-timeout`; 0: for ever",
 		integer(0, lease.MaxTime, func(d *declaration, n int64) { d.ConsumerTimeout = lease.Timeout(n) }),
 	},
 	{
@@ -106,19 +105,19 @@ var arguments = []argument{
 		integer(0, math.MaxInt64, func(d *declaration, n int64) { d.tooLong = n > maxStreamSegment }),
 	},
 	{
-		"x-stream-filter-size-bytes", "integer, 16 to 255", "nothing: filters are exact",
+		"x-stream-filter-size-bytes", "integer, 16 to 255", "ignored: filters are exact",
 		integer(16, math.MaxUint8, nil),
 	},
 	{
-		"x-initial-cluster-size", "integer, at least 1", "nothing: the number of replicas is the cluster's",
+		"x-initial-cluster-size", "integer, at least 1", "ignored: the number of replicas is the cluster's",
 		integer(1, math.MaxInt64, nil),
 	},
 	{
-		"x-queue-mode", "`default`, `lazy`", "nothing: messages are on the disk in any case",
+		"x-queue-mode", "`default`, `lazy`", "ignored: messages are on the disk in any case",
 		oneOf("queue mode", map[string]func(*declaration){"default": nil, "lazy": nil}),
 	},
 	{
-		"x-queue-version", "1 or 2", "nothing: there is one way of storing",
+		"x-queue-version", "1 or 2", "ignored: there is one way of storing",
 		func(_ *declaration, v wire.Value) error {
 			if n, ok := v.Int(); ok && n != 1 && n != 2 {
 				return fmt.Errorf("\"unsupported queue version '%d'\"", n)
@@ -127,11 +126,11 @@ var arguments = []argument{
 		},
 	},
 	{
-		"x-queue-master-locator", "string", "nothing: placement is the cluster's business",
+		"x-queue-master-locator", "string", "ignored: the cluster chooses placement",
 		text(nil),
 	},
 	{
-		"x-queue-leader-locator", "`client-local`, `balanced` or one of their older names", "nothing, as above",
+		"x-queue-leader-locator", "`client-local`, `balanced` or one of their older names", "ignored, as above",
 		func(_ *declaration, v wire.Value) error {
 			if s, ok := v.Str(); ok && !slices.Contains(leaderLocators[:], string(s)) {
 				return errorText("invalid_queue_locator_arg")
@@ -140,12 +139,12 @@ var arguments = []argument{
 		},
 	},
 	{
-		"x-quorum-initial-group-size", "integer, at least 1", "nothing: the number of replicas is the cluster's",
+		"x-quorum-initial-group-size", "integer, at least 1", "ignored: the number of replicas is the cluster's",
 		integer(1, math.MaxInt32, nil),
 	},
 }
 
-// leaderLocators are the places that a leader can be asked to have.
+// leaderLocators are the valid values of x-queue-leader-locator.
 var leaderLocators = [...]string{"client-local", "balanced", "random", "least-leaders"}
 
 // The types of queues, in x-queue-type.
@@ -170,8 +169,8 @@ var notOf = map[string][]string{
 	},
 }
 
-// settingsOf returns what a queue's arguments ask of the engine. where is the
-// queue as errors call it, which are in RabbitMQ's words.
+// settingsOf converts a queue's arguments to settings. where names the queue in errors,
+// which use RabbitMQ's wording.
 func settingsOf(args wire.Table, where string) (*broker.QueueSettings, error) {
 	d := declaration{QueueSettings: broker.DefaultQueueSettings()}
 	kind := queueType(args)
@@ -195,7 +194,7 @@ func settingsOf(args wire.Table, where string) (*broker.QueueSettings, error) {
 			"invalid arg 'x-dead-letter-routing-key' for %s: routing_key_but_no_dlx_defined", where)
 	case d.tooLong:
 		return nil, refuse(codePreconditionFailed, "Exceeded max value for x-stream-max-segment-size-bytes")
-	case d.quorum && d.DeliveryLimit < 0: // nothing dies, but x-delivery-count is told
+	case d.quorum && d.DeliveryLimit < 0: // no limit, but x-delivery-count is reported
 		d.DeliveryLimit = lease.CountOnly
 	}
 	d.KeepKeys = d.DeadLetter && !d.keySet
@@ -218,7 +217,7 @@ type errorText string
 // Error returns the text.
 func (e errorText) Error() string { return string(e) }
 
-// integer makes an apply of an integer in a range.
+// integer returns an apply function for an integer in a range.
 func integer(low, high int64, set func(*declaration, int64)) func(*declaration, wire.Value) error {
 	return func(d *declaration, v wire.Value) error {
 		n, ok := v.Int()
@@ -241,7 +240,7 @@ func integer(low, high int64, set func(*declaration, int64)) func(*declaration, 
 	}
 }
 
-// text makes an apply of a string.
+// text returns an apply function for a string.
 func text(set func(*declaration, string)) func(*declaration, wire.Value) error {
 	return func(d *declaration, v wire.Value) error {
 		s, ok := v.Str()
@@ -258,8 +257,8 @@ func text(set func(*declaration, string)) func(*declaration, wire.Value) error {
 	}
 }
 
-// oneOf makes an apply of a string out of a few; what says in errors what it is
-// (nothing for an overflow, which RabbitMQ's tells otherwise).
+// oneOf returns an apply function for an enumerated string. what names it in errors; ""
+// selects RabbitMQ's special message for x-overflow.
 func oneOf(what string, values map[string]func(*declaration)) func(*declaration, wire.Value) error {
 	return func(d *declaration, v wire.Value) error {
 		s, ok := v.Str()
@@ -280,7 +279,7 @@ func oneOf(what string, values map[string]func(*declaration)) func(*declaration,
 	}
 }
 
-// boolean makes an apply of a boolean.
+// boolean returns an apply function for a boolean.
 func boolean(set func(*declaration, bool)) func(*declaration, wire.Value) error {
 	return func(d *declaration, v wire.Value) error {
 		b, ok := v.Bool()
@@ -331,10 +330,9 @@ func typeName(tag byte) string {
 	return "void"
 }
 
-// CompleteQueue gives a queue that is to be declared by other ways than AMQP the
-// type that is the default in its vhost, and the settings that its arguments ask for.
-// where is the queue as the error calls it, which names the argument and what is wrong
-// with it.
+// CompleteQueue fills in the vhost's default queue type and the settings derived from
+// the arguments, for a queue declared outside AMQP. where names the queue in errors
+// about invalid arguments.
 func CompleteQueue(b *broker.Broker, q *broker.QueueSpec, where string) error {
 	q.Arguments = b.QueueArguments(q.Tenant, &broker.QueueDefinition{Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments})
 	settings, err := settingsOf(wire.Table(q.Arguments), where)

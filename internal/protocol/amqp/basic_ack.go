@@ -25,7 +25,7 @@ func basicReject(ch *channel, m *wire.BasicReject) error {
 	return ch.settle(m.DeliveryTag, false, verdictOf(m.Requeue))
 }
 
-// verdictOf is what a nack means: an attempt that counts, or the end.
+// verdictOf maps a nack's requeue flag to a counted return or a rejection.
 func verdictOf(requeue bool) broker.Verdict {
 	if requeue {
 		return broker.ReleaseCounted
@@ -41,8 +41,8 @@ func basicRecover(ch *channel, m *wire.BasicRecover) error {
 	return ch.recover(m.Requeue, func() { ch.reply(&wire.BasicRecoverOk{}) })
 }
 
-// recover gives back everything that is not acknowledged. It is answered before
-// that comes again, as in RabbitMQ.
+// recover requeues all unacknowledged deliveries. As in RabbitMQ, the reply precedes
+// the redeliveries.
 func (ch *channel) recover(requeue bool, answer func()) error {
 	if !requeue {
 		return refuse(codeNotImplemented, "requeue=false")

@@ -66,7 +66,7 @@ func (ch *channel) consumes(tag string) bool {
 	return ch.consumers[tag] != nil || ch.replier != nil && ch.replier.tag == tag
 }
 
-// consume begins a consumer. It is answered before its first delivery.
+// consume starts a consumer. consume-ok precedes the first delivery.
 func (ch *channel) consume(q *broker.Queue, m *wire.BasicConsume, tag string, priority int32) error {
 	c := ch.newConsumer(q, m.NoAck, tag)
 	c.asked(m)
@@ -93,7 +93,7 @@ func (ch *channel) newConsumer(q *broker.Queue, noAck bool, tag string) *consume
 	return c
 }
 
-// asked keeps what the client said of the consumer, to be shown.
+// asked stores the consumer's options for the management API.
 func (c *consumer) asked(m *wire.BasicConsume) {
 	c.exclusive = m.Exclusive
 	if len(m.Arguments) > 0 {
@@ -105,7 +105,7 @@ func (c *consumer) asked(m *wire.BasicConsume) {
 // not nil, is called before the first delivery.
 func (ch *channel) join(c *consumer, exclusive bool, priority int32, joined func()) error {
 	spec := &broker.ConsumerSpec{
-		Session: ch.lessor(), Exclusive: exclusive, NoAck: c.noAck, Priority: priority, Credit: int32(c.credit),
+		Session: ch.leaseSession(), Exclusive: exclusive, NoAck: c.noAck, Priority: priority, Credit: int32(c.credit),
 		Deliver: c.take, Cancelled: c.cancelled,
 	}
 	var err error
@@ -140,8 +140,8 @@ func argumentsOf(q *broker.Queue) broker.Table {
 	return nil
 }
 
-// consumerPriority judges the arguments of a consumer of a queue of some type,
-// and returns x-priority, 0 if there is none.
+// consumerPriority validates a consumer's arguments for the queue type and returns
+// x-priority, by default 0.
 func consumerPriority(args wire.Table, kind, where string) (int32, error) {
 	if _, ok := args.Get(argOffset); ok {
 		return 0, refuse(codePreconditionFailed, "invalid arg '%s' for %s of queue type rabbit_%s_queue", argOffset, where, kind)
@@ -180,7 +180,7 @@ func basicCancel(ch *channel, m *wire.BasicCancel) error {
 		ch.endBurst()
 		ch.leave(c)
 		ch.dropHeld(c)
-		ch.deserted(c.queue)
+		ch.deleteIfUnused(c.queue)
 	}
 	if !m.NoWait {
 		ch.reply(&wire.BasicCancelOk{ConsumerTag: []byte(tag)})
@@ -188,9 +188,9 @@ func basicCancel(ch *channel, m *wire.BasicCancel) error {
 	return nil
 }
 
-// deserted deletes a queue that goes with its last consumer, if that has gone. The
-// broker does so too; the next method on the connection finds it done.
-func (ch *channel) deserted(q *broker.Queue) {
+// deleteIfUnused deletes an auto-delete queue that has no consumers left. The broker would do
+// so asynchronously; this completes it before the connection's next method.
+func (ch *channel) deleteIfUnused(q *broker.Queue) {
 	if d := q.Definition(); d == nil || !d.AutoDelete || q.Deleted() {
 		return
 	}
@@ -199,7 +199,7 @@ func (ch *channel) deserted(q *broker.Queue) {
 	})
 }
 
-// dropHeld gives back what a consumer that has ended was not sent.
+// dropHeld requeues the deliveries held back for a cancelled consumer.
 func (ch *channel) dropHeld(c *consumer) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -219,7 +219,7 @@ func (ch *channel) dropHeld(c *consumer) {
 // basic.cancel-ok answers a cancel of the server's, which awaits no answer.
 func basicCancelOk(*channel, *wire.BasicCancelOk) error { return nil }
 
-// serverName makes a name that nobody has.
+// serverName generates a unique random name.
 func serverName(prefix string) string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails

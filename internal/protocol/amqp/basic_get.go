@@ -41,9 +41,9 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 	return err
 }
 
-// catchUp waits until queues have what other connections have published. Such a message
-// may not be committed yet, but its publisher may have told the client here of it, who
-// expects it to be there, as in RabbitMQ.
+// catchUp waits until other connections' pending publishes to the queues are committed.
+// A publisher may have told this client about a message, which it then expects to find,
+// as in RabbitMQ.
 func (ch *channel) catchUp(queues []*broker.Queue) {
 	for _, q := range queues {
 		ch.ask(q.CatchUp)

@@ -26,7 +26,7 @@ type publishing struct {
 	router *broker.Router
 	keys   [][]byte       // of the message that is being routed
 	tracer *broker.Router // see trace.go; nil before the first copy
-	told   bool           // the client knows that it is blocked
+	told   bool           // the connection is blocked by a resource alarm
 
 	// The message that is being read.
 	publish wire.BasicPublish
@@ -35,7 +35,7 @@ type publishing struct {
 	convert converter
 }
 
-// publishMessage takes in the message that the channel has put together.
+// publishMessage handles the channel's fully assembled message.
 func (ch *channel) publishMessage(body []byte) error {
 	c, p := &ch.content, &ch.props
 	ch.tally.receive(len(body))
@@ -128,14 +128,14 @@ func (s *session) routerOf() *broker.Router {
 // impersonatorTag is the tag of users that may publish in the names of others.
 const impersonatorTag = "impersonator"
 
-// impersonates reports whether the client may.
+// impersonates reports whether the client may publish with another user's user-id.
 func (s *session) impersonates() bool {
 	u := s.server.opts.Broker.User(s.principal.Name)
 	return s.nobody() || u != nil && u.HasTag(impersonatorTag)
 }
 
-// checkProperties judges the properties that mean something to the broker, and
-// rewrites those that nobody else is to see.
+// checkProperties validates the properties that the broker interprets, and rewrites
+// those that consumers must not see.
 func (ch *channel) checkProperties(p *wire.Properties, body []byte) (broker.Facts, error) {
 	f := broker.Facts{Bytes: int64(len(body))}
 	if p.Flags&wire.HasUserID != 0 && string(p.UserID) != ch.principal.Name && !ch.impersonates() {
@@ -198,7 +198,7 @@ func parseExpiration(s []byte) (ttl int64, why string) {
 	return ttl, ""
 }
 
-// checkCopies judges a CC or BCC header: an array of strings.
+// checkCopies checks that a CC or BCC header is an array of strings.
 func checkCopies(name string, v wire.Value) error {
 	if v.Tag != wire.TagArray {
 		return refuse(codePreconditionFailed, "invalid message: {unacceptable_type_in_header,%q,%s}", name, typeName(v.Tag))
@@ -211,8 +211,7 @@ func checkCopies(name string, v wire.Value) error {
 	return nil
 }
 
-// rewrite encodes the properties anew, without the BCC header. p keeps it, for
-// routing.
+// rewrite re-encodes the properties without the BCC header. p keeps it for routing.
 func (ch *channel) rewrite(p *wire.Properties) {
 	c := &ch.content
 	kept := *p
@@ -261,8 +260,8 @@ func delayOf(p *wire.Properties) int64 {
 	return 0
 }
 
-// delayOver returns the headers of a message that will have been delayed: x-delay is
-// negated, so that who forwards the message with its headers does not delay it again.
+// delayOver returns the headers with x-delay negated, so that republishing them does
+// not delay the message again.
 func delayOver(t wire.Table, ms int64) wire.Table {
 	v, _ := t.Get("x-delay")
 	rest := t.Without(nil, "x-delay")
@@ -274,9 +273,8 @@ func delayOver(t wire.Table, ms int64) wire.Table {
 	return rest.AppendInt("x-delay", -ms)
 }
 
-// unroutable is what becomes of a message that goes nowhere: it is returned if
-// that was asked for, then confirmed. It waits for room all the same, as whoever
-// publishes does.
+// unroutable handles a message that matches no queue: it is returned if mandatory, then
+// confirmed. Like any publish, it blocks during a resource alarm.
 func (ch *channel) unroutable(body []byte) {
 	ch.awaitRoom()
 	c := &ch.content
@@ -297,14 +295,14 @@ func (ch *channel) unroutable(body []byte) {
 	ch.touch()
 }
 
-// giveBack sends basic.return, and its confirmation in the same breath.
+// giveBack sends basic.return, immediately followed by its confirm.
 func (ch *channel) giveBack(exchange, key, properties, body []byte) {
 	m := wire.BasicReturn{
 		ReplyCode: uint16(codeNoRoute), ReplyText: []byte("NO_ROUTE"), Exchange: exchange, RoutingKey: key,
 	}
 	ch.endRun()
 	ch.out.append(func(b []byte) []byte {
-		b = ch.confirms.appendTo(b, ch.number) // what came before it, as far as that is known
+		b = ch.confirms.appendTo(b, ch.number) // earlier confirms that are ready
 		b = wire.AppendMethod(b, ch.number, &m)
 		b = wire.AppendRawContentHeader(b, ch.number, uint64(len(body)), properties)
 		b = wire.AppendBody(b, ch.number, body, ch.frameMax)
@@ -327,7 +325,7 @@ func (ch *channel) confirmInTurn() {
 	}
 }
 
-// lose closes a channel one of whose publishes has come to an unknown end.
+// lose closes a channel after a publish with an unknown outcome.
 func (ch *channel) lose(err error) {
 	if !ch.closing && ch.phase == running {
 		_ = ch.fail(ch, wire.IDBasicPublish, err, false)
@@ -344,7 +342,7 @@ func (s *session) awaitRoom() {
 		if low == nil {
 			break
 		}
-		s.loud()
+		s.endQuiet()
 		if !s.told && s.can.connectionBlocked {
 			s.out.method(0, &wire.ConnectionBlocked{Reason: []byte("low on " + strings.Join(low, " & "))})
 		}

@@ -9,16 +9,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// batch is messages of a channel on their way into the same queues.
+// batch holds a channel's messages for the same queues.
 type batch struct {
 	broker.Publish
 
 	ch      *channel
-	builder record.Builder // whose memory Publish.Batch is
+	builder record.Builder // backs Publish.Batch
 	spans   []uint64       // of the channel's confirms, none if it is not in confirm mode
 	alone   bool           // one message: each is taken or refused by itself
 	stage   atomic.Int32
-	// then, if set, is told how it went instead of the channel's confirms.
+	// then, if set, receives the result instead of the channel's confirms.
 	then func(error)
 }
 
@@ -57,19 +57,16 @@ func (b *batch) takes(queues []*broker.Queue, f broker.Facts) bool {
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
 }
 
-// packing is the batches of a channel that the burst is filling, so that
-// publishes which go to several queues in turn still share batches. It belongs
-// to the reader.
+// packing holds a channel's open batches, so that publishes that alternate between
+// queues are still batched. The reader owns it.
 type packing struct {
-	// open are the batches, in the order in which they were begun and are handed
-	// over; latest is the one that the last message went into, run how many did
-	// in a row.
+	// open lists the batches in creation order, in which they are submitted. latest
+	// received the last message, and run counts its consecutive messages.
 	open   []*batch
 	latest *batch
 	run    int
-	// last is the batch that each queue's last message went into, if there is
-	// more than one batch: only what is the last for all of its queues may grow,
-	// or messages would overtake others.
+	// last maps each queue to its newest batch, once there are several. To preserve
+	// order, a batch may grow only while it is the newest for all its queues.
 	last map[*broker.Queue]*batch
 }
 
@@ -108,7 +105,7 @@ func (p *packing) find(queues []*broker.Queue, f broker.Facts) *batch {
 	return b
 }
 
-// add puts down a batch that has been begun.
+// add registers a new batch.
 func (p *packing) add(b *batch) {
 	p.open = append(p.open, b)
 	switch len(p.open) {
@@ -138,14 +135,14 @@ func (ch *channel) endRun() {
 	p.run = 0
 }
 
-// flushBatches hands the channel's batches to the broker. While the disk is full,
-// or memory low, it waits, having told the client. The poller leaves to the reader
-// what would have to wait, and is told false.
+// flushBatches submits the channel's batches. It blocks, after notifying the client,
+// while disk or memory is low. On the poller it returns false instead of blocking, and
+// keeps the remaining batches.
 func (ch *channel) flushBatches() bool {
 	p := &ch.packing
 	ch.endRun()
 	open := p.open
-	p.open, p.latest = nil, nil // send may come here again
+	p.open, p.latest = nil, nil // send may re-enter this function
 	clear(p.last)
 	for i, b := range open {
 		if !ch.send(b) {
@@ -160,9 +157,9 @@ func (ch *channel) flushBatches() bool {
 	return true
 }
 
-// send hands a batch to the broker. One that the broker has no room for is handed
-// over again when there is: nothing newer of the connection goes before it. The
-// poller is told false if it would have to wait, and still has the batch then.
+// send submits a batch, retrying under back-pressure so that no later publish overtakes
+// it. On the poller it returns false instead of blocking, and the caller keeps the
+// batch.
 func (ch *channel) send(b *batch) bool {
 	ch.awaitRoom()
 	for _, q := range b.Targets {
@@ -170,7 +167,7 @@ func (ch *channel) send(b *batch) bool {
 			ch.behind = q
 		}
 		if s := q.Settings(); s != nil && s.DeadLetter {
-			ch.kills(q.ID())
+			ch.mayDeadLetter(q.ID())
 		}
 	}
 	ch.began(1)
@@ -198,7 +195,7 @@ func (ch *channel) send(b *batch) bool {
 			ch.ended(1)
 			return false
 		}
-		if ch.help(); !ch.breathe() {
+		if ch.help(); !ch.awaitAccepting() {
 			b.finish()
 			ch.server.giveBack(b)
 			return true
@@ -207,12 +204,12 @@ func (ch *channel) send(b *batch) bool {
 	}
 }
 
-// The stages of a batch that is handed to the broker: whose it is.
+// The stages of a submitted batch, which determine its owner.
 const (
 	handing int32 = iota // send has not returned
-	flying               // done has the last word
+	flying               // in flight; done recycles it
 	busy                 // there was no room: send tries again
-	over                 // answered before send returned, which has the last word
+	over                 // completed before send returned; send recycles it
 )
 
 // done takes the broker's answer.
@@ -232,7 +229,7 @@ func noRoom(err error) bool {
 	return errors.Is(err, broker.ErrBusy) || errors.Is(err, broker.ErrDiskFull) || errors.Is(err, broker.ErrMemoryLow)
 }
 
-// finish does what the answer asks for.
+// finish confirms the batch or fails the channel, according to the result.
 func (b *batch) finish() {
 	ch, err := b.ch, b.Err
 	switch {
@@ -241,7 +238,7 @@ func (b *batch) finish() {
 	case errors.Is(err, broker.ErrRejected):
 		b.settle(refused)
 	case errors.Is(err, broker.ErrUnknownQueue):
-		// The queue was deleted meanwhile: nobody misses the message.
+		// The queue was deleted meanwhile, so the message would be gone anyway.
 		b.settle(committed)
 	case err != nil:
 		// Neither ack nor nack: what became of the message is not known.
@@ -256,7 +253,7 @@ func (b *batch) finish() {
 	ch.ended(1)
 }
 
-// giveBack keeps a batch for the next one.
+// giveBack returns a batch to the pool.
 func (s *Server) giveBack(b *batch) {
 	if cap(b.Batch) <= maxKeptBatch {
 		s.batches.Put(b)

@@ -8,8 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// exchange.bind, exchange.unbind, queue.bind, queue.unbind. A binding that
-// exists, and one that is to go and does not exist, are no errors.
+// exchange.bind, exchange.unbind, queue.bind, queue.unbind. All are idempotent.
 
 func exchangeBind(ch *channel, m *wire.ExchangeBind) error {
 	x, err := ch.exchangeBinding(cleanName(m.Destination), cleanName(m.Source), m.RoutingKey, m.Arguments)

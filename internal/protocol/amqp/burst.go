@@ -9,9 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A burst is what was read at a time. Publishes, settles and grants of credit
-// that it asked for are gathered by their channels, and handed to the broker
-// when it ends.
+// A burst is the frames of one read. Channels collect its publishes, settlements and
+// credit grants, and submit them to the broker when it ends.
 
 // burst is what the reader gathers for the end of the burst.
 type burst struct {
@@ -20,8 +19,8 @@ type burst struct {
 	quiet bool       // publishes wake no other goroutine: the reader helps the broker (helps)
 	// behind is a queue that the burst has published to and whose consumers are behind.
 	behind *broker.Queue
-	// deadLettering are queues whose records may have died of what the connection did
-	// since settled looked at them; see kills.
+	// deadLettering lists the queues in which this connection may have caused dead
+	// letters since the last call of settled.
 	deadLettering []record.PartitionID
 }
 
@@ -36,8 +35,8 @@ func (ch *channel) touch() {
 	}
 }
 
-// endBurst hands over what the burst has gathered. What the poller has no time for
-// stays there: the connection's own goroutine ends the burst.
+// endBurst submits the burst's work. Work that would block the poller is left for the
+// connection's goroutine.
 func (s *session) endBurst() {
 	if s.helps() {
 		s.quiet = true
@@ -57,8 +56,8 @@ func (s *session) endBurst() {
 	s.replenish()
 }
 
-// helps reports whether the reader may as well help the broker: the client waits for
-// this one batch.
+// helps reports whether the reader should step the broker's loop: the client is waiting
+// for this one batch.
 func (s *session) helps() bool {
 	if !s.drained || len(s.dirty) != 1 {
 		return false
@@ -67,17 +66,17 @@ func (s *session) helps() bool {
 	return len(p.open) == 1 && s.run.MayHelp(p.open[0].builder.Size()) && s.idle()
 }
 
-// help helps the broker, if that was promised, and writes what comes of it.
+// help steps the broker's loop after a quiet publish, and writes the response.
 func (s *session) help() {
 	if !s.quiet {
 		return
 	}
 	s.run.Help()
-	s.loud()
+	s.endQuiet()
 }
 
-// loud ends what helps has begun: others see to the outbox again.
-func (s *session) loud() {
+// endQuiet leaves quiet mode: it releases the outbox and writes its contents.
+func (s *session) endQuiet() {
 	if !s.quiet {
 		return
 	}
@@ -87,8 +86,8 @@ func (s *session) loud() {
 	}
 }
 
-// settled hands over what is gathered and waits until the broker has answered
-// all that is under way, so that the next method finds it done.
+// settled ends the burst and waits for all of the connection's operations in flight, so
+// that the next method sees their effects.
 func (s *session) settled() {
 	s.endBurst()
 	s.awaitBroker()
@@ -100,19 +99,19 @@ func (s *session) settled() {
 	}
 }
 
-// kills notes that records of a queue may die of what the connection does. Clients
-// look for them in the next queue at once, since RabbitMQ has them there: settled
-// waits for them, of a few queues.
-func (b *burst) kills(queue record.PartitionID) {
+// mayDeadLetter notes that the connection may have caused dead letters in a queue. Clients
+// expect them in the target queue immediately, as in RabbitMQ, so settled waits for up
+// to maxDeadLettering such queues.
+func (b *burst) mayDeadLetter(queue record.PartitionID) {
 	if len(b.deadLettering) < maxDeadLettering && !slices.Contains(b.deadLettering, queue) {
 		b.deadLettering = append(b.deadLettering, queue)
 	}
 }
 
-// outrun returns a queue that the burst has published to and whose consumers are
-// being outrun, nil if there is none, or if consumers of the connection itself
-// would have to wait for their acknowledgements to be read.
-func (s *session) outrun() *broker.Queue {
+// laggingQueue returns a queue that the burst published to and whose consumers lag, or nil.
+// It also returns nil if this connection consumes, since pausing it would delay its
+// acknowledgements.
+func (s *session) laggingQueue() *broker.Queue {
 	q := s.behind
 	s.behind = nil
 	if q == nil {

@@ -67,12 +67,12 @@ func TestOutrun(t *testing.T) {
 		publisher.raw(m)
 		publisher.s.settled()
 		queue := publisher.s.behind
-		if q := publisher.s.outrun(); q != nil {
+		if q := publisher.s.laggingQueue(); q != nil {
 			asked = true
 			consumer.s.behind = queue
 		}
 	}
-	if consumer.s.outrun() != nil {
+	if consumer.s.laggingQueue() != nil {
 		t.Error("a connection that consumes is asked to give way")
 	}
 }

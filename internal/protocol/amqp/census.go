@@ -16,9 +16,8 @@ type census struct {
 
 	mu                      sync.Mutex
 	vhosts, users, channels map[string]int64
-	// logins, those of them that failed, connected, disconnected and opened count since
-	// the start; tallies are those of the open channels, and past is the sum of those
-	// that were closed.
+	// logins, failed, connected, disconnected and opened count since startup. tallies
+	// holds the open channels' counters, and past the sum for closed ones.
 	logins, failed                  int64
 	connected, disconnected, opened int64
 	tallies                         map[*tally]string // and their vhosts
@@ -41,8 +40,7 @@ func (c *census) login(ok bool) {
 	}
 }
 
-// connect counts a connection in, or says in RabbitMQ's words why it is one too
-// many.
+// connect counts a new connection, or returns RabbitMQ's error if a limit is reached.
 func (c *census) connect(user, vhost string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,8 +64,8 @@ func (c *census) disconnect(user, vhost string) {
 	less(c.vhosts, vhost)
 }
 
-// open counts a channel of a vhost in and returns its tally, or says in RabbitMQ's words why
-// it is one too many.
+// open counts a new channel and returns its tally, or RabbitMQ's error if a limit is
+// reached.
 func (c *census) open(user, vhost string) (*tally, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,12 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// channel is one channel of a connection. It belongs to the connection's
-// reader, but for confirms, which guards itself, and what mu guards.
+// channel is one channel of a connection. The reader owns it, except for confirms,
+// which has its own lock, and the fields guarded by mu.
 type channel struct {
 	*session
 	number  uint16
-	closing bool // channel.close was sent: only the answer counts
+	closing bool // channel.close was sent; waiting for close-ok
 	touched bool // see burst.go
 	tally   *tally
 
@@ -27,9 +27,9 @@ type channel struct {
 	// tx is the open transaction, nil if the channel has none.
 	tx *transaction
 
-	// leases is who the deliveries belong to, nil before the first consumer.
+	// leases is the broker session that owns the deliveries; created on first use.
 	leases *broker.Session
-	// prefetch is what a consumer gets that starts later.
+	// prefetch is the prefetch count for new consumers.
 	prefetch int
 	replier  *replier // the consumer of direct replies
 
@@ -37,17 +37,17 @@ type channel struct {
 	gone      bool // nothing is delivered any more
 	unacked   unacked
 	consumers map[string]*consumer
-	// limit is how many deliveries may be unacknowledged on the channel, 0 any
-	// number; counted is how many are that count against it.
+	// limit is the channel-wide prefetch count, 0 for unlimited; counted is the number
+	// of deliveries that count against it.
 	limit, counted int
-	// held are deliveries that wait for that, in order, and parked the consumers that
-	// are short of credit because of it.
+	// held are the deliveries waiting for that limit, in order; parked are the consumers
+	// denied credit by it.
 	held    []heldDelivery
 	parked  []*consumer
 	deliver wire.BasicDeliver
-	// deleting says that the channel deletes a queue. The news that consumers of
-	// its own have ended with it wait in orphans for the answer to go first, as in
-	// RabbitMQ: clients like py-amqp take such news for an error while they wait.
+	// deleting is set during queue.delete. Cancel notifications for the channel's own
+	// consumers wait in orphans until after the reply, as in RabbitMQ: clients like
+	// py-amqp treat an earlier one as an error.
 	deleting bool
 	orphans  []*consumer
 }
@@ -59,7 +59,7 @@ func newChannel(s *session, number uint16, t *tally) *channel {
 // reply sends a method on the channel.
 func (ch *channel) reply(m wire.Method) { ch.out.method(ch.number, m) }
 
-// method takes in a method frame.
+// method handles a method frame.
 func (ch *channel) method(payload []byte) (wire.ID, error) {
 	id, args, ok := wire.SplitMethod(payload)
 	if !ok {
@@ -83,7 +83,7 @@ func (ch *channel) method(payload []byte) (wire.ID, error) {
 	return id, row.channel(ch, args)
 }
 
-// whileClosing takes in what comes after channel.close was sent.
+// whileClosing handles frames received after channel.close was sent.
 func (ch *channel) whileClosing(f wire.Frame) error {
 	if f.Type != wire.FrameMethod {
 		return nil
@@ -108,9 +108,8 @@ func (ch *channel) flush() bool {
 	return true
 }
 
-// shut ends what the channel has with the broker: what is published goes on its
-// way, consumers end, and what is not acknowledged goes back. It returns when
-// others can have it.
+// shut submits pending publishes, cancels consumers and requeues unacknowledged
+// deliveries. It returns once other consumers can receive them.
 func (ch *channel) shut() {
 	if ch.closing {
 		return
@@ -139,12 +138,12 @@ func (ch *channel) shut() {
 			c.leave()
 			continue
 		}
-		ch.deserted(c.queue)
+		ch.deleteIfUnused(c.queue)
 	}
 }
 
-// lessor returns who the channel's deliveries belong to.
-func (ch *channel) lessor() *broker.Session {
+// leaseSession returns the broker session that owns the channel's deliveries.
+func (ch *channel) leaseSession() *broker.Session {
 	if ch.leases == nil {
 		ch.leases = ch.server.opts.Broker.OpenSession()
 		ch.leases.OnTimeout(func(q *broker.Queue) {
@@ -155,8 +154,7 @@ func (ch *channel) lessor() *broker.Session {
 	return ch.leases
 }
 
-// timedOut closes the channel because a delivery was not acknowledged for so many
-// ms.
+// timedOut closes the channel after a delivery was unacknowledged for timeout ms.
 func (ch *channel) timedOut(timeout int64) {
 	if ch.closing || ch.phase != running {
 		return

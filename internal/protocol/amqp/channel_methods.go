@@ -2,8 +2,8 @@ package amqp
 
 import "github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 
-// channel.close: what is not acknowledged goes back before it is answered, so
-// that the next method, on whatever channel, finds it there.
+// channel.close: unacknowledged deliveries are requeued before the reply, so that the
+// next method on any channel finds them.
 func channelClose(ch *channel, _ *wire.ChannelClose) error {
 	ch.settled()
 	ch.shut()

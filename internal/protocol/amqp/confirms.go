@@ -6,21 +6,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// confirms keeps which publishes of a channel are not confirmed yet. Publishes
-// are numbered from 1 once the channel is in confirm mode; consecutive ones
-// that share a fate are one span. What is told is told in order: one ack for
-// all spans in a row that were committed, one nack for those that were refused,
-// so that no ack ever covers a nack. Only what is returned is told at once (tell).
+// confirms tracks a channel's unconfirmed publishes, numbered from 1 in confirm mode.
+// Consecutive publishes that share an outcome form a span. Confirms are sent in order,
+// one cumulative ack or nack for adjacent spans with the same outcome, so an ack never
+// covers a nack. Only returned messages are acked out of order (tell).
 type confirms struct {
 	mu    sync.Mutex
 	next  uint64 // number of the next publish; 0: not in confirm mode
 	first uint64 // number of spans[0], counting spans
-	spans []span // those not told, oldest first
-	head  int    // spans[:head] are told
-	// telling says that the outbox knows of this channel.
+	spans []span // oldest first
+	head  int    // spans[:head] are already confirmed
+	// telling is set while the channel is queued in the outbox.
 	telling bool
-	told    uint64 // number of the last publish that was told
-	ended   bool   // the channel is closed: nothing more is told
+	told    uint64 // number of the last publish confirmed in order
+	ended   bool   // the channel is closed; send nothing more
 	tally   *tally
 	ack     wire.BasicAck
 	nack    wire.BasicNack
@@ -37,7 +36,7 @@ const (
 	pending fate = iota
 	committed
 	refused
-	bounced // and told
+	bounced // returned, and already acked
 )
 
 // on begins confirm mode.
@@ -67,9 +66,9 @@ func (c *confirms) add(n int) (spanNumber uint64) {
 	return c.first + uint64(len(c.spans)-c.head) - 1
 }
 
-// tell numbers a publish that is returned and appends its ack, which must directly
-// follow basic.return: some clients take what was returned for the publish that is
-// confirmed next. Like add it must be called in the order of the publishes.
+// tell numbers a returned publish and appends its ack. The ack must directly follow
+// basic.return, because some clients match a return with the next confirm. Like add, it
+// must be called in publish order.
 func (c *confirms) tell(b []byte, channel uint16) []byte {
 	number := c.add(1)
 	c.mu.Lock()
@@ -81,8 +80,7 @@ func (c *confirms) tell(b []byte, channel uint16) []byte {
 	return c.ack.Append(b, channel)
 }
 
-// settle says what became of spans. It reports whether the outbox should be told
-// that there is something to confirm.
+// settle records the spans' outcome and reports whether the outbox must be notified.
 func (c *confirms) settle(numbers []uint64, f fate) (tell bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +94,7 @@ func (c *confirms) settle(numbers []uint64, f fate) (tell bool) {
 	return true
 }
 
-// appendTo appends what can be told. It is called for the outbox, which is locked.
+// appendTo appends the confirms that are ready. The outbox's lock is held.
 func (c *confirms) appendTo(b []byte, channel uint16) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,15 +119,14 @@ func (c *confirms) appendTo(b []byte, channel uint16) []byte {
 		case refused:
 			c.nack = wire.BasicNack{DeliveryTag: last, Multiple: true, Requeue: true} // the flags are RabbitMQ's
 			b = c.nack.Append(b, channel)
-		case pending, bounced: // not yet, and told already
+		case pending, bounced: // nothing to send
 		}
 	}
 	return b
 }
 
-// end appends what can be told, for the last time: what comes to be known later
-// must not go out behind the channel's close, where its number may be another
-// channel's.
+// end appends the last confirms. None may follow the channel's close, when its number
+// may be reused.
 func (c *confirms) end(b []byte, channel uint16) []byte {
 	b = c.appendTo(b, channel)
 	c.mu.Lock()

@@ -34,7 +34,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		c.session.out.prompt = func() { a.Add(c) }
 		c.session.run.Watch(s.poller, c.socket, c.take)
 	}
-	c.session.breathe = func() bool { return c.pause() == nil && c.session.phase == running }
+	c.session.awaitAccepting = func() bool { return c.pause() == nil && c.session.phase == running }
 	c.resume = func() { signal(c.room) }
 	return c
 }
@@ -50,36 +50,36 @@ type conn struct {
 	gone    chan struct{}
 	ending  atomic.Bool // the reader is done: the writer empties the outbox and ends
 
-	// The reader's, who is the poller while the socket is lent to it.
+	// Owned by the reader, which is the poller while the socket is lent.
 	buf        []byte
 	start, end int    // of what is not parsed yet
 	idle       int    // reads in a row that needed little of the buffer
 	resume     func() // given to the broker when it asks for a pause
 	room       chan struct{}
 	deadline   time.Time // for the next bytes; zero: none
-	silent     bool      // nothing was heard since the deadline was set, or put off
-	leave      time.Time // the server shuts down, and says so then at the latest; else zero
+	silent     bool      // nothing was received since the deadline was last set
+	leave      time.Time // during shutdown, the deadline for sending connection.close
 
-	// What went over the socket: the reader's numbers, and the writer's.
+	// Traffic counters of the reader and the writer.
 	received, reads int64
 	sent, writes    atomic.Int64
 	armed           time.Time // the read deadline that is set, if hasArmed
 	armedAt         int64     // and how many reads there were then
 	hasArmed        bool
 
-	// The writer's.
-	writer   atomic.Bool   // there is one, or none is to come any more
-	finished chan struct{} // closed when it has written the last
+	// Writer state.
+	writer   atomic.Bool   // a writer is running, or has ended for good
+	finished chan struct{} // closed after the last write
 
-	// Of heartbeats.
+	// Heartbeat state.
 	beat  *time.Timer
 	every time.Duration
-	quiet int64 // how many writes there are if there was none since the last one
+	quiet int64 // the value of writes if idle since the last heartbeat check
 
 	socket  *listen.Socket // nil: only nc can write
 	writing sync.Mutex     // guards the following, and the order of what is written
 	spare   []byte
-	rest    []byte    // what answer was to write and did not
+	rest    []byte    // bytes that Answer could not write
 	slow    time.Time // the write deadline
 	over    bool      // the writer has ended
 }
@@ -92,22 +92,21 @@ func (c *conn) Serve() {
 	c.note("reading", err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		listen.Reset(c.nc)
-		c.Abort() // who says nothing reads nothing: the writer may be waiting for that
+		c.Abort() // the writer may be blocked on the dead peer
 	}
 	c.beat.Stop()
 	c.ending.Store(true)
 	c.rouse()
 	<-c.finished
 	c.session.run.Close()
-	c.session.end() // first: what the client had must not wait for its farewell
+	c.session.end() // release the client's resources before lingering
 	c.linger(errors.Is(err, errClosed) && c.session.phase != closing && c.session.phase != greeting)
 	c.Abort()
 }
 
-// linger lets the client read the last that was written: to close a socket with
-// something unread in it can take that back. A client that has closed the
-// connection closes the socket too, and first: some take it for a failure when the
-// server does.
+// linger lets the client read the final output, which closing a socket with unread
+// input could discard. If the client closed the AMQP connection, it gets to close the
+// socket first: some clients treat the reverse as a failure.
 func (c *conn) linger(closed bool) {
 	t, ok := c.nc.(interface{ CloseWrite() error }) // TCP, or TLS over it
 	if !ok || !closed && t.CloseWrite() != nil || c.nc.SetReadDeadline(time.Now().Add(c.server.times.linger)) != nil {
@@ -116,7 +115,7 @@ func (c *conn) linger(closed bool) {
 	_, _ = io.Copy(io.Discard, c.nc)
 }
 
-// note logs why a connection ended, unless that is how connections end.
+// note logs why a connection ended, unless the cause is routine.
 func (c *conn) note(doing string, err error) {
 	var f *fault
 	switch {
@@ -145,25 +144,24 @@ func (c *conn) Abort() {
 	})
 }
 
-// Drain has the reader tell the client that the connection is over, once it has taken in
-// what the client sent before it could know: what is published without confirmations is
-// lost otherwise.
+// Drain makes the reader send connection.close after handling the input already in
+// transit. Otherwise publishes without confirms would be lost.
 func (c *conn) Drain() {
 	c.session.post(func() { c.leave = time.Now().Add(leaveTime) })
 }
 
-// goodbye tells the client that the server shuts down.
-func (c *conn) goodbye() {
+// sendShutdown tells the client that the server shuts down.
+func (c *conn) sendShutdown() {
 	c.leave = time.Time{}
 	c.session.force("broker forced connection closure with reason 'shutdown'")
 }
 
-// readLast reads what is on its way while the server shuts down, and says goodbye when
-// nothing comes any more, or too much.
+// readLast reads remaining input during shutdown, and sends connection.close once the
+// client pauses or the deadline passes.
 func (c *conn) readLast(need int) error {
 	began := time.Now()
 	if began.After(c.leave) {
-		c.goodbye()
+		c.sendShutdown()
 		return nil
 	}
 	c.makeRoom(need)
@@ -177,19 +175,19 @@ func (c *conn) readLast(need int) error {
 		return nil
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return err
-	case time.Since(began) >= lullTime: // else it was poke's
-		c.goodbye()
+	case time.Since(began) >= lullTime: // otherwise poke interrupted the read
+		c.sendShutdown()
 	}
 	return nil
 }
 
-// poke ends a read that is under way, or the next one.
+// poke interrupts the current or next read.
 func (c *conn) poke() {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	signal(c.room)
 }
 
-// readLoop takes in what the client sends, until the connection ends or breaks.
+// readLoop handles what the client sends, until the connection ends or breaks.
 func (c *conn) readLoop() error {
 	c.deadline = time.Now().Add(c.server.times.handshake)
 	for was := c.session.phase; ; {
@@ -206,12 +204,12 @@ func (c *conn) readLoop() error {
 		if err := c.pause(); err != nil {
 			return err
 		}
-		if q := c.session.outrun(); q != nil {
+		if q := c.session.laggingQueue(); q != nil {
 			c.giveWay(q.Behind)
 		}
 		switch p := c.session.phase; {
 		case p == running && !c.silent:
-			c.putOff()
+			c.extendDeadline()
 		case p != was && p == closing:
 			c.deadline = time.Now().Add(c.server.times.close)
 		}
@@ -232,19 +230,19 @@ func (c *conn) readLoop() error {
 	}
 }
 
-// putOff has the client be heard within two heartbeats and a half from now.
-func (c *conn) putOff() {
+// extendDeadline sets the read deadline to 2.5 heartbeat intervals from now.
+func (c *conn) extendDeadline() {
 	c.deadline = time.Time{}
 	if t := c.session.heartbeat; t > 0 {
 		c.deadline = time.Now().Add(time.Duration(t) * time.Second * 5 / 2)
 	}
 }
 
-// lend lends the socket to the poller and returns when the reader has to go on
-// itself. An error ends the connection.
+// lend hands the socket to the poller and blocks until this goroutine must read again.
+// An error ends the connection.
 func (c *conn) lend() error {
 	select {
-	case <-c.room: // of what is over
+	case <-c.room: // discard a stale signal
 	default:
 	}
 	if c.session.runPosted() {
@@ -266,13 +264,13 @@ func (c *conn) lend() error {
 		c.writing.Unlock()
 	}
 	c.silent, c.session.stuck = true, false
-	// The room channel is told of what is posted; being late counts unless take has put
-	// the deadline off.
+	// c.room signals posted functions. late is a timeout only if take has not extended
+	// the deadline.
 	if left := c.session.run.Lend(c.gone, c.room, late); len(left) > 0 {
 		c.buf = make([]byte, max(minReadBuffer, len(left)))
 		c.end = copy(c.buf, left)
 	}
-	c.session.runPosted() // before what comes behind a refusal
+	c.session.runPosted() // report errors before handling later frames
 	return nil
 }
 
@@ -281,7 +279,7 @@ func (c *conn) lend() error {
 func (c *conn) read(need int) error {
 	c.makeRoom(need)
 	deadline := c.deadline
-	if c.session.run.Stays() && c.restful() {
+	if c.session.run.Stays() && c.quiescent() {
 		if rest := time.Now().Add(c.server.times.rest); deadline.IsZero() || rest.Before(deadline) {
 			deadline = rest
 		}
@@ -290,13 +288,13 @@ func (c *conn) read(need int) error {
 		return err
 	}
 	if c.session.runPosted() {
-		return nil // the deadline may have taken the place of the one that poke set
+		return nil // arm may have overwritten poke's deadline
 	}
 	n, err := c.fill()
 	c.silent = n == 0
 	c.session.run.Read(n)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		// It was poke's, or one of before, or the connection rests.
+		// Interrupted by poke, an earlier deadline or the idle timeout.
 		c.hasArmed = false
 		if c.reads == c.armedAt+1 {
 			c.session.run.Rest()
@@ -320,8 +318,8 @@ func (c *conn) fill() (n int, err error) {
 	return n, err
 }
 
-// arm sees to it that reading ends at the deadline, or before that, to be gone on
-// with: to set a deadline for every read costs more than to look at the clock.
+// arm ensures that the read times out no later than deadline. An earlier deadline is
+// kept and the read retried, which is cheaper than setting one for every read.
 func (c *conn) arm(deadline time.Time) error {
 	if c.hasArmed && (deadline.IsZero() || !c.armed.IsZero() && !c.armed.After(deadline)) {
 		return nil
@@ -330,9 +328,8 @@ func (c *conn) arm(deadline time.Time) error {
 	return c.nc.SetReadDeadline(deadline)
 }
 
-// makeRoom sees to it that there is room behind what is not parsed yet: for the
-// next frame whole, for as much as comes at a time, and, on a connection that
-// says little, for little.
+// makeRoom compacts the read buffer. It grows the buffer for a large frame or after a
+// full read, and shrinks it on a quiet connection.
 func (c *conn) makeRoom(need int) {
 	have := c.end - c.start
 	size := len(c.buf)
@@ -392,7 +389,7 @@ func (c *conn) pause() error {
 	return nil
 }
 
-// giveWay waits a moment for consumers that are behind.
+// giveWay pauses the publisher briefly while consumers lag.
 func (c *conn) giveWay(behind func() bool) {
 	t := time.NewTimer(giveWayStep)
 	defer t.Stop()
@@ -423,18 +420,16 @@ func (c *conn) waitForRoom() bool {
 		return false
 	default:
 		if c.session.runPosted(); !c.leave.IsZero() {
-			c.goodbye() // what is on its way finds no room
+			c.sendShutdown() // input in transit could not be stored anyway
 		}
 		return c.session.phase == running
 	}
 }
 
-// A connection's writer writes its outbox. It is there while there is something to
-// write, and for a while afterwards, since to start a goroutine costs more than to wake
-// one; most connections are quiet, and need none.
+// The writer goroutine drains the outbox. It starts on demand and stays for a while,
+// since starting a goroutine costs more than waking one; idle connections have none.
 
-// rouse has the writer look at the outbox, and starts one if there is none. Any
-// goroutine may call it.
+// rouse wakes the writer, or starts one. Any goroutine may call it.
 func (c *conn) rouse() {
 	signal(c.session.out.wake)
 	if !c.writer.Load() && c.writer.CompareAndSwap(false, true) {
@@ -460,8 +455,8 @@ func (c *conn) runWriter() {
 	close(c.finished)
 }
 
-// writeLoop writes the outbox, until the reader has ended and it is empty, or, if it
-// rests, until it had nothing to write for a while.
+// writeLoop writes the outbox until the reader has ended and it is empty. It returns
+// early, with rests set, after an idle period.
 func (c *conn) writeLoop() (rests bool, err error) {
 	tick := time.NewTicker(c.server.times.rest)
 	defer tick.Stop()
@@ -482,7 +477,7 @@ func (c *conn) writeLoop() (rests bool, err error) {
 			select {
 			case <-out.wake:
 			case <-tick.C:
-				if !worked && c.mayRest() {
+				if !worked && c.writerMayExit() {
 					return true, nil
 				}
 				worked = false
@@ -496,13 +491,13 @@ func (c *conn) writeLoop() (rests bool, err error) {
 	}
 }
 
-// mayRest ends the writer's time, unless somebody has called it meanwhile and found it
-// there.
-func (c *conn) mayRest() bool {
+// writerMayExit reports whether the idle writer may exit. It must stay if it was signalled
+// concurrently.
+func (c *conn) writerMayExit() bool {
 	c.writer.Store(false)
 	select {
 	case <-c.session.out.wake:
-		return !c.writer.CompareAndSwap(false, true) // or there is another one already
+		return !c.writer.CompareAndSwap(false, true) // unless a new writer has started
 	default:
 		return true
 	}
@@ -528,10 +523,10 @@ func (c *conn) writeAll(out *outbox) (some bool, err error) {
 	return true, c.write(b)
 }
 
-// startBeating has the client hear something at least every so many seconds; 0 is never.
+// startBeating starts heartbeats for the negotiated interval; 0 disables them.
 func (c *conn) startBeating(seconds uint16) {
-	// Some clients give up a moment after a heartbeat's time without a word, so they have
-	// one after half of that, as from RabbitMQ.
+	// Like RabbitMQ, send at half the interval: some clients time out right after one
+	// full interval.
 	if c.every = time.Duration(seconds) * time.Second / 2; c.every > 0 {
 		c.beat.Reset(c.every)
 	}
@@ -575,8 +570,7 @@ func (c *conn) written(n int) {
 	c.writes.Add(1)
 }
 
-// mayWrite sees to it that there is at least the whole of the write timeout for the
-// next bytes, and at most twice that.
+// mayWrite keeps the write deadline between one and two write timeouts away.
 func (c *conn) mayWrite() error {
 	now, limit := time.Now(), c.server.times.write
 	if c.slow.Sub(now) >= limit {

@@ -13,8 +13,8 @@ import (
 type consuming struct {
 	creditRequests creditRequests // guards itself
 	streamer       streamer       // guards itself
-	// topicConsumers are the consumers of topics, which were last looked at for more
-	// partitions at widened, in ms.
+	// topicConsumers are the consumers of topics; widened is when they were last checked
+	// for new partitions, in ms.
 	topicConsumers []*consumer
 	widened        int64
 	turn           int           // of the partitions, for basic.get
@@ -35,7 +35,7 @@ type consumer struct {
 
 	unacked   int // delivered, or held, and not acknowledged
 	credit    int // what the broker may still deliver
-	want      int // what it should have of that, if it is part of a topic's
+	want      int // target credit, for a part of a topic consumer
 	average   int // of the sizes of its messages, in bytes
 	requested bool
 	ended     bool
@@ -59,20 +59,20 @@ func (c *consumer) wantLocked() int {
 	return min(c.window(), c.freeLocked(c.unacked))
 }
 
-// freeLocked returns how many more deliveries its prefetch counts allow the
-// consumer, which has not acknowledged so many.
+// freeLocked returns how many more deliveries the prefetch limits allow, given the
+// consumer's unacked count.
 func (c *consumer) freeLocked(unacked int) int {
 	n := math.MaxInt
 	if c.prefetch > 0 {
 		n = c.prefetch - unacked
 	}
 	if room := c.ch.limit - c.ch.counted; c.ch.limit > 0 && (!c.noAck || room <= 0) {
-		n = min(n, room) // who acknowledges nothing only waits for the others
+		n = min(n, room) // a no-ack consumer is limited only while the channel is full
 	}
 	return n
 }
 
-// requestCreditLocked puts the consumer down for more credit, if it is worth it.
+// requestCreditLocked queues the consumer for more credit if it is running low.
 func (c *consumer) requestCreditLocked() {
 	c = c.lead()
 	if c.requested || c.ended || c.topic == nil && c.credit > c.window()/2 {
@@ -82,8 +82,7 @@ func (c *consumer) requestCreditLocked() {
 	c.ch.session.creditRequests.add(c)
 }
 
-// replenish gives credit to the consumers that are short of it, unless the
-// client does not read what it has.
+// replenish grants credit to the queued consumers, unless the outbox is congested.
 func (s *session) replenish() {
 	if s.out.congested() {
 		return // the writer will call again
@@ -98,7 +97,7 @@ func (s *session) replenish() {
 			continue
 		}
 		if c.topic != nil && c.topic.planLocked() {
-			c.lookAgainLocked()
+			c.replanLaterLocked()
 		}
 		c.each(func(p *consumer) {
 			if n := p.lackLocked(); n != 0 {
@@ -114,8 +113,7 @@ func (s *session) replenish() {
 	}
 }
 
-// fullLocked reports whether the client has as many messages as the channel may
-// have.
+// fullLocked reports whether the channel's prefetch limit is reached.
 func (ch *channel) fullLocked() bool { return ch.limit > 0 && ch.counted >= ch.limit }
 
 // take takes deliveries from the broker, on a shard's loop.
@@ -141,9 +139,8 @@ func (c *consumer) take(ds []broker.Delivery) {
 	ch.mu.Unlock()
 }
 
-// retractLocked takes back the credit that a new limit of the channel does not
-// allow, so that the queue keeps what the client would not be sent. (The parts of
-// a topic's consumer are planned anew.)
+// retractLocked withdraws credit beyond a new channel limit, so that undeliverable
+// messages stay in the queue. Topic consumers are replanned instead.
 func (c *consumer) retractLocked() {
 	if c.topic != nil || c.broker == nil || c.ended || c.credit <= 0 {
 		return
@@ -216,8 +213,8 @@ func (m *message) clone() message {
 	}
 }
 
-// releaseHeldLocked sends what the limit no longer keeps back. If there is room
-// left, all of the channel's consumers have a claim to it.
+// releaseHeldLocked sends the held deliveries that now fit the limit. If capacity
+// remains, it queues the parked consumers for credit.
 func (ch *channel) releaseHeldLocked() {
 	ch.sendHeldLocked()
 	if ch.fullLocked() {
@@ -254,8 +251,8 @@ func (ch *channel) sendHeldLocked() {
 	ch.held = rest
 }
 
-// cancelled takes the news that the consumer has come to an end: its queue is
-// gone, or not led here any more.
+// cancelled handles a cancellation by the broker: the queue was deleted or its leader
+// changed.
 func (c *consumer) cancelled(reason error) {
 	if errors.Is(reason, broker.ErrConsumerTimeout) {
 		return // the channel is closed for it
@@ -282,21 +279,21 @@ func (c *consumer) cancelled(reason error) {
 	}
 }
 
-// tellEnd tells the client that the consumer has ended, if it wants to know.
+// tellEnd sends basic.cancel if the client supports it.
 func (c *consumer) tellEnd() {
 	if c.ch.can.consumerCancelNotify {
 		c.ch.reply(&wire.BasicCancel{ConsumerTag: c.tag, NoWait: true})
 	}
 }
 
-// holdOrphans keeps the ends of consumers back until tellOrphans.
+// holdOrphans defers cancel notifications until tellOrphans.
 func (ch *channel) holdOrphans() {
 	ch.mu.Lock()
 	ch.deleting = true
 	ch.mu.Unlock()
 }
 
-// tellOrphans tells what holdOrphans has kept back.
+// tellOrphans sends the deferred cancel notifications.
 func (ch *channel) tellOrphans() {
 	ch.mu.Lock()
 	orphans := ch.orphans

@@ -6,15 +6,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// content is the message that a channel is in the middle of.
+// content is the message that a channel is assembling.
 type content struct {
 	expects expectation
-	// exchange and key are those of basic.publish; they and the rest are kept
-	// from message to message, for their memory.
+	// exchange and key come from basic.publish. All buffers are reused between messages.
 	exchange, key []byte
 	name          string // the exchange's, from message to message
-	// in and out are what was counted of that exchange (exchange_counts.go) and is
-	// not added up yet; count is where, nil if that was not looked up yet.
+	// in and out are pending increments for that exchange's count (exchange_counts.go),
+	// which is nil until looked up.
 	in, out              int64
 	count                *exchangeCount
 	mandatory, immediate bool
@@ -32,7 +31,7 @@ const (
 	aBody
 )
 
-// unexpected is the fault of a frame of another kind than must come next.
+// unexpected returns the error for a frame of the wrong type.
 func (c *content) unexpected() *fault {
 	f := [...][2]string{
 		{"method frame", "method"}, {"content header for class 60", "content header"}, {"content body", "content body"},
@@ -48,7 +47,7 @@ func (c *content) of() wire.ID {
 	return wire.IDBasicPublish
 }
 
-// basicPublish takes in basic.publish; the message's header and body follow.
+// basicPublish handles basic.publish; the message's header and body follow.
 func (ch *channel) basicPublish(args []byte) error {
 	m := &ch.session.publish
 	if err := m.Parse(args); err != nil {
@@ -62,7 +61,7 @@ func (ch *channel) basicPublish(args []byte) error {
 	return nil
 }
 
-// contentHeader takes in a header frame.
+// contentHeader handles a header frame.
 func (ch *channel) contentHeader(payload []byte) error {
 	c, h := &ch.content, &ch.session.header
 	if c.expects != aHeader {
@@ -82,7 +81,7 @@ func (ch *channel) contentHeader(payload []byte) error {
 		c.expects = nothing
 		return refuse(codePreconditionFailed, "message size %d is larger than configured max size %d", h.Size, ch.server.opts.MaxMessage)
 	}
-	if h.Size > maxBatchBytes { // who has sent a part already must not wait: it holds memory
+	if h.Size > maxBatchBytes { // block now, before a partial body holds memory
 		ch.awaitRoom()
 	}
 	c.properties = append(c.properties[:0], h.Properties...)
@@ -95,7 +94,7 @@ func (ch *channel) contentHeader(payload []byte) error {
 	return nil
 }
 
-// contentBody takes in a body frame.
+// contentBody handles a body frame.
 func (ch *channel) contentBody(payload []byte) error {
 	c := &ch.content
 	if c.expects != aBody {
@@ -107,7 +106,7 @@ func (ch *channel) contentBody(payload []byte) error {
 	if len(c.body) == 0 && uint64(len(payload)) == c.size {
 		return ch.message(payload)
 	}
-	if need := len(c.body) + len(payload); need > cap(c.body) { // no more than twice of what has come
+	if need := len(c.body) + len(payload); need > cap(c.body) { // at most twice the bytes received
 		c.body = slices.Grow(c.body, min(int(c.size), 2*need)-len(c.body))
 	}
 	c.body = append(c.body, payload...)
@@ -121,7 +120,7 @@ func (ch *channel) contentBody(payload []byte) error {
 	return err
 }
 
-// message takes in a message that has come whole.
+// message handles a complete message.
 func (ch *channel) message(body []byte) error {
 	ch.content.expects = nothing
 	return ch.publishMessage(body)

@@ -12,9 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A message as a record (docs/protocol/mapping.md): the body is the value, the
-// key is null. The first three headers are for AMQP's own readers, who get back
-// every byte of them; those after them are for everybody else.
+// A message as a record (docs/protocol/mapping.md): the body is the value and the key
+// is null. The first three headers preserve the message exactly for AMQP consumers; the
+// others are for other protocols.
 const (
 	headerExchange   = broker.HeaderExchange
 	headerRoutingKey = broker.HeaderRoutingKey
@@ -91,7 +91,7 @@ func (c *converter) toRecord(exchange, key, encoded []byte, p *wire.Properties, 
 	}
 	for name, v := range p.Headers.All() {
 		c.text = appendText(c.text[:0], v)
-		if string(name) == "BCC" { // for the broker alone; those above do not have it
+		if string(name) == "BCC" { // for the broker only; the encoded properties omit it
 			name = []byte(broker.HeaderBlindCopies)
 		}
 		h.Add(string(name), c.text)
@@ -123,7 +123,7 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 		case headerProperties:
 			m.properties, mine = value, len(value) >= 2
 		}
-		if mine { // what else there is of ours comes before it
+		if mine { // our other headers precede this one
 			return m
 		}
 	}
@@ -238,7 +238,7 @@ func appendJSON(dst []byte, v wire.Value) []byte {
 
 func appendQuoted(dst, s []byte) []byte {
 	q, err := json.Marshal(string(s))
-	if err != nil { // no string has one
+	if err != nil { // cannot happen for a string
 		return append(dst, `""`...)
 	}
 	return append(dst, q...)
@@ -260,14 +260,14 @@ func (c *converter) delivered(d *broker.Delivery, q *broker.Queue) message {
 	m := c.fromRecord(&d.Record, q.Name())
 	returned := d.Attempts
 	if q.Settings().DeliveryLimit < 0 {
-		returned = 0 // nobody counts
+		returned = 0 // returns are not counted
 	}
 	if !m.dead && returned == 0 {
 		return m
 	}
 	var history []broker.Death
 	if m.dead {
-		history, _ = broker.Deaths(&d.Record) // what cannot be read is somebody else's
+		history, _ = broker.Deaths(&d.Record) // ignore a foreign header of that name
 	}
 	c.annotate(&m, history, returned)
 	return m

@@ -13,9 +13,9 @@ import (
 // RabbitMQ writes it: x-death, an array with the latest death first, and
 // x-first-death-* and x-last-death-*.
 //
-// Who takes a dead letter and publishes it again sends x-death along, and may count
-// by it how often that was done. So the deaths that a client says there were before
-// count, as in RabbitMQ 3 (4 forgets them), though for nothing but what is shown.
+// A client that republishes a dead letter sends x-death along, and may use it to count
+// retries. Its counts are therefore continued, as in RabbitMQ 3 (4 resets them), but
+// only in the delivered headers.
 
 const (
 	fieldDeaths        = "x-death"
@@ -41,7 +41,7 @@ func (c *converter) annotate(m *message, history []broker.Death, returned int32)
 	t := p.Headers.Without(nil, fieldDeliveryCount)
 	if len(history) > 0 {
 		t = appendDeaths(t, &p, history)
-		p.Flags &^= wire.HasExpiration // its time was over, or is of no more account
+		p.Flags &^= wire.HasExpiration // dead letters lose their expiration
 	}
 	if returned > 0 {
 		t = t.AppendInt(fieldDeliveryCount, int64(returned))
@@ -105,9 +105,8 @@ func appendDeath(t wire.Table, prefix string, d *broker.Death) wire.Table {
 	return t.AppendString(prefix+"exchange", d.Exchange).AppendString(prefix+"queue", d.Queue).AppendString(prefix+"reason", d.Reason)
 }
 
-// earlierDeaths returns those of which the client has told, nil if there are none. Of
-// several entries about one queue and reason the first one stands for all; if it has no
-// count, it has theirs together.
+// earlierDeaths returns the client-supplied x-death entries, or nil. It keeps the first
+// entry per queue and reason; a missing count becomes the number of such entries.
 func earlierDeaths(t wire.Table) (all []wire.Table) {
 	v, ok := t.Get(fieldDeaths)
 	if !ok || v.Tag != wire.TagArray {
@@ -141,8 +140,8 @@ func deathKey(entry wire.Table) (key [2]string) {
 	return key
 }
 
-// take takes the entry out of those of a client that is about the queue and the reason
-// of d, and adds d's deaths to it; nil if there is none.
+// take removes and returns the client's entry for d's queue and reason, with d's count
+// added, or nil.
 func take(earlier *[]wire.Table, d *broker.Death) wire.Table {
 	for i, old := range *earlier {
 		if deathKey(old) != [2]string{d.Queue, d.Reason} {

@@ -70,14 +70,13 @@ type fault struct {
 // Error returns the text as the client reads it.
 func (f *fault) Error() string { return replyCodes[f.code].name + " - " + f.text }
 
-// refuse makes a fault whose reach is the usual one of its code.
+// refuse returns a fault with its code's usual scope, channel or connection.
 func refuse(c code, format string, args ...any) *fault {
 	return &fault{code: c, text: fmt.Sprintf(format, args...), hard: replyCodes[c].hard}
 }
 
-// codes maps what the floors below answer to the protocol's codes. The first row
-// that matches counts. Where RabbitMQ has a text of its own for a method, the
-// method's file says it.
+// codes maps lower layers' errors to reply codes; the first match wins. RabbitMQ's
+// method-specific texts are in the methods' files.
 var codes = []struct {
 	err  error
 	code code

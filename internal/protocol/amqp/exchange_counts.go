@@ -19,7 +19,7 @@ type exchangeTally struct {
 	kept int
 }
 
-// exchangeKey is an exchange; id tells one from the next of its name.
+// exchangeKey identifies an exchange; id distinguishes a recreated one.
 type exchangeKey struct {
 	vhost, name string
 	id          uint64
@@ -49,7 +49,7 @@ func (s *Server) ExchangeCounts(vhost, name string) ExchangeCounts {
 	return ExchangeCounts{}
 }
 
-// countOf returns where an exchange is counted; one that is gone, nowhere.
+// countOf returns an exchange's counters, or throwaway ones if it was deleted.
 func (s *Server) countOf(vhost, name string) *exchangeCount {
 	k, ok := s.exchangeKey(vhost, name)
 	if !ok {
@@ -83,14 +83,13 @@ func (s *Server) forgetExchangesLocked() {
 	t.kept = len(t.counts)
 }
 
-// routed counts the channel's message, which goes to so many queues.
+// routed counts the current message and the queues it was routed to.
 func (c *content) routed(queues int) {
 	c.in++
 	c.out += int64(queues)
 }
 
-// countExchange adds up what the channel has published to the exchange that it
-// published to last.
+// countExchange adds the channel's pending counts to its last exchange.
 func (ch *channel) countExchange() {
 	c := &ch.content
 	if c.in == 0 {

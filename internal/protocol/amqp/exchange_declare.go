@@ -69,7 +69,7 @@ func (ch *channel) declared(noWait bool) error {
 	return nil
 }
 
-// allowsAlternate asks for what an alternate exchange needs.
+// allowsAlternate checks the permissions for an alternate exchange.
 func (ch *channel) allowsAlternate(name string, args wire.Table) error {
 	v, ok := args.Get("alternate-exchange")
 	if !ok {

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// exchange.delete. One that does not exist is no error.
+// exchange.delete. Deleting a missing exchange succeeds.
 func exchangeDelete(ch *channel, m *wire.ExchangeDelete) error {
 	name := cleanName(m.Exchange)
 	if err := ch.allows(access.Delete, access.Exchange, name); err != nil {

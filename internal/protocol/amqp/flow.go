@@ -12,8 +12,7 @@ type flow struct {
 	resume   func()     // called once when there is room for batches again
 }
 
-// began and ended count what is under way: n is 1 for a batch, 0 for what does
-// not count against their number.
+// began and ended count operations in flight. batch is 1 for a batch, otherwise 0.
 func (f *flow) began(batch int) {
 	f.mu.Lock()
 	f.underWay++
@@ -54,7 +53,7 @@ func (f *flow) crowded() bool {
 	return f.batches > maxUnderWay
 }
 
-// whenRoom has resume called once when it is not crowded any more.
+// whenRoom calls resume once the batches in flight drop to half the limit.
 func (f *flow) whenRoom(resume func()) {
 	f.mu.Lock()
 	f.resume = resume

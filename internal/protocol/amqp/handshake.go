@@ -17,13 +17,13 @@ import (
 type identity struct {
 	client      string            // its address
 	inside      bool              // it is part of this process
-	certificate *x509.Certificate // that an authority vouches for, nil without one
+	certificate *x509.Certificate // the verified client certificate, or nil
 
 	mechanism  string // that it has logged in with
 	principal  access.Principal
 	tenant     string     // the virtual host
 	counted    bool       // the census has counted the connection in
-	properties wire.Table // what the client says of itself
+	properties wire.Table // client properties from connection.start-ok
 	can        clientCapabilities
 }
 
@@ -41,7 +41,7 @@ type negotiated struct {
 	heartbeat  uint16 // seconds
 }
 
-// greet takes in the protocol header.
+// greet handles the protocol header.
 func (s *session) greet(b []byte) (n int, err error) {
 	const size = len(wire.ProtocolHeader)
 	got := b[:min(len(b), size)]
@@ -60,7 +60,7 @@ func (s *session) greet(b []byte) (n int, err error) {
 	return size, nil
 }
 
-// serverProperties says who this is and what it can do.
+// serverProperties returns the server's identity and capabilities.
 func (s *session) serverProperties() wire.Table {
 	o := &s.server.opts
 	var can wire.Table
@@ -77,7 +77,7 @@ func (s *session) serverProperties() wire.Table {
 	return t.AppendString("information", "A server that speaks AMQP 0-9-1 over one durable log")
 }
 
-// connectionStartOk takes in who the client is.
+// connectionStartOk authenticates the client.
 func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 	if v, ok := m.ClientProperties.Get("capabilities"); ok && v.Tag == wire.TagTable {
 		s.can = capabilitiesOf(wire.Table(v.Raw))
@@ -115,8 +115,7 @@ func capabilitiesOf(t wire.Table) clientCapabilities {
 	}
 }
 
-// connectionTuneOk takes in the limits that the client wants: lower ones than
-// were offered, 0 for none where none was offered.
+// connectionTuneOk checks the client's limits, which must not exceed the offered ones.
 func connectionTuneOk(s *session, m *wire.ConnectionTuneOk) error {
 	frame, channels := m.FrameMax, m.ChannelMax
 	switch {
@@ -140,7 +139,7 @@ func noLimit(unlimited bool) string {
 	return ""
 }
 
-// connectionOpen takes in the virtual host, which is a tenant.
+// connectionOpen handles the virtual host, which is a tenant.
 func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 	vhost := string(m.VirtualHost)
 	if !s.server.opts.Broker.Tenant(vhost) {
@@ -173,7 +172,7 @@ func connectionClose(s *session, _ *wire.ConnectionClose) error {
 	return errClosed
 }
 
-// connectionUpdateSecret takes in a new secret. Passwords do not expire, so it
+// connectionUpdateSecret handles a new secret. Passwords do not expire, so it
 // changes nothing, whatever it is; RabbitMQ does the same with its own users.
 func connectionUpdateSecret(s *session, _ *wire.ConnectionUpdateSecret) error {
 	s.out.method(0, &wire.ConnectionUpdateSecretOk{})

@@ -93,7 +93,7 @@ func connect(tb testing.TB, s *Server) *peer {
 	p := &peer{tb: tb, s: newSession(s, "127.0.0.1:1", true)}
 	p.s.blocking = func() bool { return false }
 	p.s.poke = func() { signal(p.s.out.wake) }
-	p.s.breathe = func() bool {
+	p.s.awaitAccepting = func() bool {
 		p.breaths++
 		runtime.Gosched()
 		return true

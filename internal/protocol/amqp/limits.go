@@ -20,8 +20,8 @@ const (
 	closeTime = 5 * time.Second
 	// lingerTime is how long a client may take to close its end.
 	lingerTime = time.Second
-	// lullTime is how long a client must have sent nothing to be told that the server
-	// shuts down, and leaveTime when it is in any case.
+	// At shutdown, connection.close is sent after lullTime without input, or after
+	// leaveTime at the latest.
 	lullTime  = 20 * time.Millisecond
 	leaveTime = 200 * time.Millisecond
 	// writeTimeout is how long a client may take to accept the next maxWrite
@@ -35,27 +35,26 @@ const (
 	minReadBuffer = 4 << 10
 	maxReadBuffer = 256 << 10
 
-	// maxLent is how much may come at a time, in bytes, for the server's poller to
-	// take it in; what is more is read by the connection's own goroutine.
+	// maxLent is the largest read, in bytes, that the poller handles. Larger ones go to
+	// the connection's goroutine.
 	maxLent = 16 << 10
-	// restTime is after how long without a word it is lent in any case.
+	// restTime is the idle time after which the socket is lent to the poller.
 	restTime = time.Second
 
-	// maxFrameBody is what no body is ever; who announces more is not believed.
+	// maxFrameBody is the hard limit on an announced body size.
 	maxFrameBody = 512 << 20
 
 	// A batch of publishes is handed to the broker when it has this many
 	// messages or bytes, or when the burst ends.
 	maxBatchCount = 4096
 	maxBatchBytes = 256 << 10
-	// maxOpenBatches is how many batches of a channel a burst fills at a time, and
-	// maxPackedTargets the most queues that one has beside others.
+	// maxOpenBatches bounds a channel's open batches. Starting a batch for more than
+	// maxPackedTargets queues flushes the others.
 	maxOpenBatches   = 4096
 	maxPackedTargets = 64
 	// maxKeptBatch is the largest batch buffer that is used again, in bytes.
 	maxKeptBatch = 1 << 20
-	// maxUnconfirmed is how many batches of a connection may be under way; then
-	// it is not read from.
+	// maxUnderWay bounds a connection's batches in flight; beyond it reading pauses.
 	maxUnderWay = 1024
 
 	// A connection that has published to a queue whose consumers are being outrun
@@ -66,10 +65,9 @@ const (
 	// maxDeadLettering is how many queues' dead letters a connection waits for.
 	maxDeadLettering = 16
 
-	// outboxHigh is for how many bytes in the outbox consumers get no more
-	// credit until the writer has taken them.
+	// outboxHigh is the outbox size, in bytes, at which consumers get no more credit.
 	outboxHigh = 1 << 20
-	// maxPrompt is how much of the outbox others than the writer write, in bytes.
+	// maxPrompt is the most bytes that Answer writes without the writer.
 	maxPrompt = 16 << 10
 	// maxKeptOutput is the largest outbox buffer that is used again, in bytes.
 	maxKeptOutput = 2 << 20
@@ -80,12 +78,11 @@ const (
 	minWindow   = 16
 	maxWindow   = 2048
 
-	// widenEvery is how often, in ms, a connection looks whether the topics that it
-	// consumes have got more partitions.
+	// widenEvery is how often consumed topics are checked for new partitions, in ms.
 	widenEvery = 5000
-	// lookAgainTime is when a consumer of a topic that may have fewer messages
-	// than there are partitions looks again which of them have some.
-	lookAgainTime = 20 * time.Millisecond
+	// replanInterval is how often a topic consumer with less credit than partitions
+	// redistributes it.
+	replanInterval = 20 * time.Millisecond
 
 	// streamTurn is how many bytes a consumer of a stream is given before others of
 	// its connection have their turn.
@@ -95,9 +92,9 @@ const (
 	maxStreamSegment = 3_000_000_000
 	// maxFilters is how many values a consumer of a stream can choose.
 	maxFilters = 64
-	// streamPatience is for how long a consumer of a stream waits for more at a
-	// time; nothing comes of it when it is over.
-	streamPatience = 24 * time.Hour
+	// streamWaitTimeout is the timeout of a stream consumer's wait, which is then simply
+	// renewed.
+	streamWaitTimeout = 24 * time.Hour
 
 	// maxName is the longest name, a short string of the protocol.
 	maxName = 255
@@ -108,11 +105,10 @@ const (
 	maxTransaction      = 100_000
 	maxTransactionBytes = 256 << 20
 
-	// minExchangeCounts is how many counts of exchanges are kept before those of
-	// deleted ones are looked for, for the first time.
+	// minExchangeCounts is the base size for pruning deleted exchanges' counters, which
+	// happens whenever the map doubles.
 	minExchangeCounts = 1_000
 
-	// fullPoll is how often a blocked connection looks whether there is room on
-	// the disk again.
+	// fullPoll is how often a blocked connection rechecks resources.
 	fullPoll = 250 * time.Millisecond
 )

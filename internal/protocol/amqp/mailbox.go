@@ -7,13 +7,13 @@ import "sync"
 type mailbox struct {
 	mu     sync.Mutex // guards posted
 	posted []func()
-	poke   func() // has the reader run what was posted, soon
+	poke   func() // wakes the reader to run posted functions
 
 	answer   chan struct{} // see ask
 	answered func()        // sends on answer; made once, since ask is called often
 }
 
-// post has fn run by the reader, soon. Any goroutine may call it.
+// post schedules fn on the reader. Any goroutine may call it.
 func (m *mailbox) post(fn func()) {
 	m.mu.Lock()
 	m.posted = append(m.posted, fn)
@@ -33,8 +33,7 @@ func (m *mailbox) runPosted() bool {
 	return len(fns) > 0
 }
 
-// ask runs start, which must see to it that done comes to be called exactly
-// once, and waits for that.
+// ask runs start and blocks until done is called, which must happen exactly once.
 func (m *mailbox) ask(start func(done func())) {
 	start(m.answered)
 	<-m.answer

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// ConnectionInfo is an open connection, as it is to be shown.
+// ConnectionInfo describes an open connection.
 type ConnectionInfo struct {
 	// Name is "client -> server", as RabbitMQ names connections.
 	Name   string
@@ -23,7 +23,7 @@ type ConnectionInfo struct {
 	Since  time.Time
 	// Mechanism is how the client has logged in.
 	Mechanism string
-	// TLS is nil on a connection without.
+	// TLS is nil for a plaintext connection.
 	TLS *TLSInfo
 	// Properties are what the client said of itself.
 	Properties wire.Table
@@ -58,8 +58,8 @@ type ChannelInfo struct {
 	// limit.
 	PerConsumer int
 	Unacked     int
-	// Unconfirmed publishes have not been told of. Uncommitted messages and
-	// UncommittedAcks wait for tx.commit.
+	// Unconfirmed counts publishes awaiting a confirm. Uncommitted messages and
+	// UncommittedAcks await tx.commit.
 	Unconfirmed, Uncommitted, UncommittedAcks int
 	Counts                                    Counts
 	Consumers                                 []ConsumerInfo
@@ -77,8 +77,8 @@ type ConsumerInfo struct {
 	Arguments wire.Table
 }
 
-// Connections asks every open connection what it is, sorted by name. One that
-// does not answer before ctx is done is left out.
+// Connections describes the open connections, sorted by name. It omits any whose reader
+// does not respond before ctx is done.
 func (s *Server) Connections(ctx context.Context) []ConnectionInfo {
 	asked := s.gate.Open()
 	answers := make(chan ConnectionInfo, len(asked))
@@ -185,8 +185,7 @@ func (c *conn) describe() ConnectionInfo {
 	return info
 }
 
-// state reports whether the channel is in confirm mode, and how many publishes
-// have not been told of.
+// state reports whether the channel is in confirm mode, and its unconfirmed publishes.
 func (c *confirms) state() (on bool, unconfirmed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

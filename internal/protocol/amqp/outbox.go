@@ -11,17 +11,16 @@ import (
 type outbox struct {
 	mu     sync.Mutex
 	b      []byte
-	closed bool // what is appended now goes nowhere
+	closed bool // further output is discarded
 	// confirming are the channels with publishes to confirm.
 	confirming []*channel
 
-	// wake has a value when somebody is to look; rouse puts it there, and sees to it
-	// that there is somebody.
+	// wake signals the writer. rouse sends on it and starts a writer if needed.
 	wake  chan struct{}
 	rouse func()
-	// prompt has somebody write soon what is confirmed.
+	// prompt schedules a write of pending confirms.
 	prompt func()
-	held   bool // nobody is woken: whoever holds it looks after it
+	held   bool // wake-ups are suppressed; the holder will write
 }
 
 func newOutbox() *outbox {
@@ -64,8 +63,7 @@ func (o *outbox) confirm(ch *channel) {
 	}
 }
 
-// hold has nobody woken until letGo, which reports whether there is something to
-// write.
+// hold suppresses wake-ups until letGo, which reports whether there is output.
 func (o *outbox) hold() {
 	o.mu.Lock()
 	o.held = true
@@ -86,9 +84,8 @@ func (o *outbox) congested() bool {
 	return len(o.b) >= outboxHigh
 }
 
-// take returns what is to be written, and has spare filled from now on. What is
-// confirmed is told here: what was appended before a publish was marked goes
-// out before its ack.
+// take returns the pending output and continues in spare. Confirms are encoded here, so
+// frames appended before a publish was marked precede its ack.
 func (o *outbox) take(spare []byte) []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -116,14 +113,14 @@ func (o *outbox) takeLocked(spare []byte) []byte {
 	return b
 }
 
-// close lets nothing more in.
+// close discards all further output.
 func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
 }
 
-// signal wakes whoever waits on ch, now or the next time.
+// signal wakes the current or next receiver on ch.
 func signal(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:

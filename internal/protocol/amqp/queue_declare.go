@@ -65,8 +65,8 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	return nil
 }
 
-// queueSettings returns what a declaration asks of the engine, and why there can be
-// no such queue, if so: a queue that is there is compared all the same.
+// queueSettings converts a declaration to settings. It returns settings even with a
+// validation error, because an existing queue is still compared with the declaration.
 func queueSettings(m *wire.QueueDeclare, where string) (*broker.QueueSettings, error) {
 	settings, err := settingsOf(m.Arguments, where)
 	kind := queueType(m.Arguments)
@@ -116,7 +116,7 @@ func (ch *channel) queueDeclared(name string, noWait bool) {
 	ch.reply(&wire.QueueDeclareOk{Queue: []byte(name), MessageCount: uint32(readyIn(queues...)), ConsumerCount: uint32(consumers)})
 }
 
-// allowsDeclare asks for what declaring a queue needs.
+// allowsDeclare checks the permissions for declaring a queue.
 func (ch *channel) allowsDeclare(name string, s *broker.QueueSettings) error {
 	if err := ch.allows(access.Create, access.Topic, name); err != nil {
 		return err

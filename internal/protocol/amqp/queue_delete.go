@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// queue.delete. One that does not exist is no error: nothing was in it.
+// queue.delete. Deleting a missing queue succeeds with a count of 0.
 func queueDelete(ch *channel, m *wire.QueueDelete) error {
 	name, err := ch.queueName(m.Queue)
 	if err != nil {

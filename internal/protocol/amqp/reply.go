@@ -13,7 +13,7 @@ import (
 // exchange goes straight to the channel, and nowhere if it is gone. Nothing of
 // it is stored.
 
-// replyQueue is the name that stands for it.
+// replyQueue is the pseudo-queue for direct replies.
 const replyQueue = "amq.rabbitmq.reply-to"
 
 // replier is a channel's consumer of replies.
@@ -68,8 +68,8 @@ func (ch *channel) consumeReplies(tag string, m *wire.BasicConsume) error {
 	return nil
 }
 
-// declareReplies is queue.declare of replyQueue, or of somebody's address, which
-// asks whether that is still there.
+// declareReplies handles queue.declare of replyQueue, or of a reply address to test
+// whether it still exists.
 func (ch *channel) declareReplies(name string, noWait bool) error {
 	if name != replyQueue && ch.server.replies.find([]byte(name)) == nil {
 		return noQueue(name, ch.tenant)

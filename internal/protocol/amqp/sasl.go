@@ -22,8 +22,8 @@ const (
 	FromCommonName        LoginFrom = "common_name"
 )
 
-// mechanism is a way to log in. It reads the client's response and returns who
-// that proves it to be; ok is false if it proves nothing.
+// mechanism is a SASL mechanism. It checks the client's response and returns the
+// authenticated user.
 type mechanism func(s *session, response []byte) (user string, ok bool)
 
 // mechanisms are the names of what is offered, by preference of most clients.
@@ -75,8 +75,8 @@ func amqplain(s *session, response []byte) (user string, ok bool) {
 	return string(u), ok1 && ok2 && ok3 && ok4 && s.authenticate(string(u), string(p))
 }
 
-// external is RFC 4422, appendix A: the certificate says who it is. As in
-// RabbitMQ, what the client says does not matter.
+// external is RFC 4422, appendix A: the certificate identifies the user. As in
+// RabbitMQ, the response is ignored.
 func external(s *session, _ []byte) (user string, ok bool) {
 	switch s.server.opts.LoginFrom {
 	case FromCommonName:
@@ -92,14 +92,14 @@ func external(s *session, _ []byte) (user string, ok bool) {
 	return user, known && (user != access.GuestName || s.principal.Loopback)
 }
 
-// insider believes who is said to connect from within the process. "" is nobody,
-// who may do everything in the vhost, as with RabbitMQ's direct connections.
+// insider trusts the user name given by an in-process connection. The empty name may do
+// everything in the vhost, like RabbitMQ's direct connections.
 func insider(s *session, response []byte) (user string, ok bool) {
 	user = string(response)
 	return user, user == "" || s.server.opts.Broker.User(user) != nil
 }
 
-// nobody reports whether the client has logged in as nobody.
+// nobody reports whether this is an in-process connection without a user.
 func (s *session) nobody() bool { return s.mechanism == client.Inside && s.principal.Name == "" }
 
 // authenticate reports whether the password is the user's. RabbitMQ's default

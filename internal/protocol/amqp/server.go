@@ -24,7 +24,7 @@ type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
 
-// Options says what a server stands on.
+// Options configures a server.
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
@@ -34,16 +34,15 @@ type Options struct {
 	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
-	// Product and Version are what clients are told that the server is. Several
-	// choose their behaviour by it, so by default it is RabbitMQ and the version
-	// whose behaviour this is.
+	// Product and Version are reported to clients. Several adapt to them, so they
+	// default to the RabbitMQ release that the server imitates.
 	Product, Version string
-	// LoginFrom says who a client's certificate makes it; default FromNothing.
+	// LoginFrom selects the certificate field that names the user; default FromNothing.
 	LoginFrom LoginFrom
-	// MaxMessage is the largest body that is taken, in bytes; default and most
-	// DefaultMaxMessage.
+	// MaxMessage is the body size limit in bytes. DefaultMaxMessage is its default and
+	// maximum.
 	MaxMessage int64
-	// Software is what the server really is, its version included.
+	// Software is the server's real name and version.
 	Software string
 }
 
@@ -76,7 +75,7 @@ type Server struct {
 	pipes     atomic.Uint64 // connections from within the process, ever
 }
 
-// timeouts are those of limits.go; tests are less patient.
+// timeouts holds the durations of limits.go, which tests shorten.
 type timeouts struct{ handshake, refusal, close, linger, write, full, rest time.Duration }
 
 // New returns a server that does not listen yet.
@@ -136,8 +135,8 @@ func (s *Server) ConnectFor(ctx context.Context, host string, l *client.Login) (
 	return client.Open(ctx, &inside{ours, name, here, host}, l)
 }
 
-// inside is a connection from within the process. Its number makes it one of its
-// kind, as the port does for others.
+// inside is an in-process connection. A number in place of the port makes its address
+// unique.
 type inside struct {
 	net.Conn
 	local, remote pipeAddr
@@ -155,9 +154,8 @@ type pipeAddr string
 func (pipeAddr) Network() string  { return "pipe" }
 func (a pipeAddr) String() string { return string(a) }
 
-// Shutdown closes all connections with CONNECTION_FORCED, gives the clients
-// until ctx is done to agree, and drops those that have not. The listeners are
-// the caller's to close, before.
+// Shutdown closes all connections with CONNECTION_FORCED, and drops those that have not
+// replied when ctx is done. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {
 	s.gate.Shutdown(ctx)
 	s.poller.Close()

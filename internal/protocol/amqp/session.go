@@ -21,7 +21,7 @@ const (
 	tuning                // connection.tune-ok
 	opening               // connection.open
 	running
-	closing // connection.close was sent: only the answer counts
+	closing // connection.close was sent; waiting for close-ok
 )
 
 // String names the phase as RabbitMQ does.
@@ -30,9 +30,9 @@ func (p phase) String() string {
 }
 
 var (
-	// errClosed ends a connection as the protocol has it.
+	// errClosed ends a connection normally.
 	errClosed = errors.New("closed")
-	// errSilent ends a connection without a word, after a delay.
+	// errSilent closes the socket after a delay, without connection.close.
 	errSilent = errors.New("refused without a word")
 )
 
@@ -45,8 +45,7 @@ type session struct {
 	phase  phase
 
 	channels map[uint16]*channel
-	// owner is who this connection's exclusive queues belong to, nil while
-	// there are none.
+	// owner is the broker session that owns this connection's exclusive queues, or nil.
 	owner *broker.Session
 
 	identity   // who the client is
@@ -62,12 +61,12 @@ type session struct {
 
 // transport is what the session asks of its connection.
 type transport struct {
-	// blocking waits a moment for disk and memory to have room again, breathe until the
-	// broker takes publishes again. They return false when the connection is to end.
-	blocking, breathe func() bool
-	// here writes what is in the outbox, as far as that goes without waiting.
+	// blocking waits briefly for a resource alarm to clear; awaitAccepting waits until
+	// the broker accepts publishes. Both return false if the connection must end.
+	blocking, awaitAccepting func() bool
+	// here writes as much of the outbox as possible without blocking.
 	here func()
-	// beats has a heartbeat sent at least every so many seconds; 0 is never.
+	// beats starts heartbeats with the given interval; 0 disables them.
 	beats func(seconds uint16)
 	// named returns the connection's name.
 	named func() string
@@ -75,14 +74,14 @@ type transport struct {
 	aborted <-chan struct{}
 }
 
-// reading is how far the reader has come with what the client sends.
+// reading is the reader's parsing state.
 type reading struct {
-	run     listen.Runner // says which goroutine is the reader
-	latest  *channel      // the last frame's, nil if that is not known
-	drained bool          // everything that was read is parsed
-	stuck   bool          // the poller has left something to the connection's own goroutine
-	deaf    bool          // what comes is not frames any more, and is dropped
-	over    bool          // the connection is to end without a word
+	run         listen.Runner // says which goroutine is the reader
+	latest      *channel      // the last frame's, nil if that is not known
+	drained     bool          // everything that was read is parsed
+	stuck       bool          // the poller has left something to the connection's own goroutine
+	framingLost bool          // framing is lost; discard all input
+	over        bool          // close the socket without connection.close
 }
 
 func newSession(s *Server, client string, loopback bool) *session {
@@ -101,10 +100,9 @@ func newSession(s *Server, client string, loopback bool) *session {
 	return x
 }
 
-// feed takes in the whole frames at the beginning of b and returns how many
-// bytes they were, and how long the next frame is, 0 if that is not known. After
-// an error nothing more must be fed; what is in the outbox is still to be
-// written.
+// feed handles the complete frames at the start of b. It returns their length and that
+// of the next frame, 0 if unknown. After an error it must not be called again, but the
+// outbox must still be written.
 func (s *session) feed(b []byte) (n, need int, err error) {
 	s.time = s.server.opts.Clock.Now().UnixMilli()
 	if s.phase == greeting {
@@ -112,10 +110,10 @@ func (s *session) feed(b []byte) (n, need int, err error) {
 			return n, 0, err
 		}
 	}
-	for !s.deaf {
+	for !s.framingLost {
 		f, size, ok, err := wire.ParseFrame(b[n:], s.frameMax)
 		if err != nil {
-			s.deaf = true // nobody can tell where the next frame begins
+			s.framingLost = true // the next frame boundary is unknown
 			return len(b), 0, s.fail(nil, 0, refuse(codeFrameError, "%v", err), true)
 		}
 		if !ok {
@@ -130,7 +128,7 @@ func (s *session) feed(b []byte) (n, need int, err error) {
 	return len(b), 0, nil
 }
 
-// frame takes in one frame. An error ends the connection.
+// frame handles one frame. An error ends the connection.
 func (s *session) frame(f wire.Frame) error {
 	switch {
 	case f.Type == wire.FrameHeartbeat && f.Channel == 0:
@@ -165,9 +163,9 @@ func (s *session) frame(f wire.Frame) error {
 	return nil
 }
 
-// channelFrame takes in a frame of a channel.
+// channelFrame handles a frame of a channel.
 func (s *session) channelFrame(f wire.Frame) error {
-	ch := s.latest // of a message's frames, most find it here
+	ch := s.latest // usually the same channel as the last frame
 	if ch == nil || ch.number != f.Channel {
 		if ch = s.channels[f.Channel]; ch == nil {
 			return s.openChannel(f)
@@ -193,7 +191,7 @@ func (s *session) channelFrame(f wire.Frame) error {
 	return nil
 }
 
-// openChannel takes in the first frame of a channel.
+// openChannel handles the first frame of a channel.
 func (s *session) openChannel(f wire.Frame) error {
 	id, args, ok := wire.SplitMethod(f.Payload)
 	switch {
@@ -224,9 +222,8 @@ func (s *session) forget(ch *channel) {
 	s.server.census.close(s.principal.Name, ch.tally)
 }
 
-// fail tells the client what went wrong with a method on ch (nil: channel 0) by
-// closing the channel or, if hard says so or the error is of that kind, the
-// connection. What it returns ends the connection at once.
+// fail reports a method's error by closing ch (nil: channel 0), or the connection if
+// hard is set or the error requires it. A non-nil result ends the connection at once.
 func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 	if errors.Is(err, errClosed) || errors.Is(err, errSilent) {
 		return err
@@ -264,15 +261,15 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 	return nil
 }
 
-// failLate is fail for what was found out a while ago.
+// failLate is fail for an error that the poller deferred.
 func (s *session) failLate(ch *channel, id wire.ID, err error, hard bool) {
 	if s.phase == running && (ch == nil || !ch.closing) {
 		_ = s.fail(ch, id, err, hard) // which returns nothing in this phase
 	}
 }
 
-// close sends connection.close. From now on only the answer to it counts. Who
-// reads it can have what was the connection's, its exclusive queues as well.
+// close sends connection.close, after which only the reply is handled. Deliveries and
+// exclusive queues are released first, so a client that reconnects can use them.
 func (s *session) close(c code, text string, id wire.ID) {
 	s.shutChannels()
 	s.endOwner()
@@ -294,7 +291,7 @@ func (s *session) force(why string) {
 	}
 }
 
-// whileClosing takes in what comes after connection.close was sent.
+// whileClosing handles frames received after connection.close was sent.
 func (s *session) whileClosing(f wire.Frame) error {
 	if f.Type != wire.FrameMethod || f.Channel != 0 {
 		return nil
@@ -308,7 +305,7 @@ func (s *session) whileClosing(f wire.Frame) error {
 	return nil
 }
 
-// shutChannels ends everything that the channels have with the broker.
+// shutChannels releases all channels' broker resources.
 func (s *session) shutChannels() {
 	for _, ch := range s.channels {
 		if !ch.closing {
@@ -317,8 +314,8 @@ func (s *session) shutChannels() {
 	}
 }
 
-// end gives up what the connection has with the broker. It is called once, when
-// neither of its goroutines touches it any more.
+// end releases the connection's broker resources. It is called once, after reader and
+// writer have stopped.
 func (s *session) end() {
 	s.shutChannels()
 	for _, ch := range s.channels {
@@ -341,7 +338,7 @@ func (s *session) endOwner() {
 	s.owner = nil
 }
 
-// exclusive returns who this connection's exclusive queues belong to.
+// exclusive returns the broker session that owns this connection's exclusive queues.
 func (s *session) exclusive() *broker.Session {
 	if s.owner == nil {
 		s.owner = s.server.opts.Broker.OpenSession()
@@ -349,8 +346,8 @@ func (s *session) exclusive() *broker.Session {
 	return s.owner
 }
 
-// allowsKey asks whether the client may do a, which it may do to the exchange,
-// with a routing key: users can be limited to some at topic exchanges.
+// allowsKey checks topic permissions for a routing key. The caller has already checked
+// action a on the exchange.
 func (s *session) allowsKey(a access.Action, exchange, key string) error {
 	b := s.server.opts.Broker
 	if x := b.Exchange(s.tenant, exchange); x == nil || x.Type != "topic" {

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 )
 
-// settling gathers what a burst says about deliveries, one list per verdict.
+// settling collects a burst's settlements, one list per verdict.
 type settling [verdicts][]broker.LeaseID
 
 const verdicts = 4
@@ -14,8 +14,8 @@ const verdicts = 4
 // add notes a verdict.
 func (s *settling) add(v broker.Verdict, l broker.LeaseID) { s[v] = append(s[v], l) }
 
-// flushSettles hands the verdicts to the broker. An ack is not waited for: what
-// it says can be seen by nobody but the next owner after a crash.
+// flushSettles submits the settlements. Acks are not awaited: their durability is
+// observable only after a crash.
 func (ch *channel) flushSettles() {
 	for v := range ch.settling {
 		leases := ch.settling[v]
@@ -24,14 +24,14 @@ func (ch *channel) flushSettles() {
 		}
 		ch.settling[v] = leases[:0]
 		if broker.Verdict(v) == broker.Accept {
-			ch.server.opts.Broker.Settle(ch.lessor(), broker.Accept, leases, nil)
+			ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Accept, leases, nil)
 			continue
 		}
 		for _, l := range leases {
-			ch.kills(l.Partition)
+			ch.mayDeadLetter(l.Partition)
 		}
 		ch.began(0)
-		ch.server.opts.Broker.Settle(ch.lessor(), broker.Verdict(v), leases, ch.settleDone)
+		ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Verdict(v), leases, ch.settleDone)
 	}
 }
 
@@ -44,9 +44,8 @@ func (s *session) settleDone(err error) {
 	s.ended(0)
 }
 
-// settle applies a verdict to the delivery tag, or to all up to it: in a
-// transaction when that is committed, but Release, which is basic.recover's, at
-// once, as in RabbitMQ.
+// settle applies a verdict to one delivery tag, or all up to it. In a transaction it is
+// deferred until commit, except for basic.recover's Release, as in RabbitMQ.
 func (ch *channel) settle(tag uint64, multiple bool, v broker.Verdict) error {
 	waits := ch.tx != nil && v != broker.Release
 	ch.mu.Lock()
@@ -77,8 +76,7 @@ func (ch *channel) settle(tag uint64, multiple bool, v broker.Verdict) error {
 	return nil
 }
 
-// settledLocked notes the verdict on a delivery, which no longer counts against
-// anybody's prefetch.
+// settledLocked records a delivery's verdict and frees its prefetch slot.
 func (ch *channel) settledLocked(d delivery, v broker.Verdict) {
 	if v == broker.Accept {
 		ch.tally.count(acknowledged)

@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Streams: a queue that was declared with x-queue-type=stream is a log that
-// consumers read, each from where it wants to, and take nothing from. So is a
-// topic of another protocol for a consumer that says x-stream-offset.
+// Streams: a queue declared with x-queue-type=stream is a log that each consumer reads
+// non-destructively from an offset of its choice. So is another protocol's topic for a
+// consumer that sets x-stream-offset.
 //
 // A consumer needs a prefetch count, and acknowledgements, which do nothing but
 // make room for more. There is no basic.get, purge, nack or reject (540).
@@ -25,13 +25,12 @@ const (
 	headerFilter = "x-stream-filter-value"
 )
 
-// notOfStreams refuses what can be done with queues alone.
+// notOfStreams returns the error for an operation that streams do not support.
 func notOfStreams(what string, q *broker.Queue) *fault {
 	return refuse(codeNotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name(), q.Tenant())
 }
 
-// readsAsStream reports whether a consumer is to read a log and take nothing from
-// it.
+// readsAsStream reports whether a consumer reads q non-destructively.
 func readsAsStream(q *broker.Queue, args wire.Table) bool {
 	if q.Definition() != nil {
 		return q.IsStream()
@@ -40,8 +39,7 @@ func readsAsStream(q *broker.Queue, args wire.Table) bool {
 	return ok
 }
 
-// consumeStream begins a consumer of a stream. It is answered before its first
-// delivery.
+// consumeStream starts a stream consumer. consume-ok precedes the first delivery.
 func (ch *channel) consumeStream(queues []*broker.Queue, m *wire.BasicConsume, tag, where string) error {
 	q := queues[0]
 	_, priority := m.Arguments.Get("x-priority")
@@ -138,7 +136,7 @@ type stream struct {
 	queued bool // guarded by the streamer's mu
 }
 
-// choose reads which messages a consumer wants.
+// choose parses the consumer's filter arguments.
 func (s *stream) choose(args wire.Table, where string) error {
 	if v, ok := args.Get(argUnfiltered); ok {
 		if s.unfiltered, ok = v.Bool(); !ok {
@@ -184,7 +182,7 @@ func (c *consumer) appendStreamed(b []byte, r *record.Record) []byte {
 	ch := c.ch
 	m := c.convert.fromRecord(r, c.queue.Name())
 	if m.dead {
-		history, _ := broker.Deaths(r) // what cannot be read is somebody else's
+		history, _ := broker.Deaths(r) // ignore a foreign header of that name
 		c.convert.annotate(&m, history, 0)
 	}
 	c.stream.stamp(&m, r.Offset)
@@ -206,7 +204,7 @@ func (s *stream) stamp(m *message, o record.Offset) {
 	m.properties = s.stamped
 }
 
-// leave ends a consumer that its channel knows no more.
+// leave stops a stream consumer that was removed from its channel.
 func (c *consumer) leave() {
 	c.stream.reader.Leave()
 	c.ch.streamer.add(c)

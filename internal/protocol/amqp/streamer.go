@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 )
 
-// streamer gives a connection's consumers of streams what they can take: to each
-// in turn a piece of its log, as far as its prefetch count allows and the client
-// reads. It is a goroutine, which begins with the first of them: it may wait for
-// the disk, which neither a shard's loop nor the connection's reader should.
+// streamer serves a connection's stream consumers round-robin, within their prefetch
+// counts and the outbox limit. It has its own goroutine, started with the first
+// consumer, because it may block on the disk, which shard loops and the reader must
+// not.
 type streamer struct {
 	session *session
 	wake    chan struct{}
@@ -28,7 +28,7 @@ func (x *streamer) init(s *session) {
 	x.session, x.wake = s, make(chan struct{}, 1)
 }
 
-// begin has a new consumer served. It belongs to the reader.
+// begin starts serving a consumer. Only the reader calls it.
 func (x *streamer) begin(c *consumer) {
 	x.add(c)
 	if x.done == nil {
@@ -64,8 +64,8 @@ func (x *streamer) next() *consumer {
 	return c
 }
 
-// resume goes on if the client did not read what it had. The writer calls it when
-// it has written.
+// resume wakes the streamer if it was waiting for the outbox to drain. The writer calls
+// it.
 func (x *streamer) resume() {
 	if x.parked.Load() && x.parked.Swap(false) {
 		signal(x.wake)
@@ -107,7 +107,7 @@ func (x *streamer) run() {
 	}
 }
 
-// serve gives a consumer a piece of its log, and reports whether it can go on.
+// serve delivers one turn's records to a consumer and reports whether to requeue it.
 func (c *consumer) serve() (more bool) {
 	ch, s := c.ch, c.stream
 	s.waiter.Cancel()
@@ -121,8 +121,8 @@ func (c *consumer) serve() (more bool) {
 	case c.queue.Deleted():
 		c.lost(broker.ErrUnknownQueue)
 		return false
-	case credit <= 0: // an acknowledgement brings it back; who deletes the stream, too
-		s.waiter.Wait([]broker.Interest{s.reader.Skip()}, math.MaxInt, streamPatience)
+	case credit <= 0: // an ack or the stream's deletion requeues the consumer
+		s.waiter.Wait([]broker.Interest{s.reader.Skip()}, math.MaxInt, streamWaitTimeout)
 		return false
 	}
 	switch ok, err := s.reader.Fill(); {
@@ -130,7 +130,7 @@ func (c *consumer) serve() (more bool) {
 		c.lost(err)
 		return false
 	case !ok:
-		s.waiter.Wait([]broker.Interest{s.reader.Interest()}, 1, streamPatience)
+		s.waiter.Wait([]broker.Interest{s.reader.Interest()}, 1, streamWaitTimeout)
 		return false
 	}
 	ch.mu.Lock()
@@ -154,9 +154,8 @@ func (c *consumer) serve() (more bool) {
 	return true
 }
 
-// lost tells the client that the consumer has come to an end: the stream is gone,
-// or cannot be read. The reader does it, so that what it is about to answer to the
-// client that deletes the stream comes first.
+// lost cancels a consumer whose stream is deleted or unreadable. The cancel is posted
+// to the reader, so that it follows a pending queue.delete-ok.
 func (c *consumer) lost(err error) {
 	s := c.ch.session
 	c.stream.reader.Close()

@@ -2,8 +2,8 @@ package amqp
 
 import "sync/atomic"
 
-// counter is one of the numbers that are counted of channels, by the names and
-// with the meaning of RabbitMQ's global counters.
+// counter identifies a per-channel counter, named and defined like RabbitMQ's global
+// counters.
 type counter uint8
 
 const (
@@ -25,12 +25,11 @@ const (
 	counters        = received + counter(len(SizeClasses)+1)
 )
 
-// SizeClasses are the largest bodies, in bytes, of the classes by which published
-// messages are counted; a last class has what is larger. They are RabbitMQ's, which
-// its dashboard asks for by name.
+// SizeClasses are the upper bounds, in bytes, of the message size histogram, which has
+// one more bucket for larger bodies. RabbitMQ's dashboard expects these values.
 var SizeClasses = [...]int{100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 50_000_000, 100_000_000}
 
-// tally is what is counted of a channel. Any goroutine may count.
+// tally holds a channel's counters. It is safe for concurrent use.
 type tally [counters]atomic.Int64
 
 func (t *tally) count(c counter) { t[c].Add(1) }

@@ -5,16 +5,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// A consumer of a topic that was not declared as a queue is as many consumers of
-// the broker's as the topic has partitions. To the client they are one: they
-// share a tag, a prefetch count and a place on the channel. Each partition is
-// given an equal share of what may still be delivered. If that is less than one
-// message each, those partitions have a turn that have messages, and it is looked
-// again soon; when none has any, each may deliver one: what then comes beyond the
-// prefetch count is held until the client has acknowledged others.
+// A consumer of a topic that was not declared as a queue consists of one broker
+// consumer per partition. They share a tag, a prefetch count and an entry in the
+// channel. Available credit is split equally. If there is less than one per partition,
+// the non-empty partitions take turns and the split is soon recomputed. If all are
+// empty, each gets one, and deliveries beyond the prefetch count are held until the
+// client acknowledges others.
 
-// topicConsumer is what the parts of such a consumer share. It is guarded by the channel's
-// mu, but for what only the reader touches.
+// topicConsumer is the shared state of those parts. The channel's mu guards the fields
+// that are not the reader's alone.
 type topicConsumer struct {
 	parts     []*consumer // by partition
 	exclusive bool
@@ -24,7 +23,7 @@ type topicConsumer struct {
 	holding int // those of them that the client was not sent
 
 	turn    int  // of the parts that have the first claim to credit
-	looking bool // a look at who has messages is due
+	looking bool // a replan is scheduled
 }
 
 // lead returns the consumer that the client's tag stands for.
@@ -35,7 +34,7 @@ func (c *consumer) lead() *consumer {
 	return c
 }
 
-// parts calls fn with all that the client's tag stands for.
+// each calls fn for every part of the consumer.
 func (c *consumer) each(fn func(*consumer)) {
 	if c.topic == nil {
 		fn(c)
@@ -46,7 +45,7 @@ func (c *consumer) each(fn func(*consumer)) {
 	}
 }
 
-// count notes that n deliveries more, or less, are not acknowledged.
+// countLocked adds n to the unacknowledged count.
 func (c *consumer) countLocked(n int) {
 	c.unacked += n
 	if c.topic != nil {
@@ -54,8 +53,8 @@ func (c *consumer) countLocked(n int) {
 	}
 }
 
-// planLocked says how much credit each part should have, and reports whether that
-// depends on who has messages now.
+// planLocked sets each part's target credit, and reports whether the plan depends on
+// which partitions currently have messages.
 func (w *topicConsumer) planLocked() (depends bool) {
 	lead, n := w.parts[0], len(w.parts)
 	free := lead.freeLocked(w.unacked)
@@ -81,14 +80,14 @@ func (w *topicConsumer) planLocked() (depends bool) {
 	return ready > 0
 }
 
-// lookAgain has the reader plan again in a moment.
-func (c *consumer) lookAgainLocked() {
+// replanLaterLocked schedules a new credit plan on the reader.
+func (c *consumer) replanLaterLocked() {
 	w, s := c.topic, c.ch.session
 	if w.looking {
 		return
 	}
 	w.looking = true
-	s.server.opts.Clock.AfterFunc(lookAgainTime, func() {
+	s.server.opts.Clock.AfterFunc(replanInterval, func() {
 		s.post(func() {
 			c.ch.mu.Lock()
 			w.looking = false
@@ -98,14 +97,14 @@ func (c *consumer) lookAgainLocked() {
 	})
 }
 
-// fullLocked reports whether the client has as many messages as it may have.
+// fullLocked reports whether a topic consumer has reached its prefetch count.
 func (c *consumer) fullLocked() bool {
 	w := c.topic
 	return w != nil && c.prefetch > 0 && w.unacked-w.holding >= c.prefetch
 }
 
-// lackLocked returns how much credit the broker is to give the consumer, or a
-// part of one to give back.
+// lackLocked returns the credit to grant; negative to withdraw some from a topic
+// consumer's part.
 func (c *consumer) lackLocked() int {
 	want := c.want
 	if c.topic == nil {
@@ -162,7 +161,7 @@ func (ch *channel) abandon(c *consumer) {
 	ch.leave(c)
 }
 
-// leave ends what the consumer has with the broker.
+// leave cancels the consumer's parts in the broker.
 func (ch *channel) leave(c *consumer) {
 	c.each(func(p *consumer) {
 		if p.broker != nil {
@@ -171,7 +170,7 @@ func (ch *channel) leave(c *consumer) {
 	})
 }
 
-// widen joins partitions that topics have got since they are consumed.
+// widen subscribes topic consumers to newly added partitions.
 func (s *session) widen() {
 	if len(s.topicConsumers) == 0 || s.time < s.widened+widenEvery {
 		return
@@ -189,7 +188,7 @@ func (s *session) widen() {
 		queues := s.server.opts.Broker.QueuesOf(s.tenant, c.queue.Name())
 		for _, q := range queues[min(len(queues), len(c.topic.parts)):] {
 			if c.ch.joinMore(c, q) != nil {
-				break // the next time
+				break // retry next time
 			}
 		}
 	}
@@ -211,15 +210,14 @@ func (ch *channel) joinMore(c *consumer, q *broker.Queue) error {
 	return nil
 }
 
-// getFrom takes a message from one of a topic's partitions, each having its turn
-// to be asked first.
+// getFrom gets a message from one of the partitions, starting with each in turn.
 func (ch *channel) getFrom(queues []*broker.Queue, noAck bool) (got bool, err error) {
 	ch.turn++
 	for i := range queues {
 		q := queues[(ch.turn+i)%len(queues)]
 		others := readyIn(queues...) - readyIn(q)
 		ch.ask(func(done func()) {
-			q.Get(ch.lessor(), noAck, func(d *broker.Delivery, remaining int64, ok bool, e error) {
+			q.Get(ch.leaseSession(), noAck, func(d *broker.Delivery, remaining int64, ok bool, e error) {
 				if err = e; err == nil && ok {
 					got = true
 					ch.got(q, d, remaining+others, noAck)
@@ -234,8 +232,8 @@ func (ch *channel) getFrom(queues []*broker.Queue, noAck bool) (got bool, err er
 	return false, nil
 }
 
-// readyIn returns how many messages are ready in queues. All of a partition that
-// was never consumed by workers are.
+// readyIn counts the ready messages in queues. In a partition never consumed as a
+// queue, all records are ready.
 func readyIn(queues ...*broker.Queue) (n int64) {
 	for _, q := range queues {
 		if p := q.Partition(); q.Settings() == nil {

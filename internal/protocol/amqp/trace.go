@@ -18,8 +18,8 @@ import (
 // traceExchange gets the copies. Every vhost has it.
 const traceExchange = "amq.rabbitmq.trace"
 
-// tracing is the vhosts that are traced, nil if none is: that is all that a
-// message costs while nothing is.
+// tracing holds the traced vhosts, or nil if none, so that disabled tracing costs one
+// load per message.
 type tracing struct {
 	vhosts atomic.Pointer[map[string]struct{}]
 }
@@ -93,14 +93,13 @@ func (ch *channel) traceDelivery(q *broker.Queue, m *message, again bool) {
 	ch.post(func() { ch.trace("deliver."+name, ch.traceWho(t), body) })
 }
 
-// traceWho appends whose message it is. It belongs to the reader.
+// traceWho appends vhost, connection, user and channel. Only the reader calls it.
 func (ch *channel) traceWho(t wire.Table) wire.Table {
 	t = t.AppendString("vhost", ch.tenant).AppendString("connection", ch.named()).AppendString("user", ch.principal.Name)
 	return appendTracedInt(t, "channel", uint64(ch.number))
 }
 
-// trace publishes a copy. Whoever is bound gets it, and nobody is told whether it
-// came to be on the disk.
+// trace publishes a copy, without a confirm.
 func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	key = key[:min(len(key), maxName)]
 	if ch.tracer == nil {
@@ -110,7 +109,7 @@ func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	to, err := ch.tracer.Route([]byte(traceExchange), []byte(key), nil)
 	health := ch.server.opts.Broker.Health()
 	if err != nil || len(to.Queues) == 0 || health.Low() != nil {
-		return // the vhost is going, nobody listens, or messages have to wait: acknowledgements must not
+		return // no route, or a resource alarm, which must not block acknowledgements
 	}
 	p := wire.Properties{Flags: wire.HasHeaders, Headers: headers}
 	var c converter
@@ -122,8 +121,7 @@ func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	ch.send(b)
 }
 
-// describeTraced returns what a copy's headers say of the message. It takes BCC,
-// which nobody is shown, out of p.
+// describeTraced builds a trace copy's headers. It removes BCC from p.
 func describeTraced(exchange, key []byte, p *wire.Properties, b *broker.Broker) wire.Table {
 	keys := wire.Array(nil).Append(wire.Value{Tag: wire.TagString, Raw: key})
 	for _, name := range [...]string{"CC", "BCC"} {

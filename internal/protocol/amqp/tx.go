@@ -7,24 +7,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// tx.select, tx.commit, tx.rollback: publishes and verdicts wait for the commit.
-// It is answered when all of them are on the disk. Atomic is what goes to the
-// same queues, as in RabbitMQ; a queue that refuses its part fails the commit
-// (406) after the fact.
+// tx.select, tx.commit, tx.rollback: publishes and settlements are deferred until the
+// commit, which is answered when all are durable. As in RabbitMQ, only messages to the
+// same queues are atomic; a queue that rejects its part fails the commit (406) without
+// undoing the rest.
 
-// transaction is what a channel has put off.
+// transaction holds a channel's deferred operations.
 type transaction struct {
 	batches []*batch
 	returns []returned
-	settles []putOff
+	settles []deferredSettle
 	count   int
 	bytes   int
 }
 
 type returned struct{ exchange, key, properties, body []byte }
 
-// putOff is a verdict on a delivery.
-type putOff struct {
+// deferredSettle is a settlement waiting for the commit.
+type deferredSettle struct {
 	tag      uint64
 	delivery delivery
 	verdict  broker.Verdict
@@ -49,9 +49,9 @@ func (ch *channel) beginTx() {
 	ch.mu.Unlock()
 }
 
-// publish puts off the channel's message.
+// publish defers the current message.
 func (t *transaction) publish(ch *channel, queues []*broker.Queue, f broker.Facts, body []byte) error {
-	// Bound routes may change before the commit; what was found counts.
+	// The message is routed now, even if bindings change before the commit.
 	n := len(t.batches)
 	if n == 0 || !t.batches[n-1].takes(queues, f) || t.batches[n-1].builder.Size() >= maxBatchBytes {
 		t.batches = append(t.batches, ch.begin(queues, f))
@@ -63,7 +63,7 @@ func (t *transaction) publish(ch *channel, queues []*broker.Queue, f broker.Fact
 	return t.check()
 }
 
-// giveBack puts off the return of the channel's message.
+// giveBack defers the return of the current message.
 func (t *transaction) giveBack(ch *channel, body []byte) {
 	c := &ch.content
 	m := message{exchange: c.exchange, key: c.key, properties: c.properties, body: body}
@@ -73,9 +73,9 @@ func (t *transaction) giveBack(ch *channel, body []byte) {
 	t.bytes += len(body) + len(c.properties)
 }
 
-// settle puts off a verdict.
+// settle defers a settlement.
 func (t *transaction) settle(tag uint64, d delivery, v broker.Verdict) {
-	t.settles = append(t.settles, putOff{tag, d, v})
+	t.settles = append(t.settles, deferredSettle{tag, d, v})
 	t.count++
 }
 

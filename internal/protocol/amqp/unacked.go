@@ -18,7 +18,7 @@ type unacked struct {
 // delivery is one of them.
 type delivery struct {
 	lease broker.LeaseID
-	// consumer is who it was delivered to, nil for basic.get.
+	// consumer is the recipient, nil for basic.get.
 	consumer *consumer
 	live     bool
 }

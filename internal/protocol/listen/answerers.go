@@ -2,8 +2,8 @@ package listen
 
 import "sync"
 
-// Answerers answer for many connections. A commit makes the answers of many ready
-// at once: to wake the writer of each would cost more than to write them.
+// Answerers write responses for many connections. One commit completes many requests,
+// and waking each connection's writer would cost more than the writes.
 //
 // All methods may be called from any goroutine.
 type Answerers struct {
@@ -23,7 +23,7 @@ func (a *Answerers) Assign() *Answerer {
 	return &a.all[a.next%len(a.all)]
 }
 
-// Answerer is a goroutine that is there while there is something to answer.
+// Answerer is a response-writing goroutine that runs only while it has work.
 type Answerer struct {
 	mu      sync.Mutex
 	waiting []Answering
@@ -37,7 +37,7 @@ type Answering interface {
 	Answer()
 }
 
-// Add has c answered soon. It does not block.
+// Add schedules a call of c.Answer. It does not block.
 func (a *Answerer) Add(c Answering) {
 	a.mu.Lock()
 	a.waiting = append(a.waiting, c)

@@ -15,12 +15,12 @@ import (
 
 // Conn is a connection of a protocol.
 type Conn interface {
-	// Serve serves the connection to its end, and closes the socket.
+	// Serve serves the connection until it ends, and closes the socket.
 	Serve()
-	// Drain has Serve return soon, once what is under way is answered. Any
-	// goroutine may call it, even before Serve.
+	// Drain makes Serve return once the requests in flight are answered. Any goroutine
+	// may call it, even before Serve.
 	Drain()
-	// Abort has Serve return at once. Any goroutine may call it.
+	// Abort makes Serve return at once. Any goroutine may call it.
 	Abort()
 }
 
@@ -43,15 +43,14 @@ type served[C Conn] struct {
 	is   bool
 }
 
-// New returns a gate that lets in connections as long as there is room. It makes
-// each, once it is admitted and secured, with open.
+// New returns a gate that admits connections up to room's limit and calls open for each
+// after the TLS handshake.
 func New[C Conn](room *Room, log *slog.Logger, open func(net.Conn) C) *Gate[C] {
 	return &Gate[C]{open: open, room: room, log: log, conns: make(map[net.Conn]*served[C])}
 }
 
-// Serve accepts connections from l until it is closed. It returns nil when that
-// is because of Shutdown, or of Close of l. When the process or the machine has
-// no more sockets to give it waits until there are some again.
+// Serve accepts connections from l. It returns nil after Shutdown or when l is closed.
+// If the process or system runs out of sockets, it backs off and retries.
 func (g *Gate[C]) Serve(l net.Listener) error {
 	for {
 		nc, err := l.Accept()
@@ -72,8 +71,8 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 	}
 }
 
-// Admit serves a connection from within the process on a goroutine of its own, or
-// closes it when the gate is shut. It takes none of the room that clients have.
+// Admit serves an in-process connection on a new goroutine, or closes it after
+// Shutdown. It does not count against the connection limit.
 func (g *Gate[C]) Admit(nc net.Conn) { g.admit(nc, func() {}) }
 
 // admit calls leave when the connection has ended.
@@ -98,7 +97,7 @@ func (g *Gate[C]) serve(nc net.Conn, leave func()) {
 	defer leave()
 	defer g.dismiss(nc)
 	if err := secure(nc); err != nil {
-		if !g.stopping() && !errors.Is(err, io.EOF) { // a probe of the port says nothing
+		if !g.stopping() && !errors.Is(err, io.EOF) { // do not log port probes
 			g.log.Info("refusing a client: no TLS", "client", nc.RemoteAddr().String(), "error", err)
 		}
 		_ = nc.Close()
@@ -111,7 +110,7 @@ func (g *Gate[C]) serve(nc net.Conn, leave func()) {
 	_ = nc.Close()
 }
 
-// secure shakes hands on a connection with TLS.
+// secure runs the handshake if nc is a TLS connection.
 func secure(nc net.Conn) error {
 	t, ok := nc.(*tls.Conn)
 	if !ok {
@@ -122,8 +121,7 @@ func secure(nc net.Conn) error {
 	return t.HandshakeContext(ctx)
 }
 
-// enter makes the connection of an admitted socket, unless the gate has been
-// shut meanwhile.
+// enter creates and registers the Conn for a socket, unless Shutdown has begun.
 func (g *Gate[C]) enter(nc net.Conn) (c C, ok bool) {
 	c = g.open(nc)
 	g.mu.Lock()
@@ -161,9 +159,8 @@ func (g *Gate[C]) Open() []C {
 	return all
 }
 
-// Shutdown drains all connections, aborts those that have not ended when ctx is
-// done, and returns once there are none. The listeners are the caller's to
-// close, before.
+// Shutdown drains all connections, aborts the remaining ones when ctx is done, and
+// waits for them to end. The caller must close the listeners first.
 func (g *Gate[C]) Shutdown(ctx context.Context) {
 	g.mu.Lock()
 	g.closing = true
@@ -191,9 +188,9 @@ func (g *Gate[C]) Shutdown(ctx context.Context) {
 	<-done
 }
 
-// Reset has the peer told at once when nc is closed next: who only writes would
-// otherwise learn it with the second thing that it sends, and who does not read would
-// be sent for minutes what is under way.
+// Reset makes the next Close of nc send a TCP reset. Otherwise a peer that only writes
+// would notice only on its second write, and unsent data would linger for minutes for a
+// peer that does not read.
 func Reset(nc net.Conn) {
 	if t, ok := nc.(*tls.Conn); ok {
 		nc = t.NetConn()

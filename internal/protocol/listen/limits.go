@@ -3,18 +3,17 @@ package listen
 import "time"
 
 const (
-	// engineFiles are for all that is no connection of a client: the log, its
-	// segments and checkpoints keep up to 260 open, listeners and links to other
-	// servers some more.
+	// engineFiles is the number of file descriptors reserved for the server itself: up
+	// to 260 for log, segments and checkpoints, plus listeners and links to other
+	// servers.
 	engineFiles = 400
-	// maxClients is how many connections of clients there are at most.
+	// maxClients caps client connections.
 	maxClients = 100_000
-	// idleBytes is what a connection takes that does nothing.
+	// idleBytes is the memory of an idle connection.
 	idleBytes = 25 << 10
-	// unknownClients is how many there may be where nobody says how many files the
-	// process may have open.
+	// unknownClients caps client connections if the open-file limit is unknown.
 	unknownClients = 10_000
-	// maxHTTP is how many connections of HTTP there are at most.
+	// maxHTTP caps HTTP connections.
 	maxHTTP = 10_000
 	// acceptPause is how long nothing is accepted after the sockets have run out.
 	acceptPause = 100 * time.Millisecond
@@ -26,16 +25,16 @@ const (
 	// pollBuffer is how much a Poller reads from a socket at a time, in bytes;
 	// one buffer serves all connections of one of its goroutines.
 	pollBuffer = 128 << 10
-	// maxTold is of how many sockets the kernel tells at a time.
-	maxTold = 128
-	// manyLone is after how many times in a row that there was one socket to read
-	// it counts as alone.
+	// maxEvents is the number of events per epoll_wait.
+	maxEvents = 128
+	// manyLone is the number of consecutive polls with one ready socket after which a
+	// socket counts as alone.
 	manyLone = 32
 
-	// ownReads is for how many reads a connection's own goroutine goes on before it
-	// lends the socket to the poller again.
+	// ownReads is how many reads a connection's goroutine does before it lends the
+	// socket to the poller again.
 	ownReads = 16
-	// mostHelped is how large a request may be, in bytes, for its reader to step the
-	// broker's loop: what is larger is better written while more is read.
-	mostHelped = 32 << 10
+	// maxHelpedBytes is the largest request, in bytes, for which the reader steps the
+	// broker's loop. Larger ones are better written while the reader continues.
+	maxHelpedBytes = 32 << 10
 )

@@ -27,11 +27,10 @@ func Peer(address string) access.Principal {
 	return access.Principal{Host: ip.String(), Loopback: ip.IsLoopback()}
 }
 
-// FromThisMachine reports whether a request is of somebody at this machine, who may be
-// trusted without a password: it comes from here and asks for a name that cannot lead
-// elsewhere. The latter keeps out pages of a name that was made to lead here (DNS
-// rebinding), to a browser the same origin, and what a proxy on this machine passes on.
-// (Every browser says what it asks for.)
+// FromThisMachine reports whether a request may be trusted without a password: it comes
+// from a loopback address, has no forwarding headers, and its Host is localhost, a
+// loopback address or empty (browsers always send one). This excludes DNS rebinding and
+// requests forwarded by a local proxy.
 func FromThisMachine(r *http.Request) bool {
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !remote.Addr().Unmap().IsLoopback() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "" {

@@ -14,8 +14,8 @@ type poll struct {
 	raw  syscall.RawConn
 }
 
-// interest is what a socket is waited for: once for all that has come, and again
-// when more comes (EPOLLET, whose constant is negative on some machines).
+// interest is the edge-triggered event mask. 1<<31 is EPOLLET, whose constant is
+// negative on some platforms.
 const interest = syscall.EPOLLIN | syscall.EPOLLRDHUP | 1<<31
 
 func newPoll() (*poll, error) {
@@ -23,7 +23,7 @@ func newPoll() (*poll, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("epoll_create1", err)
 	}
-	if err := syscall.SetNonblock(fd, true); err != nil { // or os would wait in the kernel
+	if err := syscall.SetNonblock(fd, true); err != nil { // required for the runtime's poller
 		_ = syscall.Close(fd)
 		return nil, os.NewSyscallError("fcntl", err)
 	}
@@ -35,8 +35,7 @@ func newPoll() (*poll, error) {
 	return p, nil
 }
 
-// add has the kernel tell of a socket, by id, when there is something to read, or
-// if there is.
+// add registers a socket under id. Data that is already pending triggers an event too.
 func (p *poll) add(s *Socket, id uint64) error {
 	return p.control(s, syscall.EPOLL_CTL_ADD, id)
 }
@@ -55,10 +54,10 @@ func (p *poll) control(s *Socket, op int, id uint64) error {
 	return errors.Join(err, gone, refused)
 }
 
-// run calls tell for every socket of which the kernel tells, with whether its
-// peer has ended the connection, and then read, until close.
+// run polls until close. For each set of events it calls tell per socket, with whether
+// the peer has closed it, and then read.
 func (p *poll) run(tell func(id uint64, ended bool), read func()) {
-	events := make([]syscall.EpollEvent, maxTold)
+	events := make([]syscall.EpollEvent, maxEvents)
 	_ = p.raw.Read(func(fd uintptr) (done bool) { // ends with an error when the file is closed
 		for {
 			n, err := syscall.EpollWait(int(fd), events, 0)

@@ -4,7 +4,7 @@ package listen
 
 import "errors"
 
-// poll is not there.
+// poll is not supported on this platform.
 type poll struct{}
 
 func newPoll() (*poll, error) { return nil, errors.ErrUnsupported }

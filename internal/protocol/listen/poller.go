@@ -5,12 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// Poller reads sockets for those they belong to. Each of its goroutines waits
-// for many at a time: when requests are small and come from many connections, to
-// wake a goroutine for each costs more than to read it, and a goroutine that
-// reads until there is nothing more makes every other call for nothing.
+// Poller reads sockets on behalf of their connections, many per goroutine. With small
+// requests on many connections, waking a goroutine for each costs more than the read,
+// and half of its reads would find no data.
 //
-// None is started before there is a socket to watch. All methods may be called from any goroutine.
+// Its goroutines start with the first watched socket. It is safe for concurrent use.
 type Poller struct {
 	rings []*ring
 	next  atomic.Uint32 // of rings, for the next socket
@@ -25,15 +24,13 @@ func NewPoller(n int) *Poller {
 	return p
 }
 
-// Watch returns a watch on a socket, nil if there is no such thing here: s is
-// nil, or the system has no way to do it.
+// Watch returns a watch on s, or nil if s is nil or polling is unsupported.
 //
-// take is given what was read, by one goroutine at a time. It must not block, nor
-// take long, nor keep b. When it returns false the socket is given back.
+// take receives the bytes read, on one goroutine at a time. It must be quick, must not
+// block and must not retain b. If it returns false, the socket is handed back.
 //
-// alone says that this socket was the only one to be read, as it has been with
-// others for a while: the goroutine that it belongs to would be woken for it as
-// well, and may do more.
+// alone means that recent polls each had only one ready socket. The poller then saves
+// no wake-ups, and the connection's own goroutine can do more.
 func (p *Poller) Watch(s *Socket, take func(b []byte, alone bool) bool) *Watch {
 	if s == nil || len(p.rings) == 0 {
 		return nil
@@ -62,11 +59,11 @@ type Watch struct {
 	returned chan struct{}
 
 	mu   sync.Mutex // held while the poller reads
-	lent bool       // the kernel knows the socket
+	lent bool       // the socket is registered with epoll
 }
 
-// Lend has the poller read the socket from now on, and what has come already.
-// It returns false if that cannot be had.
+// Lend hands the socket to the poller, including data already pending. It reports
+// whether that succeeded.
 func (w *Watch) Lend() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -78,9 +75,8 @@ func (w *Watch) Lend() bool {
 	return w.lent
 }
 
-// Returned receives when the poller has given the socket back: take wanted that,
-// or the peer has ended the connection, or it is broken, which the next read by
-// other means finds out as well.
+// Returned receives when the poller hands the socket back: take returned false, or the
+// read hit EOF or an error, which the owner's next read will see too.
 func (w *Watch) Returned() <-chan struct{} { return w.returned }
 
 // Reclaim takes the socket back. When it returns take does not run, nor will it
@@ -93,8 +89,7 @@ func (w *Watch) Reclaim() {
 	}
 }
 
-// backLocked has the kernel tell no more of the socket, which would wake the
-// poller for what others read.
+// backLocked deregisters the socket, so that its data no longer wakes the poller.
 func (w *Watch) backLocked() {
 	w.lent = false
 	w.ring.poll.remove(w.socket)
@@ -104,9 +99,8 @@ func (w *Watch) backLocked() {
 // closed.
 func (w *Watch) Close() { w.ring.leave(w) }
 
-// read reads what there is. Only new bytes make the kernel tell of a socket
-// again, so it must read all; a read that does not fill the buffer has, unless
-// the peer has ended the connection.
+// read drains the socket, as edge-triggered polling requires. A short read means
+// drained, unless the peer has closed the connection and EOF is still to be read.
 func (w *Watch) read(buf []byte, ended, alone bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -134,16 +128,16 @@ type ring struct {
 
 	ready []readable // the goroutine's
 	buf   []byte
-	lone  int // times in a row that one socket was to be read
+	lone  int // consecutive polls with one ready socket
 }
 
 // readable is a socket that has something to read.
 type readable struct {
 	watch *Watch
-	ended bool // that is all there will be
+	ended bool // the peer has closed the connection
 }
 
-// enter takes in a watch.
+// enter registers a watch, starting the goroutine if needed.
 func (r *ring) enter(w *Watch) bool {
 	r.start.Do(func() {
 		p, err := newPoll()
@@ -191,10 +185,10 @@ func (r *ring) tell(id uint64, ended bool) {
 	}
 }
 
-// read reads the sockets that were told of.
+// read reads the ready sockets.
 func (r *ring) read() {
 	switch len(r.ready) {
-	case 0: // the kernel told of what had been read already
+	case 0: // a spurious wake-up
 	case 1:
 		r.lone++
 	default:

@@ -10,35 +10,33 @@ import (
 	"sync/atomic"
 )
 
-// Room is how many connections there may be at a time, of all the gates that
-// share it. All methods may be called from any goroutine.
+// Room is a connection limit, shared by several gates. It is safe for concurrent use.
 type Room struct {
 	limit int64
 	taken atomic.Int64
-	told  atomic.Bool // that it is full
+	told  atomic.Bool // the warning about the limit was logged
 }
 
 // NewRoom returns room for limit connections.
 func NewRoom(limit int64) *Room { return &Room{limit: limit} }
 
-// Clients returns the room that the clients of all protocols share in this
-// process. Each takes one of the files that the process may have open (ulimit -n),
-// of which the log must always find one: it fails for good when it does not.
+// Clients returns the process-wide limit for clients of all protocols. It stays below
+// the open-file limit (ulimit -n), because the log fails permanently if it cannot open
+// a file.
 var Clients = sync.OnceValue(func() *Room {
-	clients, _ := share(OpenFiles(), debug.SetMemoryLimit(-1)) // which only asks
+	clients, _ := share(OpenFiles(), debug.SetMemoryLimit(-1)) // -1 only reads the limit
 	return NewRoom(clients)
 })
 
-// MaxHTTP returns how many connections of HTTP there may be. They do not share
-// the room of the clients, so that one can look at a server that is full.
+// MaxHTTP returns the limit on HTTP connections. It is separate from Clients, so that a
+// full server can still be inspected.
 func MaxHTTP() int64 {
 	_, web := share(OpenFiles(), math.MaxInt64)
 	return web
 }
 
-// share divides the files that the process may have open among the connections;
-// what is left is for the engine. Clients that do nothing may take half of the
-// memory, in bytes, that the process may have.
+// share derives the connection limits from the open-file limit, less the engine's
+// reserve, and from the memory limit in bytes, of which idle clients may use half.
 func share(files, memory int64) (clients, web int64) {
 	most := min(maxClients, memory/2/idleBytes)
 	if files == 0 {
@@ -74,8 +72,8 @@ func (r *Room) Watch(log *slog.Logger) func(net.Conn, http.ConnState) {
 	}
 }
 
-// enter takes a place, if there is one. It logs a refusal if none was logged since
-// a tenth of the room was free.
+// enter acquires a slot, if one is free. It logs the first refusal, and another only
+// after usage has dropped below 90 %.
 func (r *Room) enter(log *slog.Logger) bool {
 	if r.taken.Add(1) <= r.limit {
 		return true
@@ -88,7 +86,7 @@ func (r *Room) enter(log *slog.Logger) bool {
 	return false
 }
 
-// leave gives a place back.
+// leave releases a slot.
 func (r *Room) leave() {
 	if r.taken.Add(-1) < r.limit-r.limit/10 && r.told.Load() {
 		r.told.Store(false)

@@ -8,48 +8,42 @@ import (
 // Runner decides which goroutine runs the requests of a connection. There are three
 // ways, and each is the cheapest for some clients:
 //
-//   - The connection's own goroutine reads a request, hands what it asks for to the
-//     broker, and reads the next. It may wait, for the rest of a large request or for
-//     room in the broker.
-//   - The server's Poller reads and runs the requests. Where many clients send small
-//     requests, to wake a goroutine for each costs more than the request, and one
-//     goroutine reads them all. It must not wait, since every other client would wait
-//     with it: what it cannot finish at once it leaves to the connection's own
-//     goroutine.
-//   - The connection's own goroutine also does the broker's part. A client that sends
-//     one small request and waits for its answer has nobody to share a commit with, so
-//     the reader steps the loop of the shard itself, which writes the log and makes the
-//     answer (Broker.Help), and wakes nobody.
+//   - The connection's goroutine reads a request, submits it to the broker, and reads
+//     the next. It may block, for the rest of a large request or on back-pressure.
+//   - The server's Poller reads and runs the requests of many connections, which saves
+//     a goroutine wake-up per small request. It must not block, since all its clients
+//     would wait; it leaves anything slow to the connection's goroutine.
+//   - The connection's goroutine also does the broker's work. A lone client that waits
+//     for each small request has no other to share a commit with, so the reader steps
+//     the shard's loop itself (Broker.Help), which writes the log and produces the
+//     response without any wake-up.
 //
-// The rule: when the connection's own goroutine has nothing left to handle, it lends the
-// socket to the poller, and waits in Lend until it is needed again. Then it goes on for
-// ownReads reads before it lends the socket again, since lending costs more than a read.
-// They are counted anew whenever it has read much at a time or helped the broker: those
-// clients are not for the poller.
+// The rule: when the connection's goroutine has no input left, it lends the socket to
+// the poller and blocks in Lend until it is needed. It then keeps the socket for
+// ownReads reads, since lending costs more than a read. The count restarts after a
+// large read or after helping the broker: such clients gain nothing from the poller.
 //
 // The protocol says what the poller may run (see Watch), when the client waits for a
 // single request (MayHelp, Help), and whether anything is left to be handled (MayLend).
 //
-// A Runner belongs to whoever reads the connection at the moment: its own goroutine, or,
-// between the call and the return of Lend, the poller. Without Watch the connection's
-// own goroutine does everything.
+// A Runner is owned by the connection's current reader: the poller during Lend,
+// otherwise the connection's goroutine. Without Watch the latter does everything.
 type Runner struct {
-	// Polled says that the poller runs the present request: nothing may be waited for.
-	// The Runner sets it.
+	// Polled is set by the Runner while the poller runs a request, which must not block.
 	Polled bool
 
 	broker Helper
 	much   int
 	handle func(b []byte, alone bool) (n int, more bool)
 	watch  *Watch // nil: the poller cannot read this socket
-	stays  int    // how many more reads the connection's own goroutine goes on for
+	stays  int    // reads left before the socket may be lent
 	left   []byte // what the poller has read and not handled
 }
 
 // Helper is the broker as far as a Runner needs it.
 type Helper interface {
-	// Help steps the loops to which something was handed over quietly, and reports
-	// whether it has. Answers may be made before it returns.
+	// Help steps the loops that received quiet submissions, and reports whether it did.
+	// Responses may be produced before it returns.
 	Help() bool
 }
 
@@ -57,11 +51,10 @@ type Helper interface {
 // by its connection's own goroutine.
 func NewRunner(broker Helper, much int) Runner { return Runner{broker: broker, much: much} }
 
-// Watch lets the poller read the socket from the first Lend on. The function handle is
-// given what was read, by one goroutine at a time. It runs the requests that b begins
-// with, as far as that needs no waiting, and returns how many bytes they were. The
-// connection's own goroutine goes on if that is not all, or more is false. b must not be
-// kept.
+// Watch lets the poller read the socket from the first Lend on. handle receives the
+// bytes read, on one goroutine at a time, and must not retain them. It runs the leading
+// requests that need no blocking and returns their length. The connection's goroutine
+// takes over if bytes remain or more is false.
 //
 // alone says that no other socket has had anything to read for a while. If the client
 // waits for the answer to b and nothing else, handle should leave b to the connection's
@@ -99,21 +92,19 @@ func (r *Runner) Read(n int) {
 	}
 }
 
-// Rest notes that nothing has come for so long that the connection's own goroutine need
-// not go on reading.
+// Rest notes that the connection is idle, so that its socket may be lent at once.
 func (r *Runner) Rest() { r.stays = 0 }
 
-// Stays reports whether the connection's own goroutine goes on reading although the
-// poller could.
+// Stays reports whether the connection's goroutine keeps a socket that the poller could
+// read.
 func (r *Runner) Stays() bool { return r.watch != nil && r.stays > 0 }
 
 // MayLend reports whether Lend is to be called, if nothing is left to be handled.
 func (r *Runner) MayLend() bool { return r.watch != nil && r.stays == 0 }
 
-// Lend has the poller read the socket, and returns when the connection's own goroutine
-// is to go on: because the poller has left it something, or the peer has ended the
-// connection, or because one of the channels has said so, any of which may be nil. It
-// returns the bytes that were read and not handled, which are the caller's.
+// Lend hands the socket to the poller and blocks until the poller returns it, the peer
+// closes it, or one of the channels (which may be nil) fires. It returns the bytes read
+// but not handled; the caller owns them.
 func (r *Runner) Lend(over, wake <-chan struct{}, late <-chan time.Time) (left []byte) {
 	if !r.watch.Lend() {
 		r.watch.Close()
@@ -132,12 +123,12 @@ func (r *Runner) Lend(over, wake <-chan struct{}, late <-chan time.Time) (left [
 	return left
 }
 
-// MayHelp reports whether the reader may help the broker with a request of n bytes, for
-// whose answer alone the client waits. The request is then handed over quietly, and Help
-// called.
-func (r *Runner) MayHelp(n int) bool { return !r.Polled && n <= mostHelped }
+// MayHelp reports whether the reader may step the broker's loop for a client's only
+// outstanding request, of n bytes. If so, submit it quietly (without waking the loop)
+// and call Help.
+func (r *Runner) MayHelp(n int) bool { return !r.Polled && n <= maxHelpedBytes }
 
-// Help helps the broker. If that was for others to do they have been told.
+// Help steps the broker's loops, or wakes them if it cannot.
 func (r *Runner) Help() {
 	if r.broker.Help() {
 		r.stays = ownReads

@@ -78,7 +78,7 @@ func TestRunner(t *testing.T) {
 	r.Help()
 	r.Read(1)
 	r.Help()
-	if n := staysFor(&r); n != ownReads || !r.MayHelp(mostHelped) || r.MayHelp(mostHelped+1) {
+	if n := staysFor(&r); n != ownReads || !r.MayHelp(maxHelpedBytes) || r.MayHelp(maxHelpedBytes+1) {
 		t.Errorf("having helped it goes on for %d reads", n)
 	}
 	if broker.busy = true; r.Stays() {

@@ -8,8 +8,8 @@ import (
 	"unsafe"
 )
 
-// Socket reads from and writes to a TCP connection without waiting. One
-// goroutine may read while another writes.
+// Socket does non-blocking I/O on a TCP connection. One goroutine may read while
+// another writes.
 type Socket struct {
 	raw     syscall.RawConn
 	in, out transfer
@@ -25,8 +25,7 @@ type transfer struct {
 	err error
 }
 
-// NewSocket returns nil for what is no plain TCP connection, and where there is
-// no such way to use one.
+// NewSocket returns nil unless nc is a plain TCP connection with raw access.
 func NewSocket(nc net.Conn) *Socket {
 	t, ok := nc.(*net.TCPConn)
 	if !ok {
@@ -75,7 +74,7 @@ func (t *transfer) run(raw syscall.RawConn, b []byte) (n int, waits bool, err er
 	return t.n, false, t.err
 }
 
-// do is the call itself. It cannot block, so that the scheduler need not know.
+// do makes the system call. It cannot block, so it bypasses the scheduler.
 func (t *transfer) do(fd uintptr) {
 	for {
 		n, _, e := syscall.RawSyscall(t.trap, fd, uintptr(unsafe.Pointer(&t.b[0])), uintptr(len(t.b)))

@@ -19,8 +19,8 @@ func DistinguishedName(c *x509.Certificate) (string, error) {
 	return names.String(), nil
 }
 
-// Mapping makes the name of a user of the subject of a certificate, by Kafka's rules
-// (ssl.principal.mapping.rules). The zero value takes the subject as it is.
+// Mapping derives a user name from a certificate's subject, by Kafka's rules
+// (ssl.principal.mapping.rules). The zero value returns the subject unchanged.
 type Mapping []subjectRule
 
 // subjectRule is DEFAULT if it has no pattern.
@@ -81,7 +81,7 @@ func parseRule(text string) (r subjectRule, rest string, err error) {
 // reference is $1 as Java has it: a digit, whatever follows.
 var reference = regexp.MustCompile(`\$([0-9])`)
 
-// cutSlash cuts at the first slash that no backslash stands before.
+// cutSlash splits text at the first unescaped slash.
 func cutSlash(text string) (before, after string, found bool) {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -94,7 +94,7 @@ func cutSlash(text string) (before, after string, found bool) {
 	return "", "", false
 }
 
-// Name returns the user that the holder of a certificate is, "" if no rule says it.
+// Name returns a certificate's user name, or "" if no rule matches.
 func (m Mapping) Name(c *x509.Certificate) (string, error) {
 	subject, err := DistinguishedName(c)
 	if err != nil || m == nil {

@@ -16,16 +16,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/textfile"
 )
 
-// Files are what a listener with TLS stands on: files in PEM. They are read
-// again for the next connection when one of them has changed.
+// Files names a TLS listener's PEM files. When one changes, they are reloaded for the
+// next connection.
 type Files struct {
-	// Cert is the certificate with those that lead to its authority, Key its key.
+	// Cert is the certificate chain, Key its private key.
 	Cert, Key string
 	// ClientCA are the authorities of the clients' certificates. If it is empty
 	// clients are not asked for one.
 	ClientCA string
-	// Require refuses clients without a certificate; else those that have none
-	// are let in, and have to say who they are in another way.
+	// Require refuses clients without a certificate. Otherwise they must authenticate in
+	// another way.
 	Require bool
 	// Protocols are those offered in the handshake (ALPN), by preference.
 	Protocols []string
@@ -41,7 +41,7 @@ const (
 	ClientCA Part = "client-ca"
 )
 
-// FileError says which of the files is of no use.
+// FileError identifies an unusable file.
 type FileError struct {
 	Part Part
 	Path string
@@ -53,9 +53,9 @@ func (e *FileError) Unwrap() error { return e.Err }
 
 var errNoCertificate = errors.New("there is no certificate in PEM in it")
 
-// TLS returns the configuration for listeners that stand on the files, which are
-// read at once: the error is a *FileError. When they cannot be read later, what
-// was read before stays in force and log says so. TLS 1.2 and newer are spoken.
+// TLS loads the files and returns a listener configuration for TLS 1.2 and newer. The
+// error is a *FileError. A failed reload is logged and keeps the previous
+// configuration.
 func TLS(fs vfs.FS, files Files, log *slog.Logger) (*tls.Config, error) {
 	k := &keeper{fs: fs, files: files, log: log}
 	seen := k.look()
@@ -72,8 +72,8 @@ func TLS(fs vfs.FS, files Files, log *slog.Logger) (*tls.Config, error) {
 	}, nil
 }
 
-// Expires returns when the certificate of a configuration that TLS has made
-// expires: the one that the next client is shown. It is zero without one.
+// Expires returns the expiry of the current certificate of a configuration from TLS, or
+// the zero time if there is none.
 func Expires(config *tls.Config) time.Time {
 	if config == nil {
 		return time.Time{}
@@ -93,8 +93,7 @@ func Secure(l net.Listener, config *tls.Config) net.Listener {
 	return tls.NewListener(l, config)
 }
 
-// Certificate returns the certificate that a client has shown and that one of
-// the authorities vouches for, nil without one.
+// Certificate returns the client's verified certificate, or nil.
 func Certificate(nc net.Conn) *x509.Certificate {
 	t, ok := nc.(*tls.Conn)
 	if !ok {
@@ -106,7 +105,7 @@ func Certificate(nc net.Conn) *x509.Certificate {
 	return nil
 }
 
-// keeper keeps what was read from the files, and reads them again.
+// keeper caches the configuration and reloads it when the files change.
 type keeper struct {
 	fs    vfs.FS
 	files Files
@@ -123,7 +122,7 @@ type stamp struct {
 	size int64
 }
 
-// look looks at the files, without reading them.
+// look returns the files' modification times and sizes.
 func (k *keeper) look() (seen [3]stamp) {
 	for i, path := range [...]string{k.files.Cert, k.files.Key, k.files.ClientCA} {
 		if path == "" {
@@ -144,7 +143,7 @@ func (k *keeper) current() *tls.Config {
 	if seen == k.seen {
 		return k.config
 	}
-	k.seen = seen // also if they are of no use: once they are, they have changed again
+	k.seen = seen // even if loading fails: a repair changes them again
 	config, err := k.load()
 	if err != nil {
 		k.log.Warn("the certificate stays as it was", "error", err)
@@ -163,7 +162,7 @@ func (k *keeper) load() (*tls.Config, error) {
 	}
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: k.files.Protocols,
-		// A ticket would outlive the authorities by which its client was let in.
+		// A session ticket would stay valid after its client's CA was removed.
 		SessionTicketsDisabled: true,
 	}
 	if k.files.ClientCA == "" {
@@ -200,8 +199,7 @@ func Pair(fs vfs.FS, cert, key string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Authorities reads the certificates of those who vouch for the other side from a
-// file in PEM. The error is a *FileError.
+// Authorities reads CA certificates from a PEM file. The error is a *FileError.
 func Authorities(fs vfs.FS, path string) (*x509.CertPool, error) {
 	b, err := read(fs, ClientCA, path)
 	if err != nil {

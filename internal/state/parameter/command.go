@@ -17,7 +17,7 @@ type Command interface {
 // Put sets a parameter. ErrInvalid, ErrTooMany.
 type Put struct{ Parameter }
 
-// Delete takes one away. ErrUnknown.
+// Delete removes a parameter. ErrUnknown.
 type Delete struct{ Key }
 
 func (*Put) command()    {}
@@ -49,9 +49,9 @@ func (c *Put) AppendTo(dst []byte) []byte {
 // AppendTo implements Command.
 func (c *Delete) AppendTo(dst []byte) []byte { return c.appendTo(append(dst, kindDelete)) }
 
-// DecodeCommand reads what AppendTo of a command wrote, whatever its fields
-// hold: a client's nonsense is refused by Apply, on every replica alike, and must
-// not look like damage to the log. It keeps nothing of b.
+// DecodeCommand decodes a command without validating its fields: Apply refuses invalid
+// client input identically on every replica, and it must not look like log damage. b is
+// not retained.
 func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
 	var cmd Command

@@ -1,9 +1,8 @@
-// Package parameter is what operators have said by name, as RabbitMQ keeps it:
-// parameters of a component in a tenant, global parameters, and the limits of
-// tenants and of users. Values are JSON, and but for limits nobody here asks what
-// they mean.
+// Package parameter stores RabbitMQ-style runtime parameters: per component and tenant,
+// global ones, and tenant and user limits. Values are JSON; only limits are interpreted
+// here.
 //
-// State belongs to the metadata group. What it hands out never changes.
+// State belongs to the metadata group. The values that it returns are immutable.
 package parameter
 
 import (
@@ -18,8 +17,7 @@ import (
 
 // Key names a parameter.
 type Key struct {
-	// Component is whose it is: Global, one of the components of limits, or any
-	// other word.
+	// Component is Global, one of the constants below, or any other name.
 	Component string
 	// Tenant is "" for the default one, and for what belongs to no tenant.
 	Tenant string
@@ -36,11 +34,11 @@ const (
 	// UserLimits are those of users: MaxConnections and MaxChannels. The key's
 	// Tenant is the user's name.
 	UserLimits = "user-limits"
-	// TenantMetadata is what is true of a tenant: Protected.
+	// TenantMetadata holds a tenant's flags: Protected.
 	TenantMetadata = "vhost-metadata"
 )
 
-// Protected is a tenant that cannot be deleted while it has this parameter.
+// Protected is the parameter that prevents a tenant's deletion.
 const Protected = "protected_from_deletion"
 
 // The names of limits.
@@ -59,7 +57,7 @@ var limits = map[string][]string{
 var (
 	// ErrInvalid wraps what is wrong with a parameter.
 	ErrInvalid = errors.New("invalid parameter")
-	// ErrUnknown is returned for a parameter that there is not.
+	// ErrUnknown reports a parameter that does not exist.
 	ErrUnknown = errors.New("unknown parameter")
 	// ErrTooMany is returned when a cluster has MaxParameters.
 	ErrTooMany = errors.New("too many parameters")
@@ -77,7 +75,7 @@ type Snapshot struct {
 	values immutable.Map[Key, value]
 }
 
-// value is the value of a parameter, and what it says if it is a limit.
+// value is a parameter's JSON and, for a limit, its parsed number.
 type value struct {
 	json    []byte
 	limit   int64
@@ -116,7 +114,7 @@ func compare(a, b Key) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name))
 }
 
-// check judges a parameter. ErrInvalid.
+// check validates a parameter. ErrInvalid.
 func (p *Parameter) check() error {
 	switch {
 	case p.Name == "" || len(p.Name) > MaxNameLen || len(p.Component) > MaxNameLen || len(p.Tenant) > MaxNameLen:

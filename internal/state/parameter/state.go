@@ -52,12 +52,12 @@ func (s *State) change(p Parameter) {
 	s.snapshot = s.snapshot.with(p)
 }
 
-// TenantGone takes the parameters of a tenant that was deleted.
+// TenantGone removes a deleted tenant's parameters.
 func (s *State) TenantGone(tenant string) {
 	s.drop(func(k Key) bool { return k.Component != Global && k.Component != UserLimits && k.Tenant == tenant })
 }
 
-// UserGone takes the limits of a user who was deleted.
+// UserGone removes a deleted user's limits.
 func (s *State) UserGone(user string) {
 	s.drop(func(k Key) bool { return k.Component == UserLimits && k.Tenant == user })
 }

@@ -15,12 +15,11 @@ import (
 type Result struct {
 	// Created says that it did not exist before.
 	Created bool
-	// Exchange is what DeclareExchange was about.
+	// Exchange is the exchange of a DeclareExchange.
 	Exchange *Exchange
-	// Incarnation is what StartNode has begun.
+	// Incarnation is the new incarnation of a StartNode.
 	Incarnation uint64
-	// Queues are those to which another policy may apply than before; nil if there are
-	// none.
+	// Queues selects the queues whose policy may have changed; nil if none.
 	Queues *QueueScope
 }
 
@@ -51,7 +50,7 @@ func (s *State) Apply(cmd Command, topics Topics) (Result, error) {
 	return Result{}, nil
 }
 
-// checkName judges the name of a tenant or exchange.
+// checkName validates the name of a tenant or exchange.
 func checkName(name string) error {
 	if name == "" || len(name) > MaxNameLen || !utf8.ValidString(name) {
 		return fmt.Errorf("%w: it must be 1 to %d bytes of UTF-8", ErrInvalidName, MaxNameLen)
@@ -99,7 +98,7 @@ func (s *State) putTenant(cmd *PutTenant) (Result, error) {
 	return Result{Created: true}, nil
 }
 
-// reserved refuses to touch what is predeclared.
+// reserved returns the error for modifying a predeclared exchange.
 func reserved(exchange string) error {
 	if exchange == "" {
 		return refuse(ErrReserved, "operation not permitted on the default exchange")
@@ -189,7 +188,7 @@ func (s *State) drop(list ...*Exchange) {
 	for len(list) > 0 {
 		x := list[0]
 		list = list[1:]
-		if s.exchanges[x.ID] == nil { // by another way already
+		if s.exchanges[x.ID] == nil { // already deleted through another binding
 			continue
 		}
 		s.removeExchange(x)
@@ -225,8 +224,8 @@ func (s *State) used(id ID) bool {
 	return from.Len() > 0
 }
 
-// unused returns an exchange that goes with its last source binding, if it has
-// just lost that.
+// unused returns the exchange if it is auto-delete and no longer the source of a
+// binding.
 func (s *State) unused(id ID) *Exchange {
 	if x := s.exchanges[id]; x != nil && x.AutoDelete && !s.used(id) {
 		return x
@@ -252,9 +251,9 @@ type leftover struct {
 	swept    int
 }
 
-// Sweep takes out up to max bindings of deleted exchanges, and reports whether there
-// are more. An exchange with a million bindings is deleted at once for everybody, and
-// swept while others have their turn.
+// Sweep removes up to max bindings of deleted exchanges and reports whether more
+// remain. An exchange with a million bindings thus disappears at once, and is cleaned
+// up without blocking other commands.
 func (s *State) Sweep(max int) (more bool) {
 	for s.left > 0 && max > 0 {
 		l := &s.leftovers[0]

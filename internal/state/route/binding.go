@@ -24,7 +24,7 @@ func (d Dest) Compare(o Dest) int {
 
 // Binding is a binding. It never changes.
 type Binding struct {
-	// Number counts the bindings ever made.
+	// Number is the binding's sequence number, never reused.
 	Number uint64
 	Source ID
 	Dest   Dest
@@ -43,7 +43,7 @@ func (b *Binding) key() bindingKey {
 	return bindingKey{b.Source, b.Dest, b.Key, string(b.Arguments)}
 }
 
-// bindingKey is what makes two bindings the same.
+// bindingKey is a binding's identity.
 type bindingKey struct {
 	source    ID
 	dest      Dest
@@ -51,8 +51,7 @@ type bindingKey struct {
 	arguments string
 }
 
-// interpret fills in what key and arguments mean to an exchange of a kind, or
-// refuses them.
+// interpret validates and parses key and arguments for an exchange of kind k.
 func (b *Binding) interpret(k Kind) error {
 	if len(b.Key) > MaxKeyLen {
 		return fmt.Errorf("%w: the routing key is longer than %d bytes", ErrInvalidArgument, MaxKeyLen)

@@ -18,19 +18,18 @@ type Command interface {
 	command()
 }
 
-// PutTenant creates a tenant, with its predeclared exchanges, or changes what is
-// said of it. ErrInvalidName, ErrTooMany.
+// PutTenant creates a tenant with its predeclared exchanges, or updates its info.
+// ErrInvalidName, ErrTooMany.
 type PutTenant struct {
 	Name string
 	Info TenantInfo
 }
 
-// TenantInfo is what is said of a tenant.
+// TenantInfo is a tenant's metadata.
 type TenantInfo struct {
 	Description string
 	Tags        string // separated by commas
-	// QueueType is the type of queues that do not say one: classic, quorum or
-	// stream; "" is classic.
+	// QueueType is the default queue type: classic, quorum or stream; "" is classic.
 	QueueType string
 }
 
@@ -60,7 +59,7 @@ type DeleteExchange struct {
 // Ends are the two ends of a binding, by name.
 type Ends struct {
 	Tenant, Source, Destination string
-	// ToExchange says that the destination is an exchange; else it is a topic.
+	// ToExchange is true if the destination is an exchange, false for a topic.
 	ToExchange bool
 	Key        string
 	Arguments  Table
@@ -78,8 +77,7 @@ type Unbind struct{ Ends }
 // the exchanges that lived with earlier ones.
 type StartNode struct{ Node record.NodeID }
 
-// EndSession says that what belongs to a session is gone: queues, which the
-// composer of the metadata group deletes.
+// EndSession ends a session. Package metadata then deletes its exclusive queues.
 type EndSession struct{ Session Owner }
 
 // PutPolicy creates a policy, or replaces the one of its name. ErrUnknownTenant,
@@ -193,7 +191,7 @@ func (c *PutPolicy) AppendTo(dst []byte) []byte {
 	return c.Policy.appendTo(codec.AppendBytes(dst, c.Name))
 }
 
-// appendTo appends what a policy is beside its key.
+// appendTo appends the policy's fields other than its key.
 func (p *Policy) appendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, p.Pattern)
 	dst = codec.AppendBytes(dst, p.ApplyTo)
@@ -219,9 +217,9 @@ func appendInfo(dst []byte, i *TenantInfo) []byte {
 	return codec.AppendBytes(dst, i.QueueType)
 }
 
-// DecodeCommand reads what AppendTo of a command wrote, whatever its fields
-// hold: a client's nonsense is refused by Apply, on every replica alike, and
-// must not look like damage to the log. It keeps nothing of b.
+// DecodeCommand decodes a command without validating its fields: Apply refuses invalid
+// client input identically on every replica, and it must not look like log damage. b is
+// not retained.
 func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
 	var cmd Command

@@ -1,13 +1,11 @@
-// Package route is what exchanges and bindings mean, as pure state: which
-// topics (queues are topics) a message of an exchange, with a routing key and
-// headers, goes to. It is part of the metadata group.
+// Package route is the pure state of exchanges and bindings, part of the metadata
+// group. It determines which topics (queues are topics) receive a message, given its
+// exchange, routing key and headers.
 //
-// Two things live here. State is the definitions: tenants, exchanges and
-// bindings, changed by logged commands and kept in the pages of a checkpoint.
-// Snapshot is what routing reads of them: immutable, sharing what has not
-// changed with the snapshot before it, so that a change costs O(log n) and a
-// reader takes no lock. Whoever owns the state hands the latest snapshot to the
-// readers.
+// State holds the tenants, exchanges and bindings; it is changed by logged commands and
+// stored in checkpoint pages. Snapshot is the immutable view used for routing.
+// Snapshots share structure, so a change costs O(log n) and readers take no lock. The
+// state's owner publishes the latest snapshot to readers.
 //
 // The vocabulary is AMQP's (0-9-1, with RabbitMQ's extensions), the richest that
 // any protocol here has. Arguments and headers are field tables in their wire

@@ -6,10 +6,9 @@ import (
 	"strconv"
 )
 
-// equivalent returns a *NotEquivalentError if an exchange is declared again, and
-// differently: in type, durable, auto_delete, internal or alternate-exchange,
-// which are all that RabbitMQ compares (rabbit_exchange:assert_equivalence), but for
-// what federation says.
+// equivalent returns a *NotEquivalentError if a redeclaration differs in type, durable,
+// auto_delete, internal or alternate-exchange. Apart from federation's arguments,
+// RabbitMQ compares nothing else (rabbit_exchange:assert_equivalence).
 func (x *Exchange) equivalent(again *Exchange) error {
 	differs := func(field, received, current string) error {
 		if received == current {
@@ -54,10 +53,9 @@ var queueArguments = [...]string{
 	"x-delayed-retry-type", "x-delayed-retry-min", "x-delayed-retry-max",
 }
 
-// Equivalent returns a *NotEquivalentError if a queue is declared again, and
-// differently: in durable, auto_delete or an argument that means something to a
-// queue. (Who may use it is asked before.) A missing x-queue-type is the default
-// one, which the caller names.
+// Equivalent returns a *NotEquivalentError if a redeclaration differs in durable,
+// auto_delete or one of queueArguments. The caller checks exclusive access first. A
+// missing x-queue-type means defaultType.
 func (q *Queue) Equivalent(again *Queue, tenant, name, defaultType string) error {
 	differs := func(field, received, current string) error {
 		return &NotEquivalentError{"queue", name, tenant, field, received, current}
@@ -116,7 +114,7 @@ var typeNames = map[byte]string{
 
 func (v Value) typeName() string { return typeNames[v.Type] }
 
-// class returns what types have in common that are compared by value.
+// class groups the types whose values are comparable.
 func (v Value) class() string {
 	if _, ok := v.Integer(); ok && v.Type != TypeTimestamp {
 		return "int"
@@ -127,7 +125,7 @@ func (v Value) class() string {
 	return v.typeName()
 }
 
-// text writes a value for people.
+// text formats a value for an error message.
 func (v Value) text() string {
 	if s, ok := v.Text(); ok {
 		return s

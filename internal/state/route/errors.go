@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Verdicts on commands. The text that a user should see is in the error that
-// wraps them; callers tell them apart with errors.Is.
+// Command errors, for errors.Is. The wrapping error has the message for users.
 var (
 	// ErrUnknownTenant: no tenant of this name.
 	ErrUnknownTenant = errors.New("no such tenant")
@@ -62,7 +61,7 @@ func refuse(is error, format string, args ...any) error {
 func (e *refusal) Error() string { return e.text }
 func (e *refusal) Unwrap() error { return e.is }
 
-// UnknownSettingsError says what a policy cannot set, or an operator's cannot. It
+// UnknownSettingsError lists the keys that a policy or operator policy may not set. It
 // wraps ErrInvalidArgument.
 type UnknownSettingsError struct{ Names []string }
 
@@ -74,13 +73,13 @@ func (e *UnknownSettingsError) Error() string {
 // Unwrap returns ErrInvalidArgument.
 func (e *UnknownSettingsError) Unwrap() error { return ErrInvalidArgument }
 
-// NotFoundError says what does not exist.
+// NotFoundError identifies a missing queue or exchange.
 type NotFoundError struct {
 	// What is "queue" or "exchange", of this name and tenant.
 	What, Name, Tenant string
 }
 
-// Error says it in RabbitMQ's words.
+// Error returns RabbitMQ's message.
 func (e *NotFoundError) Error() string {
 	return fmt.Sprintf("no %s '%s' in vhost '%s'", e.What, e.Name, TenantName(e.Tenant))
 }
@@ -93,8 +92,8 @@ func (e *NotFoundError) Unwrap() error {
 	return ErrUnknownExchange
 }
 
-// NotEquivalentError says in which field a declaration differs from what there
-// is.
+// NotEquivalentError names the field in which a declaration differs from the existing
+// object.
 type NotEquivalentError struct {
 	What, Name, Tenant string // as in NotFoundError
 	// Field is what differs: durable, auto_delete, internal, type or an
@@ -104,7 +103,7 @@ type NotEquivalentError struct {
 	Received, Current string
 }
 
-// Error says it in RabbitMQ's words.
+// Error returns RabbitMQ's message.
 func (e *NotEquivalentError) Error() string {
 	return fmt.Sprintf("inequivalent arg '%s' for %s '%s' in vhost '%s': received %s but current is %s",
 		e.Field, e.What, e.Name, TenantName(e.Tenant), e.Received, e.Current)

@@ -11,29 +11,28 @@ import (
 // ID is the number of an exchange, never reused. 0 is none.
 type ID uint64
 
-// Kind is what an exchange does. The numbers are logged.
+// Kind is an exchange's routing algorithm. The numbers are logged.
 type Kind uint8
 
 // The kinds.
 const (
-	Direct     Kind = iota + 1 // to whom is bound by the routing key
-	Fanout                     // to everybody
-	Topic                      // to whom is bound by a pattern of the key
-	Headers                    // to whom is bound by values of headers
-	Hash                       // to one of all, by the hash of the key (x-consistent-hash)
-	Random                     // to one of all, whichever (x-random, x-local-random)
-	Modulus                    // to one of all, by the hash of the key over their number (x-modulus-hash)
-	Federation                 // to everybody, but for what does not reach the other server (x-federation-upstream)
+	Direct     Kind = iota + 1 // bindings with an equal routing key
+	Fanout                     // all bindings
+	Topic                      // bindings whose pattern matches the key
+	Headers                    // bindings that match the headers
+	Hash                       // one binding, by consistent hash of the key (x-consistent-hash)
+	Random                     // one binding at random (x-random, x-local-random)
+	Modulus                    // one binding, by key hash modulo their number (x-modulus-hash)
+	Federation                 // all bindings, subject to Reach (x-federation-upstream)
 )
 
-// delayedType is the type of exchanges that hold messages back for as long as
-// their x-delay header says; x-delayed-type says what else they are.
+// delayedType is the exchange type that delays messages by their x-delay header.
+// x-delayed-type selects its routing.
 const delayedType = "x-delayed-message"
 
 var kindNames = [...]string{"", "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-random", "x-modulus-hash", "x-federation-upstream"}
 
-// localRandomType is x-random for queues of the same node, of which every node has
-// the bytes of all.
+// localRandomType is treated as x-random, since every node stores every queue.
 const localRandomType = "x-local-random"
 
 // String returns the name of an exchange type.
@@ -44,7 +43,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind(%d)", uint8(k))
 }
 
-// anyKey reports whether the keys of bindings mean nothing.
+// anyKey reports whether the kind ignores binding keys.
 func (k Kind) anyKey() bool { return k == Fanout || k == Random || k == Modulus || k == Federation }
 
 func parseKind(name string) (Kind, error) {
@@ -66,24 +65,23 @@ type Exchange struct {
 	// Type is the name of the type as it was declared.
 	Type                          string
 	Durable, AutoDelete, Internal bool
-	// Home is the incarnation of the node that an exchange which is not durable
-	// was declared at, and with which it ends.
+	// Home is the node incarnation that declared a non-durable exchange. The exchange is
+	// deleted when it ends.
 	Home Owner
 	// Arguments are those of the declaration, byte for byte. Read only.
 	Arguments Table
 
-	// What follows is what Type and Arguments mean.
+	// The remaining fields are derived from Type and Arguments.
 
 	// Kind is how it routes.
 	Kind Kind
 	// Delays says that it is of type x-delayed-message.
 	Delays bool
-	// Alternate is the exchange that gets what has no destination here, if
-	// HasAlternate is set.
+	// Alternate receives unroutable messages, if HasAlternate is set.
 	Alternate    string
 	HasAlternate bool
-	// Policy is the one that applies, nil for none. An operator's has nothing to say
-	// about exchanges.
+	// Policy is the effective policy, or nil. Operator policies do not apply to
+	// exchanges.
 	Policy *Policy
 	// hashHeader is the header, and hashProperty the property, that an exchange of
 	// kind Hash looks at instead of the routing key, "" for the key.
@@ -122,7 +120,7 @@ func predeclaredExchange(tenant string, first ID, i int) *Exchange {
 // "amq.".
 func Reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
 
-// interpret fills in what type and arguments mean, or refuses them.
+// interpret validates type and arguments and sets the derived fields.
 func (x *Exchange) interpret() error {
 	if len(x.Arguments) > MaxTableLen {
 		return fmt.Errorf("%w: the arguments are longer than %d bytes", ErrInvalidArgument, MaxTableLen)
@@ -179,8 +177,8 @@ func (x *Exchange) interpretHash() error {
 	return nil
 }
 
-// Owner is whose end is the end of an exchange or queue: an incarnation of a
-// node (Number is 0) or a session of it. The zero value is nobody.
+// Owner bounds the lifetime of an exchange or queue: a node incarnation (Number is 0)
+// or one of its sessions. The zero value means no owner.
 type Owner struct {
 	Node        record.NodeID
 	Incarnation uint64

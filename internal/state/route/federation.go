@@ -1,18 +1,18 @@
 package route
 
-// ReceivedFrom is the header in which messages that were federated have the servers
-// that they came from, the last one first: a list of tables with the name of a cluster
-// and a vhost.
+// ReceivedFrom is the header that lists the servers a federated message came from,
+// latest first, as tables with cluster name and vhost.
 const ReceivedFrom = "x-received-from"
 
-// Reach says how far federation takes messages: to this tenant of this cluster, as
-// their names are there, if they came over fewer than Hops servers, and not from there.
+// Reach describes a federation downstream. A message is forwarded to it if it has made
+// fewer than Hops hops and has not already passed through this Cluster and Tenant.
 type Reach struct {
 	Hops            int64
 	Cluster, Tenant string
 }
 
-// Takes reports whether a message with these headers is taken, if list is ReceivedFrom.
+// Takes reports whether to forward, given the hops in the header named list (for messages,
+// ReceivedFrom).
 func (r *Reach) Takes(headers Table, list string) bool {
 	from, _ := headers.Lookup(list)
 	hops := int64(0)

@@ -14,8 +14,8 @@ const (
 	// binding in consistent hashing.
 	MaxHashes = 8
 	MaxWeight = 1000
-	// MaxPolicies bounds a cluster: every one is looked at for every declaration.
-	// MaxPatternLen bounds the pattern of one, in bytes.
+	// MaxPolicies is per cluster; every declaration checks them all. MaxPatternLen
+	// bounds a policy's pattern, in bytes.
 	MaxPolicies   = 1 << 10
 	MaxPatternLen = 1024
 	// MaxTenants, MaxExchanges and MaxBindings bound a cluster.

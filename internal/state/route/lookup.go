@@ -9,29 +9,27 @@ import (
 
 func compareText(a, b string) int { return strings.Compare(a, b) }
 
-// Found is what a lookup found. It is reused from lookup to lookup, and belongs
-// to one goroutine.
+// Found holds a Lookup's result and options. It is reusable and not safe for concurrent
+// use.
 type Found struct {
 	// Dests are the topics that the message goes to, each once.
 	Dests []Dest
 	// Delays says that an exchange of type x-delayed-message was passed.
 	Delays bool
-	// Varies says that another message of the same exchange and key may go
-	// elsewhere: headers were looked at, or it was left to chance.
+	// Varies is set if the result depends on headers or randomness, and so cannot be
+	// cached by exchange and key.
 	Varies bool
 
-	// Draw returns a random number, and Property a property of the message by
-	// AMQP's name (message_id), nil if it is missing. Both are the caller's: without
-	// Draw the first of several is chosen, without Property a message has none.
+	// Draw and Property are optional inputs. Draw returns a random number; without it
+	// the first candidate is chosen. Property returns a message property by its AMQP
+	// name (message_id), or nil.
 	Draw     func() uint64
 	Property func(name string) []byte
-	// Inside is the caller's, too: it publishes for the broker, which may publish
-	// to internal exchanges.
+	// Inside, an input, marks a publish by the broker, which may use internal exchanges.
 	Inside bool
-	// More are the message's further keys, the caller's as well (AMQP's CC and
-	// BCC): each exchange is passed with all keys at once, so that its alternate is
-	// for a message none of whose keys leads anywhere. Where one of several is
-	// chosen the first key decides alone.
+	// More, an input, holds additional routing keys (CC and BCC). An alternate exchange
+	// is used only if no key matches. Exchanges that pick one destination use only the
+	// first key.
 	More [][]byte
 
 	tables []*table // passed or to be passed, in this order
@@ -45,7 +43,7 @@ func (f *Found) reset() {
 	f.Delays, f.Varies = false, false
 }
 
-// manyDests is from how many destinations on a table is quicker than a list.
+// manyDests is the number of destinations from which a map is faster than a linear search.
 const manyDests = 16
 
 // take adds the destinations of a key, and reports whether there are any.
@@ -104,18 +102,17 @@ func (f *Found) fresh(d Dest) bool {
 	return true
 }
 
-// pass makes sure that an exchange is passed once.
+// pass queues an exchange for routing unless it was already visited.
 func (f *Found) pass(t *table) {
 	if len(f.tables) < maxVisited && !slices.Contains(f.tables, t) {
 		f.tables = append(f.tables, t)
 	}
 }
 
-// Lookup finds where a message goes that is published to an exchange of a
-// tenant: along the bindings from exchange to exchange, each of which is passed
-// once, and from one that leads nowhere to its alternate. ErrUnknownExchange (as
-// a *NotFoundError) if there is no such exchange, ErrInternal. It allocates
-// nothing once f has grown. (The default exchange is the caller's.)
+// Lookup routes a message published to a tenant's exchange. It follows
+// exchange-to-exchange bindings, visiting each exchange once, and alternate exchanges.
+// Errors: ErrUnknownExchange (as a *NotFoundError), ErrInternal. It does not allocate
+// once f has grown. The caller handles the default exchange.
 func (s *Snapshot) Lookup(f *Found, tenant string, exchange, key []byte, headers Table) error {
 	f.reset()
 	t := s.tenant(tenant)
@@ -136,7 +133,7 @@ func (s *Snapshot) Lookup(f *Found, tenant string, exchange, key []byte, headers
 	return nil
 }
 
-// through passes one exchange.
+// through routes through one exchange.
 func (s *Snapshot) through(f *Found, tenant *tenantTables, t *table, key []byte, headers Table) {
 	found := false
 	take := func(dests *destSet) { found = f.take(s, dests) || found }
@@ -207,8 +204,8 @@ func (f *Found) draw(n int) int {
 	return int(f.Draw() % uint64(n))
 }
 
-// alternate goes on with the exchange of this name, if there is one. The default
-// exchange is none: as an alternate it leads nowhere, as in RabbitMQ.
+// alternate continues with the named exchange, if it exists. As in RabbitMQ, the
+// default exchange routes nothing as an alternate.
 func (f *Found) alternate(tenant *tenantTables, name string) {
 	if t, ok := tenant.byName.Get(immutable.Hash(name), name); ok {
 		f.pass(t)

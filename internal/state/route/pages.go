@@ -27,7 +27,7 @@ const (
 	pageTenant   = 't' // a tenant, by name
 	pageExchange = 'x' // an exchange that is not predeclared, by id
 	pageBindings = 'b' // bindingsPerPage bindings of consecutive numbers
-	pagePolicy   = 'p' // a policy, by whose it is, tenant and name
+	pagePolicy   = 'p' // a policy, by operator flag, tenant and name
 )
 
 var rootPage = pageKey{kind: pageRoot}
@@ -266,7 +266,7 @@ func (s *State) Restored() error {
 		fresh.setPolicy(nil, p)
 	}
 	for _, t := range fresh.snapshot.tenant("").byName.All() { // which are there already
-		fresh.regovern(t, firstThat(fresh.ranked[policyList{}], t.exchange.Name, ToExchanges))
+		fresh.reassignPolicy(t, firstThat(fresh.ranked[policyList{}], t.exchange.Name, ToExchanges))
 	}
 	for _, t := range s.Tenants() {
 		if uint64(t.first)+uint64(len(predeclared)) > uint64(s.lastExchange)+1 {
@@ -298,7 +298,7 @@ func (s *State) Restored() error {
 	})); err != nil {
 		return fmt.Errorf("restoring routes: %w", err)
 	}
-	fresh.snapshot.Version += s.snapshot.Version // readers know the old one's
+	fresh.snapshot.Version += s.snapshot.Version // readers may have cached the old version
 	pages := s.pages
 	*s = *fresh
 	s.pages = pages

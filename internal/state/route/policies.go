@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// Which policy applies to what. A cluster may have a thousand policies beside
-// hundreds of thousands of queues and exchanges, so a change of a policy is
-// compared only with the names that it can concern: State does that at once for
-// exchanges, and says in QueueScope which queues its owner has to look at.
+// Policy matching. A cluster may have a thousand policies and hundreds of thousands of
+// queues and exchanges, so a policy change re-evaluates only the names that it can
+// affect. State updates exchanges at once, and returns a QueueScope for the caller to
+// update queues.
 
-// policyList names a list of policies of which at most one applies to a queue or
-// exchange: those of a tenant, operators' or the others.
+// policyList identifies a tenant's operator policies or user policies. At most one of
+// each list applies to a queue or exchange.
 type policyList struct {
 	operator bool
 	tenant   string
@@ -91,17 +91,15 @@ func (s *State) QueuePolicies(tenant, name string, q *Queue) (user, operator *Po
 	return firstThat(users, name, kind), firstThat(operators, name, kind)
 }
 
-// QueueScope is the queues of a tenant to which another policy may apply than
-// before a command.
+// QueueScope selects a tenant's queues whose policy a command may have changed.
 type QueueScope struct {
 	tenant string
-	// changed are the policies as they were and as they are; without any it is all
-	// queues of the tenant.
+	// changed holds the old and new policy; if empty, all of the tenant's queues are
+	// selected.
 	changed []*Policy
 }
 
-// InScope reports whether a queue is in a scope. It costs as many pattern matches
-// as a policy was changed from and to: two at most.
+// InScope reports whether a queue is in a scope, with at most two pattern matches.
 func (s *State) InScope(scope *QueueScope, tenant, name string, q *Queue) bool {
 	if scope.tenant != tenant {
 		return false
@@ -141,9 +139,8 @@ func (s *State) deletePolicy(cmd *DeletePolicy) (Result, error) {
 	return Result{Queues: s.changePolicy(old, nil)}, nil
 }
 
-// changePolicy replaces a policy by another of the same key, nil being none, and
-// gives exchanges their policies. There is another snapshot in any case, for those
-// who follow the policies of queues.
+// changePolicy replaces old with next (either may be nil) and updates the exchanges'
+// policies. It always creates a new snapshot, to notify watchers of queue policies.
 func (s *State) changePolicy(old, next *Policy) *QueueScope {
 	scope := &QueueScope{}
 	for _, p := range [...]*Policy{old, next} {
@@ -155,24 +152,24 @@ func (s *State) changePolicy(old, next *Policy) *QueueScope {
 	s.setPolicy(old, next)
 	same := *s.snapshot
 	s.show(&same)
-	if scope.changed[0].Operator { // these say nothing about exchanges
+	if scope.changed[0].Operator { // operator policies do not apply to exchanges
 		return scope
 	}
 	for _, t := range s.snapshot.tenant(scope.tenant).byName.All() {
 		x := t.exchange
 		switch applies := next != nil && next.applies(x.Name, ToExchanges); {
 		case applies && (x.Policy == nil || next.rank(x.Policy) <= 0):
-			s.regovern(t, next)
+			s.reassignPolicy(t, next)
 		case old != nil && x.Policy == old: // what ranks above it does not apply
 			ranked := s.ranked[old.list()]
 			i, _ := slices.BinarySearchFunc(ranked, old, (*Policy).rank)
-			s.regovern(t, firstThat(ranked[i:], x.Name, ToExchanges))
+			s.reassignPolicy(t, firstThat(ranked[i:], x.Name, ToExchanges))
 		}
 	}
 	return scope
 }
 
-// dropPolicies deletes those of a tenant that is going.
+// dropPolicies deletes all policies of a tenant.
 func (s *State) dropPolicies(tenant string) {
 	for _, operator := range [...]bool{false, true} {
 		for _, p := range s.Policies(tenant, operator) {
@@ -182,22 +179,22 @@ func (s *State) dropPolicies(tenant string) {
 	}
 }
 
-// regovern gives an exchange another policy.
-func (s *State) regovern(t *table, p *Policy) {
+// reassignPolicy gives an exchange another policy.
+func (s *State) reassignPolicy(t *table, p *Policy) {
 	x, next := *t.exchange, *t
-	x.obey(p)
+	x.usePolicy(p)
 	next.exchange = &x
 	s.exchanges[x.ID] = &x
 	s.show(s.snapshot.with(&next))
 }
 
-// govern gives a new exchange its policy.
-func (s *State) govern(x *Exchange) {
-	x.obey(firstThat(s.ranked[policyList{false, x.Tenant}], x.Name, ToExchanges))
+// assignPolicy gives a new exchange its policy.
+func (s *State) assignPolicy(x *Exchange) {
+	x.usePolicy(firstThat(s.ranked[policyList{false, x.Tenant}], x.Name, ToExchanges))
 }
 
-// obey sets the policy, and the alternate of the arguments or else of the policy.
-func (x *Exchange) obey(p *Policy) {
+// usePolicy sets the policy, and the alternate of the arguments or else of the policy.
+func (x *Exchange) usePolicy(p *Policy) {
 	x.Policy = p
 	v, ok := x.Arguments.Lookup("alternate-exchange")
 	if !ok && p != nil {

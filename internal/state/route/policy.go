@@ -9,10 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/regex"
 )
 
-// Policy gives the queues and exchanges of a tenant that have matching names what
-// their declarations do not say. Of several that match, the one of the highest
-// priority counts alone. An operator's policies are kept apart, and limit what
-// declarations and the other policies say. It never changes.
+// Policy supplies settings for a tenant's queues and exchanges whose names match. Only
+// the matching policy with the highest priority applies. Operator policies are ranked
+// separately and cap the values of declarations and other policies. It is immutable.
 type Policy struct {
 	Tenant, Name string
 	Operator     bool
@@ -21,7 +20,7 @@ type Policy struct {
 	// ApplyTo is queues, classic_queues, quorum_queues, streams, exchanges or all.
 	ApplyTo  string
 	Priority int32
-	// Definition is what it says: fields named as in policyKeys.
+	// Definition holds the settings, named as in policyKeys.
 	Definition Table
 
 	re *regex.Expr
@@ -60,12 +59,12 @@ var policyKeys = map[string]struct {
 	"max-age":                       {wantAge, true},
 	"stream-max-segment-size-bytes": {wantCount, false},
 
-	// Of federation: of these there can be one.
+	// Federation; mutually exclusive.
 	"federation-upstream":         {wantText, false},
 	"federation-upstream-set":     {wantText, false},
 	"federation-upstream-pattern": {wantPattern, false},
 
-	// Ours.
+	// Polylog's extensions.
 	"retention-ms":    {wantInteger, false},
 	"rate-limit":      {wantCount, true},
 	"in-flight-limit": {wantCount, true},
@@ -75,7 +74,7 @@ var policyKeys = map[string]struct {
 	"retry-jitter":    {wantCount, false},
 	"retry-attempts":  {wantCount, false},
 
-	// RabbitMQ's about how and where queues are stored: they mean nothing here.
+	// RabbitMQ's storage and placement settings; accepted and ignored.
 	"dead-letter-strategy":     {wantAnything, false},
 	"queue-mode":               {wantAnything, false},
 	"queue-version":            {wantAnything, true},
@@ -128,7 +127,7 @@ const (
 	ToAll       = "all"
 )
 
-// interpret compiles the pattern and judges the rest. ErrInvalidName,
+// interpret compiles the pattern and validates the rest. ErrInvalidName,
 // ErrInvalidArgument.
 func (p *Policy) interpret() error {
 	if err := checkName(p.Name); err != nil {
@@ -173,8 +172,8 @@ func (p *Policy) interpret() error {
 	return nil
 }
 
-// applies reports whether it is for what has this name and kind, which is
-// ToExchanges or a type of queue.
+// applies reports whether the policy matches a name and kind (ToExchanges or a queue
+// type).
 func (p *Policy) applies(name, kind string) bool {
 	return (p.ApplyTo == ToAll || p.ApplyTo == kind || p.ApplyTo == ToQueues && kind != ToExchanges) && p.re.Match(name)
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/codec"
 )
 
-// Queue is what a queue was declared as: the attributes of its topic, encoded.
-// It never changes.
+// Queue is a queue's declaration, stored as attributes of its topic. It is immutable.
 type Queue struct {
 	Durable, AutoDelete bool
 	// Exclusive says that only the owner, a session, may use it.
@@ -18,8 +17,8 @@ type Queue struct {
 	Owner Owner
 	// Arguments are those of the declaration, byte for byte. Read only.
 	Arguments Table
-	// Settings are those of the lease set that the arguments ask for, encoded,
-	// before any policy; none if the queue was not declared, and of a stream.
+	// Settings are the encoded lease set settings derived from the arguments, before
+	// policies. They are empty for streams and undeclared queues.
 	Settings []byte
 }
 
@@ -37,9 +36,8 @@ func (q *Queue) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// DecodeQueue reads what AppendTo wrote. No bytes at all are a durable queue
-// without arguments: one that was made otherwise than by a declaration. It keeps
-// nothing of b.
+// DecodeQueue is the inverse of AppendTo. Empty input, as for a queue that was never
+// declared, means a durable queue without arguments. b is not retained.
 func DecodeQueue(b []byte) (*Queue, error) {
 	if len(b) == 0 {
 		return &Queue{Durable: true}, nil
@@ -60,9 +58,8 @@ func DecodeQueue(b []byte) (*Queue, error) {
 	return q, nil
 }
 
-// Type returns the type of a queue: that of its arguments, else def, which is what
-// the tenant's queues are by default ("" for classic). A queue that only the classic
-// type allows, since it is not durable, exclusive or deleted by itself, is classic.
+// Type returns x-queue-type if set, and otherwise the tenant's default def ("" for
+// classic). Non-durable, exclusive and auto-delete queues default to classic.
 func (q *Queue) Type(def string) string {
 	switch t := q.Arguments.Text("x-queue-type"); {
 	case t != "":
@@ -115,8 +112,8 @@ func (q *Queue) Check() error {
 	return nil
 }
 
-// MayUse returns nil if a session may use the queue, else an ErrLocked in
-// RabbitMQ's words.
+// MayUse returns ErrLocked, with RabbitMQ's message, if the queue is exclusive to
+// another session.
 func (q *Queue) MayUse(by Owner, tenant, name string) error {
 	if !q.Exclusive || q.Owner == by {
 		return nil
@@ -124,8 +121,8 @@ func (q *Queue) MayUse(by Owner, tenant, name string) error {
 	return locked(tenant, name)
 }
 
-// DeclaredBy also refuses the owner of another queue that it declares exclusive
-// although it is not (rabbit_amqqueue:check_exclusive_access, strict).
+// DeclaredBy is MayUse for a redeclaration; it also refuses a different exclusive flag
+// (rabbit_amqqueue:check_exclusive_access, strict).
 func (q *Queue) DeclaredBy(again *Queue, tenant, name string) error {
 	if q.Exclusive != again.Exclusive || q.Exclusive && q.Owner != again.Owner {
 		return locked(tenant, name)

@@ -9,7 +9,7 @@ import (
 // Snapshot is what routing reads: the exchanges and their bindings at one
 // moment. It never changes and may be used from any goroutine.
 type Snapshot struct {
-	// Version is another one for every snapshot.
+	// Version is unique to each snapshot.
 	Version uint64
 
 	tenants immutable.Map[string, *tenantTables]
@@ -17,8 +17,7 @@ type Snapshot struct {
 	byID immutable.Map[ID, *table]
 }
 
-// tenantTables is a tenant's exchanges by name, and the type of queues that do not
-// say one (TenantInfo.QueueType).
+// tenantTables holds a tenant's exchanges by name and its default queue type.
 type tenantTables struct {
 	name      string
 	queueType string
@@ -132,7 +131,7 @@ func (s *Snapshot) withTenant(name string, info *TenantInfo) *Snapshot {
 	if old := s.tenant(name); old != nil {
 		t = *old
 	}
-	t.queueType, _ = ParseQueueType(info.QueueType) // older logs have some that nobody judged
+	t.queueType, _ = ParseQueueType(info.QueueType) // older logs may have unvalidated values
 	next := *s
 	next.tenants = s.tenants.Put(immutable.Hash(name), name, &t)
 	return &next

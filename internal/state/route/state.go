@@ -47,8 +47,7 @@ type State struct {
 	// from and to have the bindings by their ends.
 	from map[ID]immutable.Set[*Binding]
 	to   map[Dest]immutable.Set[*Binding]
-	// pairs counts the bindings of which a table holds one destination, see
-	// table.remove.
+	// pairs counts the bindings that share a table entry; see table.remove.
 	pairs map[pair]int
 	// transient holds the exchanges that end with an incarnation.
 	transient map[Owner]map[ID]struct{}
@@ -59,13 +58,13 @@ type State struct {
 	edited map[ID]*table
 	order  []*table
 
-	// leftovers are the bindings of deleted exchanges, left of them in all: nobody can
-	// see them any more, and Sweep takes them out.
+	// leftovers are the bindings of deleted exchanges, invisible and awaiting Sweep;
+	// left is their total.
 	leftovers []leftover
 	left      int
 }
 
-// pair is what bindings share of which a table holds one destination.
+// pair identifies a table entry, which several bindings may share.
 type pair struct {
 	source ID
 	dest   Dest
@@ -138,7 +137,7 @@ func (s *State) addTenant(t *Tenant) {
 }
 
 func (s *State) addExchange(x *Exchange) {
-	s.govern(x)
+	s.assignPolicy(x)
 	s.exchanges[x.ID] = x
 	if x.Home != (Owner{}) {
 		if s.transient[x.Home] == nil {
@@ -174,7 +173,7 @@ func (s *State) edit(id ID) *table {
 // command has added or removed.
 func (s *State) publish() {
 	for _, t := range s.order {
-		if s.exchanges[t.exchange.ID] != nil { // else it was deleted with its last binding
+		if s.exchanges[t.exchange.ID] != nil { // unless it was auto-deleted
 			s.show(s.snapshot.with(t))
 		}
 	}
@@ -215,8 +214,8 @@ func (s *State) forget(b *Binding, source Kind) (last bool) {
 	return true
 }
 
-// runs cuts a list of bindings where one of their ends changes, so that those that were
-// made one after the other can be taken out of its list together.
+// runs groups consecutive bindings with the same end, so that they can be removed from
+// its list together.
 func runs[K comparable](list iter.Seq[*Binding], end func(*Binding) K) iter.Seq[[]*Binding] {
 	return func(yield func([]*Binding) bool) {
 		var run []*Binding

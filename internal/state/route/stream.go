@@ -16,16 +16,16 @@ const (
 // also where that is the default (Snapshot.QueueArguments).
 func (q *Queue) IsStream() bool { return q.Arguments.Text("x-queue-type") == typeStream }
 
-// StreamLimits says what a stream keeps.
+// StreamLimits is a stream's retention.
 type StreamLimits struct {
 	MaxAge       int64 // ms, 0: no limit
 	MaxBytes     int64 // 0: no limit
-	SegmentBytes int64 // 0: whatever suits
+	SegmentBytes int64 // 0: automatic
 }
 
-// StreamLimits returns what a stream's arguments and the policies that apply to
-// it (nil: none) say. Of two limits the lower one counts; a segment's size is the
-// declaration's, if it says one (rabbit_stream_queue:init).
+// StreamLimits merges a stream's arguments with its policies, which may be nil. The
+// lower of two limits wins; a declared segment size takes precedence
+// (rabbit_stream_queue:init).
 func (q *Queue) StreamLimits(policies ...*Policy) StreamLimits {
 	l := limitsIn(q.Arguments, "x-")
 	for _, p := range policies {
@@ -66,8 +66,7 @@ func lower(a, b int64) int64 {
 // units are those of ages, in seconds.
 var units = map[byte]int64{'Y': 365 * 86400, 'M': 30 * 86400, 'D': 86400, 'h': 3600, 'm': 60, 's': 1}
 
-// ParseAge reads an age as RabbitMQ writes it, a number above 0 and a unit ("7D",
-// "90m"), in ms. What no age can be is not ok.
+// ParseAge converts a RabbitMQ age, a positive number with a unit ("7D", "90m"), to ms.
 func ParseAge(s string) (ms int64, ok bool) {
 	if len(s) < 2 {
 		return 0, false

@@ -8,11 +8,10 @@ import (
 	"math"
 )
 
-// Table is the body of an AMQP 0-9-1 field table (without the length before
-// it), with the field types that RabbitMQ reads and writes: a list of name (one
-// byte of length, bytes), type, value. A nil Table is an empty one. Functions
-// that take a Table read it only; whoever hands one over for keeping must not
-// change it any more.
+// Table is the body of an AMQP 0-9-1 field table, without its length prefix, with
+// RabbitMQ's field types: a list of name (length byte, bytes), type and value. A nil
+// Table is empty. Functions never modify a Table, and callers must not modify one that
+// is retained.
 //
 // Protocols other than AMQP that use exchanges write their headers in this form
 // (AppendText, AppendInteger).

@@ -15,7 +15,7 @@ type trie struct {
 	words immutable.Map[string, *trie]
 	star  *trie
 	hash  *trie
-	// loops says that the node stands behind a '#', which takes further words.
+	// loops is set on the node after a '#', which matches further words.
 	loops bool
 	dests destSet
 }
@@ -85,15 +85,15 @@ func (n *trie) orNil() *trie {
 	return n
 }
 
-// walk is the nodes that a key has led to so far: all at once, so that the time
-// is bounded by the words times the nodes, however many '#' there are.
+// walk is the set of nodes that match the key so far. Advancing them together bounds
+// the time by words × nodes, however many '#' there are.
 type walk struct {
 	now, then []*trie
 	// seen is used once there are many of them.
 	seen map[*trie]struct{}
 }
 
-// manyNodes is from how many nodes on a table is quicker than a list.
+// manyNodes is the number of nodes from which a map is faster than a linear search.
 const manyNodes = 32
 
 // enter adds a node, unless it is there, and those that '#' reaches from it

@@ -8,7 +8,7 @@ const (
 	chunkEntries = 1024
 	// maxChunks bounds the pages of a bucket.
 	maxChunks = 1 << 20
-	// firePerTick bounds what one entry of the log sets free.
+	// firePerTick bounds the entries that fire per log entry.
 	firePerTick = 4096
 	// maxTime is later than any time an entry can have, in ms.
 	maxTime = 1 << 56

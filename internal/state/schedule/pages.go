@@ -31,8 +31,8 @@ func (s *State) Freeze() {
 	s.cut++
 }
 
-// Durable tells that the latest cut is durable: what it holds of buckets to come
-// leaves memory.
+// Durable reports that the latest cut is durable, and evicts the chunks of future
+// buckets that it holds.
 func (s *State) Durable() {
 	if s.source == nil {
 		return

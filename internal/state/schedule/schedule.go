@@ -1,17 +1,14 @@
-// Package schedule is a shard's memory of what is to happen to records later: a
-// record that was published with a delay, or given back under a retry policy,
-// waits here for its time.
+// Package schedule holds a shard's timers for records that were published with a delay
+// or requeued under a retry policy.
 //
-// It is pure: entries come in with the commands that cause them, and Tick hands
-// out those that are due, in the order of time, partition and offset. The entries
-// lie in buckets of time, packed into a few bytes each; only the bucket that is
-// running is unpacked. A bucket's pages are only ever added to, and go as a whole
-// when it has run out: how far it has run is one mark, so that a checkpoint costs
-// what was added and not what has fired.
+// It is pure: commands add entries, and Tick returns the due ones, ordered by time,
+// partition and offset. Entries are packed into time buckets at a few bytes each; only
+// the current bucket is unpacked. Firing just advances a watermark, and a bucket's
+// pages are deleted together when it is exhausted, so a checkpoint's cost depends on
+// the entries added, not those fired.
 //
-// Memory does not grow with what is scheduled: once a checkpoint is durable, its
-// pages are all that is left of buckets to come, and they are read back when a
-// bucket's time has come.
+// Memory does not grow with the schedule: future buckets are evicted once checkpointed,
+// and read back when due.
 package schedule
 
 import (
@@ -25,7 +22,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Entry says that a record is to be given at At.
+// Entry makes a record deliverable at At.
 type Entry struct {
 	At        record.LogTime // at least 1
 	Partition record.PartitionID
@@ -44,7 +41,7 @@ type State struct {
 	order   []uint64 // of the buckets, ascending
 	count   int64
 
-	// near holds what has not fired of the buckets below loaded.
+	// near holds the unfired entries of the buckets below loaded.
 	near   entryHeap
 	loaded uint64
 	// fired is the last entry that has fired: everything up to it has.
@@ -65,8 +62,8 @@ type State struct {
 // between two, in order. The slices are valid only during the call.
 type Source func(from, to []byte, yield func(key, value []byte) error) error
 
-// bucket is the entries of bucketSpan ms, in chunks of one page each: the first
-// ones, with so many entries, may be in the checkpoint alone.
+// bucket holds the entries of bucketSpan ms, in chunks of one page. The first spilled
+// chunks, with spilledCount entries, are only in the checkpoint.
 type bucket struct {
 	spilled, spilledCount int
 	chunks                []*chunk
@@ -77,11 +74,11 @@ type chunk struct {
 	packed []byte
 	count  int
 	last   Entry
-	cut    uint32 // the first one that has it as it is
+	cut    uint32 // the first cut that includes its current contents
 }
 
-// New returns an empty schedule. With a source it lets go of what a durable
-// checkpoint holds.
+// New returns an empty schedule. With a source, checkpointed chunks are evicted from
+// memory.
 func New(source Source) *State {
 	s := &State{buckets: map[uint64]*bucket{}, warm: map[uint64]struct{}{}, source: source}
 	s.pages = page.New(s.encodePage)
@@ -162,8 +159,8 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return record.LogTime(s.order[0] * bucketSpan), true
 }
 
-// Tick appends to due what is due, at most so many entries; NextDeadline stays in
-// the past while there are more.
+// Tick appends up to firePerTick due entries to due. NextDeadline stays in the past
+// while more remain.
 func (s *State) Tick(now record.LogTime, due []Entry) []Entry {
 	for range firePerTick {
 		if len(s.near) == 0 && !s.load(now) || s.near[0].At > now {

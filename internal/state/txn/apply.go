@@ -50,7 +50,7 @@ func (s *State) init(now record.LogTime, c *Init, fx *Effects) Reply {
 			return refuse(ErrFenced)
 		}
 		s.fence(now, t, fx)
-		if c.Producer >= 0 { // it comes again with the epoch that it has
+		if c.Producer >= 0 { // the client will retry with its current epoch
 			t.lastEpoch = c.Epoch
 		}
 		return refuse(ErrConcurrent)
@@ -79,7 +79,7 @@ func (s *State) incarnate(now record.LogTime, t *txn, c *Init) Reply {
 	case t.epoch < 0 || c.Epoch == t.epoch:
 		s.touch(t)
 		t.epoch, t.lastEpoch = t.epoch+1, t.epoch
-	case c.Epoch == t.lastEpoch: // it has not heard of the epoch that it got
+	case c.Epoch == t.lastEpoch: // a retry after a lost response
 		s.touch(t)
 	default:
 		return refuse(ErrFenced)
@@ -90,8 +90,7 @@ func (s *State) incarnate(now record.LogTime, t *txn, c *Init) Reply {
 	return Reply{Producer: t.producer, Epoch: t.epoch}
 }
 
-// fence aborts a transaction under way under a new epoch, which shuts out its
-// producer.
+// fence aborts an ongoing transaction and bumps the epoch to fence its producer.
 func (s *State) fence(now record.LogTime, t *txn, fx *Effects) {
 	s.touch(t)
 	t.epoch++
@@ -172,7 +171,7 @@ func (s *State) add(now record.LogTime, c *Add) Reply {
 
 func byPartition(a, b Partition) int { return cmp.Compare(a.ID, b.ID) }
 
-// end decides a transaction at its client's wish: Kafka's endTransaction.
+// end commits or aborts at the client's request: Kafka's endTransaction.
 func (s *State) end(now record.LogTime, c *End, fx *Effects) Reply {
 	t := s.ids[c.ID]
 	if t == nil {
@@ -198,8 +197,8 @@ func (s *State) end(now record.LogTime, c *End, fx *Effects) Reply {
 		return t.granted(false)
 	}
 	if c.Bumps && !c.Commit && !repeated && !t.phase.deciding() {
-		// A client that has sent batches cannot know whether any began the
-		// transaction: to abort nothing is to shut out what may still come.
+		// The client cannot know whether a batch in flight began the transaction, so even
+		// an empty abort bumps the epoch to fence late batches.
 		s.touch(t)
 		if r := s.bump(t, c); r != nil {
 			return refuse(r)
@@ -237,7 +236,7 @@ func (s *State) bump(t *txn, c *End) error {
 	return nil
 }
 
-// granted answers an End with what the client has from now on.
+// granted builds End's reply, with the client's next producer id and epoch.
 func (t *txn) granted(waiting bool) Reply {
 	r := Reply{Producer: t.producer, Epoch: t.epoch, Waiting: waiting}
 	if t.next >= 0 {
@@ -246,8 +245,7 @@ func (t *txn) granted(waiting bool) Reply {
 	return r
 }
 
-// repeats reports whether an End is the one that was answered by the present
-// epoch, sent again by a client that has not got the answer.
+// repeats reports whether c is a retry of the End that produced the current epoch.
 func (t *txn) repeats(c *End) bool {
 	if !c.Bumps || !t.bumps || t.phase == Ongoing || t.lastEpoch < 0 || c.Epoch != t.lastEpoch {
 		return false

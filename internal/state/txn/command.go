@@ -47,13 +47,13 @@ type Add struct {
 // Partition is a partition that a transaction writes to.
 type Partition struct {
 	Topic  record.TopicID
-	Name   string // of the topic, for people
+	Name   string // of the topic, for display
 	Number int32
 	ID     record.PartitionID
 }
 
-// End decides a transaction (EndTxn). The reply has the producer id and epoch to
-// go on with. ErrUnknownProducer, ErrFenced, ErrInvalidState.
+// End decides a transaction (EndTxn). The reply has the next producer id and epoch.
+// ErrUnknownProducer, ErrFenced, ErrInvalidState.
 type End struct {
 	ID       string
 	Producer int64
@@ -76,9 +76,8 @@ func (c *Add) id() string      { return c.ID }
 func (c *End) id() string      { return c.ID }
 func (c *Complete) id() string { return c.ID }
 
-// Check judges a command against the limits that do not depend on the state. The
-// proposer calls it; what the log holds has passed it. ErrInvalid, ErrInvalidTimeout,
-// ErrTooMany.
+// Check validates a command against the limits that do not depend on state. It must be
+// called before proposing. ErrInvalid, ErrInvalidTimeout, ErrTooMany.
 func Check(c Command) error {
 	if id := c.id(); id == "" || len(id) > MaxName {
 		return ErrInvalid
@@ -116,7 +115,7 @@ func Check(c Command) error {
 	return nil
 }
 
-// sane reports whether a producer could be: a client may send any number.
+// sane reports whether a client's producer id and epoch are in range.
 func sane(producer int64, epoch int16) bool { return producer >= -1 && epoch >= -1 }
 
 // The first byte of a command. A new layout gets a new number.

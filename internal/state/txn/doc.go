@@ -1,5 +1,5 @@
-// Package txn is the meaning of Kafka's transactions where they are decided: the
-// transaction coordinator (KIP-98, with the producer epochs of KIP-890).
+// Package txn is the state machine of Kafka's transaction coordinator (KIP-98, with the
+// producer epochs of KIP-890).
 //
 // It is pure: a [State] takes a [Command] and the log time and answers with a
 // [Reply] and with [Effects]. It lives in the shard that the transactional id's
@@ -17,9 +17,8 @@
 //
 // # Epochs
 //
-// Who asks with an older epoch is fenced. A client of KIP-890 (version 2 of
-// transactions) gets a new epoch with every transaction; the decision carries it
-// to the partitions, so that nothing of the old transaction can be written after
-// it. A transaction that the coordinator aborts itself, because its time was over
-// or its producer has begun anew, always takes a new epoch.
+// A request with an older epoch is fenced. A KIP-890 client (transaction version 2)
+// gets a new epoch with every transaction; the decision carries it to the partitions,
+// so that no write of the old transaction can follow. An abort by the coordinator,
+// after a timeout or a producer restart, always bumps the epoch.
 package txn

@@ -9,7 +9,7 @@ import (
 
 const never record.LogTime = math.MaxInt64
 
-// deadline returns when something happens to t by itself.
+// deadline returns when t times out or expires.
 func (t *txn) deadline() record.LogTime {
 	switch {
 	case t.phase == Ongoing:
@@ -20,7 +20,7 @@ func (t *txn) deadline() record.LogTime {
 	return t.updated + ExpiryMs
 }
 
-// schedule puts t where its deadline belongs. It ends every change of phase.
+// schedule updates t's position in the deadline queue. Call it after every phase change.
 func (s *State) schedule(t *txn) {
 	at := t.deadline()
 	if at == never {
@@ -58,8 +58,8 @@ func (s *State) Tick(now record.LogTime, hold bool, fx *Effects) {
 		case t.phase == Ongoing:
 			s.fence(now, t, fx)
 		case hold:
-			// What the heap's top holds back are only ids as old: transactions
-			// of a later deadline wait with them for a minute at most.
+			// The held id blocks the heap: transactions with later deadlines wait with it,
+			// and are checked again after holdPause.
 			return
 		default:
 			s.touch(t)

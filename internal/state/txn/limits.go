@@ -16,9 +16,9 @@ const (
 	// ExpiryMs is how long a transactional id is kept after its last transaction
 	// (transactional.id.expiration.ms).
 	ExpiryMs = 7 * 24 * 60 * 60_000
-	// holdPause is how long no id expires after a tick that says so.
+	// holdPause is how long expiry is suspended after a tick with hold set.
 	holdPause = 60_000
-	// maxTick is how many transactional ids one tick judges.
+	// maxTick bounds the transactional ids processed per tick.
 	maxTick = 1024
 	// lastEpoch is the largest epoch that a client gets; the one above it is
 	// left for fencing.

@@ -7,12 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Decision is what the partitions and groups of a transaction are to be told.
+// Decision is a transaction's outcome, to be sent to its partitions and groups.
 type Decision struct {
 	ID       string
 	Number   uint64
 	Producer int64
-	// Epoch shuts out older ones.
+	// Epoch fences older epochs.
 	Epoch  int16
 	Commit bool
 	// Partitions and Groups are shared with the state: read only, until the
@@ -21,7 +21,7 @@ type Decision struct {
 	Groups     []string
 }
 
-// Decision returns that of a transactional id; false if none is to be sent.
+// Decision returns a transactional id's pending decision, if it has one.
 func (s *State) Decision(id string) (Decision, bool) {
 	t := s.ids[id]
 	if t == nil || !t.phase.deciding() {

@@ -21,10 +21,10 @@ type Conn struct {
 	frameMax uint32
 	server   wire.Table
 
-	// The reader's.
+	// Owned by the reader.
 	buf        []byte
 	start, end int       // of what is not parsed yet
-	until      time.Time // when reading fails; zero: when the server is silent
+	until      time.Time // read deadline; zero: use the heartbeat timeout
 	args       []byte    // of the method that was read last
 	properties []byte    // and of its content
 	body       []byte
@@ -35,11 +35,11 @@ type Conn struct {
 
 	mu   sync.Mutex
 	out  []byte        // to be written
-	beat time.Duration // how long either side may say nothing, 0 for ever; the reader sets it
+	beat time.Duration // heartbeat interval, 0 if disabled; set by the reader
 }
 
-// Dial connects to the server that a URI names, which shows the connection by a
-// name. Errors hold nothing secret.
+// Dial connects to the server at u with the given connection name. Errors contain no
+// secrets.
 func Dial(ctx context.Context, fs vfs.FS, u *URI, name string) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.Timeout)
 	defer cancel()
@@ -65,8 +65,8 @@ func Dial(ctx context.Context, fs vfs.FS, u *URI, name string) (*Conn, error) {
 	return c, nil
 }
 
-// Open logs in over nc, which is the connection's from then on, also after an
-// error. ctx bounds this alone.
+// Open logs in over nc and takes ownership of it, even on error. ctx bounds only the
+// handshake.
 func Open(ctx context.Context, nc net.Conn, l *Login) (*Conn, error) {
 	c := &Conn{
 		nc: nc, frameMax: frameMax, wake: make(chan struct{}, 1), room: make(chan struct{}, 1), ended: make(chan struct{}),
@@ -84,8 +84,8 @@ func Open(ctx context.Context, nc net.Conn, l *Login) (*Conn, error) {
 	return c, nil
 }
 
-// Within has reading fail when d is over; 0: only once the server has been silent for
-// too long.
+// Within sets the read deadline to d from now. With 0 only the heartbeat timeout
+// applies.
 func (c *Conn) Within(d time.Duration) {
 	if c.until = time.Now().Add(d); d == 0 {
 		c.until = time.Time{}
@@ -101,15 +101,15 @@ func (c *Conn) Abort() {
 	})
 }
 
-// Finish asks the server to end the connection. Next returns ErrFinished when it has,
-// and so has taken in all that was sent before.
+// Finish sends connection.close. Next returns ErrFinished once the server has replied,
+// and thus processed all earlier frames.
 func (c *Conn) Finish() {
 	c.Send(0, &wire.ConnectionClose{ReplyCode: 200, ReplyText: []byte("Goodbye")})
 }
 
-// Write hands over whole frames, of which bodies are as AppendBody made them, and
-// returns a buffer to go on with. It waits while too much is on its way. What
-// cannot be written is dropped: Next says why.
+// Write takes ownership of b, which holds whole frames, and returns an empty buffer for
+// reuse. It blocks while maxOutput bytes are pending. After a failure output is
+// dropped, and Next returns the error.
 func (c *Conn) Write(b []byte) []byte {
 	for {
 		c.mu.Lock()
@@ -133,7 +133,7 @@ func (c *Conn) Write(b []byte) []byte {
 	return b
 }
 
-// put is Write for the little that must not wait. It keeps nothing of b.
+// put is a non-blocking Write for small frames. It copies b.
 func (c *Conn) put(b []byte) {
 	select {
 	case <-c.ended:
@@ -153,8 +153,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// writeLoop writes what is handed over, and a heartbeat when that has been nothing
-// for half the time that the server waits.
+// writeLoop writes queued output, and a heartbeat after half an interval without any.
 func (c *Conn) writeLoop() {
 	silence := time.NewTimer(time.Hour)
 	defer silence.Stop()

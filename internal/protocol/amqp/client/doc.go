@@ -1,6 +1,6 @@
-// Package client is a client of AMQP 0-9-1, for what the server itself does as
-// one: shovels, and the management API. It has what these need: connections with
-// one channel, whose frames are read in place and written many at a time.
+// Package client is the minimal AMQP 0-9-1 client that the server itself uses for
+// shovels, federation and the management API. A connection has one channel; frames are
+// parsed in place and written in batches.
 //
 // conn.go is the only file that knows a socket.
 package client

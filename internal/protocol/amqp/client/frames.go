@@ -13,8 +13,7 @@ type Content struct {
 	Body       []byte
 }
 
-// ErrTooLarge is returned for a message with a larger body than any that there can
-// be.
+// ErrTooLarge reports a message body larger than RabbitMQ's maximum.
 var ErrTooLarge = errors.New("the message is too large")
 
 // ErrFinished is returned once the server has ended the connection as it was asked
@@ -24,10 +23,10 @@ var ErrFinished = errors.New("the connection is finished")
 // FrameMax returns the largest frame that may be written, in bytes.
 func (c *Conn) FrameMax() uint32 { return c.frameMax }
 
-// Name returns what a server calls the connection that it has from this address.
+// Name returns the connection's name as the server displays it.
 func (c *Conn) Name() string { return c.nc.LocalAddr().String() + " -> " + c.nc.RemoteAddr().String() }
 
-// Server returns what the server has said of itself.
+// Server returns the server properties from connection.start.
 func (c *Conn) Server() wire.Table { return c.server }
 
 // Send sends a method.
@@ -73,7 +72,7 @@ func (c *Conn) Next() (wire.ID, []byte, error) {
 		}
 		id, args, ok := wire.SplitMethod(f.Payload)
 		if f.Type != wire.FrameMethod || !ok {
-			continue // a heartbeat, or a content that nobody wanted
+			continue // a heartbeat, or content that the caller skipped
 		}
 		c.args = append(c.args[:0], args...)
 		switch id {

@@ -16,12 +16,11 @@ const (
 	external = "EXTERNAL"
 )
 
-// Inside is the mechanism of connections from within the server's own process:
-// the user needs no password, and "" is nobody, who may do everything in the
-// vhost.
+// Inside is the mechanism for in-process connections. It needs no password, and the
+// empty user name may do everything in the vhost.
 const Inside = "INSIDE"
 
-// Login says who connects.
+// Login holds credentials and connection options.
 type Login struct {
 	Vhost          string
 	User, Password string
@@ -29,17 +28,17 @@ type Login struct {
 	Mechanisms []string
 	// Name is what the server shows the connection as.
 	Name string
-	// Heartbeat is how long either side may say nothing, 0 for ever.
+	// Heartbeat is the heartbeat interval; 0 disables heartbeats.
 	Heartbeat time.Duration
 }
 
-// response says by a mechanism who connects.
+// response returns the SASL response for a mechanism.
 func (l *Login) response(mechanism string) []byte {
 	switch mechanism {
 	case amqplain:
 		return wire.Table(nil).AppendString("LOGIN", l.User).AppendString("PASSWORD", l.Password)
 	case external:
-		return nil // the certificate does
+		return nil // the certificate identifies the user
 	case Inside:
 		return []byte(l.User)
 	}

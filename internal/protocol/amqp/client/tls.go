@@ -26,16 +26,15 @@ func (t *TLS) config(fs vfs.FS) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	if t.ServerName == "" && !t.Unverified {
-		// crypto/tls judges the chain and the name, or neither.
+		// crypto/tls verifies both chain and host name, or neither.
 		config.InsecureSkipVerify = true
-		config.VerifyConnection = func(s tls.ConnectionState) error { return vouched(s.PeerCertificates, config.RootCAs) }
+		config.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, config.RootCAs) }
 	}
 	return config, nil
 }
 
-// vouched returns nil if one of the authorities vouches for a certificate, whoever
-// it is for.
-func vouched(chain []*x509.Certificate, authorities *x509.CertPool) error {
+// verifyChain verifies a certificate chain without checking the host name.
+func verifyChain(chain []*x509.Certificate, authorities *x509.CertPool) error {
 	o := x509.VerifyOptions{Roots: authorities, Intermediates: x509.NewCertPool()}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)

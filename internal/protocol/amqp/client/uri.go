@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// URI says where an AMQP server is and how to log in, as RabbitMQ writes it:
-// amqp://user:password@host:port/vhost?heartbeat=5. Without a host it is the
-// server itself that reads it.
+// URI is an AMQP URI in RabbitMQ's form:
+// amqp://user:password@host:port/vhost?heartbeat=5. Without a host it means the local
+// server.
 type URI struct {
 	// Host and Port are "" if it names no host.
 	Host, Port string
@@ -23,7 +23,7 @@ type URI struct {
 	User, Password string
 	// Mechanisms are the ways to log in, by preference.
 	Mechanisms []string
-	// Heartbeat is how long either side may say nothing, 0 for ever.
+	// Heartbeat is the heartbeat interval; 0 disables heartbeats.
 	Heartbeat time.Duration
 	// Timeout bounds connecting and logging in.
 	Timeout time.Duration
@@ -35,14 +35,14 @@ type URI struct {
 
 // TLS says how a connection is secured. The files are in PEM.
 type TLS struct {
-	// CACert are the authorities that vouch for the server; "": the machine's.
+	// CACert holds the trusted CAs; "" means the system's.
 	CACert string
-	// Cert and Key are what the client shows, "" for nothing.
+	// Cert and Key are the optional client certificate and its key.
 	Cert, Key string
-	// Unverified takes any server for the right one.
+	// Unverified disables verification of the server's certificate.
 	Unverified bool
-	// ServerName is whom the certificate must be for, "" for anybody whom an
-	// authority vouches for.
+	// ServerName is the name that the certificate must match; "" verifies only the
+	// chain.
 	ServerName string
 }
 
@@ -53,8 +53,7 @@ func (u *URI) String() string { return u.plain }
 // Local reports whether it is the server itself.
 func (u *URI) Local() bool { return u.Host == "" }
 
-// ParseURI reads a URI, which leads to this vhost if it names none. Errors hold
-// nothing of it that is secret.
+// ParseURI parses a URI, with vhost as the default. Errors contain no secrets.
 func ParseURI(text, vhost string) (*URI, error) {
 	p, err := url.Parse(text)
 	if err != nil {
@@ -96,7 +95,7 @@ func ParseURI(text, vhost string) (*URI, error) {
 	return u, errors.Join(u.ask(query), u.secure(scheme, query))
 }
 
-// ask takes in what is said of the connection.
+// ask applies the connection options in the query.
 func (u *URI) ask(query url.Values) error {
 	for _, n := range []struct {
 		name string
@@ -135,7 +134,7 @@ func (u *URI) ask(query url.Values) error {
 // maxHeartbeat is the longest that AMQP can say, in seconds.
 const maxHeartbeat = 1<<16 - 1
 
-// secure takes in what is said of TLS.
+// secure applies the TLS options in the query.
 func (u *URI) secure(scheme string, query url.Values) error {
 	if scheme != "amqps" {
 		return nil
@@ -163,7 +162,7 @@ func (u *URI) secure(scheme string, query url.Values) error {
 
 func (u *URI) address() string { return net.JoinHostPort(u.Host, u.Port) }
 
-// Login returns how to log in, for a connection that is shown by a name.
+// Login returns the URI's login with the given connection name.
 func (u *URI) Login(name string) *Login {
 	return &Login{Vhost: u.Vhost, User: u.User, Password: u.Password, Mechanisms: u.Mechanisms, Name: name, Heartbeat: u.Heartbeat}
 }

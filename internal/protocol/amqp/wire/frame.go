@@ -55,11 +55,9 @@ type Frame struct {
 	Payload []byte
 }
 
-// ParseFrame takes the frame at the beginning of b, whose payload then aliases
-// b, and returns the length of the whole frame. If b does not hold all of it,
-// the length is still that of the whole frame, or 0 as long as not even that is
-// known, and ok is false. A frame may be frameMax bytes long and a little more;
-// 0 is no limit.
+// ParseFrame parses the frame at the start of b; the payload aliases b. n is the whole
+// frame's length. If the frame is incomplete, ok is false, and n is 0 until the length
+// is known. A frame may exceed frameMax by frameSlack; 0 means unlimited.
 func ParseFrame(b []byte, frameMax uint32) (f Frame, n int, ok bool, err error) {
 	if len(b) < HeadSize {
 		return f, 0, false, nil

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/amqpdata"
 )
 
-// The methods that come or go with every message have calls of their own, which
-// allocate nothing: the coder of a call through the interface Method escapes.
+// Per-message methods have concrete, allocation-free functions: through the Method
+// interface the coder would escape to the heap.
 
 // Parse is Parse without an allocation.
 func (m *BasicPublish) Parse(args []byte) error {

@@ -28,7 +28,7 @@ func tableAt(o map[string]any, depth int) (Table, error) {
 	return t, nil
 }
 
-// valueOf makes a value of what JSON has, depth levels deep.
+// valueOf converts a JSON value at the given nesting depth.
 func valueOf(v any, depth int) (Value, error) {
 	switch v := v.(type) {
 	case nil:
