@@ -21,8 +21,8 @@ type Catalog interface {
 // Shard is what the groups and transactions of a shard need of it. *shard.Shard
 // implements it. Its methods may be called from any goroutine.
 type Shard interface {
-	// Leads reports whether this node leads the shard, Term the current term, and Closed
-	// whether the node is closing.
+	// Leads reports whether this node leads the shard, Term in which term somebody does,
+	// and Closed whether the node is closing.
 	Leads() bool
 	Term() record.Term
 	Closed() bool
@@ -55,8 +55,8 @@ func New(n *shard.Node, catalog Catalog, s group.Settings) (*Coordinator, Hooks)
 	return c, Hooks{c}
 }
 
-// Hooks is the coordinator's internal API for the shards, the metadata group and
-// package broker.
+// Hooks is what the shards, the metadata group and package broker call of the
+// coordinator.
 type Hooks struct{ c *Coordinator }
 
 // Components returns the parts of a shard that hold its groups and transactions.
@@ -79,9 +79,9 @@ func (h Hooks) TopicDeleted(id record.TopicID) {
 // Join implements shard.Transactions.
 func (h Hooks) Join(c *txn.Add, done func(number uint64, err error)) { h.c.join(c, done) }
 
-// EndWaits fails all waiting requests, mainly joins and syncs, with ErrClosed, so that
-// shutdown need not wait for them. It returns at once and does not affect later
-// requests.
+// EndWaits answers all who wait for others, members for the rest of their group above
+// all, with ErrClosed: a node that stops has not the time. It returns at once, and
+// refuses nothing that comes later.
 func (co *Coordinator) EndWaits() {
 	for _, id := range co.node.Shards() {
 		if s := co.node.Shard(id); s.Group() != nil {
@@ -112,7 +112,7 @@ func onLeader(s Shard, fn func(), refused func(error)) {
 const (
 	// producerIDBlock is how many producer ids a node takes at a time.
 	producerIDBlock = 1000
-	// maxProducerIDWaiters bounds the requests waiting for the next block.
+	// maxProducerIDWaiters bounds who waits for the next block.
 	maxProducerIDWaiters = 1 << 16
 	// endPatience is how long an EndTransaction waits for its decision to be
 	// applied.

@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// sessions tracks group members' session timeouts on the leader. A heartbeat only
-// updates a deadline, which is checked when the previously scheduled time arrives. Only
-// a session's expiry is logged.
+// sessions watches, on the leader, over the members of a shard's groups. A sign
+// of life moves a number; whether it came in time is looked at when the time
+// noted before is over. Nothing of it is logged but the end of a session.
 type sessions struct {
 	g        *groups
 	byMember map[memberKey]*watch
@@ -20,12 +20,12 @@ type sessions struct {
 	armedFor time.Duration // 0: not armed
 }
 
-// watch is one member's session timer, in monotonic time.
+// watch is the watch over one member. Times are those of the monotonic clock.
 type watch struct {
 	due.Place
 	key memberKey
 	due time.Duration // when the session is over
-	at  time.Duration // the next check, never after due
+	at  time.Duration // when to look next, never after due
 }
 
 func (s *sessions) init(g *groups) {
@@ -33,7 +33,7 @@ func (s *sessions) init(g *groups) {
 	s.byMember = map[memberKey]*watch{}
 }
 
-// touch restarts the member's session timeout.
+// touch begins the member's session anew.
 func (s *sessions) touch(key memberKey) {
 	known, ok := s.g.state.Session(key.group, key.member)
 	if !ok || !s.g.s.Leads() {
@@ -56,7 +56,7 @@ func (s *sessions) touch(key memberKey) {
 	s.arm()
 }
 
-// arm sets the timer for the next check.
+// arm sets the timer to the next look.
 func (s *sessions) arm() {
 	if s.queue.Len() == 0 || s.armedFor > 0 && s.armedFor <= s.queue.First().at {
 		return
@@ -71,7 +71,7 @@ func (s *sessions) arm() {
 	s.timer.Reset(wait)
 }
 
-// look checks the members that are due.
+// look judges the members whose time to look has come.
 func (s *sessions) look() {
 	s.armedFor = 0
 	now := s.g.all.node.Clock.Mono()
@@ -89,9 +89,10 @@ func (s *sessions) look() {
 	s.arm()
 }
 
-// judge expires an overdue member and returns the time of its next check. A member with
-// a waiting request counts as alive. One that has not yet received its id cannot retry
-// after a broken connection, so its wait is bounded.
+// judge ends the session of a member that is overdue, and returns when to look
+// again. Who waits for an answer is alive as far as one can tell; but one that
+// has not been told its id yet could not even retry with it, so that what is
+// left of it by a broken connection must not stay for ever.
 func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.Duration {
 	timeout := max(time.Duration(known.Timeout)*time.Millisecond, time.Millisecond)
 	join, sync := s.g.joins[w.key], s.g.syncs[w.key]
@@ -120,7 +121,7 @@ func (s *sessions) clear() {
 	s.armedFor = 0
 }
 
-// Before orders watches by their next check.
+// Before orders by the time to look.
 func (w *watch) Before(o *watch) bool {
 	return cmp.Or(cmp.Compare(w.at, o.at), w.key.compare(o.key)) < 0
 }

@@ -58,13 +58,14 @@ func describeGroup(answer *kmsg.DescribeGroupsResponseGroup, d *group.Descriptio
 	}
 }
 
-// countdown calls done after n calls of down, from any goroutines.
+// countdown calls a function when so many others have been answered, from any
+// goroutines.
 type countdown struct {
 	left atomic.Int64
 	done func()
 }
 
-// begin starts the countdown; with n == 0 it calls done at once.
+// begin counts from n; of nothing, all has been answered.
 func (d *countdown) begin(n int, done func()) {
 	d.left.Store(int64(n))
 	d.done = done
