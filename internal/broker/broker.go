@@ -66,7 +66,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.queues, b.queueHooks = dispatch.New(b.node, b.metadataHooks, opts.ConsumerTimeout)
 	var groups coordinator.Hooks
-	b.groups, groups = coordinator.New(b.node, b.metadataHooks, opts.Groups)
+	b.groups, groups = coordinator.New(b.node, b.metadataHooks, b.definitions, opts.Groups)
 	b.node.Transactions = groups
 	cursorComponent, itemComponent := b.openState()
 	b.node.Components = func(s *shard.Shard) []shard.Component {

@@ -1,11 +1,13 @@
 package coordinator
 
 import (
+	"iter"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
@@ -16,6 +18,15 @@ type Catalog interface {
 	// Gone hands done those of these topics that were deleted. An id that was never
 	// given is not among them.
 	Gone(ids []record.TopicID, done func(gone []record.TopicID))
+}
+
+// Definitions is what groups need to know of topics and settings. Its methods may be
+// called from any goroutine.
+type Definitions interface {
+	// Topic and Topics return what Kafka's clients see; nil if there is no such topic.
+	Topic(name string) *shard.Topic
+	Topics() iter.Seq[*shard.Topic]
+	GroupConfig(id string) dynamic.GroupConfig
 }
 
 // Shard is what the groups and transactions of a shard need of it. *shard.Shard
@@ -30,16 +41,19 @@ type Shard interface {
 	Post(fn func())
 	// ProposeOwn has a command logged; see shard.Seat.
 	ProposeOwn(kind shard.Kind, body []byte, done func(result any, err error))
+	// ProposeWith has a command of a client logged, if this node leads.
+	ProposeWith(kind shard.Kind, body []byte, result any, done func(result any, err error))
 }
 
 // Coordinator coordinates the consumer groups and transactions of a node. All methods
 // may be called from any goroutine.
 type Coordinator struct {
-	node     *shard.Node
-	catalog  Catalog
-	settings group.Settings
-	ids      producerIDs
-	lost     lost
+	node        *shard.Node
+	catalog     Catalog
+	definitions Definitions
+	settings    group.Settings
+	ids         producerIDs
+	lost        lost
 	// groups and txns are fixed once the node is open.
 	groups map[record.ShardID]*groups
 	txns   map[record.ShardID]*txns
@@ -47,9 +61,9 @@ type Coordinator struct {
 
 // New returns the coordinator of a node without shards, and what other packages call of
 // it. Its groups have these settings.
-func New(n *shard.Node, catalog Catalog, s group.Settings) (*Coordinator, Hooks) {
+func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
 	c := &Coordinator{
-		node: n, catalog: catalog, settings: s,
+		node: n, catalog: catalog, definitions: d, settings: s,
 		groups: map[record.ShardID]*groups{}, txns: map[record.ShardID]*txns{},
 	}
 	return c, Hooks{c}
@@ -114,6 +128,14 @@ const (
 	producerIDBlock = 1000
 	// maxProducerIDWaiters bounds who waits for the next block.
 	maxProducerIDWaiters = 1 << 16
+	// waitingInterval is the heartbeat interval of a member that waits for partitions:
+	// nobody reads them between their release and its next heartbeat.
+	waitingInterval = 100 * time.Millisecond
+	// replanPause is the least time between two runs of an assignor for changes of topics
+	// that turn out not to concern the group.
+	replanPause = 250 * time.Millisecond
+	// patternRefresh is how often patterns are resolved anew, for changed permissions.
+	patternRefresh = time.Minute
 	// endPatience is how long an EndTransaction waits for its decision to be
 	// applied.
 	endPatience = 5 * time.Second

@@ -126,6 +126,7 @@ func (co *Coordinator) Heartbeat(id, member, instance string, generation int32, 
 		err := g.state.Heartbeat(id, member, instance, generation)
 		if err == nil || errors.Is(err, group.ErrRebalanceInProgress) {
 			g.sessions.touch(memberKey{id, member})
+			g.replan(id)
 		}
 		done(err)
 	}, done)

@@ -26,6 +26,10 @@ type watch struct {
 	key memberKey
 	due time.Duration // when the session is over
 	at  time.Duration // when to look next, never after due
+	// limit, if not 0, is when the member must have moved on from seen; see
+	// group.Session.Patience.
+	limit time.Duration
+	seen  uint64
 }
 
 func (s *sessions) init(g *groups) {
@@ -39,21 +43,34 @@ func (s *sessions) touch(key memberKey) {
 	if !ok || !s.g.s.Leads() {
 		return
 	}
-	due := s.g.all.node.Clock.Mono() + time.Duration(known.Timeout)*time.Millisecond
 	w := s.byMember[key]
-	switch {
-	case w == nil:
-		w = &watch{key: key, due: due, at: due}
+	if w == nil {
+		w = &watch{key: key}
 		s.byMember[key] = w
-		s.queue.Set(w)
-	case due < w.at: // it has a shorter timeout now
-		w.due, w.at = due, due
-		s.queue.Set(w)
-	default:
-		w.due = due
-		return
 	}
-	s.arm()
+	now := s.g.all.node.Clock.Mono()
+	w.due = now + s.timeout(key, known)
+	if known.Patience == 0 || known.Seen != w.seen {
+		w.limit, w.seen = 0, known.Seen
+	}
+	if known.Patience > 0 {
+		w.limit = cmp.Or(w.limit, now+time.Duration(known.Patience)*time.Millisecond)
+		w.due = min(w.due, w.limit)
+	}
+	if !w.Queued() || w.due < w.at {
+		w.at = w.due
+		s.queue.Set(w)
+		s.arm()
+	}
+}
+
+// timeout returns the session timeout of a member.
+func (s *sessions) timeout(key memberKey, known group.Session) time.Duration {
+	if known.Type == group.Classic {
+		return max(time.Duration(known.Timeout)*time.Millisecond, time.Millisecond)
+	}
+	session, _ := s.g.all.timing(key.group, known.Type)
+	return session
 }
 
 // arm sets the timer to the next look.
@@ -94,7 +111,7 @@ func (s *sessions) look() {
 // has not been told its id yet could not even retry with it, so that what is
 // left of it by a broken connection must not stay for ever.
 func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.Duration {
-	timeout := max(time.Duration(known.Timeout)*time.Millisecond, time.Millisecond)
+	timeout := s.timeout(w.key, known)
 	join, sync := s.g.joins[w.key], s.g.syncs[w.key]
 	switch {
 	case join != nil && known.New:
@@ -107,7 +124,7 @@ func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.
 		return w.due
 	}
 	s.g.all.lost.add(w.key.member, timeout)
-	s.g.proposeOwn(&group.Expire{Group: w.key.group, Member: w.key.member, Seen: known.Seen})
+	s.g.proposeOwn(&group.Expire{Group: w.key.group, Member: w.key.member, Seen: known.Seen, Overdue: w.due == w.limit})
 	return now + timeout // if the proposal is lost
 }
 

@@ -23,6 +23,7 @@ type groups struct {
 	joins    map[memberKey]*groupWait
 	syncs    map[memberKey]*groupWait
 	sessions sessions
+	planners map[string]*planner // by group
 }
 
 // memberKey names a member of a group.
@@ -30,6 +31,7 @@ type memberKey struct{ group, member string }
 
 func newGroups(all *Coordinator, s Shard) *groups {
 	g := &groups{all: all, s: s, joins: map[memberKey]*groupWait{}, syncs: map[memberKey]*groupWait{}}
+	g.planners = map[string]*planner{}
 	g.sessions.init(g)
 	return g
 }
@@ -49,6 +51,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	}
 	g.state.Begin(e.Now, e.Term)
 	r := g.state.Apply(e.Now, c, &g.fx)
+	g.follow(c)
 	if local == nil {
 		return nil
 	}
@@ -60,7 +63,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 		g.answer(g.syncs, memberKey{c.Group, c.Member}, local, r)
 		local.Err = r.Sync.Err
 	case *group.Commit:
-		if r.Err == nil && c.Member != "" {
+		if known, ok := g.state.Session(c.Group, c.Member); r.Err == nil && ok && known.Type == group.Classic {
 			g.sessions.touch(memberKey{c.Group, c.Member})
 		}
 		g.notice(c)
@@ -69,6 +72,22 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 		local.Result, local.Err = r, r.Err
 	}
 	return nil
+}
+
+// follow has a new target made after a change of members that no heartbeat waits for.
+func (g *groups) follow(c group.Command) {
+	switch c := c.(type) {
+	case *group.Join:
+		g.replan(c.Group)
+	case *group.Leave:
+		g.replan(c.Group)
+	case *group.Expire:
+		g.replan(c.Group)
+	case *group.Heartbeat:
+		if c.Epoch == group.LeaveEpoch {
+			g.replan(c.Group)
+		}
+	}
 }
 
 // plant is where the planted bugs are that concern commits of offsets. It
@@ -115,6 +134,7 @@ func (g *groups) NextDeadline() (record.LogTime, bool) { return g.state.NextDead
 func (g *groups) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	g.abandon(replica.ErrNotLeader)
 	g.sessions.clear()
+	clear(g.planners)
 	if !self {
 		return
 	}
@@ -139,6 +159,7 @@ func (g *groups) proposeOwn(c group.Command) {
 func (g *groups) Reset() {
 	g.abandon(replica.ErrNotLeader)
 	g.sessions.clear()
+	clear(g.planners)
 	g.state = group.New()
 	g.fx.Reset()
 }

@@ -27,6 +27,10 @@ func (s *fakeShard) ProposeOwn(kind shard.Kind, _ []byte, _ func(any, error)) {
 	s.proposed = append(s.proposed, kind)
 }
 
+func (s *fakeShard) ProposeWith(kind shard.Kind, body []byte, _ any, done func(any, error)) {
+	s.ProposeOwn(kind, body, done)
+}
+
 // bench is the groups of a shard that this node leads.
 type bench struct {
 	t     *testing.T
@@ -39,7 +43,7 @@ type bench struct {
 func newBench(t *testing.T) *bench {
 	x := &bench{t: t, s: &fakeShard{leads: true}, clock: clock.NewVirtual(time.Unix(1000, 0))}
 	n := &shard.Node{NodeOptions: shard.NodeOptions{ID: 1, Clock: x.clock}}
-	c, _ := New(n, nil, group.DefaultSettings())
+	c, _ := New(n, nil, nil, group.DefaultSettings())
 	x.g = newGroups(c, x.s)
 	x.g.Reset()
 	return x

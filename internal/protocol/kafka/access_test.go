@@ -119,6 +119,7 @@ var variants = map[int16][]func(kmsg.Request, [16]byte){
 		r.(*kmsg.DeleteTopicsRequest).Topics[0] = kmsg.DeleteTopicsRequestTopic{TopicID: id}
 	}},
 	22: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.InitProducerIDRequest).TransactionalID = new("x") }},
+	69: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.ConsumerGroupDescribeRequest).Groups[0] = "c" }},
 	32: {func(r kmsg.Request, _ [16]byte) {
 		r.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
 	}, func(r kmsg.Request, _ [16]byte) {
@@ -167,6 +168,8 @@ func TestEveryHandlerAsks(t *testing.T) {
 			var asked []permission
 			id := r.topic("t", 1)
 			r.transact("t", "t")
+			r.consumer("c", row.name, "t").beat(errNone)
+			g.take()
 			examples(t, row, id, func(req kmsg.Request) {
 				if p, ok := req.(*kmsg.ProduceRequest); ok {
 					p.Acks = -1

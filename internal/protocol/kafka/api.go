@@ -315,6 +315,16 @@ var apis = []api{
 		handle: on(listTransactions),
 	},
 	{
+		key: 68, name: "ConsumerGroupHeartbeat", served: versions{0, 1}, maxFrame: maxListFrame,
+		needs:  []permission{{access.Consume, access.Group}, {access.Describe, access.Topic}},
+		handle: on(consumerGroupHeartbeat),
+	},
+	{
+		key: 69, name: "ConsumerGroupDescribe", served: versions{0, 1}, maxFrame: maxFrame,
+		needs:  []permission{{access.Describe, access.Group}, {access.Describe, access.Topic}},
+		handle: on(consumerGroupDescribe),
+	},
+	{
 		key: 74, name: "ListConfigResources", served: versions{0, 1}, maxFrame: maxFrame,
 		needs:  []permission{{access.DescribeConfigs, access.Cluster}},
 		handle: on(listConfigResources),

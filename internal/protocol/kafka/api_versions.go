@@ -13,7 +13,6 @@ import (
 //
 // Finalized features are switches in clients (transaction.version=2 turns on
 // KIP-890), so none is published before the server has what it announces.
-// Known gaps: of the features of Kafka only transaction.version is published.
 
 // feature is a supported feature with its range of versions.
 type feature struct {
@@ -23,7 +22,10 @@ type feature struct {
 
 // features lists what ApiVersions publishes as supported.
 // Those with max above 0 are finalized at it.
-var features = []feature{{name: "transaction.version", min: 0, max: 2}}
+var features = []feature{
+	{name: "group.version", min: 0, max: 1},
+	{name: "transaction.version", min: 0, max: 2},
+}
 
 func apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()

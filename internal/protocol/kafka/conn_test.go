@@ -143,7 +143,7 @@ func TestApiVersions(t *testing.T) {
 	c := dial(t, serving(t, bareServer()))
 	for v := int16(0); v <= 4; v++ {
 		resp := c.ask(apiVersionsRequest(v)).(*kmsg.ApiVersionsResponse)
-		if resp.ErrorCode != errNone || len(resp.ApiKeys) != len(apis) || (len(resp.FinalizedFeatures) == 1) != (v >= 3) {
+		if resp.ErrorCode != errNone || len(resp.ApiKeys) != len(apis) || (len(resp.FinalizedFeatures) == len(features)) != (v >= 3) {
 			t.Errorf("v%d: %+v", v, resp)
 		}
 		for i, k := range resp.ApiKeys {

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"fmt"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +13,8 @@ import (
 //
 // Shows groups with their members; subscriptions and assignments only while the
 // group is stable. A group that does not exist is Dead, from version 6 with
-// GROUP_ID_NOT_FOUND.
+// GROUP_ID_NOT_FOUND; so is a group of another type from that version on. Earlier versions
+// show it as if it were classic, for tools that know no other request.
 
 func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -44,12 +44,13 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 
 func describeGroup(answer *kmsg.DescribeGroupsResponseGroup, d *group.Description, version int16) {
 	answer.State = d.Phase.String()
-	if d.Phase == group.Dead && version >= 6 {
-		message := fmt.Sprintf("Group %s not found.", answer.Group)
-		answer.ErrorCode, answer.ErrorMessage = errGroupIDNotFound, &message
+	if version >= 6 && (d.Phase == group.Dead || d.Type != group.Classic) {
+		answer.State, answer.ErrorCode, answer.ErrorMessage = group.Dead.String(), errGroupIDNotFound, groupNotFound(d, group.Classic)
+		return
 	}
 	answer.ProtocolType, answer.Protocol = d.ProtocolType, d.Protocol
-	for _, m := range d.Members {
+	for i := range d.Members {
+		m := &d.Members[i]
 		member := kmsg.NewDescribeGroupsResponseGroupMember()
 		member.MemberID, member.InstanceID = m.Member, orNull(m.Instance)
 		member.ClientID, member.ClientHost = m.ClientID, m.ClientHost

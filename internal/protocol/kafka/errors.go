@@ -88,6 +88,10 @@ const (
 	errTransactionalIDNotFound     int16 = 105
 	errFetchSessionTopicIDError    int16 = 106
 	errInconsistentTopicID         int16 = 103
+	errFencedMemberEpoch           int16 = 110
+	errUnreleasedInstanceID        int16 = 111
+	errUnsupportedAssignor         int16 = 112
+	errStaleMemberEpoch            int16 = 113
 	errMismatchedEndpointType      int16 = 114
 	errTransactionAbortable        int16 = 120
 	errInvalidRegularExpression    int16 = 128
@@ -197,6 +201,14 @@ var codes = []struct {
 	{group.ErrSubscribed, errGroupSubscribedToTopic},
 	{group.ErrTooManyGroups, errCoordinatorNotAvailable},
 	{group.ErrTooLarge, errInvalidRequest},
+	{group.ErrWrongType, errGroupIDNotFound},
+	{group.ErrFencedEpoch, errFencedMemberEpoch},
+	{group.ErrStaleEpoch, errStaleMemberEpoch},
+	{group.ErrUnreleasedInstance, errUnreleasedInstanceID},
+	{group.ErrOvertaken, errCoordinatorNotAvailable},
+	{group.ErrUnknownAssignor, errUnsupportedAssignor},
+	{group.ErrInvalidPattern, errInvalidRegularExpression},
+	{group.ErrInvalidHeartbeat, errInvalidRequest},
 	{group.ErrInvalidGroup, errInvalidGroupID},
 	{group.ErrInvalidSession, errInvalidSessionTimeout},
 }

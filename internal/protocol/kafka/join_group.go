@@ -21,8 +21,7 @@ import (
 // version 9 a static leader that comes back is told to skip the assignment
 // (KIP-814). Unlike in Kafka, a member that has not been told its id yet is gone
 // with its connection, and does not hold up the others.
-// Known gaps: groups of the types consumer (KIP-848), share and streams do not
-// exist.
+// In a consumer group (KIP-848) the server assigns, and the join does not wait.
 
 // maxInstanceID is the longest instance id, in bytes.
 const maxInstanceID = 249

@@ -15,10 +15,6 @@ import (
 // Lists the groups that this node coordinates; from version 4 only those in the
 // states asked for, from version 5 only those of the types asked for. Who may
 // not describe the cluster sees the groups that it may describe.
-// Known gaps: all groups are of the type classic.
-
-// classicType is the type of all groups.
-const classicType = "classic"
 
 func listGroups(c *call, req *kmsg.ListGroupsRequest) {
 	c.server.opts.Broker.ListGroups(func(found []group.Summary, err error) {
@@ -33,12 +29,12 @@ func (c *call) listedGroups(req *kmsg.ListGroupsRequest, found []group.Summary, 
 	everything := c.may(access.Describe, access.Cluster, "")
 	slices.SortFunc(found, func(a, b group.Summary) int { return strings.Compare(a.Group, b.Group) })
 	for _, s := range found {
-		if !among(req.StatesFilter, s.Phase.String()) || !among(req.TypesFilter, classicType) ||
+		if !among(req.StatesFilter, s.Phase.String()) || !among(req.TypesFilter, s.Type.String()) ||
 			!c.may(access.Describe, access.Group, s.Group) && !everything {
 			continue
 		}
 		g := kmsg.NewListGroupsResponseGroup()
-		g.Group, g.ProtocolType, g.GroupState, g.GroupType = s.Group, s.ProtocolType, s.Phase.String(), classicType
+		g.Group, g.ProtocolType, g.GroupState, g.GroupType = s.Group, s.ProtocolType, s.Phase.String(), s.Type.String()
 		resp.Groups = append(resp.Groups, g)
 	}
 	c.reply(resp)

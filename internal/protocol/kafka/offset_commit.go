@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -13,7 +11,7 @@ import (
 
 // OffsetCommit, key 8, versions 2-10.
 //
-// Stores how far a group has come: for members of the present generation, and
+// Stores how far a group has come: for members of the present generation or epoch, and
 // for clients without membership (generation -1) while the group is empty. The
 // text beside an offset has at most 4,096 bytes. Versions 2 to 4 can ask for a
 // retention of their own. Version 10 names topics by id.
@@ -125,8 +123,8 @@ func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t 
 // done answers for what was in the command.
 func (o *committing) done(err error) {
 	code := coordinatorCode(err)
-	if errors.Is(err, group.ErrUnknownGroup) && o.req.Version < 9 {
-		code = errIllegalGeneration // the code below came with version 9
+	if (code == errGroupIDNotFound || code == errStaleMemberEpoch) && o.req.Version < 9 {
+		code = errIllegalGeneration // those codes came with version 9
 	}
 	for i := range o.resp.Topics {
 		for j := range o.resp.Topics[i].Partitions {

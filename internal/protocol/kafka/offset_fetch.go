@@ -16,8 +16,8 @@ import (
 // acknowledged before is always seen, whichever node is asked.
 //
 // A topic that was deleted takes its offsets with it: one of the same name that
-// was made later has none. Member id and epoch (version 9) are those of groups
-// of the new kind and are not looked at. With RequireStable (version 7) an offset
+// was made later has none. Member id and epoch (version 9) are checked in a
+// consumer group (KIP-848). With RequireStable (version 7) an offset
 // that a transaction may yet replace is refused with UNSTABLE_OFFSET_COMMIT.
 
 func offsetFetch(c *call, req *kmsg.OffsetFetchRequest) {
@@ -52,11 +52,26 @@ type fetchingOffsets struct {
 func (f *fetchingOffsets) group(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) {
 	*answer = kmsg.NewOffsetFetchResponseGroup()
 	answer.Group = asked.Group
-	b := f.server.opts.Broker
 	switch {
 	case !f.allows(access.Describe, access.Group, asked.Group):
 		f.failed(asked, answer, errGroupAuthorizationFailed)
-	case asked.Topics == nil:
+	case orEmpty(asked.MemberID) != "" && asked.MemberEpoch >= 0:
+		f.server.opts.Broker.CheckMemberEpoch(asked.Group, *asked.MemberID, asked.MemberEpoch, func(err error) {
+			if err != nil {
+				f.failed(asked, answer, coordinatorCode(err))
+				return
+			}
+			f.lookUp(asked, answer)
+		})
+	default:
+		f.lookUp(asked, answer)
+	}
+}
+
+// lookUp answers with the offsets of a group.
+func (f *fetchingOffsets) lookUp(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) {
+	b := f.server.opts.Broker
+	if asked.Topics == nil {
 		b.FetchOffsets(asked.Group, nil, func(found []group.Offset, err error) {
 			if err != nil {
 				f.failed(asked, answer, coordinatorCode(err))
@@ -65,20 +80,20 @@ func (f *fetchingOffsets) group(asked *kmsg.OffsetFetchRequestGroup, answer *kms
 			f.all(found, answer)
 			f.left.down()
 		})
-	default:
-		parts, at := f.wanted(asked, answer)
-		b.FetchOffsets(asked.Group, parts, func(found []group.Offset, err error) {
-			if err != nil {
-				answer.Topics = nil
-				f.failed(asked, answer, coordinatorCode(err))
-				return
-			}
-			for i := range found {
-				f.fill(&answer.Topics[at[i].topic].Partitions[at[i].partition], &found[i])
-			}
-			f.left.down()
-		})
+		return
 	}
+	parts, at := f.wanted(asked, answer)
+	b.FetchOffsets(asked.Group, parts, func(found []group.Offset, err error) {
+		if err != nil {
+			answer.Topics = nil
+			f.failed(asked, answer, coordinatorCode(err))
+			return
+		}
+		for i := range found {
+			f.fill(&answer.Topics[at[i].topic].Partitions[at[i].partition], &found[i])
+		}
+		f.left.down()
+	})
 }
 
 // failed answers for a group that cannot be asked. Version 1 has no room for

@@ -91,7 +91,7 @@ func (o *committingInTxn) done(err error) {
 	switch {
 	case errors.Is(err, txn.ErrFenced):
 		code = errInvalidProducerEpoch
-	case errors.Is(err, group.ErrUnknownGroup):
+	case errors.Is(err, group.ErrUnknownGroup), errors.Is(err, group.ErrStaleEpoch):
 		code = errIllegalGeneration
 	}
 	for i := range o.resp.Topics {

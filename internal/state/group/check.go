@@ -3,13 +3,17 @@ package group
 // Check judges a command against the limits that do not depend on the state. The
 // proposer calls it; what the log holds has passed it. ErrTooLarge,
 // ErrInvalidGroup, ErrInvalidSession, ErrInconsistentProtocol (a protocol without
-// a name).
+// a name), ErrInvalidHeartbeat, ErrUnknownAssignor, ErrInvalidPattern.
 func Check(c Command) error {
 	switch c := c.(type) {
 	case *Join:
 		return c.check()
 	case *Sync:
 		return c.check()
+	case *Heartbeat:
+		return c.check()
+	case *EnsureShare:
+		return checkID(c.Group)
 	case *Leave:
 		if c.Group == "" {
 			return ErrInvalidGroup
@@ -30,12 +34,7 @@ func Check(c Command) error {
 		}
 		return c.check()
 	case *Enlist:
-		if c.Group == "" {
-			return ErrInvalidGroup
-		}
-		if tooLong(c.Group) {
-			return ErrTooLarge
-		}
+		return checkID(c.Group)
 	case *Delete:
 		if tooLong(c.Group) {
 			return ErrTooLarge
@@ -52,6 +51,16 @@ func Check(c Command) error {
 				return ErrTooLarge
 			}
 		}
+	}
+	return nil
+}
+
+func checkID(group string) error {
+	switch {
+	case group == "":
+		return ErrInvalidGroup
+	case tooLong(group):
+		return ErrTooLarge
 	}
 	return nil
 }

@@ -77,13 +77,15 @@ type Leaver struct{ Member, Instance string }
 type Expire struct {
 	Group, Member string
 	Seen          uint64
+	// Overdue says that it is its rebalance timeout that has passed; see Session.Patience.
+	Overdue bool
 }
 
 // Commit stores offsets.
 type Commit struct {
 	Group, Member, Instance string
-	// Generation is negative for a commit from outside the group's membership,
-	// which only an empty group takes.
+	// Generation is the member's epoch in a Consumer group. It is negative for a commit
+	// from outside the group's membership, which only an empty group takes.
 	Generation int32
 	// Retention is the time to keep the offsets in ms, negative for that of
 	// the settings (OffsetCommit before v5 can ask for its own).

@@ -2,7 +2,7 @@
 // generation holds, who waits for a rebalance, and which offsets were committed
 // (Kafka's classic group protocol with KIP-345 static members, KIP-394 member
 // ids, KIP-814 skipped assignments and the commits that KIP-429 cooperative
-// rebalancing needs).
+// rebalancing needs; the consumer protocol of KIP-848; the membership of share groups).
 //
 // It is pure: a [State] takes a [Command] and the log time, and answers with a
 // [Reply] and with [Effects]. The same commands at the same times give the same
@@ -21,6 +21,14 @@
 //
 // Deadlines of rebalances, of reserved member ids and of committed offsets lie in
 // the state. [State.NextDeadline] tells the nearest, [State.Tick] judges them.
+//
+// # Groups that the server assigns
+//
+// In a [Consumer] or [Share] group a member sends nothing but a [Heartbeat], which is
+// logged only if it changes something ([State.Peek]). A change of members or
+// subscriptions raises the group's epoch. The leader then takes a [Plan], runs the
+// assignor, and logs the result as an [Assign]. Members move to that target one by one
+// (reconcile.go); migrate.go moves live groups between Classic and Consumer.
 //
 // # Waiting
 //

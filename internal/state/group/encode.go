@@ -19,6 +19,10 @@ const (
 	kindEnlist        = 10
 	kindTxnCommit     = 11
 	kindResolve       = 12
+	kindHeartbeat     = 13
+	kindAssign        = 14
+	kindOverdue       = 15 // Expire with Overdue
+	kindEnsureShare   = 16
 )
 
 // The bits of a Join's flag byte.
@@ -42,8 +46,14 @@ func Decode(b []byte) (Command, error) {
 		c = decodeSync(r)
 	case kindLeave:
 		c = decodeLeave(r)
-	case kindExpire:
-		c = &Expire{Group: r.name(), Member: r.name(), Seen: r.uint64()}
+	case kindExpire, kindOverdue:
+		c = &Expire{Group: r.name(), Member: r.name(), Seen: r.uint64(), Overdue: kind == kindOverdue}
+	case kindHeartbeat:
+		c = decodeHeartbeat(r)
+	case kindAssign:
+		c = decodeAssign(r)
+	case kindEnsureShare:
+		c = &EnsureShare{Group: r.name()}
 	case kindCommit:
 		c = decodeCommit(r)
 	case kindDelete:
@@ -204,7 +214,11 @@ func decodeLeave(r *reader) *Leave {
 
 // AppendTo implements Command.
 func (c *Expire) AppendTo(dst []byte) []byte {
-	dst = append(dst, kindExpire)
+	if c.Overdue {
+		dst = append(dst, kindOverdue)
+	} else {
+		dst = append(dst, kindExpire)
+	}
 	dst = codec.AppendBytes(dst, c.Group)
 	dst = codec.AppendBytes(dst, c.Member)
 	return codec.AppendUvarint(dst, c.Seen)

@@ -43,6 +43,23 @@ var (
 	// ErrTooLarge: a limit of limits.go was met. INVALID_REQUEST.
 	ErrTooLarge = errors.New("too large")
 
+	// ErrWrongType: GROUP_ID_NOT_FOUND. A group of another type has the id.
+	ErrWrongType = errors.New("the group is of another type")
+	// ErrFencedEpoch: FENCED_MEMBER_EPOCH. Give up all partitions and join again.
+	ErrFencedEpoch = errors.New("the member's epoch is fenced")
+	// ErrStaleEpoch: STALE_MEMBER_EPOCH. Try again with the epoch of the next heartbeat.
+	ErrStaleEpoch = errors.New("not the member's epoch")
+	// ErrUnreleasedInstance: UNRELEASED_INSTANCE_ID.
+	ErrUnreleasedInstance = errors.New("a member that has not left has the instance id")
+	// ErrOvertaken: COORDINATOR_NOT_AVAILABLE. Heartbeat.Known lacks a topic; try again.
+	ErrOvertaken = errors.New("the group changed while it was being converted")
+	// ErrUnknownAssignor: UNSUPPORTED_ASSIGNOR.
+	ErrUnknownAssignor = errors.New("no such assignor")
+	// ErrInvalidPattern: INVALID_REGULAR_EXPRESSION.
+	ErrInvalidPattern = errors.New("invalid pattern")
+	// ErrInvalidHeartbeat: INVALID_REQUEST.
+	ErrInvalidHeartbeat = errors.New("invalid heartbeat")
+
 	// ErrInvalidGroup: INVALID_GROUP_ID.
 	ErrInvalidGroup = errors.New("a group needs a name")
 	// ErrInvalidSession: INVALID_SESSION_TIMEOUT.

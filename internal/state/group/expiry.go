@@ -42,7 +42,7 @@ func (g *group) expiryRule(retention int64) func(*offset) record.LogTime {
 // itself, expires as things are.
 func (g *group) nextExpiry(retention int64) record.LogTime {
 	if len(g.topics) == 0 {
-		if g.phase == Empty {
+		if g.phase == Empty && g.kind != Share { // whose progress is kept in its partitions
 			return g.since + idleGroup
 		}
 		return never

@@ -7,6 +7,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
+// Type is the protocol of a group. All types share one namespace of ids. Its numbers are
+// stored, and those of Classic and Consumer are Kafka's for the types of members.
+type Type uint8
+
+// The types of groups.
+const (
+	// Classic: the members' leader assigns, and all stop while it does.
+	Classic Type = iota
+	// Consumer: the server assigns, and each member follows by itself (KIP-848).
+	Consumer
+	// Share: as Consumer, but members may have partitions in common, and there are no
+	// committed offsets (KIP-932).
+	Share
+)
+
+// String returns Kafka's name of the type.
+func (t Type) String() string { return [...]string{"classic", "consumer", "share"}[t] }
+
 // Phase is the state of a group, with Kafka's names.
 type Phase uint8
 
@@ -22,11 +40,16 @@ const (
 	Stable
 	// Dead: a group that does not exist.
 	Dead
+	// Assigning: the target of a Consumer group is out of date. Like Reconciling it is
+	// only shown; the group is stored as Stable.
+	Assigning
+	// Reconciling: members of a Consumer group are on the way to their targets.
+	Reconciling
 )
 
 // String returns the name that Kafka shows to people.
 func (p Phase) String() string {
-	names := [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}
+	names := [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}
 	if int(p) < len(names) {
 		return names[p]
 	}
@@ -38,11 +61,14 @@ type group struct {
 	id           string
 	phase        Phase
 	since        record.LogTime // when the phase began
-	generation   int32
-	protocolType string // "" for a group that has only ever had offsets
-	protocol     string // of the present generation
-	leader       string // a member's id, "" if there are no members
-	seen         uint64 // the last number given out as a member's seen or order
+	kind         Type
+	target       *target // nil in a classic group
+	cause        Cause   // of the last rebalance
+	generation   int32   // or group epoch
+	protocolType string  // "" for a group that has only ever had offsets
+	protocol     string  // of the present generation
+	leader       string  // a member's id, "" if there are no members
+	seen         uint64  // the last number given out as a member's seen or order
 
 	// deadline is when the present step of a rebalance is over (joining, or
 	// syncing, which may reach into Stable), never if there is none.
@@ -91,6 +117,7 @@ type member struct {
 	fresh                              bool // was in no generation yet
 	joined                             bool // waits for the rebalance to end
 	synced                             bool // has asked for its assignment in this generation
+	progress
 }
 
 func newGroup(id string, now record.LogTime) *group {
@@ -139,9 +166,9 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 		slices.ContainsFunc(protocols, func(p Protocol) bool { return g.common(p.Name) })
 }
 
-// common reports whether every member follows the protocol.
+// common reports whether every classic member follows the protocol.
 func (g *group) common(protocol string) bool {
-	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.follows(protocol) })
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.classic() && !m.follows(protocol) })
 }
 
 // elect lets each member vote for the first of its protocols that all follow.
@@ -193,6 +220,9 @@ func (g *group) index(m *member) {
 }
 
 func (g *group) remove(m *member) {
+	if g.kind == Consumer {
+		g.take(m, &step{})
+	}
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })
 	delete(g.byID, m.id)
 	if g.static[m.instance] == m {

@@ -1,6 +1,10 @@
 package group
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // join reports the answer, or that it has to wait.
 func (s *State) join(now record.LogTime, c *Join, fx *Effects) (r JoinReply, waiting bool) {
@@ -18,6 +22,15 @@ func (s *State) join(now record.LogTime, c *Join, fx *Effects) (r JoinReply, wai
 	}
 	s.touch(g)
 	defer s.schedule(g)
+	switch {
+	case g.kind == Classic:
+	case g.kind == Share:
+		return refuse(c, ErrInconsistentProtocol)
+	case g.phase == Empty:
+		s.convert(now, g, Classic, nil)
+	default:
+		return s.joinMixed(now, g, c)
+	}
 	m := g.byID[c.Member]
 	if !g.accepts(m, s.settings.MaxSize) {
 		if m != nil {
@@ -67,15 +80,21 @@ func (s *State) joinNew(now record.LogTime, g *group, c *Join, fx *Effects) (Joi
 		return refuse(c, ErrUnknownMember)
 	case c.Instance != "" && g.static[c.Instance] != nil:
 		return s.replace(now, g, g.static[c.Instance], c, fx)
-	case c.Instance == "" && c.RequireID && len(g.reserved) >= maxReserved:
-		return refuse(c, ErrGroupFull)
 	case c.Instance == "" && c.RequireID:
-		g.reserved = append(g.reserved, reservation{
-			member: c.Member, timeout: c.SessionTimeout, deadline: now + record.LogTime(c.SessionTimeout),
-		})
-		return refuse(c, ErrMemberIDRequired)
+		return refuse(c, g.reserve(now, c))
 	}
 	return s.addMember(now, g, c, fx)
+}
+
+// reserve keeps a member id for a client, and returns the error that answers its join.
+func (g *group) reserve(now record.LogTime, c *Join) error {
+	if len(g.reserved) >= maxReserved {
+		return ErrGroupFull
+	}
+	g.reserved = append(g.reserved, reservation{
+		member: c.Member, timeout: c.SessionTimeout, deadline: now + record.LogTime(c.SessionTimeout),
+	})
+	return ErrMemberIDRequired
 }
 
 func (s *State) addMember(now record.LogTime, g *group, c *Join, fx *Effects) (JoinReply, bool) {
@@ -85,6 +104,7 @@ func (s *State) addMember(now record.LogTime, g *group, c *Join, fx *Effects) (J
 	g.add(m, c.ProtocolType)
 	g.update(m, c)
 	m.joined = true
+	g.blame(now, MemberJoined, m)
 	s.rebalance(now, g, fx)
 	if g.initial && c.Partitions > 0 && len(g.members) >= int(c.Partitions) && g.complete() {
 		s.nextGeneration(now, g, fx) // one more would get nothing
@@ -115,27 +135,42 @@ func (s *State) rejoin(now record.LogTime, g *group, m *member, c *Join, fx *Eff
 		m.seen = g.next()
 		return g.joinReply(m), false
 	}
+	g.blame(now, m.reasonFor(c), m)
 	g.update(m, c)
 	m.joined = true
 	s.rebalance(now, g, fx)
 	return JoinReply{}, true
 }
 
+// reasonFor tells why a member joins again. Its metadata alone does not: that changes
+// with the partitions that it owns.
+func (m *member) reasonFor(c *Join) Reason {
+	before, _ := Subscribed(c.ProtocolType, m.protocols[0].Metadata)
+	if after, _ := Subscribed(c.ProtocolType, c.Protocols[0].Metadata); !slices.Equal(before, after) {
+		return SubscriptionChanged
+	}
+	return MemberRejoined
+}
+
+// rename gives a member another id.
+func (s *State) rename(g *group, m *member, id string) {
+	s.touchMember(g, m)
+	s.touchMemberID(g, id)
+	delete(g.byID, m.id)
+	if g.leader == m.id {
+		g.leader = id
+	}
+	m.id = id
+	g.index(m)
+}
+
 // replace gives a static member a new id: its process has started anew
 // (KIP-345).
-func (s *State) replace(now record.LogTime, g *group, old *member, c *Join, fx *Effects) (JoinReply, bool) {
+func (s *State) replace(now record.LogTime, g *group, m *member, c *Join, fx *Effects) (JoinReply, bool) {
 	leader := g.leader
-	s.answerWaiting(g, old, ErrFencedInstance, fx)
-	s.touchMember(g, old)
-	s.touchMemberID(g, c.Member)
-	delete(g.byID, old.id)
-	if g.leader == old.id {
-		g.leader = c.Member
-	}
-	m := old
-	m.id, m.joined = c.Member, false
-	m.synced = m.synced && g.phase == Stable
-	g.index(m)
+	s.answerWaiting(g, m, ErrFencedInstance, fx)
+	s.rename(g, m, c.Member)
+	m.joined, m.synced = false, m.synced && g.phase == Stable
 	g.update(m, c)
 	g.review = true
 	if g.phase == Stable && g.elect() == g.protocol {
@@ -150,6 +185,7 @@ func (s *State) replace(now record.LogTime, g *group, old *member, c *Join, fx *
 		return r, false
 	}
 	m.joined, m.fresh = true, true
+	g.blame(now, MemberReplaced, m)
 	if g.phase == PreparingRebalance {
 		s.settle(now, g, fx)
 	} else {

@@ -4,14 +4,14 @@ import "github.com/polylog-mq/polylog/internal/record"
 
 func (s *State) leave(now record.LogTime, c *Leave, fx *Effects) Reply {
 	g := s.groups[c.Group]
-	if g == nil {
+	if g == nil || g.kind == Share {
 		return Reply{Err: ErrUnknownMember}
 	}
 	s.touch(g)
 	r := Reply{Each: make([]error, len(c.Members))}
 	before := len(g.members)
 	for i, l := range c.Members {
-		r.Each[i] = s.leaveOne(g, l, fx)
+		r.Each[i] = s.leaveOne(now, g, l, fx)
 	}
 	if len(g.members) < before {
 		s.rebalance(now, g, fx)
@@ -22,12 +22,13 @@ func (s *State) leave(now record.LogTime, c *Leave, fx *Effects) Reply {
 	return r
 }
 
-func (s *State) leaveOne(g *group, l Leaver, fx *Effects) error {
+func (s *State) leaveOne(now record.LogTime, g *group, l Leaver, fx *Effects) error {
 	if l.Member == "" {
 		m := g.static[l.Instance]
 		if m == nil {
 			return ErrUnknownMember
 		}
+		g.blame(now, MemberLeft, m)
 		s.removeMember(g, m, fx)
 		return nil
 	}
@@ -37,6 +38,7 @@ func (s *State) leaveOne(g *group, l Leaver, fx *Effects) error {
 	if err := g.check(l.Member, l.Instance); err != nil {
 		return err
 	}
+	g.blame(now, MemberLeft, g.byID[l.Member])
 	s.removeMember(g, g.byID[l.Member], fx)
 	return nil
 }
@@ -51,6 +53,11 @@ func (s *State) expire(now record.LogTime, c *Expire, fx *Effects) {
 		return
 	}
 	s.touch(g)
+	if c.Overdue {
+		g.blame(now, RebalanceTimedOut, m)
+	} else {
+		g.blame(now, SessionExpired, m)
+	}
 	s.removeMember(g, m, fx)
 	s.rebalance(now, g, fx)
 	s.schedule(g)

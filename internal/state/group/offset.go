@@ -119,14 +119,13 @@ func (c *Commit) hasOffsets() bool {
 // committed then), but not while it waits for its assignment.
 func (g *group) mayCommit(c *Commit) error {
 	switch {
+	case g.kind == Share:
+		return g.wrongType()
 	case c.Generation < 0 && g.phase == Empty:
 		return nil
 	case c.Generation >= 0 || c.Member != "" || c.Instance != "":
-		if err := g.check(c.Member, c.Instance); err != nil {
+		if err := g.fence(c); err != nil {
 			return err
-		}
-		if c.Generation != g.generation {
-			return ErrIllegalGeneration
 		}
 	case g.phase != Empty:
 		return ErrUnknownMember
@@ -193,6 +192,8 @@ func (s *State) deleteOffsets(c *DeleteOffsets) Reply {
 	switch {
 	case g == nil:
 		return Reply{Err: ErrUnknownGroup}
+	case g.kind == Share:
+		return Reply{Err: g.wrongType()}
 	case g.phase != Empty && g.protocolType != consumerType:
 		return Reply{Err: ErrNotEmpty}
 	}

@@ -16,6 +16,7 @@ const (
 	pageMember  byte = 3 // one per member
 	pageOffsets byte = 4 // one per pageEntries offsets of a group
 	pageTxn     byte = 5 // one per producer with a transaction
+	pageTarget  byte = 6 // one per Consumer or Share group
 )
 
 // pageVersion begins the value of every page.
@@ -31,7 +32,7 @@ type pageKey struct {
 func (k pageKey) append(dst []byte) []byte {
 	dst = append(dst, k.kind)
 	switch k.kind {
-	case pageGroup:
+	case pageGroup, pageTarget:
 		dst = codec.AppendBytes(dst, k.group)
 	case pageMember:
 		dst = codec.AppendBytes(dst, k.group)
@@ -48,7 +49,7 @@ func decodePageKey(b []byte) (pageKey, error) {
 	k := pageKey{kind: r.Byte()}
 	switch k.kind {
 	case pageShard:
-	case pageGroup:
+	case pageGroup, pageTarget:
 		k.group = r.name()
 	case pageMember:
 		k.group, k.member = r.name(), r.name()
@@ -88,12 +89,17 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageGroup:
 		return g.append(dst), true
+	case pageTarget:
+		if g.kind == Classic {
+			return dst, false
+		}
+		return g.appendTarget(dst), true
 	case pageMember:
 		m := g.byID[k.member]
 		if m == nil {
 			return dst, false
 		}
-		return m.append(dst), true
+		return g.appendProgress(m.append(dst), m), true
 	case pageTxn:
 		t := g.txns[int64(k.number)]
 		if t == nil {
@@ -127,6 +133,10 @@ func (g *group) append(dst []byte) []byte {
 		dst = codec.AppendVarint(dst, r.timeout)
 		dst = codec.AppendVarint(dst, r.deadline)
 	}
+	if c := &g.cause; c.Reason != NoReason {
+		dst = codec.AppendBytes(append(dst, byte(c.Reason)), c.Member)
+		dst = codec.AppendVarint(codec.AppendBytes(dst, c.ClientHost), c.At)
+	}
 	return dst
 }
 
@@ -142,6 +152,9 @@ func (g *group) load(r *reader) {
 	g.reserved = make([]reservation, r.count(3))
 	for i := range g.reserved {
 		g.reserved[i] = reservation{member: r.name(), timeout: r.int32(), deadline: r.time()}
+	}
+	if r.Len() > 0 {
+		g.cause = Cause{Reason: Reason(r.Byte()), Member: r.name(), ClientHost: r.name(), At: r.time()}
 	}
 	g.review = false
 	g.loaded = true
@@ -249,8 +262,11 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.term, s.settings = record.Term(r.uint64()), decodeSettings(r)
 	case pageGroup:
 		g.load(r)
+	case pageTarget:
+		g.loadTarget(r)
 	case pageMember:
 		m := loadMember(k.member, r)
+		g.loadProgress(m, r)
 		g.members = append(g.members, m)
 		g.index(m)
 	case pageOffsets:
@@ -283,6 +299,9 @@ func (g *group) fault() string {
 		if i > 0 && g.members[i-1].order == m.order {
 			return "two members at one place"
 		}
+		if g.kind == Classic && !m.classic() {
+			return "a member without a protocol"
+		}
 		if m.instance != "" {
 			static++
 		}
@@ -292,12 +311,20 @@ func (g *group) fault() string {
 		return "members or offsets, but no group"
 	case g.phase >= Dead:
 		return "no such phase"
+	case int(g.cause.Reason) >= len(reasons):
+		return "no such reason for a rebalance"
+	case g.kind == Classic && g.target != nil:
+		return "members with epochs, but no target"
 	case len(g.byID) != len(g.members), len(g.static) != static:
 		return "two members of one id"
 	case len(g.members) > 0 && g.byID[g.leader] == nil, len(g.members) == 0 && g.leader != "":
 		return "the leader is no member"
 	case g.phase == Empty && len(g.members) > 0:
 		return "an empty group with members"
+	case g.kind != Classic:
+		if g.phase != Empty && g.phase != Stable || g.deadline != never {
+			return "a classic rebalance in a group of another type"
+		}
 	case g.phase > PreparingRebalance && (len(g.members) == 0 || g.protocol == ""):
 		return "a generation without members or protocol"
 	case g.phase > PreparingRebalance && !g.common(g.protocol):

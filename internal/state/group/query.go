@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Heartbeat judges a heartbeat: nil, ErrRebalanceInProgress (a sign of life all
+// Heartbeat judges a classic heartbeat: nil, ErrRebalanceInProgress (a sign of life all
 // the same), ErrUnknownMember, ErrIllegalGeneration or ErrFencedInstance.
 func (s *State) Heartbeat(group, member, instance string, generation int32) error {
 	g := s.groups[group]
@@ -18,7 +18,12 @@ func (s *State) Heartbeat(group, member, instance string, generation int32) erro
 	if err := g.check(member, instance); err != nil {
 		return err
 	}
-	switch {
+	switch m := g.byID[member]; {
+	case g.kind != Classic:
+		if err := m.checkMixed(generation); err != nil || !g.mustAct(m) {
+			return err
+		}
+		return ErrRebalanceInProgress
 	case generation != g.generation:
 		return ErrIllegalGeneration
 	case g.phase == PreparingRebalance:
@@ -29,9 +34,16 @@ func (s *State) Heartbeat(group, member, instance string, generation int32) erro
 
 // Session is what the leader must know of a member to watch over it.
 type Session struct {
-	// Timeout in ms.
+	// Type is the protocol that the member speaks.
+	Type Type
+	// Timeout is that of a classic member, in ms. The others have that of their group.
 	Timeout int32
-	// Seen moves with every join and sync of the member in the log.
+	// Patience, if not 0, is how long the member may take to move Seen, in ms, whatever
+	// heartbeats it sends: others wait for its partitions.
+	Patience int32
+	// Pattern is the one that it subscribes to, "" if none.
+	Pattern string
+	// Seen moves with every join, sync and step of the member in the log.
 	Seen uint64
 	// New: the member has not been told its id yet, so it cannot heartbeat. It
 	// may wait for its first generation for NewMemberTimeout.
@@ -45,7 +57,18 @@ func (s *State) Session(group, member string) (Session, bool) {
 		return Session{}, false
 	}
 	m := g.byID[member]
-	return Session{Timeout: m.session, Seen: m.seen, New: m.fresh}, true
+	known := Session{Type: g.typeOf(m), Timeout: m.session, Pattern: m.interest.pattern, Seen: m.seen, New: m.fresh}
+	if g.kind == Consumer && g.mustAct(m) {
+		known.Patience = m.rebalance
+	}
+	return known, true
+}
+
+func (g *group) typeOf(m *member) Type {
+	if m.classic() {
+		return Classic
+	}
+	return g.kind
 }
 
 // Members iterates over the members of all groups: group id, member id.
@@ -120,6 +143,7 @@ func (s *State) HasTopic(t record.TopicID) bool { return s.topics[t] > 0 }
 type Summary struct {
 	Group, ProtocolType string
 	Phase               Phase
+	Type                Type
 }
 
 // Names returns the names of all groups, in no order.
@@ -134,14 +158,26 @@ func (s *State) Summary(name string) (Summary, bool) {
 }
 
 func (g *group) summary() Summary {
-	return Summary{Group: g.id, ProtocolType: g.protocolType, Phase: g.phase}
+	s := Summary{Group: g.id, ProtocolType: g.protocolType, Phase: g.phase, Type: g.kind}
+	switch {
+	case g.kind != Consumer:
+	case g.target.epoch < g.generation:
+		s.Phase = Assigning
+	case slices.ContainsFunc(g.members, func(m *member) bool { return !g.reconciled(m) }):
+		s.Phase = Reconciling
+	}
+	return s
 }
 
 // Description is a group with its members. Its bytes are shared with the state.
 type Description struct {
 	Summary
-	Generation int32
-	// Protocol is the assignment protocol; only a Stable group shows it.
+	// Generation is the group epoch of a Consumer or Share group, and TargetEpoch the one
+	// that its target assignment was made for.
+	Generation, TargetEpoch int32
+	// Cause is that of the last rebalance.
+	Cause Cause
+	// Protocol is the assignor. A classic group shows it only while it is Stable.
 	Protocol string
 	Leader   string
 	Members  []Member
@@ -150,8 +186,16 @@ type Description struct {
 // Member is a member of a Description.
 type Member struct {
 	Member, Instance, ClientID, ClientHost string
-	// Metadata and Assignment are shown by a Stable group only.
+	// Metadata and Assignment are in the classic encoding, whatever the group's type. A
+	// classic group shows them only while it is Stable.
 	Metadata, Assignment []byte
+
+	// The rest is set in Consumer and Share groups. Type is the protocol that the member speaks.
+	Type             Type
+	Epoch            int32
+	Rack, Pattern    string
+	Topics           []string
+	Assigned, Target []TopicPartitions
 }
 
 // Describe describes a group; false if there is none.
@@ -161,16 +205,27 @@ func (s *State) Describe(group string) (Description, bool) {
 		return Description{Summary: Summary{Group: group, Phase: Dead}}, false
 	}
 	d := Description{
-		Summary: g.summary(), Generation: g.generation, Leader: g.leader, Members: make([]Member, len(g.members)),
+		Summary: g.summary(), Generation: g.generation, Cause: g.cause, Leader: g.leader, Members: make([]Member, len(g.members)),
 	}
-	if g.phase == Stable {
+	if g.kind != Classic {
+		d.Leader, d.Protocol, d.TargetEpoch = "", g.target.assignor, g.target.epoch
+	} else if g.phase == Stable {
 		d.Protocol = g.protocol
 	}
 	for i, m := range g.members {
 		d.Members[i] = Member{Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost}
-		if g.phase == Stable {
+		if g.kind != Classic {
+			g.describeProgress(&d.Members[i], m)
+		} else if g.phase == Stable {
 			d.Members[i].Metadata, d.Members[i].Assignment = m.metadata(g.protocol), m.assignment
 		}
 	}
 	return d, true
+}
+
+func (g *group) describeProgress(d *Member, m *member) {
+	d.Type, d.Epoch, d.Rack = g.typeOf(m), m.shownEpoch(), m.rack
+	d.Topics, d.Pattern = m.interest.topics, m.interest.pattern
+	d.Assigned, d.Target = g.target.topics.export(m.assigned), g.target.topics.export(m.target)
+	d.Metadata, d.Assignment = encodeSubscription(d.Topics), encodeAssignment(d.Assigned)
 }

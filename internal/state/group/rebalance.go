@@ -8,11 +8,14 @@ import (
 
 // rebalance begins a rebalance, or ends the one under way if nobody is missing.
 func (s *State) rebalance(now record.LogTime, g *group, fx *Effects) {
-	if g.phase == PreparingRebalance {
+	switch {
+	case g.kind != Classic:
+		s.shrunk(now, g, fx)
+	case g.phase == PreparingRebalance:
 		s.settle(now, g, fx)
-		return
+	default:
+		s.prepare(now, g, fx)
 	}
-	s.prepare(now, g, fx)
 }
 
 // prepare begins a rebalance: all members have to join (again).
@@ -116,6 +119,7 @@ func (s *State) syncsOver(now record.LogTime, g *group, fx *Effects) {
 	removed := false
 	for _, m := range slices.Clone(g.members) {
 		if !m.synced {
+			g.blame(now, RebalanceTimedOut, m)
 			s.removeMember(g, m, fx)
 			removed = true
 		}
@@ -135,6 +139,8 @@ func (s *State) sync(now record.LogTime, c *Sync, fx *Effects) (r SyncReply, wai
 		return SyncReply{Err: err}, false
 	}
 	switch {
+	case g.kind != Classic:
+		return s.syncMixed(now, g, c, fx), false
 	case c.Generation != g.generation:
 		return SyncReply{Err: ErrIllegalGeneration}, false
 	case c.ProtocolType != "" && c.ProtocolType != g.protocolType, c.Protocol != "" && c.Protocol != g.protocol:

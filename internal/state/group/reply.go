@@ -6,11 +6,12 @@ type Reply struct {
 	// Waiting: a join or sync has to wait, an effect will answer it. The other
 	// fields are then empty.
 	Waiting bool
-	// Err answers every command but a Join and a Sync, whose replies have their
-	// own.
-	Err  error
-	Join JoinReply
-	Sync SyncReply
+	// Err answers every command but a Join, a Sync and a Heartbeat, whose replies
+	// have their own.
+	Err       error
+	Join      JoinReply
+	Sync      SyncReply
+	Heartbeat HeartbeatReply
 	// Each has one error per leaver or per topic.
 	Each []error
 }

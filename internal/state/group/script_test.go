@@ -200,7 +200,14 @@ func dump(s *State) string {
 		bare := *g
 		bare.members, bare.byID, bare.static, bare.topics, bare.pages, bare.txns = nil, nil, nil, nil, nil, nil
 		bare.timer, bare.expiry, bare.room = timer{at: g.timer.at}, timer{at: g.expiry.at}, 0
+		bare.target = nil
 		fmt.Fprintf(&b, "%+v\n", bare)
+		if t := g.target; t != nil {
+			fmt.Fprintln(&b, t.began, t.epoch, t.assignor, t.topics.list)
+			for _, p := range NewPartitions(slices.Collect(maps.Keys(t.owners))) {
+				fmt.Fprintln(&b, p, t.owners[p].member.id, t.owners[p].since)
+			}
+		}
 		for _, m := range g.members {
 			fmt.Fprintf(&b, "\t%+v\n", *m)
 		}

@@ -81,6 +81,13 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	case *Sync:
 		r, waiting := s.sync(now, c, fx)
 		return Reply{Waiting: waiting, Sync: r}
+	case *Heartbeat:
+		return Reply{Heartbeat: s.heartbeat(now, c, fx)}
+	case *Assign:
+		s.setTarget(now, c)
+		return Reply{}
+	case *EnsureShare:
+		return Reply{Err: s.ensureShare(now, c)}
 	case *Leave:
 		return s.leave(now, c, fx)
 	case *Expire:
@@ -177,6 +184,9 @@ func (s *State) create(id string, now record.LogTime) *group {
 // drop removes a group without members.
 func (s *State) drop(g *group) {
 	s.touch(g)
+	if g.kind != Classic {
+		s.touchTarget(g)
+	}
 	for _, p := range g.pages {
 		s.touchOffsets(g, p)
 	}
@@ -235,6 +245,9 @@ func (s *State) sorted() []*group {
 
 // touch must be called before a change of what a group's own page holds.
 func (s *State) touch(g *group) { s.pages.Touch(pageKey{kind: pageGroup, group: g.id}) }
+
+// touchTarget must be called before a change of a group's type or target.
+func (s *State) touchTarget(g *group) { s.pages.Touch(pageKey{kind: pageTarget, group: g.id}) }
 
 // touchMember must be called before a change of a member.
 func (s *State) touchMember(g *group, m *member) { s.touchMemberID(g, m.id) }

@@ -1,11 +1,5 @@
 package group
 
-import (
-	"encoding/binary"
-	"maps"
-	"slices"
-)
-
 // consumerType is the protocol type of Kafka's consumers, the only one whose
 // subscriptions a broker may look into.
 const consumerType = "consumer"
@@ -13,26 +7,34 @@ const consumerType = "consumer"
 // subscription is the set of topics that a group's members want.
 type subscription struct {
 	topics map[string]struct{}
-	all    bool // not known: every topic may be in it
+	target *topicIndex // those of a Consumer group, in place of topics
+	all    bool        // not known: every topic may be in it
 }
 
 func (s subscription) has(topic string) bool {
 	_, ok := s.topics[topic]
-	return s.all || ok
+	return s.all || ok || s.target != nil && s.target.byName[topic] != nil
 }
 
-// Subscribed returns the topics that a consumer's metadata names, in no order; ok
+// Subscribed returns the topics that a consumer's metadata names, sorted; ok
 // is false for the members of other groups, whose metadata only they understand.
 func Subscribed(protocolType string, metadata []byte) (topics []string, ok bool) {
-	s := subscription{topics: map[string]struct{}{}}
-	if protocolType != consumerType || !s.add(metadata) {
+	if protocolType != consumerType {
 		return nil, false
 	}
-	return slices.Collect(maps.Keys(s.topics)), true
+	e := embedded{b: metadata}
+	e.int16()
+	if topics = e.names(); e.bad {
+		return nil, false
+	}
+	return topics, true
 }
 
 // subscription reads what the members of a group of consumers subscribe to.
 func (g *group) subscription() subscription {
+	if g.kind == Consumer {
+		return subscription{target: g.target.topics, all: g.target.epoch < g.generation}
+	}
 	s := subscription{topics: map[string]struct{}{}}
 	if g.protocolType != consumerType {
 		return s
@@ -45,25 +47,11 @@ func (g *group) subscription() subscription {
 	return s
 }
 
-// add reads the topics of a ConsumerProtocolSubscription: version int16, then
-// an array of strings; what follows differs between versions. It reports
-// whether the bytes make sense.
-func (s *subscription) add(b []byte) bool {
-	if len(b) < 6 {
-		return false
+// add takes in the topics of a consumer's metadata, and reports whether it makes sense.
+func (s *subscription) add(metadata []byte) bool {
+	names, ok := Subscribed(consumerType, metadata)
+	for _, name := range names {
+		s.topics[name] = struct{}{}
 	}
-	n := int32(binary.BigEndian.Uint32(b[2:]))
-	b = b[6:]
-	for ; n > 0; n-- {
-		if len(b) < 2 {
-			return false
-		}
-		size := int(int16(binary.BigEndian.Uint16(b)))
-		if size < 0 || size > len(b)-2 {
-			return false
-		}
-		s.topics[string(b[2:2+size])] = struct{}{}
-		b = b[2+size:]
-	}
-	return n == 0
+	return ok
 }

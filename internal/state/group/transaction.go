@@ -124,17 +124,16 @@ func (s *State) commitTxn(now record.LogTime, c *TxnCommit) error {
 	}
 	t := g.txns[c.Producer]
 	switch {
+	case g.kind == Share:
+		return g.wrongType()
 	case t != nil && c.Epoch < t.epoch:
 		return ErrProducerEpoch
 	case t == nil || !t.open || t.epoch != c.Epoch:
 		return ErrNotEnlisted
 	}
 	if c.Generation >= 0 || c.Member != "" || c.Instance != "" {
-		if err := g.check(c.Member, c.Instance); err != nil {
+		if err := g.fence(&c.Commit); err != nil {
 			return err
-		}
-		if c.Generation != g.generation {
-			return ErrIllegalGeneration
 		}
 	}
 	s.touchTxn(g, t.producer)

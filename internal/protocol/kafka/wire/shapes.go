@@ -58,6 +58,8 @@ var shapes = compile([]shapeText{
 	{61, 0, "[ s ( 4 ) ]"},                                                        // DescribeProducers
 	{65, 0, "( s )"},                                                              // DescribeTransactions
 	{66, 0, "( s ) ( 8 ) 1+:8 2+:S"},                                              // ListTransactions
+	{68, 0, "s s 4 S S 4 ( s ) 1+:S S [ u ( 4 ) ]"},                               // ConsumerGroupHeartbeat
+	{69, 0, "( s ) 1"},                                                            // ConsumerGroupDescribe
 	{74, 0, "1+:( 1 )"},                                                           // ListConfigResources
 	{75, 0, "[ s ] 4 { s 4 }"},                                                    // DescribeTopicPartitions
 

@@ -1,0 +1,144 @@
+package coordinator
+
+import (
+	"maps"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// planner keeps the target assignment of one consumer or share group up to date, on the
+// leader. The assignor runs beside the shard's loop, one run at a time; a run covers all
+// that has changed since the last one. Heartbeats drive it, so it has no timer.
+type planner struct {
+	g  *groups
+	id string
+	// sees says, by pattern, which topics its latest subscriber may see.
+	sees map[string]func(topic string) bool
+	// checked is the version of the topics that the last run saw, and ranAt when it began.
+	// Both count only if valid.
+	valid   bool
+	checked uint64
+	ranAt   time.Duration
+	// idle says that the last run changed nothing.
+	idle    bool
+	running bool
+	waiting []func(error) // for the next run
+}
+
+// plannerOf returns the planner of a group, nil if it needs none or this node does not lead.
+func (g *groups) plannerOf(id string) *planner {
+	if assigned, _ := g.state.Target(id); !assigned || !g.s.Leads() {
+		delete(g.planners, id)
+		return nil
+	}
+	p := g.planners[id]
+	if p == nil {
+		p = &planner{g: g, id: id, sees: map[string]func(string) bool{}}
+		g.planners[id] = p
+	}
+	return p
+}
+
+// replan brings the target of a group up to date, with nobody waiting for it.
+func (g *groups) replan(id string) {
+	if p := g.plannerOf(id); p != nil && p.due() && len(p.waiting) == 0 {
+		p.await(func(error) {}) // after an error the next heartbeat tries again
+	}
+}
+
+func (p *planner) see(pattern string, sees func(string) bool) {
+	p.valid = p.valid && p.sees[pattern] != nil
+	p.sees[pattern] = sees
+}
+
+// due reports whether the target may be out of date.
+func (p *planner) due() bool {
+	n := p.g.all.node
+	_, outdated := p.g.state.Target(p.id)
+	switch age := n.Clock.Mono() - p.ranAt; {
+	case outdated, !p.valid:
+		return true
+	case p.checked != n.Topics.Version():
+		return !p.idle || age >= replanPause
+	default:
+		return len(p.sees) > 0 && age >= patternRefresh
+	}
+}
+
+// await calls done after a run that begins now or later: on the shard's loop, unless it
+// has an error.
+func (p *planner) await(done func(error)) {
+	if p.waiting = append(p.waiting, done); !p.running {
+		p.run()
+	}
+}
+
+func (p *planner) run() {
+	g, n := p.g, p.g.all.node
+	waiting := p.waiting
+	p.waiting, p.running = nil, true
+	finish := func(changed bool, err error) {
+		answer := func(err error) {
+			for _, done := range waiting {
+				done(err)
+			}
+		}
+		g.s.Post(func() {
+			p.running, p.idle, p.valid = false, !changed, p.valid && err == nil
+			onLeader(g.s, func() { answer(err) }, answer)
+			if len(p.waiting) > 0 {
+				p.run()
+			}
+		})
+	}
+	plan := g.state.Plan(p.id)
+	if plan == nil || g.planners[p.id] != p {
+		finish(false, nil)
+		return
+	}
+	p.valid, p.checked, p.ranAt = true, n.Topics.Version(), n.Clock.Mono()
+	used := plan.Patterns()
+	maps.DeleteFunc(p.sees, func(pattern string, _ func(string) bool) bool { return !used[pattern] })
+	topics := visibleTopics{g.all, maps.Clone(p.sees)}
+	n.RunInBackground(func() {
+		c := plan.Assign(topics)
+		if c == nil {
+			finish(false, nil)
+			return
+		}
+		g.s.ProposeOwn(shard.KindGroup, c.AppendTo(nil), func(_ any, err error) { finish(true, err) })
+	})
+}
+
+// visibleTopics is the topics as the members of one group see them.
+type visibleTopics struct {
+	co   *Coordinator
+	sees map[string]func(topic string) bool
+}
+
+// Topic implements group.Catalog.
+func (v visibleTopics) Topic(name string) group.Topic { return v.co.topic(name) }
+
+// Matching implements group.Catalog.
+func (v visibleTopics) Matching(pattern string, matches func(string) bool) (names []string, ok bool) {
+	sees := v.sees[pattern]
+	if sees == nil {
+		return nil, false
+	}
+	for t := range v.co.definitions.Topics() {
+		if matches(t.Name) && sees(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names, true
+}
+
+func (co *Coordinator) topic(name string) group.Topic {
+	t := co.definitions.Topic(name)
+	if t == nil {
+		return group.Topic{Name: name}
+	}
+	return group.Topic{ID: t.ID, UUID: t.UUID, Name: name, Partitions: int32(len(t.Partitions))}
+}

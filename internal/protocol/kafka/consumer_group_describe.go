@@ -1,0 +1,90 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// ConsumerGroupDescribe, key 69, versions 0-1.
+//
+// Shows consumer groups (KIP-848) with what each member has and is to have; version 1
+// also tells which protocol a member speaks. Any other group is GROUP_ID_NOT_FOUND, on
+// which clients ask DescribeGroups. The caller must be allowed to describe every topic
+// that is assigned.
+
+func consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
+	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
+	var left countdown
+	left.begin(len(req.Groups), func() { c.reply(resp) })
+	for i, id := range req.Groups {
+		answer := &resp.Groups[i]
+		*answer = kmsg.NewConsumerGroupDescribeResponseGroup()
+		answer.Group = id
+		if !c.allows(access.Describe, access.Group, id) {
+			answer.ErrorCode = errGroupAuthorizationFailed
+			left.down()
+			continue
+		}
+		if req.IncludeAuthorizedOperations {
+			answer.AuthorizedOperations = c.authorizedOperations(access.Group, id)
+		}
+		c.server.opts.Broker.DescribeGroup(id, func(d group.Description, err error) {
+			switch {
+			case err != nil:
+				answer.ErrorCode = coordinatorCode(err)
+			case d.Type != group.Consumer:
+				answer.ErrorCode, answer.ErrorMessage = errGroupIDNotFound, groupNotFound(&d, group.Consumer)
+			case !c.seesTopicsOf(&d):
+				answer.ErrorCode, answer.ErrorMessage = errTopicAuthorizationFailed, new("not allowed to describe a topic of the group")
+			default:
+				describeConsumerGroup(answer, &d)
+			}
+			left.down()
+		})
+	}
+}
+
+// groupNotFound says why a group is not one of the wanted type.
+func groupNotFound(d *group.Description, wanted group.Type) *string {
+	if d.Phase == group.Dead {
+		return new(fmt.Sprintf("Group %s not found.", d.Group))
+	}
+	return new(fmt.Sprintf("Group %s is not a %v group.", d.Group, wanted))
+}
+
+// seesTopicsOf reports whether the caller may describe all topics that the server has
+// assigned in a group.
+func (c *call) seesTopicsOf(d *group.Description) bool {
+	hidden := func(t group.TopicPartitions) bool { return !c.allows(access.Describe, access.Topic, t.Name) }
+	for i := range d.Members {
+		if m := &d.Members[i]; slices.ContainsFunc(m.Assigned, hidden) || slices.ContainsFunc(m.Target, hidden) {
+			return false
+		}
+	}
+	return true
+}
+
+func describeConsumerGroup(answer *kmsg.ConsumerGroupDescribeResponseGroup, d *group.Description) {
+	answer.State, answer.Epoch, answer.AssignmentEpoch, answer.AssignorName = d.Phase.String(), d.Generation, d.TargetEpoch, d.Protocol
+	for i := range d.Members {
+		m := &d.Members[i]
+		answer.Members = append(answer.Members, kmsg.ConsumerGroupDescribeResponseGroupMember{
+			MemberID: m.Member, InstanceID: orNull(m.Instance), RackID: orNull(m.Rack), MemberEpoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, SubscribedTopics: m.Topics, SubscribedTopicRegex: orNull(m.Pattern),
+			Assignment: describedAssignment(m.Assigned), TargetAssignment: describedAssignment(m.Target), MemberType: int8(m.Type),
+		})
+	}
+}
+
+func describedAssignment(topics []group.TopicPartitions) (a kmsg.Assignment) {
+	for _, t := range topics {
+		a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: t.UUID, Topic: t.Name, Partitions: t.Partitions})
+	}
+	return a
+}

@@ -1,0 +1,69 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// ConsumerGroupHeartbeat, key 68, versions 0-1.
+//
+// Joins a consumer group (KIP-848), stays in it or leaves it, and brings the member its
+// partitions. A field that is null is as in the last heartbeat. From version 1 the
+// client makes its member id and may subscribe by a pattern, which matches the topics
+// that it may describe. The rules are those of internal/state/group.
+
+func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+	switch {
+	case !c.allows(access.Consume, access.Group, req.Group):
+		resp.ErrorCode = errGroupAuthorizationFailed
+	case slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !c.allows(access.Describe, access.Topic, name) }):
+		resp.ErrorCode = errTopicAuthorizationFailed
+	case req.Version >= 1 && req.MemberID == "", req.InstanceID != nil && *req.InstanceID == "":
+		resp.ErrorCode, resp.ErrorMessage = errInvalidRequest, new("member id and instance id must not be empty")
+	}
+	if resp.ErrorCode != errNone {
+		c.reply(resp)
+		return
+	}
+	h := &group.Heartbeat{
+		Type: group.Consumer, Group: req.Group, Member: req.MemberID, Epoch: req.MemberEpoch,
+		Instance: orEmpty(req.InstanceID), Rack: orEmpty(req.RackID), ClientID: string(c.header.ClientID), ClientHost: c.client,
+		RebalanceTimeout: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex,
+		Assignor: orEmpty(req.ServerAssignor), Owned: ownedPartitions(req.Topics),
+	}
+	guard, who := c.server.opts.Access, c.principal // sees outlives the call
+	sees := func(name string) bool {
+		return guard.Authorize(who, access.Describe, access.Resource{Tenant: who.Tenant, Type: access.Topic, Name: name}) == nil
+	}
+	c.server.opts.Broker.GroupHeartbeatAs(h, sees, func(r group.HeartbeatReply) {
+		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(r.Err), messageOf(r.Err)
+		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.Member), r.Epoch, r.Interval
+		if r.Assigned {
+			resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+			for _, t := range r.Assignment {
+				resp.Assignment.Topics = append(resp.Assignment.Topics,
+					kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.UUID, Partitions: t.Partitions})
+			}
+		}
+		c.reply(resp)
+	})
+}
+
+// ownedPartitions keeps null and empty apart: the first says nothing.
+func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) group.Partitions {
+	if topics == nil {
+		return nil
+	}
+	owned := []group.Partition{}
+	for i := range topics {
+		for _, number := range topics[i].Partitions {
+			owned = append(owned, group.Partition{Topic: topics[i].TopicID, Number: number})
+		}
+	}
+	return group.NewPartitions(owned)
+}

@@ -1,0 +1,210 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Reconciliation (KIP-848) moves each member by itself from what it has to its target.
+// It first gives up what it is to lose, at its old epoch. Then it takes the epoch of the
+// target, and each new partition as soon as that has no owner. So a partition never has
+// two owners, and a member whose target is unchanged never stops reading.
+
+// progress is what only a member of a Consumer or Share group has.
+type progress struct {
+	step
+	interest interest
+	target   Partitions
+	// confirmed is the last epoch that the member has sent in a logged heartbeat.
+	confirmed int32
+	rack      string
+	away      bool // see AwayEpoch
+}
+
+// step is where a member stands on the way to its target.
+type step struct {
+	epoch    int32
+	assigned Partitions // what it may read
+	revoking Partitions // what it has been told to give up
+}
+
+func (s *step) equal(o *step) bool {
+	return s == o || s.epoch == o.epoch && slices.Equal(s.assigned, o.assigned) && slices.Equal(s.revoking, o.revoking)
+}
+
+// interest is all that the target assignment takes from a member.
+type interest struct {
+	topics            []string
+	pattern, assignor string
+}
+
+// after returns the interest as a heartbeat changes it.
+func (i interest) after(c *Heartbeat) interest {
+	if c.Topics != nil {
+		i.topics = c.Topics
+	}
+	if c.Pattern != nil {
+		i.pattern = *c.Pattern
+	}
+	i.assignor = cmp.Or(c.Assignor, i.assignor)
+	return i
+}
+
+func (i interest) equal(o interest) bool {
+	return i.pattern == o.pattern && i.assignor == o.assignor && slices.Equal(i.topics, o.topics)
+}
+
+// owner is the member of a Consumer group that has a partition assigned or is revoking it.
+type owner struct {
+	member *member
+	since  int32 // the member's epoch when it got the partition
+}
+
+// classic reports whether the member speaks the classic protocol.
+func (m *member) classic() bool { return len(m.protocols) > 0 }
+
+func (m *member) shownEpoch() int32 {
+	if m.away {
+		return AwayEpoch
+	}
+	return m.epoch
+}
+
+// subscribe takes a member's interest. If that or the member is new, the group needs
+// another target.
+func (g *group) subscribe(now record.LogTime, m *member, i interest) {
+	switch {
+	case m.epoch == JoinEpoch:
+		g.blame(now, MemberJoined, m)
+	case !m.interest.equal(i):
+		g.blame(now, SubscriptionChanged, m)
+	default:
+		return
+	}
+	m.interest = i
+	g.generation++
+	if g.phase == Empty {
+		g.enter(Stable, now)
+	}
+}
+
+// reconciled reports whether a member has reached its target. At the target's epoch it
+// has nothing that is not in the target, so counting is enough.
+func (g *group) reconciled(m *member) bool {
+	return m.epoch == g.target.epoch && len(m.assigned) == len(m.target)
+}
+
+// nextStep returns how far a member can go that reads the owned partitions; nil stands
+// for all that it was given. It changes nothing.
+func (g *group) nextStep(m *member, owned Partitions) *step {
+	reads := func(ps Partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.Has)) }
+	switch {
+	case g.reconciled(m), reads(m.revoking):
+		return &m.step
+	case g.kind == Share:
+		return &step{epoch: g.target.epoch, assigned: m.target}
+	}
+	if kept, lost := m.assigned.split(m.target.Has); reads(lost) {
+		return &step{epoch: m.epoch, assigned: kept, revoking: lost}
+	}
+	free, _ := m.target.split(func(p Partition) bool {
+		o := g.target.owners[p].member
+		return o == nil || o == m
+	})
+	return &step{epoch: g.target.epoch, assigned: free}
+}
+
+// reconcile takes a member's next step and reports whether its assignment has changed.
+// Group and member have been touched.
+func (g *group) reconcile(m *member, owned Partitions) bool {
+	before := m.assigned
+	if next := g.nextStep(m, owned); !next.equal(&m.step) {
+		g.take(m, next)
+	}
+	return !slices.Equal(before, m.assigned)
+}
+
+// take moves a member to another step, and the ownership of partitions with it.
+func (g *group) take(m *member, next *step) {
+	if g.kind == Consumer {
+		owners := g.target.owners
+		for _, p := range m.revoking {
+			delete(owners, p)
+		}
+		for _, p := range m.assigned {
+			if !next.assigned.Has(p) && !next.revoking.Has(p) {
+				delete(owners, p)
+			}
+		}
+		for _, p := range next.assigned {
+			if owners[p].member != m {
+				owners[p] = owner{m, next.epoch}
+			}
+		}
+	}
+	m.step, m.seen = *next, g.next()
+}
+
+// fence judges the member and the generation or member epoch that a commit names.
+func (g *group) fence(c *Commit) error {
+	if err := g.check(c.Member, c.Instance); err != nil {
+		return err
+	}
+	m := g.byID[c.Member]
+	switch {
+	case g.kind == Classic && c.Generation == g.generation:
+		return nil
+	case g.kind == Consumer && !m.away && (c.Generation == m.epoch || c.Generation < m.epoch && g.ownedSince(m, c)):
+		return nil
+	case m.classic():
+		return ErrIllegalGeneration
+	}
+	return ErrStaleEpoch
+}
+
+// ownedSince reports whether a member has had all partitions of a commit ever since the
+// commit's epoch. A heartbeat that overtakes such a commit does not fail it (KIP-1251),
+// which would abort a transaction for nothing.
+func (g *group) ownedSince(m *member, c *Commit) bool {
+	for i := range c.Topics {
+		t := g.target.topics.byID[c.Topics[i].Topic]
+		if t == nil {
+			return false
+		}
+		for _, p := range c.Topics[i].Partitions {
+			if o := g.target.owners[Partition{t.UUID, p.Partition}]; o.member != m || o.since > c.Generation {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// CheckEpoch judges the member and epoch that a request for the offsets of a Consumer
+// group names: nil, ErrUnknownMember or ErrStaleEpoch. Other groups do not look at them.
+func (s *State) CheckEpoch(group, member string, epoch int32) error {
+	switch g := s.groups[group]; {
+	case g == nil || g.kind != Consumer:
+		return nil
+	case g.byID[member] == nil:
+		return ErrUnknownMember
+	case !g.byID[member].mayBeAt(epoch, nil):
+		return ErrStaleEpoch
+	}
+	return nil
+}
+
+// Held returns all that a member of a Consumer group may be reading, never nil.
+func (s *State) Held(group, member string) Partitions {
+	held := Partitions{}
+	if g := s.groups[group]; g != nil && g.byID[member] != nil {
+		m := g.byID[member]
+		if len(m.revoking) == 0 && len(m.assigned) > 0 {
+			return m.assigned
+		}
+		held = append(append(held, m.assigned...), m.revoking...)
+	}
+	return NewPartitions(held)
+}

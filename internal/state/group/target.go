@@ -1,0 +1,236 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// target is the target assignment of a Consumer or Share group; each member has its own
+// part. It is out of date while its epoch is below the group's.
+type target struct {
+	// began is when the group got its type. It tells the group from an earlier one of
+	// its name.
+	began    record.LogTime
+	epoch    int32
+	assignor string
+	topics   *topicIndex
+	owners   map[Partition]owner // of a Consumer group
+}
+
+// Assign replaces the target assignment. It holds the result of the assignor and not
+// its input, so that a better assignor does not change what an old log means. It does
+// nothing unless the target is still the one that it was computed from.
+type Assign struct {
+	Group string
+	// Began and After name that target.
+	Began record.LogTime
+	After int32
+	// Epoch is the group's epoch when it was computed.
+	Epoch    int32
+	Assignor string
+	// Topics are all that members subscribe to, sorted by name; nil if they are as before.
+	Topics []Topic
+	// Targets are those that change.
+	Targets []MemberTarget
+}
+
+// MemberTarget is what one member is to have.
+type MemberTarget struct {
+	// Order names the member by its place in the group, which outlives the restart of a
+	// static member.
+	Order      uint64
+	Partitions Partitions
+}
+
+func (s *State) setTarget(now record.LogTime, c *Assign) {
+	g := s.groups[c.Group]
+	if g == nil || g.kind == Classic || g.target.began != c.Began || g.target.epoch != c.After || c.Epoch < c.After || c.Epoch > g.generation {
+		return
+	}
+	s.touch(g)
+	s.touchTarget(g)
+	g.target.epoch, g.target.assignor = c.Epoch, c.Assignor
+	if c.Epoch == c.After { // no member has asked for it
+		g.generation++
+		g.target.epoch++
+		g.cause = Cause{Reason: TopicsChanged, At: now}
+	}
+	if c.Topics != nil {
+		g.target.topics = newTopicIndex(c.Topics)
+	}
+	for _, t := range c.Targets {
+		if i, ok := slices.BinarySearchFunc(g.members, t.Order, func(m *member, order uint64) int { return cmp.Compare(m.order, order) }); ok {
+			s.touchMember(g, g.members[i])
+			g.members[i].target = t.Partitions
+		}
+	}
+	g.review = true
+	s.schedule(g)
+}
+
+// shrunk follows the removal of members from a Consumer or Share group.
+func (s *State) shrunk(now record.LogTime, g *group, fx *Effects) {
+	if s.downgrade(now, g, fx) {
+		return
+	}
+	g.generation++
+	if len(g.members) == 0 {
+		s.touchTarget(g)
+		g.target.epoch, g.target.topics = g.generation, newTopicIndex(nil)
+		g.enter(Empty, now)
+	}
+}
+
+// Target reports whether the server assigns partitions to members of a group and, if so,
+// whether members or subscriptions have changed since it last did.
+func (s *State) Target(group string) (assigned, outdated bool) {
+	g := s.groups[group]
+	if g == nil || g.kind == Classic || len(g.members) == 0 {
+		return false, false
+	}
+	return true, g.target.epoch < g.generation
+}
+
+// Catalog is what a Plan needs to know of the cluster's topics.
+type Catalog interface {
+	// Topic returns the topic of this name, without partitions if there is none.
+	Topic(name string) Topic
+	// Matching returns the names that match among those of the topics that the
+	// subscribers of a pattern may see; ok is false if it is not known which those are.
+	Matching(pattern string, matches func(name string) bool) (names []string, ok bool)
+}
+
+// Plan is the input of an assignment, copied from the state. It may be handed to another
+// goroutine.
+type Plan struct {
+	base    Assign
+	kind    Type
+	topics  []Topic
+	members []planned
+}
+
+// planned is a member of a Plan.
+type planned struct {
+	order    uint64
+	name     string // instance id, or else member id
+	interest interest
+	target   Partitions
+}
+
+// Plan returns the input for the next target of a group, nil if it needs none.
+func (s *State) Plan(group string) *Plan {
+	if assigned, _ := s.Target(group); !assigned {
+		return nil
+	}
+	g := s.groups[group]
+	p := &Plan{
+		base: Assign{Group: group, Began: g.target.began, After: g.target.epoch, Epoch: g.generation},
+		kind: g.kind, topics: g.target.topics.list, members: make([]planned, len(g.members)),
+	}
+	for i, m := range g.members {
+		p.members[i] = planned{order: m.order, name: cmp.Or(m.instance, m.id), interest: m.interest, target: m.target}
+	}
+	return p
+}
+
+// Patterns returns the set of the patterns that members subscribe to.
+func (p *Plan) Patterns() map[string]bool {
+	patterns := map[string]bool{}
+	for i := range p.members {
+		if pattern := p.members[i].interest.pattern; pattern != "" {
+			patterns[pattern] = true
+		}
+	}
+	return patterns
+}
+
+// Assign runs the assignor. It returns nil if the target is right as it is.
+func (p *Plan) Assign(catalog Catalog) *Assign {
+	c := p.base
+	c.Assignor = p.assignor()
+	wanted := p.subscribers(catalog)
+	for i, list := range assignors[c.Assignor](p.members, wanted) {
+		if m, target := &p.members[i], NewPartitions(list); !slices.Equal(target, m.target) {
+			c.Targets = append(c.Targets, MemberTarget{m.order, target})
+		}
+	}
+	topics := make([]Topic, len(wanted))
+	for i := range wanted {
+		topics[i] = wanted[i].Topic
+	}
+	if !slices.Equal(topics, p.topics) {
+		c.Topics = topics
+	}
+	if c.Epoch == c.After && c.Topics == nil && c.Targets == nil {
+		return nil
+	}
+	return &c
+}
+
+// assignor returns the one that most members prefer.
+func (p *Plan) assignor() string {
+	votes := map[string]int{}
+	for i := range p.members {
+		votes[p.members[i].interest.assignor]++
+	}
+	switch {
+	case p.kind == Share:
+		return simpleAssignor
+	case votes[rangeAssignor] > votes[uniformAssignor]:
+		return rangeAssignor
+	}
+	return uniformAssignor
+}
+
+// subscribers returns the subscribed topics that exist, sorted by name.
+func (p *Plan) subscribers(catalog Catalog) (wanted []subscribed) {
+	matched := map[string][]string{}
+	for pattern := range p.Patterns() {
+		matched[pattern] = p.matching(catalog, pattern)
+	}
+	byName := map[string][]int{}
+	for i := range p.members {
+		in := &p.members[i].interest
+		for _, name := range slices.Concat(in.topics, matched[in.pattern]) {
+			if list := byName[name]; len(list) == 0 || list[len(list)-1] != i {
+				byName[name] = append(list, i)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if t := catalog.Topic(name); t.Partitions > 0 {
+			wanted = append(wanted, subscribed{t, byName[name]})
+		}
+	}
+	return wanted
+}
+
+// matching resolves a pattern. A new leader does not know what its subscribers may see
+// until one of them has sent a heartbeat; till then they keep the topics that they have.
+func (p *Plan) matching(catalog Catalog, pattern string) []string {
+	matches, err := compilePattern(pattern)
+	if err != nil {
+		return nil // Check lets none such in
+	}
+	names, ok := catalog.Matching(pattern, matches)
+	if ok {
+		return names
+	}
+	held := map[[16]byte]bool{}
+	for i := range p.members {
+		if m := &p.members[i]; m.interest.pattern == pattern {
+			for _, part := range m.target {
+				held[part.Topic] = true
+			}
+		}
+	}
+	for _, t := range p.topics {
+		if held[t.UUID] && matches(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
