@@ -89,7 +89,7 @@ func Open(opts Options) (*Broker, error) {
 // openState makes the groups that read by a cursor and the items, and returns what makes
 // their parts of a shard.
 func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Component) {
-	b.cursorGroups, ofCursors = cursors.New(b.node)
+	b.cursorGroups, ofCursors = cursors.New(b.node, b.DeleteStream)
 	b.values, ofItems = items.New(b.node)
 	return ofCursors, ofItems
 }

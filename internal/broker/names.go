@@ -17,6 +17,7 @@ type (
 	Answer            = shard.Answer
 	Append            = shard.Append
 	Ends              = shard.Ends
+	Bundle            = shard.Bundle
 	Health            = shard.Health
 	Interest          = shard.Interest
 	Memory            = shard.Memory
@@ -26,14 +27,7 @@ type (
 	Terms             = shard.Terms
 	TimeOffset        = shard.TimeOffset
 	Topic             = shard.Topic
-	Trim              = shard.Trim
 	Waiter            = shard.Waiter
-)
-
-// What a Trim goes by.
-const (
-	TrimByCount = shard.TrimByCount
-	TrimByID    = shard.TrimByID
 )
 
 // The names of package dispatch.
@@ -94,6 +88,7 @@ type (
 	CursorDelivery = cursors.Delivery
 	CursorGroup    = cursors.Group
 	CursorPlace    = cursors.Place
+	CursorView     = cursors.View
 )
 
 // The names of package coordinator.

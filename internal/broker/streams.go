@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -49,3 +50,6 @@ func (b *Broker) distinct(tenant, name string) error {
 // DeleteStream deletes a topic that is no queue, and answers when its shards have dropped
 // it. ErrUnknownQueue if it has been deleted already.
 func (b *Broker) DeleteStream(t *Topic, done func(error)) { b.definitions.DeleteQueue(t, done) }
+
+// NewBundle returns an empty bundle of changes to one shard.
+func (b *Broker) NewBundle(id record.ShardID) *Bundle { return b.node.Shard(id).NewBundle() }

@@ -118,6 +118,18 @@ const (
 	SkipOnce
 	// ForgetOnce restores shards without the keys that were taken (broker).
 	ForgetOnce
+	// DeliverTaken delivers entries that another consumer of the group has taken
+	// meanwhile (state/cursor).
+	DeliverTaken
+	// ForgetPending leaves the pending entries of groups out of checkpoints (state/cursor).
+	ForgetPending
+	// ForgetMessages leaves the messages of idempotent producers out of checkpoints
+	// (state/cursor).
+	ForgetMessages
+	// TrimPending lets a trim of acknowledged entries remove pending ones (state/cursor).
+	TrimPending
+	// SkipBarrier reads a node's own state without asking the majority (broker).
+	SkipBarrier
 	end
 )
 
@@ -132,6 +144,7 @@ var names = [...]string{
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",
 	"forget-last", "two-voters", "early-vote", "forget-lane", "accept-gap",
 	"skip-once", "forget-once",
+	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 }
 
 // String returns the bug's name.

@@ -8,11 +8,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Cursors are the groups of a node's shards. All methods may be called from any goroutine.
 type Cursors struct {
 	node *shard.Node
+	// remove deletes a topic whose time to live has passed.
+	remove func(*shard.Topic, func(error))
 
 	mu     sync.RWMutex
 	groups map[key]*Group
@@ -23,9 +26,10 @@ type key struct {
 	name      string
 }
 
-// New returns the groups of a node, and what makes the component of each shard.
-func New(n *shard.Node) (*Cursors, func(*shard.Shard) shard.Component) {
-	x := &Cursors{node: n, groups: map[key]*Group{}}
+// New returns the groups of a node, and what makes the component of each shard. remove
+// deletes a topic, without blocking.
+func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Cursors, func(*shard.Shard) shard.Component) {
+	x := &Cursors{node: n, remove: remove, groups: map[key]*Group{}}
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: cursor.New()} }
 }
 
@@ -41,6 +45,8 @@ type component struct {
 	x     *Cursors
 	shard *shard.Shard
 	state *cursor.State
+	log   partitionLog   // see logOf
+	later record.LogTime // nothing expires before
 }
 
 // Kinds implements shard.Component.
@@ -55,44 +61,55 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
 	var result any
-	if p == nil {
+	switch _, trims := cmd.(*cursor.Shorten); {
+	case p == nil || p.State().Dropped():
 		err = cursor.ErrUnknown
-	} else {
-		result, err = c.state.Apply(e.Now, logOf(p), cmd)
+	case trims && !trimmable(p):
+		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
+	default:
+		result, err = c.state.Apply(e.Now, c.logOf(e.Now, p), cmd)
 	}
 	if local != nil {
 		local.Result, local.Err = result, err
 	}
 	if err == nil {
-		_, moved := cmd.(*cursor.Create)
-		c.show(p, in, moved)
+		c.announce(p, cmd)
 	}
 	return nil
 }
 
-// logOf returns what commands must know of a partition's log.
-func logOf(p *shard.Partition) cursor.Log {
-	s := p.State()
-	log := cursor.Log{Start: s.LogStart(), End: s.HighWatermark(), LastID: s.LastID()}
-	if h := s.Holes(); h != nil {
-		log.Has = func(o record.Offset) bool { return !h.Has(o) }
+// announce tells the handle of a group what a command has changed.
+func (c *component) announce(p *shard.Partition, cmd cursor.Command) {
+	switch x := cmd.(type) {
+	case *cursor.Destroy:
+		c.hide(key{x.Partition, x.Group})
+	case *cursor.Read:
+		c.show(p, x.Group)
+	case *cursor.Create:
+		h := c.show(p, x.Group)
+		h.desk.failed.Store(true)
+		h.drained.Store(int64(h.position.Load().Next))
+	case *cursor.Join:
+		if x.Leave {
+			c.show(p, x.Group).forget(x.Consumer)
+		}
+	case *cursor.Claim:
+		if h := c.show(p, x.Group); x.Idle > 0 {
+			h.line.rouseAll() // for those who wait to reclaim
+		}
+	case *cursor.Release:
+		c.show(p, x.Group).line.rouseAll()
 	}
-	return log
 }
 
-// show makes a group visible as it is. moved says that it was set to where it is.
-func (c *component) show(p *shard.Partition, in *cursor.In, moved bool) {
-	g := c.state.Group(in.Partition, in.Group)
-	k := key{in.Partition, in.Group}
-	if g == nil {
-		c.hide(k)
-		return
-	}
+// show brings the handle of a group up to date, and returns it.
+func (c *component) show(p *shard.Partition, name string) *Group {
+	g, k := c.state.Group(p.ID(), name), key{p.ID(), name}
 	c.x.mu.RLock()
 	h := c.x.groups[k]
 	c.x.mu.RUnlock()
 	if h == nil {
-		h = newGroup(c, p, in.Group)
+		h = newGroup(c, p, name)
 		c.x.mu.Lock()
 		c.x.groups[k] = h
 		c.x.mu.Unlock()
@@ -101,9 +118,7 @@ func (c *component) show(p *shard.Partition, in *cursor.In, moved bool) {
 	if was := h.position.Load(); was == nil || *was != at {
 		h.position.Store(&at)
 	}
-	if moved {
-		h.drained.Store(int64(at.Next))
-	}
+	return h
 }
 
 // hide ends what others see of a group that is gone.
@@ -125,11 +140,27 @@ func (c *component) Forget(id record.PartitionID) {
 	c.state.Drop(id)
 }
 
-// Tick implements shard.Component: nothing here ends by time.
-func (c *component) Tick(*replica.Entry) {}
+// Tick implements shard.Component. A deletion that fails is asked for again by a later tick.
+func (c *component) Tick(e *replica.Entry) {
+	if e.Hold {
+		c.later = e.Now + holdPause
+		return
+	}
+	for _, id := range c.state.Tick(e.Now) {
+		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() {
+			c.x.remove(t, func(error) {})
+		}
+	}
+}
+
+// holdPause is how long, in ms, expiry is put off by an entry that forbids it.
+const holdPause = 1000
 
 // NextDeadline implements shard.Component.
-func (c *component) NextDeadline() (record.LogTime, bool) { return 0, false }
+func (c *component) NextDeadline() (record.LogTime, bool) {
+	at, ok := c.state.NextDeadline()
+	return max(at, c.later), ok
+}
 
 // LeaderChanged implements shard.Component. What was under way has failed, and those who
 // wait are to learn who leads.
@@ -176,8 +207,7 @@ func (r restoring) Restored() error {
 		return err
 	}
 	for id, g := range r.State.All {
-		in := cursor.In{Partition: id, Group: g.Name()}
-		r.c.show(r.c.x.node.Handle(id, r.c.shard), &in, true)
+		r.c.show(r.c.x.node.Handle(id, r.c.shard), g.Name())
 	}
 	return nil
 }

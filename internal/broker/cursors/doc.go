@@ -1,11 +1,11 @@
-// Package cursors runs the groups that read logs by a cursor (package state/cursor).
+// Package cursors runs the state of package state/cursor in the shards of a node.
 //
-// Who asks for entries reads them first, from where the group will be once what is under
-// way is committed, and proposes that they are its. The desk of a group hands them out in
-// this way one after the other, so that many consumers share commits; if the group is
-// moved meanwhile, or a command is lost, those who come too late try again. What was read
-// is handed over when the command is committed.
+// Apply sees no records. So the node of a consumer reads the entries first, from where the
+// group will be once its deliveries under way are committed, and proposes them; apply
+// decides which of them the consumer gets. Many consumers share a commit this way. Where
+// consumers at other nodes take entries meanwhile, a node offers more than was asked for,
+// so that enough are left (deliver.go).
 //
-// Who waits for entries stands in a line: an append wakes the first, who passes the call
-// on when it has what it wants.
+// Consumers that wait for entries stand in a line: an append wakes the first, which wakes
+// the next if it leaves something (line.go).
 package cursors

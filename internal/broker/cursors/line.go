@@ -51,7 +51,9 @@ func (g *Group) Wait(rouse func()) *Place {
 	} else {
 		l.last.next, p.prev = p, l.last
 	}
-	l.last = p
+	if l.last = p; g.position.Load() == nil { // it ended before the consumer stood here
+		rouse()
+	}
 	return p
 }
 

@@ -30,6 +30,9 @@ func (x *Items) home(k item.Key, spread bool) record.ShardID {
 	return x.node.Home(place)
 }
 
+// ItemShard returns the shard of an item. spread must be what it is put with.
+func (x *Items) ItemShard(k item.Key, spread bool) record.ShardID { return x.home(k, spread) }
+
 // Item returns an item, nil if there is none or it has ended. spread must be what it was
 // put with.
 func (x *Items) Item(k item.Key, spread bool) *item.Item {

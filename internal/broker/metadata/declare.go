@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -319,6 +320,9 @@ var queueConfig = []topic.Config{{Name: "max.message.bytes", Value: "17825792"},
 func (m *machine) createQueue(d *declaration) {
 	cmd := &topic.CreateTopic{Tenant: d.tenant, Name: d.name, Partitions: 1, Notes: d.notes}
 	if d.queue.IsStream() {
+		cmd.Affinity = hashTag(d.name)
+	}
+	if d.queue.IsStream() {
 		if !d.queue.Durable || d.queue.AutoDelete {
 			m.answerDeclaration(d, false, nil, fmt.Errorf("%w: a stream is durable, and neither exclusive nor auto-delete", route.ErrInvalidArgument))
 			return
@@ -458,4 +462,15 @@ func (m *machine) restoreQueues() {
 	for _, ids := range m.owned {
 		slices.Sort(ids)
 	}
+}
+
+// hashTag returns what stands between the first braces of a name, "" if it has none. As in
+// Redis Cluster, streams with the same tag are kept together, so that one transaction can
+// change them atomically.
+func hashTag(name string) string {
+	_, rest, _ := strings.Cut(name, "{")
+	if tag, _, closed := strings.Cut(rest, "}"); closed {
+		return tag
+	}
+	return ""
 }

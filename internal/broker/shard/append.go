@@ -30,7 +30,7 @@ type Append struct {
 	// is the offset it got the first time.
 	Base record.Offset
 	// ID is the entry id of the first record, those after it count up Seq; the zero id on
-	// error, and for a duplicate.
+	// error, and for a duplicate unless Terms.Message has found it, which knows no Base.
 	ID record.EntryID
 	// LogAppendTime is the time in ms that was stamped on the batch, -1 if the
 	// topic keeps the producer's timestamps.

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -126,7 +127,7 @@ func (a *appending) one(h *record.Header, batch []byte) {
 			return
 		}
 	}
-	if a.repeats(local) {
+	if a.repeats(local) || a.duplicates(local) {
 		return
 	}
 	v, ok := a.take(h, len(batch), local)
@@ -173,8 +174,11 @@ func (a *appending) take(h *record.Header, n int, local *appendProposal) (v topi
 	if p.follower != nil {
 		a.tellFollower(h, n, v.Base)
 	}
-	if a.term.Trim.By != TrimNothing {
-		a.s.topics.Trim(a.e.Now, p.state, a.term.Trim.Floor(endsOf(p.state)), &a.s.fx)
+	if a.term.Message != (cursor.Message{}) {
+		a.s.streams().Remember(a.e.Now, p.id, a.term.Message, v.FirstID)
+	}
+	if a.term.Trim.By != cursor.TrimNothing {
+		a.s.streams().Trim(a.e.Now, p, a.term.Trim)
 	}
 	return v, true
 }

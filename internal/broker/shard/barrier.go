@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -18,7 +19,7 @@ func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Sh
 // write. It waits out elections. done runs on any goroutine, possibly before ReadBarrier
 // returns, and must not block. ErrBusy if no majority answers in time, ErrStopped.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
-	if !n.Replicated(id) {
+	if !n.Replicated(id) || fault.On(fault.SkipBarrier) {
 		done(nil)
 		return
 	}

@@ -34,6 +34,8 @@ const (
 	KindCursor Kind = 12 // cursor.Command
 	KindItem   Kind = 13 // item.Put
 
+	KindBundle Kind = 20 // several commands as one, see Bundle
+
 	KindRoute  Kind = 32 // route.Command, in the metadata group
 	KindAccess Kind = 33 // access.Command, in the metadata group
 

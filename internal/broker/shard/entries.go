@@ -37,10 +37,12 @@ func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offse
 // LastStable. The record is lent to fn until it returns. Errors are those of Read, and
 // fn's but for record.SkipRest, which ends the walk.
 func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
+	from = min(p.holes.Load().Skip(from, 0), limit) // a deleted stretch is not read
 	if err := p.Read(res, from, limit, maxBytes, true); err != nil {
 		return from, err
 	}
 	aborted := p.Aborted(nil, from, min(res.Next, limit))
+	var lent record.Record // one for all, since it escapes
 	err := res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {
 			return nil
@@ -50,7 +52,8 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 			if r.Offset < from {
 				return nil
 			}
-			ended = fn(run.IDOf(r.Offset), &r)
+			lent = r
+			ended = fn(run.IDOf(r.Offset), &lent)
 			return ended
 		})
 		return cmp.Or(err, ended)

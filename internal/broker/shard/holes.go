@@ -36,20 +36,10 @@ func (p *Partition) thin(dst *Result, since store.Mark, from record.Offset) erro
 	return nil
 }
 
-// DeleteEntries deletes records one by one, for all readers, and answers how many there
-// were. highest is the highest of their entry ids. ErrUnknownPartition.
-func (p *Partition) DeleteEntries(offsets []record.Offset, highest record.EntryID, done func(n int, err error)) {
-	c := topic.DeleteEntries{Partition: p.id, Highest: highest, Offsets: offsets}
-	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(n any, err error) {
-		deleted, _ := n.(int)
-		done(deleted, err)
-	})
-}
-
-// TrimTo removes the records below an offset, whoever leads.
-func (p *Partition) TrimTo(before record.Offset, done func(error)) {
-	c := topic.DeleteRecords{Partition: p.id, Before: before}
-	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+// DeleteEntries deletes single records of a partition for all readers, as a part of the
+// entry that is being applied; see topic.Partitions.DeleteEntries.
+func (s *Shard) DeleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID) {
+	s.topics.DeleteEntries(now, p.state, offsets, highest, &s.fx)
 }
 
 // SetID sets the last entry id of the log and its marks; see topic.SetID. ErrStale.

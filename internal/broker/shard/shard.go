@@ -99,6 +99,8 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 			err = s.applyAppend(e, payload, cmds.pos)
 		case KindTopic:
 			err = s.applyTopic(e, payload)
+		case KindBundle:
+			err = s.applyBundle(e, payload, cmds.pos)
 		case KindMark:
 			err = s.applyMark(e, payload, cmds.pos)
 		default:
@@ -122,16 +124,12 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	deleted := s.fx.Deleted
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
 	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // what was purged may come again
 		s.once.Forget(e.Now, c.Partition)
 	}
 	if local != nil {
 		local.Result, local.Err = s.topics.Revision(), err
-		if _, ok := cmd.(*topic.DeleteEntries); ok {
-			local.Result = s.fx.Deleted - deleted
-		}
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 )
 
@@ -23,8 +24,22 @@ type Terms struct {
 	ID     record.EntryID
 	AnySeq bool
 	// Trim says what goes from the beginning of the log once the batch is there.
-	Trim Trim
+	Trim cursor.Trim
+	// Message, if not zero, keeps the batch out if the partition remembers this message of
+	// an idempotent producer: it is answered with the entry id that it got then.
+	// cursor.ErrTooMany.
+	Message cursor.Message
 }
+
+// Streams is what the terms Trim and Message need of the component that has the commands of
+// KindCursor. It is called on the shard's loop; see cursor.State.
+type Streams interface {
+	Trim(now record.LogTime, p *Partition, t cursor.Trim)
+	Duplicate(p record.PartitionID, m cursor.Message) (record.EntryID, error)
+	Remember(now record.LogTime, p record.PartitionID, m cursor.Message, id record.EntryID)
+}
+
+func (s *Shard) streams() Streams { return s.owners[KindCursor].(Streams) }
 
 // ErrIDOrder refuses an entry id that is not above that of the last record.
 var ErrIDOrder = errors.New("the entry id is not above the last one")
@@ -34,10 +49,12 @@ var ErrNoMoreIDs = errors.New("the last possible entry id is taken")
 
 // The bits that say which terms a batch has. They are logged.
 const (
-	termOnce  = 1 << iota // 16 bytes
-	termID                // time, sequence, whether any will do
-	termTrim              // see Trim.appendTo
-	termFlags = 1<<iota - 1
+	termOnce = 1 << iota // 16 bytes
+	termID               // time, sequence, whether any will do
+	termTrim             // see cursor.Trim
+	_
+	termMessage // see cursor.Message
+	termFlags   = 1<<iota - 1
 )
 
 // Answer is what became of a batch that a partition has taken.
@@ -65,9 +82,13 @@ func (t *Terms) appendTo(dst []byte, bytes int64) []byte {
 		dst = codec.AppendUvarint(dst, t.ID.Seq)
 		dst = codec.AppendBool(dst, t.AnySeq)
 	}
-	if t.Trim.By != TrimNothing {
+	if t.Trim.By != cursor.TrimNothing {
 		dst[start] |= termTrim
-		dst = t.Trim.appendTo(dst)
+		dst = t.Trim.AppendTo(dst)
+	}
+	if t.Message != (cursor.Message{}) {
+		dst[start] |= termMessage
+		dst = t.Message.AppendTo(dst)
 	}
 	return dst
 }
@@ -89,7 +110,10 @@ func readTerms(r *codec.Reader) (t Terms, bytes int64) {
 		t.AnySeq = r.Bool()
 	}
 	if which&termTrim != 0 {
-		t.Trim = readTrim(r)
+		t.Trim = cursor.ReadTrim(r)
+	}
+	if which&termMessage != 0 {
+		t.Message = cursor.ReadMessage(r)
 	}
 	return t, bytes
 }
@@ -107,6 +131,25 @@ func (a *appending) repeats(local *appendProposal) bool {
 	if local != nil {
 		local.answer(Answer{Base: first.Base, Time: first.Time, Repeat: true}, record.NoTimestamp, a.part.state)
 	}
+	return true
+}
+
+// duplicates answers a batch that its term Message keeps out, and reports whether it does.
+func (a *appending) duplicates(local *appendProposal) bool {
+	if a.term.Message == (cursor.Message{}) {
+		return false
+	}
+	id, err := a.s.streams().Duplicate(a.part.id, a.term.Message)
+	switch {
+	case err == nil && id == record.EntryID{}:
+		return false
+	case local == nil:
+	case err != nil:
+		local.fail(err)
+	default:
+		local.answer(Answer{Base: -1, ID: id, Repeat: true}, record.NoTimestamp, a.part.state)
+	}
+	a.flush()
 	return true
 }
 

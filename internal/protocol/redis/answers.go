@@ -12,6 +12,9 @@ import (
 type answers struct {
 	resp.Writer
 
+	// answering is the command whose answer is being written, nil if none was run.
+	answering *command
+
 	gaps []gap
 	// under counts what is under way, and one more unless that is waited for: who makes
 	// it 0 says so.
@@ -25,6 +28,7 @@ type gap struct {
 	at int // in B
 	by filler
 	n  int // given to fill
+	of *command
 }
 
 // filler writes an answer that the broker has given. It is asked once nothing is under way.
@@ -38,7 +42,7 @@ func (a *answers) init() {
 }
 
 // leave leaves a gap.
-func (a *answers) leave(by filler, n int) { a.gaps = append(a.gaps, gap{len(a.B), by, n}) }
+func (a *answers) leave(by filler, n int) { a.gaps = append(a.gaps, gap{len(a.B), by, n, a.answering}) }
 
 // began says that something more is waited for, of which ended tells the end.
 func (a *answers) began() { a.under.Add(1) }
@@ -67,15 +71,15 @@ func (a *answers) complete() {
 	if len(a.gaps) == 0 {
 		return
 	}
-	whole := resp.Writer{B: a.spare[:0], Three: a.Three}
-	at := 0
+	parts, at, present := a.B, 0, a.answering
+	a.B = a.spare[:0]
 	for i := range a.gaps {
 		g := &a.gaps[i]
-		whole.B = append(whole.B, a.B[at:g.at]...)
-		g.by.fill(&whole, g.n)
+		a.B, a.answering = append(a.B, parts[at:g.at]...), g.of
+		g.by.fill(&a.Writer, g.n)
 		at, g.by = g.at, nil
 	}
-	a.spare, a.B = a.B, append(whole.B, a.B[at:]...)
+	a.B, a.spare, a.answering = append(a.B, parts[at:]...), parts, present
 	a.gaps = a.gaps[:0]
 }
 

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"errors"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -38,43 +39,52 @@ func (s *Server) newAdding() *adding {
 	return a
 }
 
-// add puts an entry into the batch for its stream, and leaves a gap for its id. One with
-// terms is a batch of its own.
-func (s *session) add(st *stream, fields [][]byte, terms broker.Terms) {
+// add puts an entry into the batch for its stream, and leaves a gap for its id. Entries with
+// the same trim share a batch, since trimming once after all of them comes to the same. One
+// that the shard may refuse by itself is a batch of its own.
+func (s *session) add(st *stream, fields [][]byte, terms *broker.Terms, alone bool) {
 	r := s.packer.pack(fields)
-	r.Timestamp = s.server.opts.Clock.Now().UnixMilli()
+	r.Timestamp = s.streak.began.UnixMilli()
 	a := s.openBatch(st)
-	if a.builder.Count() > 0 && (terms != broker.Terms{} || a.builder.Size()+recordSize(&r) > st.largest()) {
+	if a != nil && (alone || terms.Trim != a.Terms.Trim || a.builder.Size()+entrySize(&r, fields) > st.largest()) {
 		s.send(a)
-		a = s.openBatch(st)
+		a = nil
+	}
+	if a == nil {
+		a = s.beginBatch(st)
+		a.Terms = *terms
 	}
 	s.leave(a, a.builder.Count())
 	a.builder.Add(r)
-	a.Terms = terms
-	if terms != (broker.Terms{}) || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.compacted() {
+	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.compacted() {
 		s.send(a)
 	}
 }
 
-// recordSize returns about how many bytes a record takes in a batch, and no less.
-func recordSize(r *record.Record) int {
-	n := 64 + len(r.Key) + len(r.Value)
-	for name, value := range r.Headers.All() {
-		n += 10 + len(name) + len(value)
+// entrySize returns an upper bound of the bytes that the record of an entry takes in a batch.
+func entrySize(r *record.Record, fields [][]byte) int {
+	n := 96 + len(r.Value)
+	for _, f := range fields {
+		n += 5 + len(f)
 	}
 	return n
 }
 
-// openBatch returns the batch that is being filled for a stream.
+// openBatch returns the batch that is being filled for a stream, nil if there is none.
 func (s *session) openBatch(st *stream) *adding {
 	for _, a := range s.open {
 		if a.part == st.part {
 			return a
 		}
 	}
+	return nil
+}
+
+func (s *session) beginBatch(st *stream) *adding {
 	if len(s.open) == maxOpen {
 		s.sendAll()
 	}
+	s.bundle(st.part) // takes its place in the order of commits
 	a := s.server.newAdding()
 	a.answers, a.part = &s.answers, st.part
 	a.builder.Reset(record.Template(record.None))
@@ -96,6 +106,12 @@ func (s *session) send(a *adding) {
 		s.ended()
 		return
 	}
+	limit := &a.Terms.Trim.Limit // is for each entry
+	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
+	if b := s.bundle(a.part); b != nil {
+		b.Append(a.part, &a.Append)
+		return
+	}
 	a.Lent = true
 	a.part.AppendAnywhere(&a.Append)
 }
@@ -110,7 +126,7 @@ func (s *session) sendAll() {
 // settle waits until all that the pipeline has asked for so far is done, and completes the
 // answers: what comes next sees it.
 func (s *session) settle() {
-	s.sendAll()
+	s.commit()
 	s.wait(s.help)
 	s.complete()
 	for i, a := range s.flying {

@@ -12,6 +12,10 @@ type waiting struct {
 	parts []broker.Interest
 	// missing says that a key holds nothing yet.
 	missing bool
+	// woken says that the command has been tried before.
+	woken bool
+	// pause is how long to wait at most until the next try.
+	pause time.Duration
 	// groups are those whose next entries are waited for, places where the client stands
 	// in their lines.
 	groups []*broker.CursorGroup
@@ -55,17 +59,17 @@ const (
 // block runs a command until it has answered, which try reports: at once, whenever what it
 // waits for has changed, and a last time when its time is over. Then null is the answer,
 // as it is at once within a transaction. A negative time is none at all.
-func (s *session) block(patience time.Duration, try func(w *waiting) bool) {
-	clock := s.server.opts.Clock
+func (s *session) block(x *reads, try func(w *waiting) bool) {
+	clock, patience := s.server.opts.Clock, x.patience
 	var w waiting
 	if patience == 0 {
 		patience = forever
 	}
 	deadline := clock.Mono() + patience
 	defer w.leave()
-	for first := true; ; first = false {
+	for ; ; w.woken = true {
 		routes := s.server.opts.Broker.WatchRoutes() // before the look at what there is
-		w.parts, w.groups, w.missing = w.parts[:0], w.groups[:0], false
+		w.parts, w.groups, w.missing, w.pause = w.parts[:0], w.groups[:0], false, forever
 		if try(&w) {
 			return
 		}
@@ -77,20 +81,15 @@ func (s *session) block(patience time.Duration, try func(w *waiting) bool) {
 		if !w.missing {
 			routes = nil
 		}
-		if first {
-			s.settle()
+		if w.lineUp(s.rouse); !w.woken {
 			if !s.peer.flush() {
 				return
 			}
 			s.unblocked.Store(0)
-			s.about.blocked.Store(true)
-			s.server.blocked.Add(1)
-			defer func() {
-				s.about.blocked.Store(false)
-				s.server.blocked.Add(-1)
-			}()
+			s.about.block(x.keys)
+			defer s.about.block(nil)
 		}
-		if !s.restUntil(&w, routes, left) {
+		if !s.restUntil(&w, routes, min(left, w.pause)) {
 			return
 		}
 	}
@@ -103,7 +102,6 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 		s.waiter = s.server.opts.Broker.NewWaiter(s.rouse)
 	}
 	s.waiter.Wait(w.parts, 1, left)
-	w.lineUp(s.rouse)
 	alive := s.peer.rest(routes)
 	s.waiter.Cancel()
 	switch {
@@ -124,4 +122,12 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 func (s *session) rouse() {
 	s.roused.Store(true)
 	signal(s.wake)
+}
+
+// block shows others which keys the session waits for, nil for none.
+func (a *about) block(keys [][]byte) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.blockedOn = keys
+	a.blocked.Store(keys != nil)
 }

@@ -21,7 +21,8 @@ type command struct {
 	summary string
 	subs    []command // by their names; run is nil then
 
-	full string // name, with that of the command it is a part of: client|id
+	full  string // name, with that of the command it is a part of: client|id
+	stats *commandStats
 }
 
 // keys says which arguments of a command are keys: from first to last, negative ones
@@ -54,6 +55,8 @@ const (
 	immediate
 	// anybody may run it, before it is clear who that is.
 	anybody
+	// keyspace commands look at all keys.
+	keyspace
 )
 
 func (c *command) has(f flags) bool { return c.flags&f != 0 }
@@ -83,11 +86,14 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 var commands = [...][]command{streamCommands, stringCommands, genericCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{
-	{name: "xack", arity: -4, run: xack, keys: oneKey, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Says that a group is done with entries."},
+	{name: "xack", arity: -4, run: xack, keys: oneKey, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
+	{name: "xackdel", arity: -6, run: xackdel, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Acknowledges entries and deletes them."},
 	{name: "xadd", arity: -5, run: xadd, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Appends an entry to a stream, and creates it if need be."},
 	{name: "xautoclaim", arity: -6, run: xautoclaim, keys: oneKey, needs: access.Consume, flags: write | fast, group: "stream", since: "6.2.0", summary: "Gives a consumer what others of its group have had for too long."},
+	{name: "xcfgset", arity: -2, run: xcfgset, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "8.6.0", summary: "Sets how long a stream remembers the messages of idempotent producers, and how many."},
 	{name: "xclaim", arity: -6, run: xclaim, keys: oneKey, needs: access.Consume, flags: write | fast, group: "stream", since: "5.0.0", summary: "Gives a consumer entries that others of its group have."},
-	{name: "xdel", arity: -3, run: xdel, keys: oneKey, needs: access.Delete, flags: write | fast, group: "stream", since: "5.0.0", summary: "Deletes entries by their ids."},
+	{name: "xdel", arity: -3, run: xdel, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Deletes entries by their ids."},
+	{name: "xdelex", arity: -5, run: xdelex, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Deletes entries, with or without regard to the groups that need them."},
 	{name: "xgroup", arity: -2, group: "stream", since: "5.0.0", summary: "Makes and changes groups.", subs: []command{
 		{name: "create", arity: -5, run: xgroupCreate, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Makes a group, and the stream if that is asked for."},
 		{name: "createconsumer", arity: 5, run: xgroupCreateConsumer, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "6.2.0", summary: "Makes a consumer known to a group."},
@@ -95,33 +101,35 @@ var streamCommands = []command{
 		{name: "destroy", arity: 4, run: xgroupDestroy, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Ends a group."},
 		{name: "setid", arity: -5, run: xgroupSetID, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Sets where a group reads on."},
 	}},
-	{name: "xinfo", arity: -2, group: "stream", since: "5.0.0", summary: "Tells how a stream is.", subs: []command{
-		{name: "consumers", arity: 4, run: xinfoConsumers, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells how the consumers of a group are."},
-		{name: "groups", arity: 3, run: xinfoGroups, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells how the groups of a stream are."},
-		{name: "stream", arity: -3, run: xinfoStream, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells how a stream is."},
+	{name: "xidmprecord", arity: 5, run: xidmprecord, keys: oneKey, needs: access.Produce, flags: write | fast, group: "stream", since: "8.8.0", summary: "Notes which message of an idempotent producer an entry is."},
+	{name: "xinfo", arity: -2, group: "stream", since: "5.0.0", summary: "Describes a stream.", subs: []command{
+		{name: "consumers", arity: 4, run: xinfoConsumers, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes the consumers of a group."},
+		{name: "groups", arity: 3, run: xinfoGroups, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes the groups of a stream."},
+		{name: "stream", arity: -3, run: xinfoStream, keys: subKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes a stream."},
 	}},
 	{name: "xlen", arity: 2, run: xlen, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "stream", since: "5.0.0", summary: "Counts the entries of a stream."},
+	{name: "xnack", arity: -7, run: xnack, keys: oneKey, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "8.8.0", summary: "Gives entries back to their group, to be claimed at once."},
 	{name: "xpending", arity: -3, run: xpending, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells what a group's consumers have not acknowledged."},
 	{name: "xrange", arity: -4, run: xrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another."},
-	{name: "xread", arity: -4, run: xread, keys: keys{of: keysOfRead}, needs: access.Consume, flags: readonly | blocking | movable, group: "stream", since: "5.0.0", summary: "Reads the entries of streams behind given ids, and waits for them if there are none."},
+	{name: "xread", arity: -4, run: xread, keys: keys{of: keysOfRead}, needs: access.Consume, flags: readonly | blocking | movable, group: "stream", since: "5.0.0", summary: "Reads the entries of streams after given ids, and waits for them if there are none."},
 	{name: "xreadgroup", arity: -7, run: xreadgroup, keys: keys{of: keysOfRead}, needs: access.Consume, flags: write | blocking | movable, group: "stream", since: "5.0.0", summary: "Delivers entries to a consumer of a group, and waits for them if there are none."},
 	{name: "xrevrange", arity: -4, run: xrevrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another, the latest first."},
 	{name: "xsetid", arity: -3, run: xsetid, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "5.0.0", summary: "Sets the id that a stream goes on from."},
-	{name: "xtrim", arity: -4, run: xtrim, keys: oneKey, needs: access.Delete, flags: write, group: "stream", since: "5.0.0", summary: "Removes entries from the beginning of a stream."},
+	{name: "xtrim", arity: -4, run: xtrim, keys: oneKey, needs: access.Delete, flags: write | prompt, group: "stream", since: "5.0.0", summary: "Removes entries from the beginning of a stream."},
 }
 
 var genericCommands = []command{
-	{name: "dbsize", arity: 1, run: dbsize, flags: readonly | fast, group: "server", since: "1.0.0", summary: "Counts the keys."},
+	{name: "dbsize", arity: 1, run: dbsize, flags: readonly | fast | keyspace, group: "server", since: "1.0.0", summary: "Counts the keys."},
 	{name: "del", arity: -2, run: del, keys: allKeys, needs: access.Delete, flags: write, group: "generic", since: "1.0.0", summary: "Deletes keys."},
 	{name: "exists", arity: -2, run: exists, keys: allKeys, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Counts how many of the keys there are."},
-	{name: "flushall", arity: -1, run: flush, cluster: access.Admin, flags: write, group: "server", since: "1.0.0", summary: "Deletes every key, if `redis.flush` allows it."},
-	{name: "flushdb", arity: -1, run: flush, cluster: access.Admin, flags: write, group: "server", since: "1.0.0", summary: "Is FLUSHALL: there is one database."},
-	{name: "keys", arity: 2, run: keysCommand, flags: readonly, group: "generic", since: "1.0.0", summary: "Returns the keys that match a pattern."},
+	{name: "flushall", arity: -1, run: flush, cluster: access.Admin, flags: write | keyspace, group: "server", since: "1.0.0", summary: "Deletes every key, if `redis.flush` allows it."},
+	{name: "flushdb", arity: -1, run: flush, cluster: access.Admin, flags: write | keyspace, group: "server", since: "1.0.0", summary: "Is FLUSHALL: there is one database."},
+	{name: "keys", arity: 2, run: keysCommand, flags: readonly | keyspace, group: "generic", since: "1.0.0", summary: "Returns the keys that match a pattern."},
 	{name: "object", arity: -2, group: "generic", since: "2.2.3", summary: "Tells how a key is kept.", subs: []command{
 		{name: "encoding", arity: 3, run: objectEncoding, keys: subKey, needs: access.Describe, flags: readonly, group: "generic", since: "2.2.3", summary: "Returns how a key is kept: a stream as a stream."},
 	}},
-	{name: "randomkey", arity: 1, run: randomkey, flags: readonly, group: "generic", since: "1.0.0", summary: "Returns some key."},
-	{name: "scan", arity: -2, run: scan, flags: readonly, group: "generic", since: "2.8.0", summary: "Returns the keys little by little."},
+	{name: "randomkey", arity: 1, run: randomkey, flags: readonly | keyspace, group: "generic", since: "1.0.0", summary: "Returns some key."},
+	{name: "scan", arity: -2, run: scan, flags: readonly | keyspace, group: "generic", since: "2.8.0", summary: "Returns the keys little by little."},
 	{name: "type", arity: 2, run: typeCommand, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Returns what a key holds."},
 	{name: "unlink", arity: -2, run: del, keys: allKeys, needs: access.Delete, flags: write | fast, group: "generic", since: "4.0.0", summary: "Deletes keys, as DEL does."},
 }
@@ -129,10 +137,12 @@ var genericCommands = []command{
 var stringCommands = []command{
 	{name: "eval", arity: -3, run: eval, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Runs a script that is known: those of redis-py's Lock."},
 	{name: "evalsha", arity: -3, run: evalsha, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Is EVAL by a script's hash."},
-	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast, group: "generic", since: "1.0.0", summary: "Has a value end after so many seconds."},
+	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "1.0.0", summary: "Has a key deleted after so many seconds."},
+	{name: "expireat", arity: -3, run: expireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "1.2.0", summary: "Has a key deleted at a Unix time in seconds."},
 	{name: "get", arity: 2, run: get, keys: oneKey, needs: access.Consume, flags: readonly | fast, group: "string", since: "1.0.0", summary: "Returns a value."},
-	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast, group: "generic", since: "2.2.0", summary: "Keeps a value that was to end."},
-	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
+	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.2.0", summary: "Removes a key's time to live."},
+	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
+	{name: "pexpireat", arity: -3, run: pexpireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.6.0", summary: "Is EXPIREAT in milliseconds."},
 	{name: "pttl", arity: 2, run: pttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "2.6.0", summary: "Is TTL in milliseconds."},
 	{name: "script", arity: -2, group: "scripting", since: "2.6.0", summary: "Asks about scripts.", subs: []command{
 		{name: "exists", arity: -3, run: scriptExists, flags: prompt, group: "scripting", since: "2.6.0", summary: "Tells which scripts are known."},
@@ -140,26 +150,26 @@ var stringCommands = []command{
 		{name: "load", arity: 3, run: scriptLoad, flags: prompt, group: "scripting", since: "2.6.0", summary: "Returns the hash of a script that is known."},
 	}},
 	{name: "set", arity: -3, run: set, keys: oneKey, needs: access.Produce, flags: write, group: "string", since: "1.0.0", summary: "Sets a value, perhaps for some time, perhaps only if there is none."},
-	{name: "ttl", arity: 2, run: ttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Returns after how many seconds a value ends."},
+	{name: "ttl", arity: 2, run: ttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Returns a key's time to live in seconds."},
 }
 
 var transactionCommands = []command{
 	{name: "discard", arity: 1, run: discard, flags: immediate | prompt | fast, group: "transactions", since: "2.0.0", summary: "Forgets the commands of a transaction."},
-	{name: "exec", arity: 1, run: execCommand, flags: immediate, group: "transactions", since: "1.2.0", summary: "Runs the commands of a transaction."},
+	{name: "exec", arity: 1, run: execCommand, flags: immediate | prompt, group: "transactions", since: "1.2.0", summary: "Runs the commands of a transaction."},
 	{name: "multi", arity: 1, run: multi, flags: immediate | prompt | fast, group: "transactions", since: "1.2.0", summary: "Begins a transaction: commands are kept until EXEC."},
 	{name: "unwatch", arity: 1, run: unwatch, flags: prompt | fast, group: "transactions", since: "2.2.0", summary: "Forgets which keys are watched."},
 	{name: "watch", arity: -2, run: watch, keys: allKeys, needs: access.Describe, flags: immediate | fast, group: "transactions", since: "2.2.0", summary: "Has the next transaction fail if one of the keys changes before."},
 }
 
 var connectionCommands = []command{
-	{name: "auth", arity: -2, run: auth, flags: anybody | prompt | fast, group: "connection", since: "1.0.0", summary: "Says who the client is."},
+	{name: "auth", arity: -2, run: auth, flags: anybody | prompt | fast, group: "connection", since: "1.0.0", summary: "Logs in."},
 	{name: "client", arity: -2, group: "connection", since: "2.4.0", summary: "Asks about connections.", subs: clientCommands},
 	{name: "echo", arity: 2, run: echo, flags: prompt | fast, group: "connection", since: "1.0.0", summary: "Returns what it is given."},
 	{name: "hello", arity: -1, run: hello, flags: anybody | fast, group: "connection", since: "6.0.0", summary: "Chooses the version of the protocol, and says who the client is."},
 	{name: "ping", arity: -1, run: ping, flags: prompt | fast, group: "connection", since: "1.0.0", summary: "Returns PONG, or what it is given."},
 	{name: "quit", arity: -1, run: quit, flags: anybody | immediate | fast, group: "connection", since: "1.0.0", summary: "Ends the connection."},
-	{name: "readonly", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is for clusters of Redis, which this is none of."},
-	{name: "readwrite", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is for clusters of Redis, which this is none of."},
+	{name: "readonly", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is refused, as by a Redis without cluster mode."},
+	{name: "readwrite", arity: 1, run: clusterOff, flags: fast, group: "cluster", since: "3.0.0", summary: "Is refused, as by a Redis without cluster mode."},
 	{name: "reset", arity: 1, run: reset, flags: anybody | immediate | fast, group: "connection", since: "6.2.0", summary: "Makes the connection as it was at first."},
 	{name: "select", arity: 2, run: selectCommand, flags: fast, group: "connection", since: "1.0.0", summary: "Chooses a database, of which there is one: 0."},
 }
@@ -179,7 +189,7 @@ var clientCommands = []command{
 }
 
 var serverCommands = []command{
-	{name: "cluster", arity: -2, group: "cluster", since: "3.0.0", summary: "Is for clusters of Redis, which this is none of.", subs: []command{
+	{name: "cluster", arity: -2, group: "cluster", since: "3.0.0", summary: "Is refused, as by a Redis without cluster mode.", subs: []command{
 		{name: "info", arity: 2, run: clusterOff, group: "cluster", since: "3.0.0", summary: "Is refused."},
 		{name: "nodes", arity: 2, run: clusterOff, group: "cluster", since: "3.0.0", summary: "Is refused."},
 		{name: "shards", arity: 2, run: clusterOff, group: "cluster", since: "7.0.0", summary: "Is refused."},
@@ -194,8 +204,11 @@ var serverCommands = []command{
 	}},
 	{name: "config", arity: -2, group: "server", since: "2.0.0", summary: "Returns the settings that clients ask for.", subs: []command{
 		{name: "get", arity: -3, run: configGet, cluster: access.Describe, flags: admin, group: "server", since: "2.0.0", summary: "Returns the settings that match patterns."},
-		{name: "resetstat", arity: 2, run: configResetStat, cluster: access.Admin, flags: admin, group: "server", since: "2.0.0", summary: "Does nothing: counts are never reset."},
-		{name: "set", arity: -4, run: configSet, cluster: access.Admin, flags: admin, group: "server", since: "2.0.0", summary: "Is refused: the server's own settings are set elsewhere."},
+		{name: "resetstat", arity: 2, run: configResetStat, cluster: access.Admin, flags: admin, group: "server", since: "2.0.0", summary: "Resets the counters of INFO."},
+		{name: "set", arity: -4, run: configSet, cluster: access.Admin, flags: admin, group: "server", since: "2.0.0", summary: "Changes settings of streams, on this node and until it stops."},
+	}},
+	{name: "function", arity: -2, group: "scripting", since: "7.0.0", summary: "Asks about functions.", subs: []command{
+		{name: "flush", arity: -2, run: scriptFlush, flags: prompt, group: "scripting", since: "7.0.0", summary: "Does nothing: there are no functions."},
 	}},
 	{name: "info", arity: -1, run: info, group: "server", since: "1.0.0", summary: "Describes the server."},
 	{name: "lastsave", arity: 1, run: lastsave, flags: fast, group: "server", since: "1.0.0", summary: "Returns the time: all that was acknowledged is saved."},
@@ -206,5 +219,6 @@ var serverCommands = []command{
 		{name: "list", arity: 2, run: moduleList, flags: prompt, group: "server", since: "4.0.0", summary: "Returns none."},
 	}},
 	{name: "time", arity: 1, run: timeCommand, flags: prompt | fast, group: "server", since: "2.6.0", summary: "Returns the server's time."},
-	{name: "wait", arity: 3, run: wait, group: "generic", since: "3.0.0", summary: "Returns 0: what was answered is on the disks that it has to be on."},
+	{name: "wait", arity: 3, run: wait, group: "generic", since: "3.0.0", summary: "Returns at once how many other nodes have every acknowledged write."},
+	{name: "waitaof", arity: 4, run: waitAOF, group: "generic", since: "7.2.0", summary: "Is WAIT for disks: acknowledged writes are synced."},
 }

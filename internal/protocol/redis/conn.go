@@ -118,7 +118,7 @@ func (c *conn) pipeline() error {
 	s := c.session
 	for !s.over {
 		c.parser.Limits = resp.Limits{Args: maxArgs, Bulk: maxBulk}
-		if s.principal.Name == "" && !s.known() {
+		if !s.known() {
 			c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
 		}
 		args, n, err := c.parser.Next(c.in[c.start:c.end])
@@ -132,7 +132,6 @@ func (c *conn) pipeline() error {
 		}
 		c.start += n
 		if len(args) > 0 {
-			s.server.commands.Add(1)
 			s.exec(args)
 		}
 		if len(s.B) > gathered {
@@ -151,6 +150,7 @@ func (c *conn) pipeline() error {
 // write completes the answers and writes them.
 func (c *conn) write() error {
 	s := c.session
+	s.track(nil)
 	s.settle()
 	if len(s.B) == 0 {
 		return nil

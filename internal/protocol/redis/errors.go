@@ -27,7 +27,7 @@ var errorCodes = []struct {
 }{
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
-	{broker.ErrBusy, "TRYAGAIN the server has too much under way"},
+	{broker.ErrBusy, "TRYAGAIN the server is busy, or cannot reach a majority of its cluster"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},
 	{broker.ErrMemoryLow, "OOM command not allowed when used memory > 'maxmemory'."},
@@ -35,10 +35,10 @@ var errorCodes = []struct {
 	{broker.ErrIDOrder, "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
 	{broker.ErrNoMoreIDs, "ERR The stream has exhausted the last possible ID, unable to add more items"},
 	{item.ErrTooMany, "OOM there are as many values as there may be"},
-	{cursor.ErrTooMany, "ERR the group has too many consumers, or too much that is not acknowledged"},
 	{broker.ErrTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrListTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrUnknownPartition, "ERR the stream was deleted meanwhile"},
+	{cursor.ErrUnknown, "NOGROUP the stream or the group was deleted meanwhile"},
 	{broker.ErrUnknownQueue, errNoKey},
 	{broker.ErrUnknownTopic, errNoKey},
 }

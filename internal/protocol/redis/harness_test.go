@@ -184,8 +184,8 @@ func (c *client) expect(want string, args ...string) {
 	}
 }
 
-// hidden are the values that are times, by the names before them.
-var hidden = []string{"idle", "inactive", "seen-time", "active-time"}
+// hidden are the values that are times, or describe Redis' memory, by the names before them.
+var hidden = []string{"idle", "inactive", "seen-time", "active-time", "radix-tree-keys", "radix-tree-nodes"}
 
 // plain makes lines the same whenever they were made: ids that the server has chosen, and
 // times.
@@ -196,10 +196,13 @@ func plain(command, lines []string) []string {
 			out[i] = "<id>"
 			out[i-1] = "$"
 		}
-		if i > 0 && slices.Contains(hidden, out[i-1]) && strings.HasPrefix(l, ":") && l != ":-1" {
+		if i > 0 && slices.Contains(hidden, out[i-1]) && strings.HasPrefix(l, ":") && l != ":-1" || len(l) == 14 && l[0] == ':' {
 			out[i] = ":<time>"
 		}
-		if strings.EqualFold(command[0], "xpending") && l == "*4" && i+5 < len(out) && out[i+1][0] == '$' && len(command) > 3 {
+		if slices.Contains(command, "CLAIM") && strings.HasPrefix(l, ":") && i+1 < len(out) && strings.HasPrefix(out[i+1], ":") {
+			out[i] = ":<time>"
+		}
+		if strings.EqualFold(command[0], "xpending") && l == "*4" && i+5 < len(out) && out[i+1][0] == '$' && len(command) > 3 && out[i+5] != ":-1" {
 			out[i+5] = ":<time>"
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 const (
 	// announced is the version of Redis that clients are told, and choose what they use by.
-	announced = "7.4.0"
+	announced = "8.8.0"
 	// defaultUser is who gives a password and no name.
 	defaultUser = "default"
 )

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
 // id is that of an entry: milliseconds, sequence.
@@ -102,4 +103,25 @@ func parseBound(b []byte, last bool) (i id, ok, empty bool) {
 	}
 	next := i.Next()
 	return next, true, next == i
+}
+
+// strictID reads an id that can be no end of a range.
+func strictID(b []byte) (id, bool) {
+	i, ok := parseID(b, 0)
+	return i, ok && string(b) != "-" && string(b) != "+"
+}
+
+// parseIDs reads ids, each of which must be one.
+func parseIDs(args [][]byte) (ids []id, refused string) {
+	if len(args) > cursor.MaxIDs {
+		return nil, "ERR too many IDs"
+	}
+	ids = make([]id, len(args))
+	for i, a := range args {
+		var ok bool
+		if ids[i], ok = strictID(a); !ok {
+			return nil, errID
+		}
+	}
+	return ids, ""
 }

@@ -1,14 +1,13 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"slices"
 	"strings"
-
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
 // sections are the parts of INFO, in order.
@@ -17,10 +16,7 @@ var sections = []struct {
 	text func(s *session) string
 }{
 	{"Server", infoServer},
-	{"Clients", func(s *session) string {
-		return fmt.Sprintf("connected_clients:%d\r\ncluster_connections:0\r\nmaxclients:%d\r\nblocked_clients:%d\r\ntracking_clients:0\r\ntotal_blocking_keys:%[3]d\r\ntotal_blocking_keys_on_nokey:0\r\n",
-			len(s.server.gate.Open()), listen.Clients().Limit(), s.server.blocked.Load())
-	}},
+	{"Clients", infoClients},
 	{"Memory", func(*session) string {
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
@@ -29,12 +25,12 @@ var sections = []struct {
 	{"Persistence", func(s *session) string {
 		return fmt.Sprintf("loading:0\r\nasync_loading:0\r\nrdb_changes_since_last_save:0\r\nrdb_bgsave_in_progress:0\r\nrdb_last_save_time:%d\r\nrdb_last_bgsave_status:ok\r\naof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:ok\r\n", s.server.opts.Clock.Now().Unix())
 	}},
-	{"Stats", func(s *session) string {
-		return fmt.Sprintf("total_connections_received:%d\r\ntotal_commands_processed:%d\r\nrejected_connections:0\r\nexpired_keys:0\r\nevicted_keys:0\r\n", s.server.accepted.Load(), s.server.commands.Load())
-	}},
+	{"Stats", infoStats},
 	{"Replication", func(*session) string {
 		return "role:master\r\nconnected_slaves:0\r\nmaster_failover_state:no-failover\r\n"
 	}},
+	{"Commandstats", infoCommands},
+	{"Errorstats", infoErrors},
 	{"Cluster", func(*session) string { return "cluster_enabled:0\r\n" }},
 	{"Keyspace", func(s *session) string {
 		n := len(s.keys(0))
@@ -72,47 +68,6 @@ func info(s *session, args [][]byte) {
 	s.Text(text.String())
 }
 
-// settings are what CONFIG GET answers, by name: what clients and tools ask for, and what
-// is so.
-var settings = [...][2]string{
-	{"appendfsync", "always"},
-	{"appendonly", "yes"},
-	{"databases", "1"},
-	{"maxmemory", "0"},
-	{"maxmemory-policy", "noeviction"},
-	{"proto-max-bulk-len", "16777216"},
-	{"save", ""},
-	{"stream-node-max-bytes", "4096"},
-	{"stream-node-max-entries", "100"},
-	{"timeout", "0"},
-}
-
-func configGet(s *session, args [][]byte) {
-	var found [][2]string
-	for _, x := range settings {
-		if slices.ContainsFunc(args[2:], func(p []byte) bool { return matches([]byte(fold(p)), []byte(x[0])) }) {
-			found = append(found, x)
-		}
-	}
-	s.Map(len(found))
-	for _, x := range found {
-		s.String(x[0])
-		s.String(x[1])
-	}
-}
-
-func configSet(s *session, args [][]byte) {
-	for _, x := range settings {
-		if is(args[2], x[0]) {
-			s.Error("ERR CONFIG SET failed (possibly related to argument '" + x[0] + "') - can't set immutable config")
-			return
-		}
-	}
-	s.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + cut(args[2]) + "'")
-}
-
-func configResetStat(s *session, _ [][]byte) { s.ok() }
-
 func lastsave(s *session, _ [][]byte) { s.Int(s.server.opts.Clock.Now().Unix()) }
 
 func timeCommand(s *session, _ [][]byte) {
@@ -124,16 +79,25 @@ func timeCommand(s *session, _ [][]byte) {
 
 func moduleList(s *session, _ [][]byte) { s.Array(0) }
 
-// wait returns how many replicas have what was written, besides those that had to have it
-// before it was answered: none.
+// replicas returns how many other nodes have synced all that was acknowledged: with one more
+// they are a majority.
+func (s *session) replicas() int64 { return int64(len(s.server.opts.Broker.Quorum().Voters) / 2) }
+
+// wait answers at once: writes have waited for their replicas already.
 func wait(s *session, args [][]byte) {
-	if _, ok := resp.Int(args[1]); !ok {
-		s.Error(errInteger)
-		return
+	_, badCount := parseBetween(args[1], math.MinInt64, math.MaxInt64, "")
+	if _, badTime := parseTimeout(args[2]); !s.refused(cmp.Or(badCount, badTime)) {
+		s.Int(s.replicas())
 	}
-	if _, refused := parseTimeout(args[2]); refused != "" {
-		s.Error(refused)
-		return
+}
+
+// waitAOF is wait for disks.
+func waitAOF(s *session, args [][]byte) {
+	_, badLocal := parseBetween(args[1], 0, 1, "ERR value is out of range, value must between 0 and 1")
+	_, badCount := parseBetween(args[2], 0, math.MaxInt64, "ERR value is out of range, must be positive")
+	if _, badTime := parseTimeout(args[3]); !s.refused(cmp.Or(badLocal, badCount, badTime)) {
+		s.Array(2)
+		s.Int(1)
+		s.Int(s.replicas())
 	}
-	s.Int(0)
 }

@@ -29,11 +29,7 @@ func del(s *session, args [][]byte) {
 				n++
 			}
 			continue
-		case is == isQueue:
-			s.wrongType(st)
-			return
-		case !st.alone:
-			s.Error("ERR '" + cut(key) + "' is one partition of a topic, which is deleted as a whole or not at all")
+		case !s.deletable(key, st, is):
 			return
 		}
 		err := s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(st.topic, done) })
@@ -46,6 +42,20 @@ func del(s *session, args [][]byte) {
 		n++
 	}
 	s.Int(n)
+}
+
+// deletable reports whether a key that is no value holds a whole stream; if not, that was
+// answered.
+func (s *session) deletable(key []byte, st *stream, is kind) bool {
+	switch {
+	case is == isQueue:
+		s.wrongType(st)
+	case !st.alone:
+		s.Error("ERR '" + cut(key) + "' is one partition of a topic, which is deleted as a whole or not at all")
+	default:
+		return true
+	}
+	return false
 }
 
 // flush deletes every key.
@@ -241,6 +251,10 @@ func scan(s *session, args [][]byte) {
 
 // memoryUsage returns what a stream takes on the disk: it is not in memory.
 func memoryUsage(s *session, args [][]byte) {
+	if i := s.value(args[2]); i != nil {
+		s.Int(int64(len(args[2]) + len(i.Value)))
+		return
+	}
 	switch st, ok := s.read(args[2]); {
 	case !ok:
 	case st == nil:

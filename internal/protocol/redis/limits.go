@@ -26,6 +26,8 @@ const (
 	gathered = 64 << 10
 	// maxReply bounds one answer, in bytes.
 	maxReply = 256 << 20
+	// maxListed bounds the pending entries that one answer lists.
+	maxListed = 1 << 20
 
 	// A batch of entries is handed over when it has so many, or so many bytes.
 	maxBatchCount = 1 << 10
@@ -35,8 +37,8 @@ const (
 	// maxKeptBatch is the largest batch whose memory is kept.
 	maxKeptBatch = 1 << 20
 
-	// What is read of a log at a time, in bytes: twice as much each time.
-	firstRead = 16 << 10
+	// What is read of a log at a time, in bytes.
+	leastRead = 256
 	mostRead  = 1 << 20
 
 	// knownStreams is how many streams a connection remembers by their keys.
@@ -45,6 +47,18 @@ const (
 	// many bytes in all.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
+
+	// defaultTrimStep is how many entries a trim with ~ removes at a time, and trimSteps how
+	// many such steps it takes without a LIMIT (Redis: the same).
+	defaultTrimStep = 100
+	trimSteps       = 100
+
+	// watchLease is how long a node that dies within a transaction with WATCH holds up
+	// others, and watchRetry how often they try.
+	watchLease = 10 * time.Second
+	watchRetry = 2 * time.Millisecond
+	// leastPause is the least time between two tries of a blocked read that nothing has woken.
+	leastPause = 20 * time.Millisecond
 
 	// writeTimeout is how long a client may take to read some of its answer.
 	writeTimeout = 60 * time.Second

@@ -2,9 +2,12 @@ package redis
 
 import (
 	"bytes"
+	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 // transaction is the commands between MULTI and EXEC.
@@ -15,6 +18,8 @@ type transaction struct {
 	queue   []queued
 	bytes   int
 	watched []watched
+	// bundles gather the writes of a running transaction, one for each shard.
+	bundles []*broker.Bundle
 }
 
 // queued is a command that waits for EXEC.
@@ -33,6 +38,7 @@ type watched struct {
 type state struct {
 	part        *broker.Partition
 	floor, high record.Offset
+	length      int64
 	version     uint64 // of a value
 }
 
@@ -44,7 +50,7 @@ func (s *session) stateOf(key []byte) state {
 	if st == nil || st.part == nil {
 		return state{}
 	}
-	return state{part: st.part, floor: st.part.Floor(), high: st.part.HighWatermark()}
+	return state{part: st.part, floor: st.part.Floor(), high: st.part.HighWatermark(), length: st.part.Len()}
 }
 
 func multi(s *session, _ [][]byte) {
@@ -91,18 +97,95 @@ func execCommand(s *session, _ [][]byte) {
 		s.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
+	if len(t.watched) > 0 {
+		unlock, err := s.lockWatchers()
+		if s.failed(err) {
+			return
+		}
+		defer unlock()
+	}
 	for _, w := range t.watched {
+		if s.failed(s.refreshKey(w.key)) {
+			return
+		}
 		if s.stateOf(w.key) != w.was {
 			s.NullArray()
 			return
 		}
 	}
+	s.sendAll()
 	s.Array(len(t.queue))
 	s.multi.running = true
 	for _, q := range t.queue {
 		s.run(q.command, q.args)
 	}
+	s.commit()
 	s.multi.running = false
+}
+
+// bundle returns what gathers the writes to a partition's shard, nil outside a transaction.
+func (s *session) bundle(p *broker.Partition) *broker.Bundle {
+	t := &s.multi
+	if !t.running {
+		return nil
+	}
+	i := slices.IndexFunc(t.bundles, func(b *broker.Bundle) bool { return b.Shard() == p.Shard() })
+	if i < 0 {
+		i, t.bundles = len(t.bundles), append(t.bundles, s.server.opts.Broker.NewBundle(p.Shard()))
+	}
+	return t.bundles[i]
+}
+
+// commit hands over all that was written so far. Of a transaction, the shards commit in the
+// order in which it first wrote to them: "add there, then acknowledge here" must not lose the
+// first half and keep the second.
+func (s *session) commit() {
+	s.sendAll()
+	var err error
+	for i, b := range s.multi.bundles {
+		switch {
+		case err != nil:
+			b.Abandon(err)
+		case i == len(s.multi.bundles)-1:
+			b.Commit(func(error) {})
+		default:
+			err = s.await(b.Commit)
+		}
+	}
+	s.multi.bundles = nil
+}
+
+// lockWatchers keeps all other transactions that watch keys from running, so that no two of
+// them pass their checks and then both write. Between nodes the lock is an item, which ends by
+// itself if its holder dies.
+func (s *session) lockWatchers() (unlock func(), err error) {
+	s.settle()
+	s.server.watchers.Lock()
+	b, key := s.server.opts.Broker, item.Key{Tenant: s.tenant, Table: itemTable + " locks", Name: "watch"}
+	var held *item.Item
+	unlock = func() {
+		if s.settle(); held != nil {
+			b.PutItem(&item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
+		}
+		s.server.watchers.Unlock()
+	}
+	for b.Replicated(record.MetadataShard) && held == nil {
+		err := s.await(func(done func(error)) {
+			b.PutItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
+				if errors.Is(err, item.ErrChanged) {
+					s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
+					return
+				}
+				held = i
+				done(err)
+			})
+		})
+		if err != nil {
+			unlock()
+			return nil, err
+		}
+	}
+	return unlock, nil
 }
 
 func discard(s *session, _ [][]byte) {

@@ -3,6 +3,7 @@ package redis
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,6 +17,8 @@ const (
 	randomSeeds = 200
 	randomFile  = "testdata/random.txt"
 )
+
+var moreSeeds = flag.Uint64("more", 0, "with -redis, how many random dialogues to hold beyond those that are recorded")
 
 // dice makes commands. Those that go wrong are some of them.
 type dice struct {
@@ -40,6 +43,9 @@ func (d *dice) ids() string {
 func (d *dice) command() string {
 	key, group, consumer := d.of("s", "s", "t"), d.of("g", "g", "h"), d.of("ann", "bob")
 	count := d.of("", "", fmt.Sprint(" COUNT ", 1+d.IntN(4)))
+	if d.IntN(4) == 0 {
+		return d.newCommand(key, group, consumer, count)
+	}
 	switch d.IntN(22) {
 	case 0, 1, 2, 3, 4:
 		d.ms += d.IntN(2)
@@ -76,8 +82,29 @@ func (d *dice) command() string {
 	return d.of("XLEN "+key, "XLEN "+key, "EXISTS s t", "DEL t", fmt.Sprintf("XSETID %s %d", key, d.ms))
 }
 
-// unlike are what Polylog tells otherwise, by the names before them.
-var unlike = []string{"entries-read", "lag", "radix-tree-keys", "radix-tree-nodes"}
+// newCommand makes a command that Redis 8 has brought.
+func (d *dice) newCommand(key, group, consumer, count string) string {
+	refs, ids := d.of("", "KEEPREF", "DELREF", "ACKED", "ACKED"), d.ids()
+	ids = fmt.Sprint("IDS ", len(strings.Fields(ids)), " ", ids)
+	trim := d.of(fmt.Sprint("MAXLEN ", d.IntN(12)), "MINID "+d.id())
+	switch d.IntN(10) {
+	case 0:
+		return fmt.Sprintf("XDELEX %s %s %s", key, refs, ids)
+	case 1:
+		return fmt.Sprintf("XACKDEL %s %s %s %s", key, group, refs, ids)
+	case 2, 3:
+		return fmt.Sprintf("XNACK %s %s %s %s %s", key, group, d.of("SILENT", "FAIL", "FATAL"), ids, d.of("", "", "FORCE", "RETRYCOUNT 7"))
+	case 4, 5:
+		return fmt.Sprintf("XREADGROUP GROUP %s %s%s CLAIM %s STREAMS %s >", group, consumer, count, d.of("0", "9000000"), key)
+	case 6:
+		return fmt.Sprintf("XTRIM %s %s %s", key, trim, refs)
+	case 7:
+		return fmt.Sprintf("XADD %s %s %s %d-* a b", key, refs, trim, d.ms)
+	case 8:
+		return d.of("XADD u IDMP "+consumer+" "+d.of("1", "2", "3")+" * a b", "XADD u IDMPAUTO ann * "+d.of("a 1 b 2", "b 2 a 1", "a 2 b 1"))
+	}
+	return d.of("XINFO STREAM u", "XCFGSET u IDMP-MAXSIZE "+d.of("1", "2"), "XINFO GROUPS "+key, "XINFO STREAM "+key+" FULL")
+}
 
 // randomAnswers holds a dialogue of random commands and returns it with the answers.
 func randomAnswers(t *testing.T, address string, seed uint64) (all []string) {
@@ -88,21 +115,12 @@ func randomAnswers(t *testing.T, address string, seed uint64) (all []string) {
 	if seed%2 == 1 {
 		c.do("HELLO", "3")
 	}
-	for range 60 {
+	c.do("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
+	for range 100 {
 		line := d.command()
 		args := strings.Fields(line)
 		c.send(args...)
 		got := plain(args, c.answer())
-		for i := range got {
-			for _, name := range unlike {
-				if i > 0 && got[i-1] == name {
-					got[i] = "<" + name + ">"
-				}
-			}
-			if args[0] == "XINFO" && len(got[i]) == 14 && got[i][0] == ':' { // the time of a delivery
-				got[i] = ":<time>"
-			}
-		}
 		all = append(all, fmt.Sprintf("%s: %q", line, got))
 	}
 	return all
@@ -118,7 +136,7 @@ func TestRandomDialogues(t *testing.T) {
 	hashes := strings.Fields(string(recorded))
 	address, _ := serve(t)
 	var lines strings.Builder
-	for seed := range uint64(randomSeeds) {
+	for seed := range randomSeeds + *moreSeeds {
 		var want []string
 		if *oracle != "" {
 			want = randomAnswers(t, *oracle, seed)
@@ -129,12 +147,12 @@ func TestRandomDialogues(t *testing.T) {
 		sum := sha256.Sum256([]byte(strings.Join(got, "\n")))
 		for i := range want {
 			if got[i] != want[i] {
-				t.Errorf("seed %d, command %d\n got %s\nwant %s", seed, i, got[i], want[i])
+				t.Errorf("seed %d, after\n%s\n got %s\nwant %s", seed, strings.Join(got[:i], "\n"), got[i], want[i])
 				break
 			}
 		}
 		if *oracle == "" && hex.EncodeToString(sum[:8]) != hashes[seed] {
-			t.Errorf("seed %d is answered otherwise: run this test with the address of a Redis 7.4 (-redis) to see where", seed)
+			t.Errorf("seed %d is answered otherwise: run this test with the address of a Redis 8.8 (-redis) to see where", seed)
 		}
 	}
 	if *oracle != "" && *rewrite {

@@ -46,10 +46,11 @@ type Server struct {
 	started time.Time
 
 	ids      atomic.Int64 // of clients
-	blocked  atomic.Int64 // clients that wait
-	commands atomic.Int64 // run so far
 	accepted atomic.Int64 // connections so far
 	batches  sync.Pool    // of *adding
+	errors   tally        // replies, by code
+	tuning   tuning
+	watchers sync.Mutex // see lockWatchers
 
 	poller *listen.Poller
 	gate   *listen.Gate[*conn]
@@ -70,6 +71,7 @@ func New(opts Options) *Server {
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
+	s.tuning.init()
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
 	return s
 }

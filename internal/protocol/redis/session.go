@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -30,6 +31,9 @@ type session struct {
 	flying  []*adding // handed over
 	result  broker.Result
 	fields  [][]byte // of the entry being written
+	// entrySize is about how many bytes an entry of the latest read took.
+	entrySize int
+	streak    streak
 
 	multi transaction
 	quiet quiet
@@ -65,6 +69,7 @@ type about struct {
 	mu                   sync.Mutex
 	name, user, lib, ver string
 	three                bool
+	blockedOn            [][]byte // the keys of the command that blocks
 }
 
 // quiet is whether the client wants answers (CLIENT REPLY).
@@ -81,6 +86,7 @@ func newSession(s *Server, p peer, who access.Principal) *session {
 	x := &session{server: s, peer: p, principal: who, streams: map[string]*stream{}, wake: make(chan struct{}, 1)}
 	x.aborted = make(chan struct{})
 	x.init()
+	x.OnError = x.countError
 	x.about.id, x.about.since = s.ids.Add(1), s.opts.Clock.Now()
 	return x
 }
@@ -118,11 +124,12 @@ func (s *session) exec(args [][]byte) {
 // dispatch finds a command, and runs it or puts it into the transaction.
 func (s *session) dispatch(args [][]byte) {
 	c := s.server.table.lookup(args)
-	if c != nil {
-		s.about.latest.Store(c)
-		s.about.at.Store(s.server.opts.Clock.Now().UnixMilli())
-	}
+	s.track(c)
+	s.answering = nil
 	if text := s.refuse(c, args); text != "" {
+		if c != nil {
+			c.stats.rejected.Add(1)
+		}
 		s.multi.spoiled = s.multi.spoiled || s.multi.begun
 		s.Error(text)
 		return
@@ -136,10 +143,14 @@ func (s *session) dispatch(args [][]byte) {
 
 // run runs a command that was found to be in order.
 func (s *session) run(c *command, args [][]byte) {
-	if !c.has(prompt) {
+	if !c.has(prompt) && (!c.has(blocking) || !s.onlyAcks()) {
 		s.settle()
 	}
-	c.run(s, args)
+	s.track(c)
+	s.streak.calls++
+	if s.answering = c; !s.failed(s.refresh(c, args)) {
+		c.run(s, args)
+	}
 }
 
 // refuse returns why a command is not run, "" if it is.
@@ -174,9 +185,10 @@ func (s *session) authorize(a access.Action, t access.Type, name string) error {
 	return s.server.opts.Access.Authorize(s.principal, a, access.Resource{Tenant: s.tenant, Type: t, Name: name})
 }
 
-// mayCreate reports whether the client may create a stream; if not, that was answered.
-func (s *session) mayCreate(key []byte) bool {
-	if !s.allows(access.Create, access.Topic, string(key)) {
+// alsoMay reports whether the client has a second permission, which a command needs for some
+// of its uses; if not, that was answered.
+func (s *session) alsoMay(a access.Action, key []byte) bool {
+	if !s.allows(a, access.Topic, string(key)) {
 		s.Error(refusal(s.principal, "", true))
 		return false
 	}
@@ -194,4 +206,16 @@ func (s *session) arity(name string) {
 // is reports whether an argument is a word, in any case.
 func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
+}
+
+// parseBetween reads an integer within bounds; outside is the error for one that is not.
+func parseBetween(arg []byte, least, most int64, outside string) (n int64, refused string) {
+	n, ok := resp.Int(arg)
+	switch {
+	case !ok:
+		return 0, errInteger
+	case n < least || n > most:
+		return 0, outside
+	}
+	return n, ""
 }

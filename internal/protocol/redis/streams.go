@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
 // stream is what a key stands for: a topic of one partition, or one partition of a topic
@@ -117,10 +118,9 @@ func (s *session) make(key []byte) (*stream, bool) {
 	if st, ok := s.read(key); st != nil || !ok {
 		return st, ok
 	}
-	if !s.mayCreate(key) {
+	if !s.alsoMay(access.Create, key) {
 		return nil, false
 	}
-	s.settle()
 	err := s.await(func(done func(error)) {
 		s.server.opts.Broker.CreateStream(s.tenant, string(key), func(_ *broker.Topic, err error) { done(err) })
 	})
@@ -129,7 +129,15 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	s.changed(access.Topic, string(key))
-	return s.read(key)
+	if s.failed(s.refreshKey(key)) {
+		return nil, false
+	}
+	st, ok := s.infoStream(key) // it may be deleted already
+	t := &s.server.tuning
+	if w := (cursor.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); ok && w != cursor.DefaultWindow() {
+		_, err = propose[any](s, st, &cursor.Configure{In: in(st, nil), Window: w})
+	}
+	return st, ok && !s.failed(err)
 }
 
 // await has the broker do something, and returns when it has.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -30,7 +31,7 @@ func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 	if i = s.value(key); i != nil {
 		return i, true
 	}
-	if _, is := s.find(key); is != nothing {
+	if _, is := s.find(key); is == isStream || is == isQueue {
 		s.Error(errWrongType)
 		return nil, false
 	}
@@ -47,6 +48,9 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 		c, ok := fn(was)
 		if !ok {
 			return nil
+		}
+		if c.Ends < 0 {
+			return errors.New("invalid expire time") // it has overflowed
 		}
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
@@ -108,11 +112,11 @@ func (x *setting) parse(s *session, args [][]byte) (refused string) {
 
 // endOf returns when a time is over that was given in seconds or ms, from now on or, if at is
 // set, from the Unix epoch. ok is false if that cannot be.
-func endOf(now, n int64, at, seconds bool) (ms int64, ok bool) {
-	if n <= 0 || seconds && n > math.MaxInt64/1000 {
+func endOf(now, n int64, at, inSeconds bool) (ms int64, ok bool) {
+	if n <= 0 || inSeconds && n > math.MaxInt64/1000 {
 		return 0, false
 	}
-	if seconds {
+	if inSeconds {
 		n *= 1000
 	}
 	if at {
@@ -129,6 +133,9 @@ func set(s *session, args [][]byte) {
 	}
 	if len(args[2]) > item.MaxValue || len(args[1]) > item.MaxNameLen {
 		s.Error("ERR string exceeds maximum allowed size")
+		return
+	}
+	if x.get && !s.alsoMay(access.Consume, args[1]) {
 		return
 	}
 	if _, ok := s.readValue(args[1]); !ok { // a stream is not overwritten
@@ -163,95 +170,4 @@ func (s *session) delValue(key []byte) (deleted bool, err error) {
 		return &item.Put{Delete: true}, deleted
 	})
 	return deleted, err
-}
-
-func expire(s *session, args [][]byte)  { s.expire(args, true) }
-func pexpire(s *session, args [][]byte) { s.expire(args, false) }
-
-// expire sets when a value ends.
-func (s *session) expire(args [][]byte, seconds bool) {
-	n, ok := resp.Int(args[2])
-	if !ok {
-		s.Error(errInteger)
-		return
-	}
-	if len(args) > 3 {
-		s.Error("ERR Unsupported option " + cut(args[3]))
-		return
-	}
-	i, ok := s.readEnding(args[1])
-	switch {
-	case !ok:
-		return
-	case i == nil:
-		s.Int(0)
-		return
-	}
-	s.setEnd(args[1], n, seconds)
-}
-
-// readEnding is readValue for what asks for the end of a key: a stream has none.
-func (s *session) readEnding(key []byte) (i *item.Item, ok bool) {
-	if i = s.value(key); i != nil {
-		return i, true
-	}
-	if _, is := s.find(key); is != nothing {
-		s.Error("ERR a stream does not expire: MAXLEN and MINID limit what it keeps")
-		return nil, false
-	}
-	return nil, true
-}
-
-func (s *session) setEnd(key []byte, n int64, seconds bool) {
-	found := false
-	ends, ok := endOf(s.now(), n, false, seconds)
-	err := s.change(key, func(was *item.Item) (*item.Put, bool) {
-		if found = was != nil; !found {
-			return nil, false
-		}
-		return &item.Put{Value: was.Value, Ends: record.LogTime(ends), Delete: !ok && n <= 0}, true
-	})
-	switch {
-	case err != nil:
-		s.Error(errorText(err))
-	case found:
-		s.Int(1)
-	default:
-		s.Int(0)
-	}
-}
-
-func persist(s *session, args [][]byte) {
-	done := false
-	err := s.change(args[1], func(was *item.Item) (*item.Put, bool) {
-		if done = was != nil && was.Ends > 0; !done {
-			return nil, false
-		}
-		return &item.Put{Value: was.Value}, true
-	})
-	switch {
-	case err != nil:
-		s.Error(errorText(err))
-	case done:
-		s.Int(1)
-	default:
-		s.Int(0)
-	}
-}
-
-func ttl(s *session, args [][]byte)  { s.ttl(args[1], 1000) }
-func pttl(s *session, args [][]byte) { s.ttl(args[1], 1) }
-
-// ttl tells for how long there is a key: -1 without an end, -2 if there is none.
-func (s *session) ttl(key []byte, unit int64) {
-	i := s.value(key)
-	_, is := s.find(key)
-	switch {
-	case i == nil && is == nothing:
-		s.Int(-2)
-	case i == nil || i.Ends == 0:
-		s.Int(-1)
-	default:
-		s.Int((max(int64(i.Ends)-s.now(), 0) + unit/2) / unit)
-	}
 }

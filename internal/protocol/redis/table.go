@@ -20,7 +20,7 @@ func newTable() *table {
 	for _, group := range commands {
 		for i := range group {
 			c := group[i]
-			c.full = c.name
+			c.full, c.stats = c.name, new(commandStats)
 			if c.subs = slices.Clone(c.subs); c.subs != nil {
 				c.subs = append(c.subs, command{
 					name: "help", arity: 2, flags: prompt, group: c.group, since: "5.0.0", summary: "Prints this help.",
@@ -29,7 +29,7 @@ func newTable() *table {
 			}
 			for j := range c.subs {
 				sub := &c.subs[j]
-				sub.full = c.name + "|" + sub.name
+				sub.full, sub.stats = c.name+"|"+sub.name, new(commandStats)
 				t.subs[sub.full] = sub
 			}
 			t.byName[c.name] = &c
@@ -77,7 +77,10 @@ func (t *table) unknown(args [][]byte) string {
 		return "ERR unknown subcommand '" + cut(args[1]) + "'. Try " + strings.ToUpper(c.name) + " HELP."
 	}
 	var text strings.Builder
-	text.WriteString("ERR unknown command '" + cut(args[0]) + "', with args beginning with: ")
+	text.WriteString("ERR unknown command '" + cut(args[0]) + "'")
+	if len(args) > 1 {
+		text.WriteString(", with args beginning with: ")
+	}
 	shown := 0
 	for _, a := range args[1:] {
 		if shown >= maxShown {

@@ -1,10 +1,13 @@
 package redis
 
 import (
+	"bytes"
+	"cmp"
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
 // adds are the options of XADD, and those of XTRIM.
@@ -16,21 +19,29 @@ type adds struct {
 	id               id
 	explicit, anySeq bool
 	fields           [][]byte
+	// names are those of an idempotent producer and, with IDMP, of its message.
+	names [][]byte
 }
 
 // trim says what is removed from the beginning of a stream.
-type trim struct{ broker.Trim }
+type trim struct {
+	cursor.Trim
+	// Which options were given: ~, LIMIT, and one of KEEPREF, DELREF and ACKED.
+	roughly, limited, referring bool
+}
 
-// locate finds the offset of the first id that stays.
-func (t *trim) locate(st *stream) (err error) {
-	if t.By == broker.TrimByID {
-		t.Before, err = st.part.FindID(t.Least, st.part.HighWatermark())
+// prepare completes a trim for its shard.
+func (s *session) prepare(st *stream, t *trim) (err error) {
+	if t.roughly {
+		if t.Step = cmp.Or(s.server.tuning.trimStep.Load(), defaultTrimStep); !t.limited {
+			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
+		}
+	}
+	if t.By == cursor.TrimByID {
+		t.Before, err = s.seek(st, t.Least)
 	}
 	return err
 }
-
-// defaultTrim is the limit of a trim that need not be exact (Redis: 100 nodes).
-const defaultTrim = 100 * 100
 
 // xadd appends an entry.
 func xadd(s *session, args [][]byte) {
@@ -40,7 +51,7 @@ func xadd(s *session, args [][]byte) {
 		s.Error(refused)
 		return
 	}
-	if a.fields = args[at+1:]; len(a.fields) < 2 || len(a.fields)%2 != 0 {
+	if a.fields = args[min(at+1, len(args)):]; len(a.fields) < 2 || len(a.fields)%2 != 0 {
 		s.arity("xadd")
 		return
 	}
@@ -60,16 +71,9 @@ func xadd(s *session, args [][]byte) {
 			return
 		}
 	}
-	terms := broker.Terms{}
-	if a.explicit {
-		terms.ID, terms.AnySeq = a.id, a.anySeq
+	if !s.failed(s.prepare(st, &a.trim)) {
+		s.add(st, a.fields, &broker.Terms{ID: a.id, AnySeq: a.anySeq, Trim: a.trim.Trim, Message: a.message()}, a.explicit || a.names != nil)
 	}
-	if err := a.trim.locate(st); err != nil {
-		s.Error(errorText(err))
-		return
-	}
-	terms.Trim = a.trim.Trim
-	s.add(st, a.fields, terms)
 }
 
 // xtrim removes entries from the beginning of a stream.
@@ -87,89 +91,59 @@ func xtrim(s *session, args [][]byte) {
 		s.Int(0)
 		return
 	}
-	n, err := s.trim(st, &a.trim)
-	if err != nil {
-		s.Error(errorText(err))
-		return
+	if !s.failed(s.prepare(st, &a.trim)) {
+		s.submit(st, &cursor.Shorten{In: in(st, nil), Trim: a.trim.Trim})
 	}
-	s.Int(n)
-}
-
-// trim removes what a trim says, and returns how many entries that was.
-func (s *session) trim(st *stream, t *trim) (n int64, err error) {
-	if err := t.locate(st); err != nil {
-		return 0, err
-	}
-	e, err := s.ends(st)
-	if err != nil {
-		return 0, err
-	}
-	to := t.Floor(e)
-	if to == e.Floor {
-		return 0, nil
-	}
-	n = int64(to-e.Floor) - (e.Holes.From(e.Floor) - e.Holes.From(to))
-	err = s.await(func(done func(error)) { st.part.TrimTo(to, done) })
-	return n, err
 }
 
 // parse reads the options before the id of XADD, and returns where that is; or those of
 // XTRIM. refused is what is wrong with them.
 func (a *adds) parse(args [][]byte, adding bool) (at int, refused string) {
-	limited := false
-	i := 2
-options:
-	for ; i < len(args); i++ {
-		more := len(args) - 1 - i
-		switch opt := args[i]; {
-		case adding && string(opt) == "*":
-			break options
+	for at = 2; at < len(args) && refused == ""; at++ {
+		opt, more := args[at], len(args)-1-at
+		if adding && string(opt) == "*" {
+			break
+		}
+		switch refs, isRefs := parseRefs(opt); {
 		case more > 0 && (is(opt, "maxlen") || is(opt, "minid")):
-			if i, refused = a.trim.parse(args, i); refused != "" {
-				return 0, refused
-			}
+			at, refused = a.trim.parse(args, at)
 		case more > 0 && is(opt, "limit"):
-			i++
-			n, ok := resp.Int(args[i])
-			switch {
-			case !ok:
-				return 0, errInteger
-			case n < 0:
-				return 0, "ERR The LIMIT argument must be >= 0."
-			}
-			a.trim.Limit, limited = n, true
-		case adding && is(opt, "nomkstream"):
+			at, a.trim.limited = at+1, true
+			a.trim.Limit, refused = parseBetween(args[at], 0, math.MaxInt64, "ERR The LIMIT argument must be >= 0.")
+		case isRefs && !a.trim.referring:
+			a.trim.Refs, a.trim.referring = refs, true
+		case !adding:
+			refused = errSyntax
+		case is(opt, "nomkstream"):
 			a.dontMake = true
-		case adding:
-			if refused = a.parseID(opt); refused != "" {
-				return 0, refused
-			}
-			break options
+		case more > 0 && is(opt, "idmpauto"):
+			at, refused = at+1, a.parseMessage("IDMPAUTO", args[at+1:at+2])
+		case more > 1 && is(opt, "idmp"):
+			at, refused = at+2, a.parseMessage("IDMP", args[at+1:at+3])
 		default:
-			return 0, errSyntax
+			return at, cmp.Or(a.parseID(opt), a.trim.check(adding))
 		}
 	}
-	return i, a.trim.check(adding, limited)
+	return at, cmp.Or(refused, a.trim.check(adding))
 }
 
 // parse reads MAXLEN or MINID at args[i] with what belongs to it, and returns where that
 // ends.
 func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
-	by := broker.TrimByCount
+	by := cursor.TrimByCount
 	if is(args[i], "minid") {
-		by = broker.TrimByID
+		by = cursor.TrimByID
 	}
 	if t.By != 0 {
 		return 0, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
 	}
-	t.Roughly = false
 	if next := string(args[i+1]); len(args)-1-i >= 2 && (next == "~" || next == "=") {
-		t.Roughly = next == "~"
+		t.roughly = next == "~"
 		i++
 	}
 	i++
 	var ok bool
-	if t.By = by; by == broker.TrimByID {
+	if t.By = by; by == cursor.TrimByID {
 		if t.Least, ok = strictID(args[i]); !ok {
 			return 0, errID
 		}
@@ -184,33 +158,24 @@ func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
 	return i, ""
 }
 
-// check returns what is wrong with the options together. limited says that there was a
-// limit among them.
-func (t *trim) check(adding, limited bool) string {
+// check returns what is wrong with the options together.
+func (t *trim) check(adding bool) string {
 	switch {
 	case t.Limit != 0 && t.By == 0:
 		return "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
 	case !adding && t.By == 0:
 		return "ERR syntax error, XTRIM must be called with a trimming strategy"
-	case limited && !t.Roughly:
+	case t.limited && !t.roughly:
 		return "ERR syntax error, LIMIT cannot be used without the special ~ option"
-	case !limited && t.Roughly:
-		t.Limit = defaultTrim
 	}
 	return ""
-}
-
-// strictID reads an id that can be no end of a range.
-func strictID(b []byte) (id, bool) {
-	i, ok := parseID(b, 0)
-	return i, ok && string(b) != "-" && string(b) != "+"
 }
 
 // parseID reads an id that the client has chosen; ms-* leaves the sequence to the server.
 func (a *adds) parseID(b []byte) (refused string) {
 	if n := len(b); n > 2 && string(b[n-2:]) == "-*" {
 		a.anySeq, b = true, b[:n-2]
-		if len(b) > 0 && b[0] == '-' {
+		if bytes.IndexByte(b, '-') >= 0 {
 			return errID
 		}
 	}
@@ -218,7 +183,9 @@ func (a *adds) parseID(b []byte) (refused string) {
 	if a.id, ok = strictID(b); !ok {
 		return errID
 	}
-	a.explicit = true
+	if a.explicit = true; a.names != nil {
+		return "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"
+	}
 	return ""
 }
 

@@ -1,139 +1,114 @@
 package redis
 
 import (
-	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
-	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
-// xdel deletes entries one by one, for the readers of all protocols.
+// xdel deletes entries by their ids, for the readers of all protocols.
 func xdel(s *session, args [][]byte) {
-	ids, refused := parseIDs(args[2:])
-	if refused != "" {
-		s.Error(refused)
-		return
-	}
-	st, ok := s.read(args[1])
-	switch {
+	switch st, ok := s.read(args[1]); {
 	case !ok:
-		return
 	case st == nil:
 		s.Int(0)
-		return
-	}
-	var offsets []record.Offset
-	var highest id
-	for _, i := range ids {
-		o, err := s.offsetOf(st, i)
-		if err != nil {
-			s.Error(errorText(err))
-			return
-		}
-		if o >= 0 {
-			offsets = append(offsets, o)
-			if i.Compare(highest) > 0 {
-				highest = i
-			}
+	default:
+		c := &cursor.Delete{In: in(st, nil)}
+		if c.Entries, ok = s.parseEntries(st, args[2:], true); ok {
+			s.submit(st, counted{c})
 		}
 	}
-	if len(offsets) == 0 {
-		s.Int(0)
-		return
-	}
-	n := 0
-	if err := s.await(func(done func(error)) {
-		st.part.DeleteEntries(offsets, highest, func(deleted int, err error) {
-			n = deleted
-			done(err)
-		})
-	}); err != nil {
-		s.Error(errorText(err))
-		return
-	}
-	s.Int(int64(n))
 }
 
-// xsetid sets from which id on a stream goes on, as tools do that copy one.
-func xsetid(s *session, args [][]byte) {
-	c := &topic.SetID{Added: -1}
-	var ok bool
-	if c.ID, ok = strictID(args[2]); !ok {
-		s.Error(errID)
-		return
+// parseEntries reads ids for entriesOf. ok is false if that failed, which was answered.
+func (s *session) parseEntries(st *stream, args [][]byte, locate bool) (_ []cursor.Run, ok bool) {
+	ids, refused := parseIDs(args)
+	if s.refused(refused) {
+		return nil, false
 	}
-	for i := 3; i < len(args); i++ {
-		switch more := i+1 < len(args); {
-		case more && is(args[i], "entriesadded"):
-			i++
-			if c.Added, ok = resp.Int(args[i]); !ok {
-				s.Error(errInteger)
-				return
-			}
-			if c.Added < 0 {
-				s.Error("ERR entries_added must be positive")
-				return
-			}
-		case more && is(args[i], "maxdeletedid"):
-			i++
-			if c.Deleted, ok = strictID(args[i]); !ok {
-				s.Error(errID)
-				return
-			}
-			if c.ID.Compare(c.Deleted) < 0 {
-				s.Error("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
-				return
-			}
-		default:
-			s.Error(errSyntax)
-			return
-		}
+	runs, err := s.entriesOf(st, ids, locate)
+	return runs, !s.failed(err)
+}
+
+func xdelex(s *session, args [][]byte) { s.deleteEntries(args[1], nil, false, args[2:]) }
+
+func xackdel(s *session, args [][]byte) {
+	if s.alsoMay(access.Consume, args[1]) {
+		s.deleteEntries(args[1], args[2], true, args[3:])
 	}
-	st, ok := s.infoStream(args[1])
+}
+
+// deleteEntries answers XDELEX, or XACKDEL if ack is set.
+func (s *session) deleteEntries(key, group []byte, ack bool, options [][]byte) {
+	st, ok := s.read(key)
 	if !ok {
 		return
 	}
-	for {
-		refused, err := s.trySetID(st, c)
-		switch {
-		case refused != "":
-			s.Error(refused)
-		case errors.Is(err, topic.ErrStale):
-			continue // something was appended meanwhile
-		case err != nil:
-			s.Error(errorText(err))
-		default:
-			s.ok()
+	refs, ids, refused := parseDeletion(options)
+	switch {
+	case s.refused(refused):
+	case st == nil:
+		writeOutcomes(&s.Writer, nil, len(ids))
+	default:
+		c := &cursor.Delete{In: in(st, group), Ack: ack, Refs: refs}
+		if c.Entries, ok = s.parseEntries(st, ids, !ack); ok {
+			s.submit(st, c)
 		}
-		return
 	}
 }
 
-// trySetID sets the id of a stream as it is now.
-func (s *session) trySetID(st *stream, c *topic.SetID) (refused string, err error) {
-	e, err := s.ends(st)
-	if err != nil {
-		return "", err
+// parseDeletion reads [KEEPREF | DELREF | ACKED] and IDS numids id..., in any order.
+func parseDeletion(args [][]byte) (refs cursor.Refs, ids [][]byte, refused string) {
+	chosen := false
+	for i := 0; i < len(args); i++ {
+		if r, ok := parseRefs(args[i]); ok && !chosen {
+			refs, chosen = r, true
+			continue
+		}
+		if !is(args[i], "ids") || i+1 == len(args) {
+			return 0, nil, errSyntax
+		}
+		ids, refused = parseList(args[i+1:], "ERR Number of IDs must be a positive integer", "ERR The `numids` parameter must match the number of arguments")
+		if refused != "" {
+			return 0, nil, refused
+		}
+		i += 1 + len(ids)
 	}
-	c.At, c.Least = e.High, id{}
-	if e.Len() > 0 {
-		last, err := s.lastEntry(st)
-		if err != nil {
-			return "", err
-		}
-		if err := s.walk(st.part, last, e.High, func(i id, _ *record.Record) bool {
-			c.Least = i
-			return false
-		}); err != nil {
-			return "", err
-		}
-		if c.ID.Compare(c.Least) < 0 {
-			return "ERR The ID specified in XSETID is smaller than the target stream top item", nil
-		}
-		if c.Added >= 0 && e.Len() > c.Added {
-			return "ERR The entries_added specified in XSETID is smaller than the target stream length", nil
-		}
+	return refs, ids, ""
+}
+
+// parseList reads a count and so many arguments, or returns one of two errors.
+func parseList(args [][]byte, notPositive, tooFew string) (list [][]byte, refused string) {
+	n, ok := resp.Int(args[0])
+	switch {
+	case !ok || n < 1:
+		return nil, notPositive
+	case n >= int64(len(args)):
+		return nil, tooFew
 	}
-	return "", s.await(func(done func(error)) { st.part.SetID(c, done) })
+	return args[1 : 1+n], ""
+}
+
+// parseRefs reads how a removal treats the references of groups.
+func parseRefs(arg []byte) (cursor.Refs, bool) {
+	switch {
+	case is(arg, "delref"):
+		return cursor.DropRefs, true
+	case is(arg, "acked"):
+		return cursor.OnlyAcked, true
+	}
+	return cursor.KeepRefs, is(arg, "keepref")
+}
+
+// writeOutcomes writes what became of n entries; without outcomes all were absent.
+func writeOutcomes(w *resp.Writer, outcomes []cursor.Outcome, n int) {
+	if outcomes == nil {
+		outcomes = slices.Repeat([]cursor.Outcome{cursor.Absent}, n)
+	}
+	w.Array(n)
+	for _, o := range outcomes {
+		w.Int(int64(o))
+	}
 }

@@ -3,28 +3,11 @@ package redis
 import (
 	"errors"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
 const errMakeStream = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
-
-// propose has a command about a group logged, and returns what became of it.
-func propose[T any](s *session, st *stream, c cursor.Command) (result T, err error) {
-	err = s.await(func(done func(error)) {
-		s.server.opts.Broker.ProposeCursor(st.part, c, func(r any, err error) {
-			result, _ = r.(T)
-			done(err)
-		})
-	})
-	return result, err
-}
-
-// in names a group of a stream.
-func in(st *stream, group []byte) cursor.In {
-	return cursor.In{Partition: st.part.ID(), Group: string(group)}
-}
 
 // groupStream returns the stream that a subcommand of XGROUP is about. ok is false if there
 // is none, which was answered.
@@ -59,7 +42,7 @@ type groupOptions struct {
 	read int64
 }
 
-func (o *groupOptions) parse(args [][]byte, creating bool) (refused string) {
+func (o *groupOptions) parse(name []byte, args [][]byte, creating bool) (refused string) {
 	o.read = -1
 	for i := 0; i < len(args); i++ {
 		switch {
@@ -75,28 +58,23 @@ func (o *groupOptions) parse(args [][]byte, creating bool) (refused string) {
 				return "ERR value for ENTRIESREAD must be positive or -1"
 			}
 		default:
-			return ""
+			return "ERR unknown subcommand or wrong number of arguments for '" + cut(name) + "'. Try XGROUP HELP."
 		}
 	}
-	return "-"
+	return ""
 }
 
-// position reads where a group is to begin.
-func (s *session) position(st *stream, arg []byte, c *cursor.Create) (refused string) {
-	if string(arg) == "$" {
-		c.End = true
-		return ""
+// parsePosition reads where a group is to read on. SETID also takes - and +.
+func parsePosition(c *cursor.Create, arg []byte) (ok bool) {
+	switch {
+	case string(arg) == "$":
+		c.End, ok = true, true
+	case c.Exists && len(arg) == 1:
+		c.At.ID, ok, _ = parseBound(arg, false)
+	default:
+		c.At.ID, ok = strictID(arg)
 	}
-	i, ok, _ := parseBound(arg, false)
-	if !ok || arg[0] == '(' {
-		return errID
-	}
-	next, err := st.part.FindID(i.Next(), st.part.HighWatermark())
-	if err != nil {
-		return errorText(err)
-	}
-	c.At.ID, c.At.Next = i, next
-	return ""
+	return ok
 }
 
 func xgroupCreate(s *session, args [][]byte) { s.setGroup(args, true) }
@@ -105,13 +83,7 @@ func xgroupSetID(s *session, args [][]byte)  { s.setGroup(args, false) }
 // setGroup makes a group, or moves one.
 func (s *session) setGroup(args [][]byte, creating bool) {
 	var o groupOptions
-	switch refused := o.parse(args[5:], creating); refused {
-	case "-":
-	case "":
-		s.Error("ERR unknown subcommand or wrong number of arguments for '" + cut(args[1]) + "'. Try XGROUP HELP.")
-		return
-	default:
-		s.Error(refused)
+	if s.refused(o.parse(args[1], args[5:], creating)) {
 		return
 	}
 	st, ok := s.read(args[2])
@@ -122,7 +94,8 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 		s.Error(errMakeStream)
 		return
 	}
-	if _, ok, _ := parseBound(args[4], false); !ok && string(args[4]) != "$" {
+	c := &cursor.Create{Exists: !creating, At: cursor.Position{Read: o.read}}
+	if !parsePosition(c, args[4]) {
 		s.Error(errID)
 		return
 	}
@@ -131,12 +104,11 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 			return
 		}
 	}
-	c := &cursor.Create{In: in(st, args[3]), Exists: !creating}
-	if refused := s.position(st, args[4], c); refused != "" {
-		s.Error(refused)
+	next, err := s.seek(st, c.At.ID.Next())
+	if s.failed(err) {
 		return
 	}
-	c.At.Read = o.read
+	c.In, c.At.Next = in(st, args[3]), next
 	if _, err := propose[any](s, st, c); err != nil {
 		s.groupError(err, args[2], args[3])
 		return
@@ -145,17 +117,9 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 }
 
 func xgroupDestroy(s *session, args [][]byte) {
-	st, ok := s.groupStream(args[2])
-	if !ok {
-		return
-	}
-	switch _, err := propose[any](s, st, &cursor.Destroy{In: in(st, args[3])}); {
-	case errors.Is(err, cursor.ErrUnknown):
-		s.Int(0)
-	case err != nil:
-		s.Error(errorText(err))
-	default:
-		s.Int(1)
+	if st, ok := s.groupStream(args[2]); ok {
+		s.submit(st, &cursor.Destroy{In: in(st, args[3])})
+		s.settle() // prompt commands look for the group
 	}
 }
 
@@ -173,81 +137,5 @@ func (s *session) join(args [][]byte, leave bool) {
 		s.groupError(err, args[2], args[3])
 		return
 	}
-	s.Int(int64(max(n, 0)))
-}
-
-// acking is an XACK under way.
-type acking struct {
-	answers *answers
-	n       int
-	err     error
-}
-
-// fill implements filler.
-func (a *acking) fill(w *resp.Writer, _ int) {
-	if a.err != nil && !errors.Is(a.err, cursor.ErrUnknown) {
-		w.Error(errorText(a.err))
-		return
-	}
-	w.Int(int64(a.n))
-}
-
-// xack acknowledges entries. It does not wait: those of a pipeline share a commit.
-func xack(s *session, args [][]byte) {
-	ids, refused := parseIDs(args[3:])
-	if refused != "" {
-		s.Error(refused)
-		return
-	}
-	st, ok := s.read(args[1])
-	if !ok {
-		return
-	}
-	if st == nil || s.server.opts.Broker.CursorGroup(st.part, args[2]) == nil {
-		s.settle() // which may be making the group
-		if st == nil {
-			s.Int(0)
-			return
-		}
-	}
-	a := &acking{answers: &s.answers}
-	s.leave(a, 0)
-	s.began()
-	s.server.opts.Broker.ProposeCursor(st.part, &cursor.Ack{In: in(st, args[2]), IDs: ids}, func(r any, err error) {
-		a.n, _ = r.(int)
-		a.err = err
-		a.answers.ended()
-	})
-}
-
-// parseIDs reads ids, each of which must be one.
-func parseIDs(args [][]byte) (ids []id, refused string) {
-	if len(args) > cursor.MaxIDs {
-		return nil, "ERR too many IDs"
-	}
-	ids = make([]id, len(args))
-	for i, a := range args {
-		var ok bool
-		if ids[i], ok = strictID(a); !ok {
-			return nil, errID
-		}
-	}
-	return ids, ""
-}
-
-// look calls fn with a group of a stream, nil if there is none, on the loop of its shard.
-func (s *session) look(st *stream, group []byte, fn func(*cursor.Group)) error {
-	return s.lookAll(st, func(all []*cursor.Group, _ broker.Ends) {
-		for _, g := range all {
-			if g.Name() == string(group) {
-				fn(g)
-				return
-			}
-		}
-		fn(nil)
-	})
-}
-
-func (s *session) lookAll(st *stream, fn func([]*cursor.Group, broker.Ends)) error {
-	return s.await(func(done func(error)) { s.server.opts.Broker.LookAtCursors(st.part, fn, done) })
+	s.Int(int64(n))
 }

@@ -1,21 +1,9 @@
 package redis
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
-
-// ends returns where a stream begins and ends, with all that was acknowledged.
-func (s *session) ends(st *stream) (e broker.Ends, err error) {
-	err = s.await(func(done func(error)) {
-		st.part.Ends(func(x broker.Ends, err error) {
-			e = x
-			done(err)
-		})
-	})
-	return e, err
-}
 
 // fullCount is how much XINFO STREAM FULL tells if it is not said.
 const fullCount = 10
@@ -37,17 +25,19 @@ func xinfoStream(s *session, args [][]byte) {
 				s.Error(errInteger)
 				return
 			}
-			count = max(count, 0)
+			if count < 0 {
+				count = fullCount
+			}
 		}
 	}
 	loans := 0
 	if full {
-		loans = int(min(atMost(count), maxReply/64))
+		loans = int(min(atMost(count), maxListed))
 	}
-	groups, e, err := s.groupsOf(st, loans)
+	x, err := s.survey(st, loans)
 	mark := len(s.B)
 	if err == nil {
-		err = s.describeStream(st, e, groups, full, count)
+		err = s.describeStream(st, x, full, count)
 	}
 	if err != nil {
 		s.B = s.B[:mark]
@@ -55,42 +45,41 @@ func xinfoStream(s *session, args [][]byte) {
 	}
 }
 
-func (s *session) describeStream(st *stream, e broker.Ends, groups []groupInfo, full bool, count int64) error {
-	first := id{}
-	err := s.walk(st.part, e.Floor, st.part.LastStable(), func(i id, _ *record.Record) bool {
-		first = i
-		return false
-	})
-	if err != nil {
-		return err
-	}
+func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int64) error {
 	if full {
-		s.Map(9)
+		s.Map(15)
 	} else {
-		s.Map(10)
+		s.Map(16)
 	}
-	s.number("length", e.Len())
-	s.number("radix-tree-keys", nodes(e))
-	s.number("radix-tree-nodes", nodes(e)+1)
+	s.number("length", x.Len)
+	nodes := (x.Len + defaultTrimStep - 1) / defaultTrimStep // that Redis would need
+	s.number("radix-tree-keys", nodes)
+	s.number("radix-tree-nodes", nodes+1)
 	s.String("last-generated-id")
-	writeID(&s.Writer, e.LastID)
+	writeID(&s.Writer, x.LastID)
 	s.String("max-deleted-entry-id")
-	writeID(&s.Writer, e.Deleted)
-	s.number("entries-added", int64(e.High)+e.Added)
+	writeID(&s.Writer, x.Deleted)
+	s.number("entries-added", x.Added)
 	s.String("recorded-first-entry-id")
-	writeID(&s.Writer, first)
+	writeID(&s.Writer, x.first)
+	s.number("idmp-duration", x.state.Window.Seconds)
+	s.number("idmp-maxsize", x.state.Window.Size)
+	s.number("pids-tracked", int64(x.state.Producers))
+	s.number("iids-tracked", int64(x.state.Messages))
+	s.number("iids-added", x.state.Added)
+	s.number("iids-duplicates", x.state.Duplicates)
 	if full {
 		s.String("entries")
-		if _, _, err := s.writeEntries(st.part, e.Floor, st.part.LastStable(), atMost(count)); err != nil {
+		if err := s.writeRange(st.part, x.Start, st.part.LastStable(), atMost(count)); err != nil {
 			return err
 		}
 		s.String("groups")
-		s.writeGroupsFull(groups)
+		s.writeGroupsFull(x.groups)
 		return nil
 	}
-	s.number("groups", int64(len(groups)))
+	s.number("groups", int64(len(x.groups)))
 	s.String("first-entry")
-	if err := s.writeEdge(st, e.Floor); err != nil {
+	if err := s.writeEdge(st, x.Start); err != nil {
 		return err
 	}
 	s.String("last-entry")
@@ -101,9 +90,6 @@ func (s *session) describeStream(st *stream, e broker.Ends, groups []groupInfo, 
 	return s.writeEdge(st, last)
 }
 
-// nodes returns how many nodes Redis would keep the entries in.
-func nodes(e broker.Ends) int64 { return (e.Len() + 99) / 100 }
-
 // number writes a name and a number.
 func (s *session) number(name string, n int64) {
 	s.String(name)
@@ -113,7 +99,7 @@ func (s *session) number(name string, n int64) {
 // writeEdge writes the first entry from an offset on, null if there is none.
 func (s *session) writeEdge(st *stream, at record.Offset) error {
 	found := false
-	err := s.walk(st.part, at, st.part.LastStable(), func(i id, r *record.Record) bool {
+	err := s.walk(st.part, at, st.part.LastStable(), 1, func(i id, r *record.Record) bool {
 		found = true
 		s.writeEntry(i, r)
 		return false

@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -16,7 +14,9 @@ type groupInfo struct {
 	pending   int
 	consumers []consumerInfo
 	loans     []pending // the first, if they are asked for
+	released  int
 	lag       int64
+	lagKnown  bool
 }
 
 // consumerInfo is what XINFO tells of a consumer.
@@ -27,62 +27,47 @@ type consumerInfo struct {
 	loans        []pending
 }
 
-// describe copies what XINFO tells of a group, with at most so many loans.
-func describe(g *cursor.Group, e broker.Ends, loans int) groupInfo {
-	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending()}
-	switch p := &x.position; {
-	case p.Next <= e.Floor:
-		x.lag = e.Len()
-	case p.Read >= 0 && e.Holes.Len() == 0:
-		x.lag = int64(e.High) + e.Added - p.Read
-	default:
-		x.lag = int64(e.High-p.Next) - e.Holes.From(p.Next)
+// describe copies what XINFO tells of a group, with at most so many loans of the group and
+// of each consumer. left counts down how many may be listed in all.
+func (s *session) describe(st *stream, g *cursor.Group, loans int, left *int) groupInfo {
+	list := func(of *cursor.Consumer) []pending {
+		some := listPending(g, cursor.Filter{Of: of}, min(loans, *left))
+		*left -= len(some)
+		return some
 	}
+	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), loans: list(nil)}
+	here := s.server.opts.Broker.CursorGroup(st.part, []byte(x.name))
 	for _, c := range g.Consumers() {
-		x.consumers = append(x.consumers, consumerInfo{name: c.Name(), pending: c.Pending(), seen: c.Seen(), active: c.Active()})
+		x.consumers = append(x.consumers, consumerInfo{c.Name(), c.Pending(), max(c.Seen(), here.LastPoll(c.Name())), c.Active(), list(c)})
 	}
-	if loans == 0 {
-		return x
-	}
-	left := len(x.consumers)
-	g.Loans(leastID, func(l *cursor.Loan, c *cursor.Consumer) bool {
-		p := pending{Loan: *l}
-		if c != nil {
-			p.consumer = c.Name()
-			i, _ := slices.BinarySearchFunc(x.consumers, p.consumer, func(c consumerInfo, name string) int { return compare(c.name, name) })
-			if own := &x.consumers[i]; len(own.loans) < loans {
-				if own.loans = append(own.loans, p); len(own.loans) == min(loans, own.pending) {
-					left--
-				}
-			}
-		}
-		if len(x.loans) < loans {
-			x.loans = append(x.loans, p)
-		}
-		return len(x.loans) < loans || left > 0
-	})
 	return x
 }
 
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
+// streamInfo is what XINFO tells of a stream.
+type streamInfo struct {
+	cursor.Ends
+	state  cursor.Stream
+	first  id
+	groups []groupInfo // by name
 }
 
-// groupsOf returns what there is to tell of a stream's groups, by name.
-func (s *session) groupsOf(st *stream, loans int) (list []groupInfo, e broker.Ends, err error) {
-	err = s.lookAll(st, func(all []*cursor.Group, ends broker.Ends) {
-		e = ends
-		for _, g := range all {
-			list = append(list, describe(g, ends, loans))
+// survey returns what there is to tell of a stream; see describe for loans.
+func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
+	x, left := &streamInfo{}, maxListed
+	err := s.look(st, func(v broker.CursorView) {
+		x.Ends, x.state = v.Log.Ends(), v.State.Stream(st.part.ID())
+		for _, g := range v.State.Groups(st.part.ID()) {
+			x.groups = append(x.groups, s.describe(st, g, loans, &left))
 		}
 	})
-	return list, e, err
+	if err == nil {
+		x.first, _, err = s.firstEntry(st, x.Start)
+	}
+	for i := range x.groups {
+		g := &x.groups[i]
+		g.lag, g.lagKnown = x.Lag(g.position, x.first)
+	}
+	return x, err
 }
 
 // infoStream returns the stream that a subcommand of XINFO is about. ok is false if there
@@ -101,11 +86,11 @@ func xinfoGroups(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	list, _, err := s.groupsOf(st, 0)
-	if err != nil {
-		s.Error(errorText(err))
+	x, err := s.survey(st, 0)
+	if s.failed(err) {
 		return
 	}
+	list := x.groups
 	s.Array(len(list))
 	for i := range list {
 		g := &list[i]
@@ -129,7 +114,11 @@ func (g *groupInfo) writePosition(w *resp.Writer) {
 		w.Int(g.position.Read)
 	}
 	w.String("lag")
-	w.Int(g.lag)
+	if g.lagKnown {
+		w.Int(g.lag)
+	} else {
+		w.Null()
+	}
 }
 
 // xinfoConsumers tells how the consumers of a group are.
@@ -138,19 +127,14 @@ func xinfoConsumers(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	list, _, err := s.groupsOf(st, 0)
-	if err != nil {
-		s.Error(errorText(err))
-		return
-	}
-	i := slices.IndexFunc(list, func(g groupInfo) bool { return g.name == string(args[3]) })
-	if i < 0 {
-		s.noGroup(args[2], args[3])
+	var x groupInfo
+	if err := s.lookAtGroup(st, args[3], func(g *cursor.Group, _ cursor.Log) { x = s.describe(st, g, 0, new(int)) }); err != nil {
+		s.groupError(err, args[2], args[3])
 		return
 	}
 	now := s.server.opts.Clock.Now().UnixMilli()
-	s.Array(len(list[i].consumers))
-	for _, c := range list[i].consumers {
+	s.Array(len(x.consumers))
+	for _, c := range x.consumers {
 		s.Map(4)
 		s.String("name")
 		s.String(c.name)
@@ -169,11 +153,12 @@ func (s *session) writeGroupsFull(list []groupInfo) {
 	s.Array(len(list))
 	for i := range list {
 		g := &list[i]
-		s.Map(7)
+		s.Map(8)
 		s.String("name")
 		s.String(g.name)
 		g.writePosition(&s.Writer)
 		s.number("pel-count", int64(g.pending))
+		s.number("nacked-count", int64(g.released))
 		s.String("pending")
 		s.Array(len(g.loans))
 		for _, p := range g.loans {

@@ -14,19 +14,21 @@ import (
 var errMuch = errors.New("the answer would be too large: ask for fewer entries at a time with COUNT")
 
 // walk calls fn for the entries of a stream in the offsets [from, to), until it returns
-// false. What is lent to fn is gone when it returns.
-func (s *session) walk(p *broker.Partition, from, to record.Offset, fn func(id, *record.Record) bool) error {
+// false. The record is valid only during the call. want is about how many will be needed.
+func (s *session) walk(p *broker.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
 	limit := p.LastStable()
-	size := firstRead
+	slack := leastRead
 	for from = max(from, p.Floor()); from < min(to, limit); {
 		done := false
+		size := min(int(min(max(want, 0), int64(to-from), mostRead))*s.entrySize+slack, mostRead)
 		next, err := p.Entries(&s.result, from, limit, size, func(i id, r *record.Record) error {
-			if r.Offset >= to || !fn(i, r) {
+			if want--; r.Offset >= to || !fn(i, r) {
 				done = true
 				return record.SkipRest
 			}
 			return nil
 		})
+		s.entrySize = min(s.result.Size/max(int(next-from), 1), firstBuffer)
 		s.result.Release()
 		switch {
 		case errors.Is(err, broker.ErrOffsetOutOfRange) && p.Floor() > from: // trimmed meanwhile
@@ -37,46 +39,70 @@ func (s *session) walk(p *broker.Partition, from, to record.Offset, fn func(id, 
 		case done, next <= from:
 			return nil
 		}
-		from, size = next, min(2*size, mostRead)
+		from, slack = next, min(2*slack, mostRead)
 	}
 	return nil
+}
+
+// firstEntry returns the id and the offset of the first entry from an offset on; zero and -1
+// if there is none.
+func (s *session) firstEntry(st *stream, from record.Offset) (first id, at record.Offset, err error) {
+	at = -1
+	err = s.walk(st.part, from, st.part.LastStable(), 1, func(i id, r *record.Record) bool {
+		first, at = i, r.Offset
+		return false
+	})
+	return first, at, err
 }
 
 // writeEntry writes an entry as all commands do: its id and its fields.
 func (s *session) writeEntry(i id, r *record.Record) {
 	s.Array(2)
-	writeID(&s.Writer, i)
+	s.writeContent(i, r)
+}
+
+// writeContent writes the id and the fields of an entry; null for those of a record that is
+// nil because it was deleted.
+func (s *session) writeContent(i id, r *record.Record) {
+	if writeID(&s.Writer, i); r == nil {
+		s.NullArray()
+		return
+	}
 	s.fields = writeFields(&s.Writer, r, s.fields)
 }
 
 // insertArray puts the beginning of an array of n values before what was written since
 // mark: nobody knew how many there would be.
 func insertArray(w *resp.Writer, mark, n int) {
-	head := strconv.AppendInt([]byte{'*'}, int64(n), 10)
+	var b [24]byte
+	head := strconv.AppendInt(append(b[:0], '*'), int64(n), 10)
 	w.B = slices.Insert(w.B, mark, append(head, '\r', '\n')...)
 }
 
-// writeEntries writes the entries in [from, to) as an array, at most count, and returns how
-// many there are and the offset behind the last.
-func (s *session) writeEntries(p *broker.Partition, from, to record.Offset, count int64) (n int, next record.Offset, err error) {
+// writeEntries writes the entries in [from, to) as an array, and returns how many: at most
+// count, and no more once the answers have grown to full bytes.
+func (s *session) writeEntries(p *broker.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
 	mark := len(s.B)
-	next = from
-	var much error
-	err = s.walk(p, from, to, func(i id, r *record.Record) bool {
+	if err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
 		s.writeEntry(i, r)
 		n++
-		next = r.Offset + 1
-		if len(s.B)-mark > maxReply {
-			much = errMuch
-		}
-		return int64(n) < count && much == nil
-	})
-	if err = errors.Join(err, much); err != nil {
+		return int64(n) < count && len(s.B) < full
+	}); err != nil {
 		s.B = s.B[:mark]
-		return 0, from, err
+		return 0, err
 	}
 	insertArray(&s.Writer, mark, n)
-	return n, next, nil
+	return n, nil
+}
+
+// writeRange is writeEntries for an answer that must be complete. errMuch.
+func (s *session) writeRange(p *broker.Partition, from, to record.Offset, count int64) error {
+	mark := len(s.B)
+	_, err := s.writeEntries(p, from, to, count, maxReply)
+	if len(s.B) >= maxReply {
+		s.B, err = s.B[:mark], errMuch
+	}
+	return err
 }
 
 // rangeOf is what XRANGE and XREVRANGE ask for.
@@ -154,7 +180,7 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 		if reverse {
 			err = s.writeReversed(st.part, from, to, x.count)
 		} else {
-			_, _, err = s.writeEntries(st.part, from, to, x.count)
+			err = s.writeRange(st.part, from, to, x.count)
 		}
 	}
 	if err != nil {
@@ -172,15 +198,15 @@ func (s *session) writeReversed(p *broker.Partition, from, to record.Offset, cou
 	for from = max(from, p.Floor()); to > from && n < count; step = min(2*step, maxBatchCount) {
 		begin, at := max(from, to-step), len(s.B)
 		starts = starts[:0]
-		if err := s.walk(p, begin, to, func(i id, r *record.Record) bool {
+		if err := s.walk(p, begin, to, int64(step), func(i id, r *record.Record) bool {
 			starts = append(starts, len(s.B))
 			s.writeEntry(i, r)
-			return len(s.B)-mark <= maxReply
+			return len(s.B) <= maxReply
 		}); err != nil {
 			s.B = s.B[:mark]
 			return err
 		}
-		if len(s.B)-mark > maxReply {
+		if len(s.B) > maxReply {
 			s.B = s.B[:mark]
 			return errMuch
 		}

@@ -1,7 +1,9 @@
 package redis
 
 import (
+	"cmp"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -10,7 +12,9 @@ import (
 
 // reads are the options of XREAD and XREADGROUP.
 type reads struct {
-	count int64
+	// count bounds the entries of each stream, maxCount those of all. maxSize is from how many
+	// bytes on the answer gets no more.
+	count, maxCount, maxSize int64
 	// patience is how long to wait for entries, 0 for ever, negative: not at all.
 	patience time.Duration
 	keys     [][]byte
@@ -20,7 +24,9 @@ type reads struct {
 // keysOfRead returns the keys of XREAD, none if it is malformed.
 func keysOfRead(args [][]byte) [][]byte {
 	for i := 1; i < len(args); i++ {
-		if is(args[i], "streams") {
+		if is(args[i], "group") {
+			i += 2 // a group or a consumer may be named "streams"
+		} else if is(args[i], "streams") {
 			rest := args[i+1:]
 			return rest[:len(rest)/2]
 		}
@@ -31,46 +37,81 @@ func keysOfRead(args [][]byte) [][]byte {
 // parse reads what XREAD says, or XREADGROUP, whose options g has. refused is what is wrong
 // with it.
 func (x *reads) parse(args [][]byte, g *groupRead) (refused string) {
-	x.count, x.patience = math.MaxInt64, -1
-	for i := 1; i < len(args); i++ {
-		more := len(args) - 1 - i
-		switch opt := args[i]; {
-		case more > 0 && is(opt, "block"):
-			i++
-			if x.patience, refused = parseTimeout(args[i]); refused != "" {
-				return refused
+	x.count, x.maxCount, x.maxSize, x.patience = math.MaxInt64, math.MaxInt64, maxReply, -1
+	for i := 1; i < len(args) && refused == ""; i += 2 {
+		switch opt, rest := args[i], args[i+1:]; {
+		case is(opt, "noack"), len(rest) > 0 && is(opt, "claim"), len(rest) > 1 && is(opt, "group"):
+			if g == nil {
+				return "ERR The " + strings.ToUpper(string(opt)) + " option is only supported by XREADGROUP. You called XREAD instead."
 			}
-		case more > 0 && is(opt, "count"):
-			i++
-			n, ok := resp.Int(args[i])
-			if !ok {
-				return errInteger
-			}
-			x.count = atMost(max(n, 0))
-		case more > 0 && is(opt, "streams"):
-			rest := args[i+1:]
-			if len(rest)%2 != 0 && g != nil {
-				return "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
-			}
-			if len(rest)%2 != 0 {
-				return "ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified."
-			}
-			x.keys, x.ids = rest[:len(rest)/2], rest[len(rest)/2:]
-			return ""
-		case g != nil && more > 1 && is(opt, "group"):
-			g.group, g.consumer = args[i+1], args[i+2]
-			i += 2
-		case g != nil && is(opt, "noack"):
-			g.settled = true
-		case more > 0 && is(opt, "group"):
-			return "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
-		case is(opt, "noack"):
-			return "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+			var values int
+			values, refused = g.parseOption(opt, rest)
+			i += values - 1
+		case len(rest) == 0:
+			refused = errSyntax
+		case is(opt, "block"):
+			x.patience, refused = parseTimeout(rest[0])
+		case is(opt, "count"):
+			x.count, refused = parseBetween(rest[0], math.MinInt64, math.MaxInt64, "")
+			x.count = atMost(max(x.count, 0))
+		case is(opt, "maxcount"):
+			x.maxCount, refused = parseBetween(rest[0], 1, math.MaxInt64, "ERR MAXCOUNT must be a positive integer")
+		case is(opt, "maxsize"):
+			x.maxSize, refused = parseBetween(rest[0], 1, math.MaxInt64, "ERR MAXSIZE must be a positive integer")
+		case is(opt, "streams"):
+			return x.parseStreams(rest, g != nil)
 		default:
-			return errSyntax
+			refused = errSyntax
 		}
 	}
-	return errSyntax
+	return cmp.Or(refused, errSyntax)
+}
+
+// parseStreams reads the keys and ids, which end the options.
+func (x *reads) parseStreams(args [][]byte, group bool) (refused string) {
+	switch {
+	case len(args)%2 != 0 && group:
+		return "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
+	case len(args)%2 != 0:
+		return "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."
+	case x.count != math.MaxInt64 && x.maxCount < x.count:
+		return "ERR MAXCOUNT must be greater than or equal to COUNT"
+	}
+	x.keys, x.ids = args[:len(args)/2], args[len(args)/2:]
+	return ""
+}
+
+// readStreams writes the answer of a read, and reports whether there is one. each writes the
+// array of the ith stream, within the bounds that writeEntries has, and returns its length,
+// or -1 to leave the stream out.
+func (s *session) readStreams(x *reads, each func(i int, count int64, full int) (int, error)) (bool, error) {
+	mark, found, left := len(s.B), 0, x.maxCount
+	if mark >= maxReply { // in a transaction
+		return true, errMuch
+	}
+	full := mark + int(min(x.maxSize, int64(maxReply-mark)))
+	for i := 0; i < len(x.keys) && left > 0 && (len(s.B) < full || left == x.maxCount); i++ {
+		at := len(s.B)
+		if !s.Three {
+			s.Array(2)
+		}
+		s.Bulk(x.keys[i])
+		switch n, err := each(i, min(x.count, left), full); {
+		case err != nil:
+			s.B = s.B[:mark]
+			return true, err
+		case n < 0:
+			s.B = s.B[:at]
+		default:
+			found, left = found+1, left-int64(n)
+		}
+	}
+	if found > 0 {
+		if insertArray(&s.Writer, mark, found); s.Three {
+			s.B[mark] = '%'
+		}
+	}
+	return found > 0, nil
 }
 
 // parseTimeout reads for how many ms a command may wait.
@@ -81,13 +122,14 @@ func parseTimeout(b []byte) (d time.Duration, refused string) {
 		return 0, "ERR timeout is not an integer or out of range"
 	case ms < 0:
 		return 0, "ERR timeout is negative"
+	case ms > math.MaxInt64-forever.Milliseconds(): // added to the present time it overflows
+		return 0, "ERR timeout is out of range"
 	}
 	return time.Duration(min(ms, int64(forever/time.Millisecond))) * time.Millisecond, ""
 }
 
 // tail is where XREAD reads a stream on.
 type tail struct {
-	key   []byte
 	after id
 	// end says that only what comes from now on counts, last that the last entry does.
 	end, last bool
@@ -107,7 +149,9 @@ func xread(s *session, args [][]byte) {
 	tails := make([]tail, len(x.keys))
 	for i := range tails {
 		c := &tails[i]
-		c.key = x.keys[i]
+		if _, ok := s.read(x.keys[i]); !ok {
+			return
+		}
 		switch string(x.ids[i]) {
 		case "$":
 			c.end = true
@@ -125,51 +169,23 @@ func xread(s *session, args [][]byte) {
 			return
 		}
 	}
-	s.block(x.patience, func(w *waiting) bool { return s.tryRead(tails, x.count, w) })
+	s.block(&x, func(w *waiting) bool {
+		answered, err := s.readStreams(&x, func(i int, count int64, full int) (int, error) {
+			n, err := s.readOn(&tails[i], x.keys[i], count, full, w)
+			return cmp.Or(n, -1), err
+		})
+		return s.failed(err) || answered
+	})
 }
 
-// tryRead answers with what there is behind the tails. If that is nothing it notes what
-// to wait for, and reports false.
-func (s *session) tryRead(tails []tail, count int64, w *waiting) bool {
-	mark, found := len(s.B), 0
-	for i := range tails {
-		c := &tails[i]
-		st, is := s.find(c.key)
-		if is == isQueue || is == isString {
-			s.B = s.B[:mark]
-			s.wrongType(st)
-			return true
+// readOn writes the entries after a tail and returns how many, and notes what to wait for.
+// As in Redis, a reader that waits outlasts the deletion of its stream.
+func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting) (n int, err error) {
+	st, is := s.find(key)
+	if is != isStream || st.part.Settings() == nil {
+		if is == isStream { // its shard is ahead of the catalog, or behind it
+			w.pause = leastPause
 		}
-		n, err := s.readOn(c, st, count, w)
-		if err != nil {
-			s.B = s.B[:mark]
-			s.Error(errorText(err))
-			return true
-		}
-		if n > 0 {
-			found++
-		}
-	}
-	if found == 0 {
-		return false
-	}
-	s.insertStreams(mark, found)
-	return true
-}
-
-// insertStreams begins, before what was written since mark, the answer of a read that has
-// found entries in n streams.
-func (s *session) insertStreams(mark, n int) {
-	insertArray(&s.Writer, mark, n)
-	if s.Three {
-		s.B[mark] = '%'
-	}
-}
-
-// readOn writes a stream's key and the entries behind a tail, if there are any, and
-// returns how many.
-func (s *session) readOn(c *tail, st *stream, count int64, w *waiting) (n int, err error) {
-	if st == nil {
 		w.missing = true
 		c.end, c.last, c.at = false, false, nil // what comes then is new
 		return 0, nil
@@ -195,15 +211,7 @@ func (s *session) readOn(c *tail, st *stream, count int64, w *waiting) (n int, e
 	if c.next >= seen || c.after == mostID {
 		return 0, nil
 	}
-	mark := len(s.B)
-	if !s.Three {
-		s.Array(2)
-	}
-	s.Bulk(c.key)
-	if n, _, err = s.writeEntries(st.part, c.next, seen, count); n == 0 {
-		s.B = s.B[:mark]
-	}
-	return n, err
+	return s.writeEntries(st.part, c.next, seen, count, full)
 }
 
 // lastEntry returns the offset of the last entry of a stream, its end if there is none.
@@ -213,7 +221,7 @@ func (s *session) lastEntry(st *stream) (record.Offset, error) {
 	for to := last; to > p.Floor(); step *= 2 {
 		from := max(p.Floor(), to-step)
 		found := false
-		err := s.walk(p, from, to, func(_ id, r *record.Record) bool {
+		err := s.walk(p, from, to, int64(step), func(_ id, r *record.Record) bool {
 			last, found = r.Offset, true
 			return true
 		})

@@ -1,19 +1,12 @@
 package cursor
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"fmt"
+	"math"
 
-// Log is where the log of a command's partition begins and ends.
-type Log struct {
-	Start, End record.Offset
-	LastID     record.EntryID
-	// Has reports whether an entry at an offset from Start on is still there; nil: all are.
-	Has func(record.Offset) bool
-}
-
-// has reports whether the log has an entry that was at an offset.
-func (l *Log) has(o record.Offset) bool {
-	return o >= l.Start && o < l.End && (l.Has == nil || l.Has(o))
-}
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // Apply carries out a command, or changes nothing and returns why; see Command.
 func (s *State) Apply(now record.LogTime, log Log, c Command) (result any, err error) {
@@ -29,24 +22,26 @@ func (x *Create) apply(s *State, _ record.LogTime, log Log) (any, error) {
 		return nil, ErrExists
 	case !x.Exists:
 		if len(s.byPartition[x.Partition]) == MaxGroups {
-			return nil, ErrTooMany
+			return nil, fmt.Errorf("%w groups: a stream has at most %d", ErrTooMany, MaxGroups)
 		}
 		g = s.add(x.Partition, x.Group)
 	}
 	g.touch()
+	e := log.Ends()
 	if g.position = x.At; x.End {
-		g.position.ID, g.position.Next = log.LastID, log.End
+		g.position.ID, g.position.Next = e.LastID, e.End
 	}
+	g.position.Read = max(min(x.At.Read, e.Added), -1)
 	return nil, nil
 }
 
 func (x *Destroy) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	g := s.Group(x.Partition, x.Group)
 	if g == nil {
-		return nil, ErrUnknown
+		return 0, ErrUnknown
 	}
 	s.remove(g)
-	return nil, nil
+	return 1, nil
 }
 
 func (x *Join) apply(s *State, now record.LogTime, _ Log) (any, error) {
@@ -54,54 +49,71 @@ func (x *Join) apply(s *State, now record.LogTime, _ Log) (any, error) {
 	if g == nil {
 		return nil, ErrUnknown
 	}
-	if !x.Leave {
-		_, created, err := g.consumer(now, x.Consumer)
-		if created {
-			return 1, nil
-		}
-		return 0, err
-	}
 	c := g.byName[x.Consumer]
-	if c == nil {
-		return -1, nil
+	switch {
+	case x.Leave && c != nil:
+		had := c.loans
+		g.leave(c)
+		return had, nil
+	case x.Leave, c != nil:
+		return 0, nil
 	}
-	had := c.loans
-	g.leave(c)
-	return had, nil
+	_, _, err := s.meet(now, &x.In, x.Consumer)
+	return 1, err
 }
 
-func (x *Read) apply(s *State, now record.LogTime, _ Log) (any, error) {
-	g := s.Group(x.Partition, x.Group)
-	switch {
-	case g == nil:
-		return nil, ErrUnknown
-	case g.position.Next != x.From, len(x.Entries) > 0 && x.Entries[0].ID.Compare(g.position.ID) <= 0:
+// meet returns a group and its consumer of a name, which is created if need be and counts
+// as seen now. ErrUnknown, ErrTooMany.
+func (s *State) meet(now record.LogTime, in *In, name string) (*Group, *Consumer, error) {
+	g := s.Group(in.Partition, in.Group)
+	if g == nil {
+		return nil, nil, ErrUnknown
+	}
+	g.touch()
+	c := g.byName[name]
+	if c != nil {
+		g.touchConsumer(c)
+		c.seen = now
+		return g, c, nil
+	}
+	if len(g.consumers) == MaxConsumers {
+		return nil, nil, fmt.Errorf("%w consumers: a group has at most %d", ErrTooMany, MaxConsumers)
+	}
+	g.last++
+	c = &Consumer{number: g.last, name: name, seen: now}
+	g.touchConsumer(c)
+	g.consumers, g.byName[name] = append(g.consumers, c), c
+	return g, c, nil
+}
+
+func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
+	if g := s.Group(x.Partition, x.Group); g != nil && g.position.ID.Compare(x.After) < 0 {
 		return nil, ErrMoved
 	}
-	c, _, err := g.consumer(now, x.Consumer)
+	if !x.Settled && s.loans >= MaxLoans {
+		return nil, fmt.Errorf("%w entries are not acknowledged: a shard has room for %d", ErrTooMany, MaxLoans)
+	}
+	g, c, err := s.meet(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
-	n := 0
+	var t Taken
+	e := log.Ends()
 	for _, r := range x.Entries {
-		n += r.N
-	}
-	if !x.Settled && g.loans.n+n > MaxLoans {
-		return nil, ErrTooMany
-	}
-	g.touch()
-	g.position = x.To
-	g.touchConsumer(c)
-	if c.seen = now; x.Settled {
-		return nil, nil
-	}
-	c.active = now
-	for _, r := range x.Entries {
-		for i := range r.N {
-			g.lend(now, c, record.EntryID{Time: r.ID.Time, Seq: r.ID.Seq + uint64(i)}, r.Offset+record.Offset(i))
+		for i := 0; i < r.N && t.N < x.Most; i++ {
+			id, o := record.EntryID{Time: r.ID.Time, Seq: r.ID.Seq + uint64(i)}, r.Offset+record.Offset(i)
+			if id.Compare(g.position.ID) <= 0 && !fault.On(fault.DeliverTaken) {
+				t.Skipped++
+				continue
+			}
+			t.N++
+			if g.position.advance(&e, id, o); !x.Settled {
+				g.lend(c, Loan{ID: id, Offset: o, Delivered: now, Count: 1})
+				c.active = now
+			}
 		}
 	}
-	return nil, nil
+	return t, nil
 }
 
 func (x *Ack) apply(s *State, _ record.LogTime, _ Log) (any, error) {
@@ -111,149 +123,140 @@ func (x *Ack) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	}
 	n := 0
 	for _, id := range x.IDs {
-		if g.settle(id) {
+		if _, ok := g.settle(id); ok {
 			n++
 		}
 	}
 	return n, nil
 }
 
-// deliver changes a loan that is given to a consumer.
-func (x *Redelivery) deliver(now record.LogTime, l *Loan) {
-	l.Delivered = max(now-record.LogTime(x.Idle), 0)
-	switch {
-	case x.Count >= 0:
-		l.Count = uint32(x.Count)
-	case x.Count == -1:
-		l.Count++
+// recount returns a count of deliveries once a command has changed it; see CountUp.
+func recount(was, how int64) int64 {
+	switch how {
+	case CountUp:
+		return was + min(1, math.MaxInt64-was)
+	case CountSame:
+		return was
+	case CountDown:
+		return max(was-1, 0)
 	}
+	return how
+}
+
+// redeliver gives a loan to a consumer, and returns it as it is then.
+func (g *Group) redeliver(now record.LogTime, c *Consumer, l Loan, how Redelivery) Loan {
+	l.Delivered, l.Count = max(now-record.LogTime(how.Idle), 0), recount(l.Count, how.Count)
+	return g.lend(c, l)
 }
 
 func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g := s.Group(x.Partition, x.Group)
-	if g == nil {
-		return nil, ErrUnknown
-	}
-	c, _, err := g.consumer(now, x.Consumer)
+	g, c, err := s.meet(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
-	g.touchConsumer(c)
-	c.seen = now
-	if x.Last.Compare(g.position.ID) > 0 {
-		g.touch()
-		g.position.ID = x.Last
+	if x.Last.ID.Compare(g.position.ID) > 0 {
+		g.position.ID, g.position.Next = x.Last.ID, x.Last.Next
 	}
 	var claimed []Loan
 	for _, e := range x.Entries {
-		l := g.loans.get(e.ID)
-		switch {
-		case !log.has(e.Offset):
-			g.settle(e.ID)
-			continue
-		case l == nil && (!x.Force || g.loans.n == MaxLoans):
-			continue
-		case l == nil:
-			g.loans.add(Loan{ID: e.ID, Offset: e.Offset, Delivered: now, Count: 1})
-		case x.MinIdle > 0 && int64(now-l.Delivered) < x.MinIdle:
-			continue
+		l, lent := g.loans.get(e.ID)
+		if !lent {
+			l = Loan{ID: e.ID, Offset: e.Offset, Count: 1}
 		}
-		l = g.loans.change(e.ID)
-		g.give(l, c)
-		x.deliver(now, l)
-		claimed = append(claimed, *l)
-	}
-	if len(claimed) > 0 {
-		c.active = now
+		switch {
+		case !log.Has(l.Offset):
+			g.settle(e.ID)
+		case !lent && (!x.Force || s.loans >= MaxLoans):
+		case l.idle(now, x.MinIdle):
+			claimed = append(claimed, g.redeliver(now, c, l, x.Redelivery))
+			c.active = now
+		}
 	}
 	return claimed, nil
 }
 
-func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g := s.Group(x.Partition, x.Group)
-	if g == nil {
-		return nil, ErrUnknown
-	}
-	c, _, err := g.consumer(now, x.Consumer)
-	if err != nil {
-		return nil, err
-	}
-	g.touchConsumer(c)
-	c.seen = now
-	// What is found is changed afterwards: the walk must not see the loans move.
-	swept, looks, left := &Swept{}, sweepLooks*x.Most, x.Most
-	var found []record.EntryID
-	g.loans.from(x.From, func(l *Loan) bool {
-		if looks == 0 || left == 0 {
-			swept.Next = l.ID
-			return false
-		}
-		looks--
-		switch {
-		case !log.has(l.Offset):
-			swept.Missing = append(swept.Missing, l.ID)
-			left--
-		case x.MinIdle == 0 || int64(now-l.Delivered) >= x.MinIdle:
-			found = append(found, l.ID)
-			left--
-		}
-		return true
-	})
-	for _, id := range swept.Missing {
-		g.settle(id)
-	}
-	for _, id := range found {
-		l := g.loans.change(id)
-		g.give(l, c)
-		x.deliver(now, l)
-		swept.Claimed = append(swept.Claimed, *l)
-	}
-	if len(found) > 0 {
-		c.active = now
-	}
-	return swept, nil
+// idle reports whether a loan is released, or was delivered at least so many ms ago.
+func (l *Loan) idle(now record.LogTime, ms int64) bool {
+	return l.Consumer == 0 || int64(now-l.Delivered) >= ms
 }
 
 // sweepLooks is how many loans a Sweep looks at for each that it may claim (Redis: the
 // same).
 const sweepLooks = 10
 
-func (x *Repeat) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g := s.Group(x.Partition, x.Group)
-	if g == nil {
-		return nil, ErrUnknown
-	}
-	c, _, err := g.consumer(now, x.Consumer)
+func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
+	g, c, err := s.meet(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
-	g.touchConsumer(c)
-	c.seen = now
-	var list []Loan
-	after := x.After.Next()
-	if c.loans == 0 || x.Most == 0 || after == x.After {
-		return list, nil
-	}
-	own := 0
-	g.loans.from(after, func(l *Loan) bool {
-		if l.Consumer == c.number {
-			list = append(list, *l)
-			own++
+	swept, looks := &Swept{}, sweepLooks*x.Most
+	for l := range g.loans.all(Filter{From: x.From}) {
+		if looks == 0 || len(swept.Missing)+len(swept.Claimed) == x.Most {
+			swept.Next = l.ID
+			break
 		}
-		return own < min(x.Most, c.loans)
-	})
-	for i := range list {
-		if !log.has(list[i].Offset) {
-			list[i].Count = 0
-			continue
+		looks--
+		switch {
+		case !log.Has(l.Offset):
+			swept.Missing = append(swept.Missing, l.ID)
+		case l.idle(now, x.MinIdle):
+			swept.Claimed = append(swept.Claimed, *l)
 		}
-		l := g.loans.change(list[i].ID)
-		l.Delivered = now
-		l.Count++
-		list[i] = *l
 	}
-	if len(list) > 0 {
-		c.active = now
+	for _, id := range swept.Missing {
+		g.settle(id)
+	}
+	for i, l := range swept.Claimed {
+		swept.Claimed[i], c.active = g.redeliver(now, c, l, x.Redelivery), now
+	}
+	return swept, nil
+}
+
+func (x *Repeat) apply(s *State, now record.LogTime, log Log) (any, error) {
+	g, c, err := s.meet(now, &x.In, x.Consumer)
+	if err != nil {
+		return nil, err
+	}
+	list := g.List(Filter{From: x.After.Next(), Of: c}, x.Most)
+	for i, l := range list {
+		if log.Has(l.Offset) {
+			list[i] = g.redeliver(now, c, l, Redelivery{Count: CountUp})
+		}
 	}
 	return list, nil
+}
+
+func (x *Reclaim) apply(s *State, now record.LogTime, log Log) (any, error) {
+	g, c, err := s.meet(now, &x.In, x.Consumer)
+	if err != nil {
+		return nil, err
+	}
+	r := Reclaimed{At: now, Loans: g.loans.oldest(log, now-record.LogTime(x.MinIdle), max(x.Most, 1))}
+	for _, l := range r.Loans {
+		g.redeliver(now, c, l, Redelivery{Count: CountUp})
+		c.active = now
+	}
+	return r, nil
+}
+
+func (x *Release) apply(s *State, _ record.LogTime, log Log) (any, error) {
+	g := s.Group(x.Partition, x.Group)
+	if g == nil {
+		return 0, ErrUnknown
+	}
+	g.touch()
+	n := 0
+	for _, e := range x.Entries {
+		l, lent := g.loans.get(e.ID)
+		if !lent {
+			if !log.Has(e.Offset) || s.loans >= MaxLoans {
+				continue
+			}
+			l = Loan{ID: e.ID, Offset: e.Offset}
+		}
+		l.Delivered, l.Count = 0, recount(l.Count, x.Count)
+		g.lend(nil, l)
+		n++
+	}
+	return n, nil
 }

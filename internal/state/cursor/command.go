@@ -34,29 +34,34 @@ type Create struct {
 	End bool
 }
 
-// Destroy ends a group. The result is nil. ErrUnknown.
+// Destroy ends a group. The result is 1, as an int. ErrUnknown.
 type Destroy struct{ In }
 
 // Join makes a consumer, or, with Leave, ends one with its loans. The result is, as an
-// int, whether it was made, or how many loans it had, -1 if there was none of the name.
-// ErrUnknown, ErrTooMany.
+// int, whether it was made, or how many loans it had. ErrUnknown, ErrTooMany.
 type Join struct {
 	In
 	Consumer string
 	Leave    bool
 }
 
-// Read delivers the entries behind the group's position to a consumer. The result is nil.
-// ErrUnknown, ErrMoved, ErrTooMany.
+// Read delivers entries to a consumer: of those that it offers, the first ones after the
+// group's position. Others may have taken some since the proposer looked. With no entries
+// it only notes that the consumer has asked. The result is a Taken. ErrUnknown, ErrMoved,
+// ErrTooMany.
 type Read struct {
 	In
 	Consumer string
-	From     record.Offset // must be the position's
-	To       Position      // and what that becomes
-	Entries  []Run
+	// Entries are those that follow the id After in the log, without a gap.
+	After   record.EntryID
+	Entries []Run
+	Most    int
 	// Settled says that the entries need not be acknowledged.
 	Settled bool
 }
+
+// Taken says which entries of a Read were delivered: N, after the first Skipped.
+type Taken struct{ Skipped, N int }
 
 // Run is entries whose ids and offsets count up.
 type Run struct {
@@ -76,21 +81,53 @@ type Ack struct {
 type Claim struct {
 	In
 	Consumer string
-	Entries  []Run // of one entry each; Offset -1: the log does not have it
+	Entries  []Run // of one entry each; the offsets count only for Force
 	// MinIdle is how many ms must have passed since the last delivery.
 	MinIdle int64
 	Redelivery
 	// Force lends what nobody has.
 	Force bool
 	// Last raises the group's position, if it is higher.
-	Last record.EntryID
+	Last Position
 }
 
 // Redelivery says what becomes of a loan that is given to somebody.
 type Redelivery struct {
 	// Idle is for how many ms it counts as delivered.
 	Idle int64
-	// Count is that of its deliveries from now on, -1: one more, -2: as before.
+	// Count is that of its deliveries from now on, or CountUp or CountSame.
+	Count int64
+}
+
+// In the place of a count of deliveries, how it changes. The numbers are logged.
+const (
+	CountUp   = -1
+	CountSame = -2
+	CountDown = -3
+)
+
+// Reclaim gives a consumer the loans that have been idle longest, and for at least MinIdle
+// ms; released ones come first. The result is a Reclaimed. ErrUnknown, ErrTooMany.
+type Reclaim struct {
+	In
+	Consumer string
+	MinIdle  int64
+	Most     int
+}
+
+// Reclaimed is the loans that a Reclaim took at some time, as they were before.
+type Reclaimed struct {
+	At    record.LogTime
+	Loans []Loan
+}
+
+// Release takes loans from their consumers, so that any can claim them at once. The result
+// is how many, as an int. ErrUnknown.
+type Release struct {
+	In
+	// Entries have one entry each. Those with an offset are released even if not lent.
+	Entries []Run
+	// Count is that of their deliveries from now on, or CountSame or CountDown.
 	Count int64
 }
 
@@ -113,8 +150,7 @@ type Swept struct {
 }
 
 // Repeat delivers to a consumer what it has already, behind an id. The result is those
-// loans, as []Loan; Count 0 stands for those that the log does not have any more.
-// ErrUnknown, ErrTooMany.
+// loans, as []Loan. ErrUnknown, ErrTooMany.
 type Repeat struct {
 	In
 	Consumer string
@@ -132,18 +168,20 @@ const (
 	kindClaim
 	kindSweep
 	kindRepeat
+	kindReclaim
+	kindRelease
+	kindDelete
+	kindShorten
+	kindConfigure
+	kindRecord
+	kindExpire
 )
 
 // Of implements Command.
 func (x *In) Of() *In { return x }
 
-// Note adds the next entry that is delivered.
+// Note adds the next entry that is offered.
 func (x *Read) Note(id record.EntryID, o record.Offset) {
-	x.To.ID, x.To.Next = id, o+1
-	if x.To.Read < 0 {
-		x.To.Read = int64(o) // all that were ever there
-	}
-	x.To.Read++
 	if n := len(x.Entries); n > 0 {
 		last := &x.Entries[n-1]
 		if last.Offset+record.Offset(last.N) == o && last.ID.Time == id.Time && last.ID.Seq+uint64(last.N) == id.Seq {
@@ -201,7 +239,7 @@ func (x *Redelivery) appendTo(dst []byte) []byte {
 }
 
 func readRedelivery(r *codec.Reader) Redelivery {
-	return Redelivery{Idle: r.Varint(0, math.MaxInt64), Count: r.Varint(-2, math.MaxUint32)}
+	return Redelivery{Idle: r.Varint(0, math.MaxInt64), Count: r.Varint(CountSame, math.MaxInt64)}
 }
 
 // AppendTo implements Command.
@@ -221,7 +259,7 @@ func (x *Join) AppendTo(dst []byte) []byte {
 // AppendTo implements Command.
 func (x *Read) AppendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(x.begin(dst, kindRead), x.Consumer)
-	dst = appendPosition(codec.AppendVarint(dst, int64(x.From)), x.To)
+	dst = codec.AppendUvarint(appendID(dst, x.After), uint64(x.Most))
 	return codec.AppendBool(appendRuns(dst, x.Entries), x.Settled)
 }
 
@@ -238,7 +276,7 @@ func (x *Ack) AppendTo(dst []byte) []byte {
 func (x *Claim) AppendTo(dst []byte) []byte {
 	dst = appendRuns(codec.AppendBytes(x.begin(dst, kindClaim), x.Consumer), x.Entries)
 	dst = x.Redelivery.appendTo(codec.AppendVarint(dst, x.MinIdle))
-	return appendID(codec.AppendBool(dst, x.Force), x.Last)
+	return appendPosition(codec.AppendBool(dst, x.Force), x.Last)
 }
 
 // AppendTo implements Command.
@@ -254,11 +292,36 @@ func (x *Repeat) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(dst, uint64(x.Most))
 }
 
+// AppendTo implements Command.
+func (x *Reclaim) AppendTo(dst []byte) []byte {
+	dst = codec.AppendVarint(codec.AppendBytes(x.begin(dst, kindReclaim), x.Consumer), x.MinIdle)
+	return codec.AppendUvarint(dst, uint64(x.Most))
+}
+
+// AppendTo implements Command.
+func (x *Release) AppendTo(dst []byte) []byte {
+	return codec.AppendVarint(appendRuns(x.begin(dst, kindRelease), x.Entries), x.Count)
+}
+
+// Encode returns the logged form of a command, or why it must not be logged: one that
+// cannot be decoded would stop every node that applies it. ErrName, codec.ErrMalformed.
+func Encode(c Command) ([]byte, error) {
+	b := c.AppendTo(make([]byte, 0, 64))
+	_, err := DecodeCommand(b)
+	return b, err
+}
+
 // DecodeCommand reads what AppendTo wrote. It keeps nothing of b.
 func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
+	longest := 0
+	name := func() string {
+		s := r.String(len(b))
+		longest = max(longest, len(s))
+		return s
+	}
 	kind := r.Byte()
-	in := In{Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Group: r.String(MaxNameLen)}
+	in := In{Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Group: name()}
 	var c Command
 	switch kind {
 	case kindCreate:
@@ -266,10 +329,10 @@ func DecodeCommand(b []byte) (Command, error) {
 	case kindDestroy:
 		c = &Destroy{In: in}
 	case kindJoin:
-		c = &Join{In: in, Consumer: r.String(MaxNameLen), Leave: r.Bool()}
+		c = &Join{In: in, Consumer: name(), Leave: r.Bool()}
 	case kindRead:
 		c = &Read{
-			In: in, Consumer: r.String(MaxNameLen), From: record.Offset(r.Varint(0, math.MaxInt64)), To: readPosition(&r),
+			In: in, Consumer: name(), After: readID(&r), Most: int(r.Uvarint(MaxIDs)),
 			Entries: readRuns(&r), Settled: r.Bool(),
 		}
 	case kindAck:
@@ -280,21 +343,46 @@ func DecodeCommand(b []byte) (Command, error) {
 		c = x
 	case kindClaim:
 		c = &Claim{
-			In: in, Consumer: r.String(MaxNameLen), Entries: readRuns(&r), MinIdle: r.Varint(0, math.MaxInt64),
-			Redelivery: readRedelivery(&r), Force: r.Bool(), Last: readID(&r),
+			In: in, Consumer: name(), Entries: readRuns(&r), MinIdle: r.Varint(0, math.MaxInt64),
+			Redelivery: readRedelivery(&r), Force: r.Bool(), Last: readPosition(&r),
 		}
 	case kindSweep:
 		c = &Sweep{
-			In: in, Consumer: r.String(MaxNameLen), From: readID(&r), MinIdle: r.Varint(0, math.MaxInt64),
+			In: in, Consumer: name(), From: readID(&r), MinIdle: r.Varint(0, math.MaxInt64),
 			Most: int(r.Uvarint(MaxIDs)), Redelivery: readRedelivery(&r),
 		}
 	case kindRepeat:
-		c = &Repeat{In: in, Consumer: r.String(MaxNameLen), After: readID(&r), Most: int(r.Uvarint(MaxIDs))}
+		c = &Repeat{In: in, Consumer: name(), After: readID(&r), Most: int(r.Uvarint(MaxIDs))}
+	case kindReclaim:
+		c = &Reclaim{In: in, Consumer: name(), MinIdle: r.Varint(0, math.MaxInt64), Most: int(r.Uvarint(MaxIDs))}
+	case kindRelease:
+		c = &Release{In: in, Entries: readRuns(&r), Count: r.Varint(CountDown, math.MaxInt64)}
 	default:
-		r.Fail("a command of kind %d", kind)
+		c = readStreamCommand(&r, kind, in)
+	}
+	if longest > MaxNameLen {
+		return nil, ErrName
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a command about groups: %w", err)
 	}
 	return c, nil
+}
+
+// readStreamCommand reads the rest of a command that is about the stream itself.
+func readStreamCommand(r *codec.Reader, kind byte, in In) Command {
+	switch kind {
+	case kindDelete:
+		return &Delete{In: in, Ack: r.Bool(), Refs: readRefs(r), Entries: readRuns(r)}
+	case kindShorten:
+		return &Shorten{In: in, Trim: ReadTrim(r)}
+	case kindConfigure:
+		return &Configure{In: in, Window: readWindow(r)}
+	case kindRecord:
+		return &Record{In: in, Message: ReadMessage(r), ID: readID(r)}
+	case kindExpire:
+		return &Expire{In: in, At: readTime(r), If: Condition(r.Byte())}
+	}
+	r.Fail("a command of kind %d", kind)
+	return nil
 }

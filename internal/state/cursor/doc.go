@@ -1,13 +1,11 @@
-// Package cursor is the meaning of groups that read a log by a cursor and acknowledge
-// entry by entry, as Redis' consumer groups do.
+// Package cursor is the state that Redis' streams add to a log: consumer groups, the
+// messages that idempotent producers have sent, and a time to live.
 //
-// A group has a position, behind which nothing was delivered yet, and loans: the entries
-// that somebody has and has not acknowledged. What lies below the position and is not lent
-// is done with. All of it is replicated: a delivery is a command, and who gets the entries
-// is told once that is committed. So after a crash nobody has an entry that the group does
-// not know of.
+// A group has a position, after which nothing was delivered yet, and loans: the entries
+// that were delivered and not acknowledged (Redis: the pending entries list). All of it is
+// replicated: a delivery is a command, and the consumer is answered once that is committed.
+// So after a crash no consumer holds an entry that the group does not know of.
 //
-// A group costs its name, its consumers and 40 bytes for each loan, however long the log
-// is. Everything is judged by the commands and by where the log begins and ends ([Log]):
-// the package sees no records.
+// Deleting and trimming are decided here too, because both may depend on what the groups
+// still need. The package sees no records, only the offsets of a [Log].
 package cursor

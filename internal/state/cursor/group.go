@@ -2,6 +2,7 @@ package cursor
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -17,6 +18,7 @@ type Group struct {
 	byName    map[string]*Consumer
 	last      uint32 // number of the newest consumer
 	loans     loans
+	turns     int64 // see Loan.turn
 	state     *State
 	whole     bool // its own page was restored
 }
@@ -27,8 +29,7 @@ type Position struct {
 	// an offset below which there is nothing with a higher one.
 	ID   record.EntryID
 	Next record.Offset
-	// Read is how many entries the group has read in its log's life, -1 if nobody has said
-	// and none was read.
+	// Read is how many entries the group has read in its log's life, -1 if that is not known.
 	Read int64
 }
 
@@ -73,10 +74,46 @@ func (c *Consumer) Active() record.LogTime { return c.active }
 // Pending returns how many entries the consumer has.
 func (c *Consumer) Pending() int { return c.loans }
 
-// Loans calls yield for what is lent from an entry id on, with its consumer, nil for
-// nobody, until yield returns false.
-func (g *Group) Loans(from record.EntryID, yield func(*Loan, *Consumer) bool) {
-	g.loans.from(from, func(l *Loan) bool { return yield(l, g.numbered(l.Consumer)) })
+// Released returns how many loans no consumer has.
+func (g *Group) Released() int {
+	n := g.loans.n
+	for _, c := range g.consumers {
+		n -= c.loans
+	}
+	return n
+}
+
+// List returns the first n loans that a filter selects, by id.
+func (g *Group) List(f Filter, n int) (list []Loan) {
+	if f.Of != nil {
+		n = min(n, f.Of.loans)
+	}
+	if n <= 0 {
+		return nil
+	}
+	for l := range g.loans.all(f) {
+		if list = append(list, *l); len(list) == n {
+			break
+		}
+	}
+	return list
+}
+
+// Owner returns the name of the consumer that has a loan, "" if it is released.
+func (g *Group) Owner(l *Loan) string {
+	if c := g.numbered(l.Consumer); c != nil {
+		return c.name
+	}
+	return ""
+}
+
+// IdleSince returns when the loan was delivered that Reclaim would take first, and false if
+// there is none.
+func (g *Group) IdleSince(log Log) (record.LogTime, bool) {
+	if list := g.loans.oldest(log, math.MaxInt64, 1); len(list) > 0 {
+		return list[0].Delivered, true
+	}
+	return 0, false
 }
 
 // numbered returns the consumer of a number, nil for 0.
@@ -88,53 +125,31 @@ func (g *Group) numbered(n uint32) *Consumer {
 	return g.consumers[i]
 }
 
-// consumer returns the consumer of a name, and makes it if need be. ErrTooMany.
-func (g *Group) consumer(now record.LogTime, name string) (c *Consumer, created bool, err error) {
-	if c = g.byName[name]; c != nil {
-		return c, false, nil
+// lend makes a loan a consumer's, or nobody's for nil, whoever had the entry before, and
+// returns it. The group's own page must have been touched.
+func (g *Group) lend(c *Consumer, l Loan) Loan {
+	g.turns++
+	if l.turn, l.Consumer = g.turns, 0; c != nil {
+		l.Consumer = c.number
+		c.loans++
 	}
-	if len(g.consumers) == MaxConsumers {
-		return nil, false, ErrTooMany
-	}
-	g.last++
-	c = &Consumer{number: g.last, name: name, seen: now}
-	g.touchConsumer(c)
-	g.touch()
-	g.consumers = append(g.consumers, c)
-	g.byName[name] = c
-	return c, true, nil
+	was, _ := g.loans.put(l)
+	g.disown(was.Consumer)
+	return l
 }
 
-// lend makes an entry the consumer's, who has not got it before.
-func (g *Group) lend(now record.LogTime, c *Consumer, id record.EntryID, o record.Offset) {
-	c.loans++
-	if was := g.loans.get(id); was != nil { // the group was set back
-		l := g.loans.change(id)
-		if old := g.numbered(l.Consumer); old != nil {
-			old.loans--
-		}
-		l.Consumer, l.Delivered, l.Count = c.number, now, 1
-		return
-	}
-	g.loans.add(Loan{ID: id, Offset: o, Delivered: now, Consumer: c.number, Count: 1})
+// settle ends the loan of an entry, and returns it; ok is false if there was none.
+func (g *Group) settle(id record.EntryID) (was Loan, ok bool) {
+	was, ok = g.loans.remove(id)
+	g.disown(was.Consumer)
+	return was, ok
 }
 
-// settle ends the loan of an entry, and reports whether there was one.
-func (g *Group) settle(id record.EntryID) bool {
-	was, ok := g.loans.remove(id)
-	if c := g.numbered(was.Consumer); ok && c != nil {
-		c.loans--
+// disown counts one loan less for the consumer of a number, unless that is 0.
+func (g *Group) disown(consumer uint32) {
+	if consumer != 0 {
+		g.numbered(consumer).loans--
 	}
-	return ok
-}
-
-// give makes a loan another consumer's.
-func (g *Group) give(l *Loan, to *Consumer) {
-	if from := g.numbered(l.Consumer); from != nil {
-		from.loans--
-	}
-	to.loans++
-	l.Consumer = to.number
 }
 
 // First returns the lowest id that is lent, Last the highest; zero if nothing is.
@@ -142,7 +157,7 @@ func (g *Group) First() record.EntryID {
 	if g.loans.n == 0 {
 		return record.EntryID{}
 	}
-	return g.loans.pages[0].list[0].ID
+	return g.loans.pages[0].firstID
 }
 
 // Last is described at First.
@@ -150,6 +165,6 @@ func (g *Group) Last() record.EntryID {
 	if g.loans.n == 0 {
 		return record.EntryID{}
 	}
-	list := g.loans.pages[len(g.loans.pages)-1].list
+	list := g.loans.open(len(g.loans.pages) - 1)
 	return list[len(list)-1].ID
 }

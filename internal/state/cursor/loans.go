@@ -1,107 +1,145 @@
 package cursor
 
 import (
+	"cmp"
+	"iter"
+	"math"
 	"slices"
 	"sort"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Loan is an entry that a consumer has and has not acknowledged.
+// Loan is an entry that was delivered and not acknowledged.
 type Loan struct {
 	ID        record.EntryID
 	Offset    record.Offset
-	Delivered record.LogTime // the last time
-	Consumer  uint32         // its number within the group, 0 for nobody
-	Count     uint32         // of deliveries
+	Delivered record.LogTime // the last time; 0 once it is released
+	Count     int64          // of deliveries
+	turn      int64          // counts the group's deliveries and releases
+	Consumer  uint32         // its number within the group, 0 once it is released
 }
 
-// loans are those of a group, by id. They lie in pages, each of which is written to
-// checkpoints as a whole.
+// age orders loans as Reclaim takes them: by the time of their delivery, then by its turn.
+type age struct {
+	delivered record.LogTime
+	turn      int64
+}
+
+func (l *Loan) age() age { return age{l.Delivered, l.turn} }
+
+func (a age) compare(b age) int {
+	if a.delivered != b.delivered {
+		return cmp.Compare(a.delivered, b.delivered)
+	}
+	return cmp.Compare(a.turn, b.turn)
+}
+
+// loans are those of a group, in pages, by id and so by offset.
 type loans struct {
+	group    *Group
 	pages    []*loanPage
 	byNumber map[uint64]*loanPage
 	n        int
 	last     uint64 // number of the newest page
-	// touch is called before a page of a number changes, 0 for what last says.
-	touch func(number uint64)
 }
 
-type loanPage struct {
-	number uint64
-	list   []Loan
+// open returns the loans of the page at a place.
+func (l *loans) open(at int) []Loan { return l.group.state.unpacked.open(l.pages[at]) }
+
+// touch must be called before a page changes.
+func (l *loans) touch(number uint64) { l.group.state.touch(pageKey{pageLoans, l.group.number, number}) }
+
+// count notes that there are so many loans more.
+func (l *loans) count(more int) {
+	l.n += more
+	l.group.state.loans += more
 }
 
 // pageOf returns which page has, or would have, a loan.
 func (l *loans) pageOf(id record.EntryID) int {
-	return max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].list[0].ID.Compare(id) > 0 })-1, 0)
+	return max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstID.Compare(id) > 0 })-1, 0)
 }
 
-func (p *loanPage) find(id record.EntryID) (int, bool) {
-	return slices.BinarySearchFunc(p.list, id, func(l Loan, id record.EntryID) int { return l.ID.Compare(id) })
-}
-
-// get returns the loan of an entry, to be read only; nil if there is none.
-func (l *loans) get(id record.EntryID) *Loan {
-	if len(l.pages) == 0 {
-		return nil
+// find returns where in a list, which is not empty, a loan is or would be.
+func find(list []Loan, id record.EntryID) (i int, found bool) {
+	switch { // deliveries add to the end, and most acknowledgements take from the front
+	case list[0].ID == id:
+		return 0, true
+	case list[len(list)-1].ID.Compare(id) < 0:
+		return len(list), false
 	}
-	p := l.pages[l.pageOf(id)]
-	if i, ok := p.find(id); ok {
-		return &p.list[i]
+	i = sort.Search(len(list), func(i int) bool { return list[i].ID.Compare(id) >= 0 })
+	return i, list[i].ID == id
+}
+
+// get returns the loan of an entry.
+func (l *loans) get(id record.EntryID) (Loan, bool) {
+	if len(l.pages) > 0 {
+		list := l.open(l.pageOf(id))
+		if i, ok := find(list, id); ok {
+			return list[i], true
+		}
 	}
-	return nil
+	return Loan{}, false
 }
 
-// change returns the loan of an entry, to be changed at once, but for its id.
-func (l *loans) change(id record.EntryID) *Loan {
-	p := l.pages[l.pageOf(id)]
-	l.touch(p.number)
-	i, _ := p.find(id)
-	return &p.list[i]
-}
-
-// add adds a loan of an entry that has none.
-func (l *loans) add(x Loan) {
-	l.n++
+// put adds a loan, or replaces that of the same entry and returns it.
+func (l *loans) put(x Loan) (was Loan, replaced bool) {
 	if len(l.pages) == 0 {
-		l.put(0, []Loan{x})
-		return
+		l.insertPage(0, []Loan{x})
+		l.count(1)
+		return was, false
 	}
 	at := l.pageOf(x.ID)
-	p := l.pages[at]
-	i, _ := p.find(x.ID)
-	if len(p.list) == loansPerPage {
-		if i == loansPerPage && at == len(l.pages)-1 { // as nearly always
-			l.put(at+1, []Loan{x})
-			return
-		}
-		l.touch(p.number)
-		half := slices.Clone(p.list[loansPerPage/2:])
-		p.list = slices.Clone(p.list[:loansPerPage/2])
-		l.put(at+1, half)
-		l.n--
-		l.add(x)
-		return
-	}
+	p, list := l.pages[at], l.open(at)
+	i, found := find(list, x.ID)
 	l.touch(p.number)
-	p.list = slices.Insert(p.list, i, x)
+	switch {
+	case found:
+		was, list[i] = list[i], x
+		p.set(list)
+		return was, true
+	case len(list) < loansPerPage:
+		p.set(slices.Insert(list, i, x))
+	case i == loansPerPage && at == len(l.pages)-1:
+		l.insertPage(at+1, append(make([]Loan, 0, loansPerPage), x))
+	default:
+		list = slices.Insert(list, i, x)
+		p.set(slices.Clone(list[:loansPerPage/2]))
+		l.insertPage(at+1, slices.Clone(list[loansPerPage/2:]))
+	}
+	l.count(1)
+	return was, false
 }
 
-// put inserts a page.
-func (l *loans) put(at int, list []Loan) {
-	l.touch(0)
+func (l *loans) insertPage(at int, list []Loan) {
+	l.group.touch()
 	l.last++
 	l.touch(l.last)
-	p := &loanPage{l.last, list}
+	p := &loanPage{number: l.last}
+	p.set(list)
+	l.group.state.unpacked.admit(p)
 	l.byNumber[p.number] = p
 	l.pages = slices.Insert(l.pages, at, p)
 }
 
-// drop takes out a page that nothing is on.
-func (l *loans) drop(at int) {
-	delete(l.byNumber, l.pages[at].number)
-	l.pages = slices.Delete(l.pages, at, at+1)
+func (l *loans) dropPage(at int) {
+	p := l.pages[at]
+	l.touch(p.number)
+	delete(l.byNumber, p.number)
+	p.list = nil
+	l.pages = without(l.pages, at)
+}
+
+// without removes an element of a list, moving the shorter side.
+func without[T any](list []T, i int) []T {
+	if i > len(list)/2 {
+		return slices.Delete(list, i, i+1)
+	}
+	copy(list[1:], list[:i])
+	clear(list[:1])
+	return list[1:]
 }
 
 // remove ends a loan, and returns it; ok is false if there is none.
@@ -110,58 +148,100 @@ func (l *loans) remove(id record.EntryID) (was Loan, ok bool) {
 		return was, false
 	}
 	at := l.pageOf(id)
-	p := l.pages[at]
-	i, ok := p.find(id)
+	p, list := l.pages[at], l.open(at)
+	i, ok := find(list, id)
 	if !ok {
 		return was, false
 	}
-	was = p.list[i]
+	was = list[i]
+	l.count(-1)
+	if len(list) == 1 {
+		l.dropPage(at)
+		return was, true
+	}
 	l.touch(p.number)
-	p.list = slices.Delete(p.list, i, i+1)
-	l.n--
-	l.shrink(at)
+	p.set(without(list, i))
+	l.merge(at)
+	l.merge(at - 1)
 	return was, true
 }
 
-// shrink drops an empty page, and joins one that has little with the next.
-func (l *loans) shrink(at int) {
-	p := l.pages[at]
-	if len(p.list) == 0 {
-		l.drop(at)
+// merge joins a page with the next if both have few loans.
+func (l *loans) merge(at int) {
+	if at < 0 || at+1 >= len(l.pages) || l.pages[at].n+l.pages[at+1].n > loansPerPage/2 {
 		return
 	}
-	if len(p.list) > loansPerPage/4 || at+1 == len(l.pages) {
-		return
-	}
-	if next := l.pages[at+1]; len(p.list)+len(next.list) <= loansPerPage/2 {
-		l.touch(next.number)
-		p.list = append(p.list, next.list...)
-		l.drop(at + 1)
-	}
+	next := l.open(at + 1)
+	l.dropPage(at + 1)
+	l.touch(l.pages[at].number)
+	l.pages[at].set(append(l.open(at), next...))
 }
 
-// from calls yield for the loans from an id on, in order, until it returns false. None may
-// be added or removed meanwhile.
-func (l *loans) from(id record.EntryID, yield func(*Loan) bool) {
-	if len(l.pages) == 0 {
-		return
-	}
-	for at := l.pageOf(id); at < len(l.pages); at++ {
-		list := l.pages[at].list
-		i, _ := l.pages[at].find(id)
-		for ; i < len(list); i++ {
-			if !yield(&list[i]) {
-				return
+// Filter selects loans. The zero value selects all.
+type Filter struct {
+	// From and To, unless that is nil, are the first and the last id.
+	From record.EntryID
+	To   *record.EntryID
+	// Of, if not nil, selects those of one consumer.
+	Of *Consumer
+	// Before, if not 0, selects those that were last delivered before this time.
+	Before record.LogTime
+}
+
+// all iterates over the loans that a filter selects, by id. None may change meanwhile.
+func (l *loans) all(f Filter) iter.Seq[*Loan] {
+	before := cmp.Or(f.Before, math.MaxInt64)
+	return func(yield func(*Loan) bool) {
+		for at := l.pageOf(f.From); at < len(l.pages); at++ {
+			p := l.pages[at]
+			if p.summarize(); f.Of != nil && p.owners&ownerBit(f.Of.number) == 0 || p.oldest.delivered >= before {
+				continue
+			}
+			list := l.open(at)
+			for i, _ := find(list, f.From); i < len(list); i++ {
+				x := &list[i]
+				if f.To != nil && x.ID.Compare(*f.To) > 0 {
+					return
+				}
+				if (f.Of == nil || x.Consumer == f.Of.number) && x.Delivered < before && !yield(x) {
+					return
+				}
 			}
 		}
 	}
 }
 
-// restored puts the pages into their order.
-func (l *loans) restored() {
-	slices.SortFunc(l.pages, func(a, b *loanPage) int { return a.list[0].ID.Compare(b.list[0].ID) })
-	for _, p := range l.pages {
-		l.n += len(p.list)
-		l.byNumber[p.number] = p
+// next returns the first loan from an offset on.
+func (l *loans) next(o record.Offset) (Loan, bool) {
+	at := max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstOffset > o })-1, 0)
+	for ; at < len(l.pages); at++ {
+		list := l.open(at)
+		if i := sort.Search(len(list), func(i int) bool { return list[i].Offset >= o }); i < len(list) {
+			return list[i], true
+		}
 	}
+	return Loan{}, false
+}
+
+// oldest returns the loans that were delivered longest ago and no later than until, the
+// oldest first: at most n, which is positive, and only those whose entries the log has.
+func (l *loans) oldest(log Log, until record.LogTime, n int) (best []Loan) {
+	start, limit := log.Ends().Start, age{until, math.MaxInt64}
+	byAge := func(a, b Loan) int { return a.age().compare(b.age()) }
+	for at, p := range l.pages {
+		if p.summarize(); p.lastOffset < start || p.oldest.compare(limit) > 0 {
+			continue
+		}
+		for _, x := range l.open(at) {
+			if x.age().compare(limit) <= 0 && log.Has(x.Offset) {
+				best = append(best, x)
+			}
+		}
+		if len(best) >= 2*n {
+			slices.SortFunc(best, byAge)
+			best, limit = best[:n], best[n-1].age()
+		}
+	}
+	slices.SortFunc(best, byAge)
+	return best[:min(n, len(best))]
 }

@@ -16,7 +16,7 @@ type world struct {
 	t    *testing.T
 	rng  *rand.Rand
 	s    *State
-	log  Log
+	log  *plainLog
 	now  record.LogTime
 	disk map[string]string
 	// model is what is lent, by group and id.
@@ -26,8 +26,21 @@ type world struct {
 type modelLoan struct {
 	consumer string
 	at       record.LogTime
-	count    uint32
+	count    int64
 }
+
+// plainLog is a log without holes whose ids are those of idAt.
+type plainLog struct{ Start, End record.Offset }
+
+func (l *plainLog) Ends() Ends {
+	return Ends{Start: l.Start, End: l.End, Len: int64(l.End - l.Start), Added: int64(l.End), LastID: idAt(l.End - 1)}
+}
+func (l *plainLog) Has(o record.Offset) bool { return o >= l.Start && o < l.End }
+func (l *plainLog) Skip(from record.Offset, n int64) record.Offset {
+	return min(from+record.Offset(n), l.End)
+}
+func (l *plainLog) Trim(to record.Offset)                  { l.Start = max(l.Start, to) }
+func (l *plainLog) Delete([]record.Offset, record.EntryID) {}
 
 func idAt(o record.Offset) record.EntryID {
 	return record.EntryID{Time: record.LogTime(o/7 + 1), Seq: uint64(o % 7)}
@@ -49,7 +62,7 @@ func (w *world) read(in In, consumer string) {
 		return
 	}
 	from := g.Position().Next
-	c := &Read{In: in, Consumer: consumer, From: from, To: g.Position()}
+	c := &Read{In: in, Consumer: consumer, After: g.Position().ID, Most: n}
 	for o := max(from, w.log.Start); o < w.log.End && n > 0; o++ {
 		c.Note(idAt(o), o)
 		n--
@@ -65,9 +78,36 @@ func (w *world) read(in In, consumer string) {
 			w.model[in.Group][idAt(r.Offset+record.Offset(i))] = modelLoan{consumer, w.now, 1}
 		}
 	}
-	late := *c
-	if _, err := w.apply(&late); !errors.Is(err, ErrMoved) {
-		w.t.Fatalf("the same delivery again: %v", err)
+	if r, err := w.apply(c); err != nil || r.(Taken).N != 0 {
+		w.t.Fatalf("the same delivery again: %v, %v", r, err)
+	}
+	c.After = g.Position().ID.Next()
+	if _, err := w.apply(c); !errors.Is(err, ErrMoved) {
+		w.t.Fatalf("a delivery that leaves a gap: %v", err)
+	}
+}
+
+// reclaim checks that those loans are taken that have been idle longest.
+func (w *world) reclaim(in In, consumer string) {
+	c := &Reclaim{In: in, Consumer: consumer, MinIdle: int64(w.rng.IntN(200)), Most: 1 + w.rng.IntN(30)}
+	lent := w.model[in.Group]
+	var want, got []record.LogTime
+	for id, l := range lent {
+		if int64(w.now-l.at) >= c.MinIdle && id.Compare(idAt(w.log.Start)) >= 0 {
+			want = append(want, l.at)
+		}
+	}
+	slices.Sort(want)
+	r, err := w.apply(c)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, l := range r.(Reclaimed).Loans {
+		got = append(got, lent[l.ID].at)
+		lent[l.ID] = modelLoan{consumer, w.now, lent[l.ID].count + 1}
+	}
+	if want = want[:min(len(want), c.Most)]; !slices.Equal(got, want) {
+		w.t.Fatalf("reclaimed deliveries of %v, want %v", got, want)
 	}
 }
 
@@ -150,14 +190,13 @@ func (w *world) check() {
 		g := w.s.Group(1, name)
 		got := map[record.EntryID]modelLoan{}
 		var last record.EntryID
-		g.Loans(record.EntryID{}, func(l *Loan, c *Consumer) bool {
+		for _, l := range g.List(Filter{}, MaxLoans) {
 			if l.ID.Compare(last) <= 0 {
 				w.t.Fatalf("%v comes after %v", l.ID, last)
 			}
 			last = l.ID
-			got[l.ID] = modelLoan{c.Name(), l.Delivered, l.Count}
-			return true
-		})
+			got[l.ID] = modelLoan{g.Owner(&l), l.Delivered, l.Count}
+		}
 		if !maps.Equal(got, lent) || g.Pending() != len(lent) {
 			w.t.Fatalf("group %s has %d loans, %d by its count; want %d", name, len(got), g.Pending(), len(lent))
 		}
@@ -197,7 +236,7 @@ func (w *world) restart() {
 	}
 	w.s = s
 	before := maps.Clone(w.disk)
-	for id, g := range s.All { // all of it is written again as it was
+	for _, g := range s.All { // all of it is written again as it was
 		g.touch()
 		for _, c := range g.consumers {
 			g.touchConsumer(c)
@@ -205,7 +244,6 @@ func (w *world) restart() {
 		for _, p := range g.loans.pages {
 			g.loans.touch(p.number)
 		}
-		_ = id
 	}
 	w.save()
 	if !maps.Equal(before, w.disk) {
@@ -216,7 +254,7 @@ func (w *world) restart() {
 func TestGroupsKeepTheirLoans(t *testing.T) {
 	for seed := range uint64(30) {
 		w := &world{
-			t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), now: 1, disk: map[string]string{},
+			t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), log: &plainLog{}, now: 1, disk: map[string]string{},
 			model: map[string]map[record.EntryID]modelLoan{},
 		}
 		for _, name := range []string{"a", "b"} {
@@ -229,7 +267,7 @@ func TestGroupsKeepTheirLoans(t *testing.T) {
 			w.now += record.LogTime(w.rng.IntN(5))
 			in := In{1, []string{"a", "b"}[w.rng.IntN(2)]}
 			consumer := fmt.Sprint("c", w.rng.IntN(4))
-			switch w.rng.IntN(12) {
+			switch w.rng.IntN(13) {
 			case 0:
 				w.log.End += record.Offset(w.rng.IntN(900))
 			case 1:
@@ -248,6 +286,8 @@ func TestGroupsKeepTheirLoans(t *testing.T) {
 				}
 			case 11:
 				w.restart()
+			case 12:
+				w.reclaim(in, consumer)
 			}
 		}
 		w.check()
@@ -257,7 +297,7 @@ func TestGroupsKeepTheirLoans(t *testing.T) {
 func TestGroupsComeAndGo(t *testing.T) {
 	s := New()
 	in := In{Partition: 3, Group: "g"}
-	log := Log{End: 5, LastID: record.EntryID{Time: 9, Seq: 1}}
+	log := &plainLog{End: 5}
 	step := func(c Command, want any, fails error) {
 		t.Helper()
 		if got, err := s.Apply(7, log, c); got != want || !errors.Is(err, fails) {
@@ -266,35 +306,19 @@ func TestGroupsComeAndGo(t *testing.T) {
 	}
 	step(&Create{In: in, Exists: true}, nil, ErrUnknown)
 	step(&Create{In: in, End: true, At: Position{Read: -1}}, nil, nil)
-	if p := s.Group(3, "g").Position(); p != (Position{record.EntryID{Time: 9, Seq: 1}, 5, -1}) {
+	if p := s.Group(3, "g").Position(); p != (Position{idAt(4), 5, -1}) {
 		t.Errorf("it begins at %+v", p)
 	}
 	step(&Create{In: in}, nil, ErrExists)
 	step(&Join{In: in, Consumer: "c"}, 1, nil)
 	step(&Join{In: in, Consumer: "c"}, 0, nil)
-	step(&Join{In: in, Consumer: "d", Leave: true}, -1, nil)
-	step(&Destroy{In: in}, nil, nil)
-	step(&Destroy{In: in}, nil, ErrUnknown)
+	step(&Join{In: in, Consumer: "d", Leave: true}, 0, nil)
+	step(&Destroy{In: in}, 1, nil)
+	step(&Destroy{In: in}, 0, ErrUnknown)
 	step(&Ack{In: in}, 0, ErrUnknown)
 	step(&Create{In: in}, nil, nil)
 	s.Drop(3)
 	if len(s.groups) != 0 || len(s.byPartition) != 0 {
 		t.Error("a group outlives its partition")
-	}
-}
-
-// TestDecodersBear: no bytes make them panic or take much memory.
-func TestDecodersBear(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 4))
-	good := (&Claim{In: In{1, "g"}, Consumer: "c", Entries: []Run{{ID: idAt(3), N: 1}, {ID: idAt(4), Offset: -1, N: 1}}}).AppendTo(nil)
-	for range 100_000 {
-		b := slices.Clone(good)
-		for range 1 + rng.IntN(3) {
-			b[rng.IntN(len(b))] = byte(rng.IntN(256))
-		}
-		b = b[:rng.IntN(len(b)+1)]
-		_, _ = DecodeCommand(b)
-		s := New()
-		_ = s.RestorePage(append([]byte{"sgcl"[rng.IntN(4)]}, make([]byte, 16)...), b)
 	}
 }

@@ -8,15 +8,16 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // pageKey names a page of the checkpoint (docs/format/cursor.md): a group, one of its
-// consumers, or some of its loans.
+// consumers, some of its loans, a stream, or one of its producers.
 type pageKey struct {
 	kind   byte
-	group  uint64
-	number uint64 // of the consumer, or of the loans' page
+	group  uint64 // or the partition
+	number uint64 // of the consumer or producer, or of the loans' page
 }
 
 const (
@@ -24,6 +25,8 @@ const (
 	pageGroup    = 'g'
 	pageConsumer = 'c'
 	pageLoans    = 'l'
+	pageStream   = 't'
+	pageProducer = 'p'
 )
 
 const keySize = 1 + 8 + 8
@@ -33,15 +36,27 @@ func (k pageKey) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, k.number)
 }
 
+// touch must be called before every change of a page. Most changes are to the same page as
+// the one before.
+func (s *State) touch(k pageKey) {
+	if k != s.touched {
+		s.pages.Touch(k)
+		s.touched = k
+	}
+}
+
 // touch must be called before every change of what the group's own page has.
-func (g *Group) touch() { g.state.pages.Touch(pageKey{kind: pageGroup, group: g.number}) }
+func (g *Group) touch() { g.state.touch(pageKey{kind: pageGroup, group: g.number}) }
 
 func (g *Group) touchConsumer(c *Consumer) {
-	g.state.pages.Touch(pageKey{pageConsumer, g.number, uint64(c.number)})
+	g.state.touch(pageKey{pageConsumer, g.number, uint64(c.number)})
 }
 
 // Freeze begins a checkpoint of the present state.
-func (s *State) Freeze() { s.pages.Freeze() }
+func (s *State) Freeze() {
+	s.pages.Freeze()
+	s.touched = pageKey{}
+}
 
 // EncodePages emits the pages that have changed, as long as more returns true, and reports
 // whether those were all.
@@ -55,17 +70,31 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 }
 
 func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
-	if k.kind == pageState {
+	switch k.kind {
+	case pageState:
 		return codec.AppendUvarint(dst, s.last), true
+	case pageStream:
+		if st := s.streams[record.PartitionID(k.group)]; st != nil {
+			return st.appendTo(dst), true
+		}
+	case pageProducer:
+		if p := s.producers[k.number]; p != nil && !fault.On(fault.ForgetMessages) {
+			return p.appendTo(dst), true
+		}
+	default:
+		if g := s.groups[k.group]; g != nil {
+			return g.encodePage(dst, k)
+		}
 	}
-	g := s.groups[k.group]
-	if g == nil {
-		return nil, false
-	}
+	return nil, false
+}
+
+func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageGroup:
 		dst = codec.AppendBytes(codec.AppendUvarint(dst, uint64(g.partition)), g.name)
-		return codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.loans.last), true
+		dst = codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.loans.last)
+		return codec.AppendVarint(dst, g.turns), true
 	case pageConsumer:
 		c := g.numbered(uint32(k.number))
 		if c == nil {
@@ -74,40 +103,13 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		return codec.AppendVarint(codec.AppendVarint(codec.AppendBytes(dst, c.name), int64(c.seen)), int64(c.active)), true
 	}
 	p := g.loans.byNumber[k.number]
-	if p == nil {
+	switch {
+	case p == nil, fault.On(fault.ForgetPending):
 		return nil, false
+	case p.packed != nil:
+		return append(dst, p.packed...), true
 	}
 	return appendLoans(dst, p.list), true
-}
-
-// appendLoans appends loans, each by what differs from the one before.
-func appendLoans(dst []byte, list []Loan) []byte {
-	dst = codec.AppendUvarint(dst, uint64(len(list)))
-	var was Loan
-	for _, l := range list {
-		dst = codec.AppendVarint(dst, int64(l.ID.Time-was.ID.Time))
-		dst = codec.AppendUvarint(dst, l.ID.Seq)
-		dst = codec.AppendVarint(dst, int64(l.Offset-was.Offset))
-		dst = codec.AppendVarint(dst, int64(l.Delivered-was.Delivered))
-		dst = codec.AppendUvarint(codec.AppendUvarint(dst, l.Consumer), l.Count)
-		was = l
-	}
-	return dst
-}
-
-func readLoans(r *codec.Reader) []Loan {
-	list := make([]Loan, r.Count(loansPerPage, 6))
-	var was Loan
-	for i := range list {
-		l := &list[i]
-		l.ID.Time = was.ID.Time + record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
-		l.ID.Seq = r.Uvarint(math.MaxUint64)
-		l.Offset = was.Offset + record.Offset(r.Varint(math.MinInt64, math.MaxInt64))
-		l.Delivered = was.Delivered + record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
-		l.Consumer, l.Count = uint32(r.Uvarint(math.MaxUint32)), uint32(r.Uvarint(math.MaxUint32))
-		was = *l
-	}
-	return list
 }
 
 // RestorePage takes in a page of a checkpoint, in any order. Restored ends that.
@@ -117,10 +119,23 @@ func (s *State) RestorePage(key, value []byte) error {
 	}
 	k := pageKey{key[0], binary.BigEndian.Uint64(key[1:]), binary.BigEndian.Uint64(key[9:])}
 	r := codec.NewReader(value)
-	if k.kind == pageState {
+	switch k.kind {
+	case pageState:
 		s.last = r.Uvarint(math.MaxUint64)
-		return r.Close()
+	case pageStream:
+		s.restoreStream(record.PartitionID(k.group), &r)
+	case pageProducer:
+		s.restoreProducer(record.PartitionID(k.group), k.number, &r)
+	default:
+		s.restoreGroup(k, &r)
 	}
+	if err := r.Close(); err != nil {
+		return fmt.Errorf("restoring page %q of group or stream %d: %w", k.kind, k.group, err)
+	}
+	return nil
+}
+
+func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 	g := s.restoring[k.group]
 	if g == nil {
 		g = s.newGroup(k.group)
@@ -129,23 +144,23 @@ func (s *State) RestorePage(key, value []byte) error {
 	switch k.kind {
 	case pageGroup:
 		g.partition, g.name = record.PartitionID(r.Uvarint(math.MaxUint64)), r.String(MaxNameLen)
-		g.position, g.last, g.loans.last = readPosition(&r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
-		g.whole = true
+		g.position, g.last, g.loans.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
+		g.turns, g.whole = r.Varint(0, math.MaxInt64), true
 	case pageConsumer:
 		c := &Consumer{number: uint32(k.number), name: r.String(MaxNameLen)}
-		c.seen, c.active = record.LogTime(r.Varint(0, math.MaxInt64)), record.LogTime(r.Varint(0, math.MaxInt64))
+		c.seen, c.active = readTime(r), readTime(r)
 		g.consumers = append(g.consumers, c)
 	case pageLoans:
-		if list := readLoans(&r); len(list) > 0 {
-			g.loans.pages = append(g.loans.pages, &loanPage{k.number, list})
+		if list := readLoans(r); r.Err() == nil {
+			p := &loanPage{number: k.number}
+			p.set(list)
+			p.pack()
+			g.loans.pages, g.loans.byNumber[p.number] = append(g.loans.pages, p), p
+			g.loans.count(p.n)
 		}
 	default:
 		r.Fail("a page of kind %q", k.kind)
 	}
-	if err := r.Close(); err != nil {
-		return fmt.Errorf("restoring group %d: %w", k.group, err)
-	}
-	return nil
 }
 
 // Restored derives what the pages do not have.
@@ -159,12 +174,12 @@ func (s *State) Restored() error {
 		for _, c := range g.consumers {
 			g.byName[c.name] = c
 		}
-		g.loans.restored()
-		for _, p := range g.loans.pages {
-			for i := range p.list {
-				if c := g.numbered(p.list[i].Consumer); c != nil {
-					c.loans++
-				}
+		slices.SortFunc(g.loans.pages, func(a, b *loanPage) int { return a.firstID.Compare(b.firstID) })
+		for l := range g.loans.all(Filter{}) {
+			if c := g.numbered(l.Consumer); c != nil {
+				c.loans++
+			} else if l.Consumer != 0 {
+				return fmt.Errorf("%w: group %d has a loan of the unknown consumer %d", codec.ErrMalformed, n, l.Consumer)
 			}
 		}
 		s.index(g)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/due"
 	"github.com/polylog-mq/polylog/internal/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -12,15 +13,25 @@ import (
 type State struct {
 	groups      map[uint64]*Group // by number
 	byPartition map[record.PartitionID]map[string]*Group
-	last        uint64 // number of the newest group
+	last        uint64 // number of the newest group or producer
+	loans       int    // of all groups
+	unpacked    unpacked
+
+	streams    map[record.PartitionID]*stream
+	expiring   due.Queue[*stream]
+	producers  map[uint64]*producer // by number
+	ageing     due.Queue[*producer]
+	remembered int // messages of all producers
 
 	pages     *page.Set[pageKey]
+	touched   pageKey // the latest since the cut
 	restoring map[uint64]*Group
 }
 
 // New returns a state without groups.
 func New() *State {
 	s := &State{groups: map[uint64]*Group{}, byPartition: map[record.PartitionID]map[string]*Group{}, restoring: map[uint64]*Group{}}
+	s.streams, s.producers = map[record.PartitionID]*stream{}, map[uint64]*producer{}
 	s.pages = page.New(s.encodePage)
 	return s
 }
@@ -47,28 +58,27 @@ func (s *State) All(yield func(record.PartitionID, *Group) bool) {
 	}
 }
 
-// Drop ends the groups of a partition that is gone.
+// Drop forgets a partition that is gone.
 func (s *State) Drop(p record.PartitionID) {
 	for _, g := range s.Groups(p) {
 		s.remove(g)
+	}
+	if s.streams[p] != nil {
+		st := s.changeStream(p)
+		s.forgetProducers(st)
+		s.expiring.Remove(st)
+		delete(s.streams, p)
 	}
 }
 
 func (s *State) newGroup(number uint64) *Group {
 	g := &Group{number: number, byName: map[string]*Consumer{}, state: s}
-	g.loans.byNumber = map[uint64]*loanPage{}
-	g.loans.touch = func(page uint64) {
-		if page == 0 {
-			g.touch()
-			return
-		}
-		s.pages.Touch(pageKey{pageLoans, number, page})
-	}
+	g.loans = loans{group: g, byNumber: map[uint64]*loanPage{}}
 	return g
 }
 
 func (s *State) add(p record.PartitionID, name string) *Group {
-	s.pages.Touch(pageKey{kind: pageState})
+	s.touch(pageKey{kind: pageState})
 	s.last++
 	g := s.newGroup(s.last)
 	g.partition, g.name = p, name
@@ -94,6 +104,7 @@ func (s *State) remove(g *Group) {
 	for _, p := range g.loans.pages {
 		g.loans.touch(p.number)
 	}
+	s.loans -= g.loans.n
 	delete(s.groups, g.number)
 	delete(s.byPartition[g.partition], g.name)
 	if len(s.byPartition[g.partition]) == 0 {
@@ -103,15 +114,11 @@ func (s *State) remove(g *Group) {
 
 // leave ends a consumer and what it has.
 func (g *Group) leave(c *Consumer) {
-	var own []record.EntryID
-	g.loans.from(record.EntryID{}, func(l *Loan) bool {
-		if l.Consumer == c.number {
-			own = append(own, l.ID)
+	for f := (Filter{Of: c}); c.loans > 0; {
+		for _, l := range g.List(f, MaxIDs) {
+			g.settle(l.ID)
+			f.From = l.ID
 		}
-		return len(own) < c.loans
-	})
-	for _, id := range own {
-		g.settle(id)
 	}
 	g.touchConsumer(c)
 	g.consumers = slices.DeleteFunc(g.consumers, func(x *Consumer) bool { return x == c })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/crc32"
+	"hash/fnv"
 	"maps"
 	"slices"
 
@@ -271,13 +272,22 @@ func (c *Catalog) shard(id record.ShardID) *shard {
 
 // place chooses shards for n more partitions: always the one with the fewest,
 // the lowest id among equals, so that an empty cluster is filled in turn.
-func (c *Catalog) place(n int) []Placement {
+func (c *Catalog) place(n int) []Placement { return c.placeBy("", n) }
+
+// placeBy is place, but an affinity that is not empty leaves the choice to its hash.
+func (c *Catalog) placeBy(affinity string, n int) []Placement {
+	shards := c.shards
+	if affinity != "" {
+		h := fnv.New32a()
+		_, _ = h.Write([]byte(affinity))
+		shards = shards[h.Sum32()%uint32(len(shards)):][:1]
+	}
 	out := make([]Placement, n)
 	for i := range out {
-		least := &c.shards[0]
-		for j := range c.shards {
-			if c.shards[j].partitions < least.partitions {
-				least = &c.shards[j]
+		least := &shards[0]
+		for j := range shards {
+			if shards[j].partitions < least.partitions {
+				least = &shards[j]
 			}
 		}
 		least.partitions++

@@ -183,7 +183,7 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	}
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
 	c.touchNotes(t)
-	t.Partitions = c.place(int(cmd.Partitions))
+	t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
 	c.put(t)
 	c.announce(t)
 	return t

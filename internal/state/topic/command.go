@@ -33,6 +33,8 @@ type CreateTopic struct {
 	Attributes []byte
 	// Notes are what one protocol alone must know of the topic; see Topic.Notes.
 	Notes []byte
+	// Affinity, if not empty, puts the topic into the shard of all others that have the same.
+	Affinity string
 }
 
 // Annotate gives a topic other notes and, if they are not nil, other settings of its
@@ -82,8 +84,7 @@ type Confirm struct {
 	Revision Revision
 }
 
-// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *DeleteEntries or
-// *SetID.
+// ShardCommand is a command of a data shard: *Define, *DeleteRecords or *SetID.
 type ShardCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeShardCommand.
 	AppendTo(dst []byte) []byte
@@ -129,13 +130,6 @@ type DeleteRecords struct {
 	Before    record.Offset
 }
 
-// DeleteEntries deletes records one by one. Highest is the highest of their entry ids.
-type DeleteEntries struct {
-	Partition record.PartitionID
-	Highest   record.EntryID
-	Offsets   []record.Offset // at most MaxDeleted
-}
-
 // SetID sets the last entry id of a partition, to go on from there. ErrStale if the log has
 // not ended At, or its last record has a higher id, which is Least.
 type SetID struct {
@@ -146,8 +140,7 @@ type SetID struct {
 	Deleted   record.EntryID // the highest one that was deleted by itself, zero: as before
 }
 
-func (*DeleteEntries) shard() {}
-func (*SetID) shard()         {}
+func (*SetID) shard() {}
 
 func (*Bootstrap) catalog()           {}
 func (*CreateTopic) catalog()         {}

@@ -24,11 +24,11 @@ const (
 	kindCreateStream        = 10 // CreateTopic with attributes alone
 	kindCreateNoted         = 11 // CreateTopic with notes, then one of the three others
 	kindAnnotate            = 12
+	kindCreatePlaced        = 20 // an affinity, then any other CreateTopic
 
 	kindDefineOld     = 1 // Define with TermIsEpoch
 	kindDeleteRecords = 2
 	kindDefine        = 3
-	kindDeleteEntries = 4
 	kindSetID         = 5
 )
 
@@ -43,6 +43,9 @@ func (c *Bootstrap) AppendTo(dst []byte) []byte {
 
 // AppendTo implements CatalogCommand.
 func (c *CreateTopic) AppendTo(dst []byte) []byte {
+	if c.Affinity != "" {
+		dst = codec.AppendBytes(append(dst, kindCreatePlaced), c.Affinity)
+	}
 	if len(c.Notes) > 0 {
 		dst = codec.AppendBytes(append(dst, kindCreateNoted), c.Notes)
 	}
@@ -114,11 +117,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 			shards[i] = record.ShardID(r.Uvarint(math.MaxUint32))
 		}
 		cmd = &Bootstrap{Shards: shards}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream:
-		cmd = readCreateTopic(&r, kind, &CreateTopic{})
-	case kindCreateNoted:
-		notes := readSome(&r)
-		cmd = readCreateTopic(&r, r.Byte(), &CreateTopic{Notes: notes})
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateNoted, kindCreatePlaced:
+		cmd = readCreateTopic(&r, kind)
 	case kindAnnotate:
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), Notes: readSome(&r)}
 		c.Lease, c.Attributes = readSome(&r), readSome(&r)
@@ -146,7 +146,14 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	return cmd, nil
 }
 
-func readCreateTopic(r *codec.Reader, kind byte, c *CreateTopic) *CreateTopic {
+func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
+	c := &CreateTopic{}
+	if kind == kindCreatePlaced {
+		c.Affinity, kind = string(readSome(r)), r.Byte()
+	}
+	if kind == kindCreateNoted {
+		c.Notes, kind = readSome(r), r.Byte()
+	}
 	switch kind {
 	case kindCreateTopic:
 	case kindCreateQueue:
@@ -215,16 +222,6 @@ func (c *DeleteRecords) AppendTo(dst []byte) []byte {
 }
 
 // AppendTo implements ShardCommand.
-func (c *DeleteEntries) AppendTo(dst []byte) []byte {
-	dst = appendEntryID(codec.AppendUvarint(append(dst, kindDeleteEntries), c.Partition), c.Highest)
-	dst = codec.AppendUvarint(dst, uint(len(c.Offsets)))
-	for _, o := range c.Offsets {
-		dst = codec.AppendVarint(dst, o)
-	}
-	return dst
-}
-
-// AppendTo implements ShardCommand.
 func (c *SetID) AppendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendUvarint(append(dst, kindSetID), c.Partition), c.At)
 	return appendEntryID(codec.AppendVarint(appendEntryID(appendEntryID(dst, c.ID), c.Least), c.Added), c.Deleted)
@@ -259,13 +256,6 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 		cmd = &DeleteRecords{
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Before: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)),
 		}
-	case kindDeleteEntries:
-		c := &DeleteEntries{Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Highest: readEntryID(&r)}
-		c.Offsets = make([]record.Offset, r.Count(MaxDeleted, 1))
-		for i := range c.Offsets {
-			c.Offsets[i] = readOffset(&r)
-		}
-		cmd = c
 	case kindSetID:
 		cmd = &SetID{
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), At: readOffset(&r), ID: readEntryID(&r), Least: readEntryID(&r),

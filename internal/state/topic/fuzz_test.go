@@ -63,7 +63,6 @@ func FuzzShardCommand(f *testing.F) {
 		}},
 		&Define{Revision: 1, TermIsEpoch: true},
 		&DeleteRecords{Partition: 1, Before: -1},
-		&DeleteEntries{Partition: 1, Highest: record.EntryID{Time: 5, Seq: 1}, Offsets: []record.Offset{3, 1}},
 		&SetID{Partition: 1, At: 4, ID: record.EntryID{Time: 5, Seq: 1}, Added: -1},
 	} {
 		f.Add(cmd.AppendTo(nil))

@@ -73,26 +73,42 @@ func (h *Holes) chunk(number uint64) *holeChunk {
 	return list[i]
 }
 
-// Keep returns the offset from which on so many records are left below end.
-func (h *Holes) Keep(start, end record.Offset, keep int64) record.Offset {
+// Skip returns the offset of the record that follows the first n records from an offset on,
+// as if the log had no end.
+func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 	if h.Len() == 0 {
-		return max(end-record.Offset(min(keep, int64(end-start))), start)
+		return from + record.Offset(n)
 	}
-	for ; end > start && keep > 0; end-- {
-		if !h.Has(end - 1) {
-			keep--
+	first := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].number >= uint64(from)/holesPerChunk })
+	for _, c := range h.chunks[first:] {
+		base := record.Offset(c.number * holesPerChunk)
+		if from+record.Offset(n) < base {
+			break
+		}
+		if from < base {
+			from, n = base, n-int64(base-from)
+		}
+		for ; from < base+holesPerChunk; from += 64 - from%64 {
+			kept := ^c.bits[(from-base)/64] >> (from % 64)
+			if count := int64(bits.OnesCount64(kept)); count <= n {
+				n -= count
+				continue
+			}
+			for range n {
+				kept &= kept - 1
+			}
+			return from + record.Offset(bits.TrailingZeros64(kept))
 		}
 	}
-	return end
+	return from + record.Offset(n)
 }
 
-// dig returns the holes with those at some offsets, and how many are new.
-func (h *Holes) dig(offsets []record.Offset) (*Holes, int) {
+// dig returns the holes with those at some offsets.
+func (h *Holes) dig(offsets []record.Offset) *Holes {
 	next := &Holes{}
 	if h != nil {
 		next.chunks, next.n = slices.Clone(h.chunks), h.n
 	}
-	fresh := 0
 	for _, o := range offsets {
 		number, i := uint64(o)/holesPerChunk, uint64(o)%holesPerChunk
 		at := sort.Search(len(next.chunks), func(i int) bool { return next.chunks[i].number >= number })
@@ -104,11 +120,10 @@ func (h *Holes) dig(offsets []record.Offset) (*Holes, int) {
 		}
 		if word := &next.chunks[at].bits[i/64]; *word>>(i%64)&1 == 0 {
 			*word |= 1 << (i % 64)
-			fresh++
+			next.n++
 		}
 	}
-	next.n += int64(fresh)
-	return next, fresh
+	return next
 }
 
 // count returns how many holes a chunk has from an offset on.
@@ -126,33 +141,19 @@ func (c *holeChunk) count(from record.Offset) (n int) {
 	return n
 }
 
-// deleteEntries deletes records one by one. Those at the beginning of the log take its
-// start with them.
-func (s *Partitions) deleteEntries(now record.LogTime, cmd *DeleteEntries, fx *Effects) error {
-	p := s.partitions[cmd.Partition]
-	if p == nil {
-		return ErrUnknownPartition
-	}
+// DeleteEntries deletes single records, whose offsets lie within the log; highest is the
+// highest of their entry ids. Those at the beginning of the log take its start with them.
+func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, fx *Effects) {
 	s.touchMarks(p)
-	if cmd.Highest.Compare(p.marks.Deleted) > 0 {
-		p.marks.Deleted = cmd.Highest
+	if highest.Compare(p.marks.Deleted) > 0 {
+		p.marks.Deleted = highest
 	}
-	offsets := slices.DeleteFunc(slices.Clone(cmd.Offsets), func(o record.Offset) bool { return o < p.start || o >= p.next })
 	for _, o := range offsets {
 		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
 	}
-	holes, n := p.holes.dig(offsets)
-	p.holes = holes
-	fx.Deleted += n
-	start := p.start
-	for start < p.next && p.holes.Has(start) {
-		start++
-	}
+	p.holes = p.holes.dig(offsets)
 	fx.Dug = append(fx.Dug, p)
-	if start > p.start {
-		s.Trim(now, p, start, fx)
-	}
-	return nil
+	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }
 
 // fillHoles forgets the holes below the log's start, which was elsewhere.

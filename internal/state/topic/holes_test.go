@@ -35,20 +35,16 @@ func TestHoles(t *testing.T) {
 		for range 60 {
 			switch rng.IntN(5) {
 			case 0, 1, 2:
-				c := &DeleteEntries{Partition: 1}
-				want := 0
+				var offsets []record.Offset
 				first := rng.IntN(20_000)
 				for range 1 + rng.IntN(300) {
 					o := record.Offset(min(first+rng.IntN(600), 19_999))
-					if c.Offsets = append(c.Offsets, o); live[o] {
-						want++
+					if live[o] {
+						offsets = append(offsets, o)
 						delete(live, o)
 					}
 				}
-				fx.Reset()
-				if apply(c); fx.Deleted != want {
-					t.Fatalf("deleted %d, want %d", fx.Deleted, want)
-				}
+				s.DeleteEntries(5, s.Lookup(1), offsets, record.EntryID{}, &fx)
 			case 3:
 				before := s.Lookup(1).LogStart() + record.Offset(rng.IntN(2_000))
 				apply(&DeleteRecords{Partition: 1, Before: min(before, 20_000)})
@@ -86,14 +82,9 @@ func checkHoles(t *testing.T, p *Partition, live map[record.Offset]bool) {
 	if n := int64(20_000-p.LogStart()) - h.Len(); n != int64(len(live)) {
 		t.Fatalf("%d records are left by the count, want %d", n, len(live))
 	}
-	keep := int64(len(live) / 3)
-	left := int64(0)
-	for o := h.Keep(p.LogStart(), 20_000, keep); o < 20_000; o++ {
-		if live[o] {
-			left++
+	for n, want := range slices.Sorted(maps.Keys(live)) {
+		if got := h.Skip(p.LogStart(), int64(n)); got != want {
+			t.Fatalf("record %d is at offset %d, want %d", n, got, want)
 		}
-	}
-	if left != keep {
-		t.Fatalf("%d are kept, want %d", left, keep)
 	}
 }

@@ -2,8 +2,6 @@ package topic
 
 // Limits of what the state machines hold and of what their decoders accept.
 const (
-	// MaxDeleted bounds the records that one command deletes by themselves.
-	MaxDeleted = 1 << 16
 
 	// MaxNameLen is Kafka's limit on the length of a topic name, in bytes.
 	MaxNameLen = 249

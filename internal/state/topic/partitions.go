@@ -71,9 +71,8 @@ type Effects struct {
 	Floors  []Floor              // raised log starts
 	// Compactions are the partitions that may be compacted further.
 	Compactions []*Partition
-	// Dug are the partitions of which records were deleted one by one, Deleted how many.
-	Dug     []*Partition
-	Deleted int
+	// Dug are the partitions of which records were deleted one by one.
+	Dug []*Partition
 }
 
 // Reset empties e and keeps its memory.
@@ -81,7 +80,7 @@ func (e *Effects) Reset() {
 	clear(e.Defined)
 	clear(e.Compactions)
 	clear(e.Dug)
-	e.Dug, e.Deleted = e.Dug[:0], 0
+	e.Dug = e.Dug[:0]
 	e.Defined, e.Dropped, e.Floors, e.Compactions = e.Defined[:0], e.Dropped[:0], e.Floors[:0], e.Compactions[:0]
 }
 
@@ -106,8 +105,6 @@ func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardComman
 		return s.define(now, term, cmd, fx)
 	case *DeleteRecords:
 		return s.deleteRecords(now, cmd, fx)
-	case *DeleteEntries:
-		return s.deleteEntries(now, cmd, fx)
 	case *SetID:
 		return s.setID(cmd)
 	}

@@ -11,12 +11,22 @@ type Writer struct {
 	B []byte
 	// Three says that the client speaks RESP3; else it is RESP2.
 	Three bool
+	// OnError, if not nil, is told of every error that is written.
+	OnError func(text string)
 }
 
+// head writes the line that begins a value. Nearly all lengths have few digits.
 func (w *Writer) head(kind byte, n int) {
-	w.B = append(w.B, kind)
-	w.B = strconv.AppendInt(w.B, int64(n), 10)
-	w.B = append(w.B, '\r', '\n')
+	switch u := uint(n); {
+	case u < 10:
+		w.B = append(w.B, kind, byte('0'+u), '\r', '\n')
+	case u < 100:
+		w.B = append(w.B, kind, byte('0'+u/10), byte('0'+u%10), '\r', '\n')
+	case u < 1000:
+		w.B = append(w.B, kind, byte('0'+u/100), byte('0'+u/10%10), byte('0'+u%10), '\r', '\n')
+	default:
+		w.B = append(strconv.AppendInt(append(w.B, kind), int64(n), 10), '\r', '\n')
+	}
 }
 
 // Simple writes a short status, such as OK.
@@ -28,6 +38,9 @@ func (w *Writer) Simple(s string) {
 
 // Error writes an error, which begins with its code. Line ends in it become spaces.
 func (w *Writer) Error(s string) {
+	if w.OnError != nil {
+		w.OnError(s)
+	}
 	if strings.ContainsAny(s, "\r\n") {
 		s = strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
 	}

@@ -1,0 +1,119 @@
+package shard
+
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// Bundle is appends and commands for one shard that are logged as one command: a crash
+// keeps all or none of them, and nothing else is applied between them. Each is judged by
+// itself, so one that is refused does not undo the others. A bundle belongs to one goroutine
+// until Commit, and is not used afterwards.
+type Bundle struct {
+	shard *Shard
+	body  []byte
+	done  []func(result any, err error) // of each part
+}
+
+// bundled is what apply made of a part of a bundle.
+type bundled struct {
+	result any
+	err    error
+}
+
+// NewBundle returns an empty bundle.
+func (s *Shard) NewBundle() *Bundle { return &Bundle{shard: s, body: []byte{BodyVersion}} }
+
+// Shard returns the shard that the bundle is for.
+func (b *Bundle) Shard() record.ShardID { return b.shard.id }
+
+// Propose adds the command of a component. done is called as by Seat.Propose, after Commit.
+func (b *Bundle) Propose(kind Kind, body []byte, done func(result any, err error)) {
+	b.body = (&Command{kind: kind, body: body}).AppendTo(b.body)
+	b.done = append(b.done, done)
+}
+
+// Append adds a copy of a batch for a partition of the shard. It is answered as by
+// Partition.AppendAnywhere.
+func (b *Bundle) Append(p *Partition, a *Append) {
+	if !p.prepareFor(a, true) {
+		return
+	}
+	start, batch := len(b.body), a.proposal.batch
+	terms := a.Terms.appendTo(nil, int64(len(batch)))
+	b.body = append(appendPublish(BeginCommand(b.body, KindAppend), []Target{{Partition: p.id}}, &Facts{TTL: -1}, terms), batch...)
+	EndCommand(b.body, start)
+	if s := p.Settings(); s != nil && s.LogAppendTime {
+		record.SetLogAppendTime(b.body[len(b.body)-len(batch):], b.shard.node.Clock.Now().UnixMilli())
+	}
+	b.done = append(b.done, func(result any, err error) {
+		if r, ok := result.(*Append); ok {
+			a.Base, a.ID, a.LogAppendTime, a.Floor = r.Base, r.ID, r.LogAppendTime, r.Floor
+		}
+		a.proposal.Done(err)
+	})
+}
+
+// Commit hands the bundle to whoever leads the shard. After its parts are answered, done is
+// told whether it was applied, as by Seat.Propose.
+func (b *Bundle) Commit(done func(error)) {
+	b.shard.Member.Seat().Propose(KindBundle, b.body, func(result any, err error) {
+		if err != nil {
+			b.Abandon(err)
+		}
+		parts, _ := result.([]bundled)
+		for i, p := range parts {
+			b.done[i](p.result, p.err)
+		}
+		done(err)
+	})
+}
+
+// Abandon answers all parts with an error, in the place of Commit.
+func (b *Bundle) Abandon(err error) {
+	for _, done := range b.done {
+		done(nil, err)
+	}
+}
+
+// applyBundle applies the parts of a bundle, whose payload ends at byte end of the entry's
+// data.
+func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
+	local := s.locals.Command()
+	parts, err := OpenBody(payload)
+	if err != nil {
+		return err
+	}
+	var results []bundled
+	for parts.More() {
+		kind, part, err := parts.Next()
+		if err != nil {
+			return err
+		}
+		r, err := s.applyBundled(e, kind, part, end-len(payload)+parts.pos)
+		if err != nil {
+			return err
+		}
+		results = append(results, r)
+	}
+	if local != nil {
+		local.Result = results
+	}
+	return nil
+}
+
+// applyBundled applies one part. Like a command that came by a lane it is none of the
+// entry's proposals, and brings its own to be answered.
+func (s *Shard) applyBundled(e *replica.Entry, kind Kind, payload []byte, end int) (bundled, error) {
+	s.locals.carried = true
+	if kind == KindAppend {
+		a := new(Append)
+		a.proposal.owner, s.locals.local = a, &a.proposal
+		err := s.applyAppend(e, payload, end)
+		return bundled{a, a.Err}, err
+	}
+	c := new(Command)
+	s.locals.local = c
+	err := s.applyComponent(e, kind, payload, end)
+	return bundled{c.Result, c.Err}, err
+}

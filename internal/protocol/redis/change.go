@@ -1,0 +1,163 @@
+package redis
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+)
+
+// This file is how commands about streams and groups reach their shards.
+
+// in names a group of a stream; nil names none.
+func in(st *stream, group []byte) cursor.In {
+	return cursor.In{Partition: st.part.ID(), Group: string(group)}
+}
+
+// propose has a command logged, and waits for its result.
+func propose[T any](s *session, st *stream, c cursor.Command) (result T, err error) {
+	err = s.await(func(done func(error)) {
+		s.server.opts.Broker.ProposeCursor(st.part, nil, c, func(r any, err error) {
+			result, _ = r.(T)
+			done(err)
+		})
+	})
+	return result, err
+}
+
+// submit has a command logged after what the pipeline has written so far, without waiting,
+// and leaves a gap for its result: a count or a list of outcomes.
+func (s *session) submit(st *stream, c cursor.Command) {
+	if a := s.openBatch(st); a != nil {
+		s.send(a)
+	}
+	x := &submitted{command: c}
+	s.leave(x, 0)
+	s.began()
+	s.server.opts.Broker.ProposeCursor(st.part, s.bundle(st.part), c, func(result any, err error) {
+		x.result, x.err = result, err
+		s.ended()
+	})
+}
+
+// submitted is a command under way.
+type submitted struct {
+	command cursor.Command
+	result  any
+	err     error
+}
+
+// fill implements filler. Of a group or stream that is gone, nothing was changed.
+func (x *submitted) fill(w *resp.Writer, _ int) {
+	deletion, deletes := x.command.(*cursor.Delete)
+	outcomes, _ := x.result.([]cursor.Outcome)
+	n, _ := x.result.(int)
+	switch {
+	case x.err != nil && !errors.Is(x.err, cursor.ErrUnknown):
+		w.Error(errorText(x.err))
+	case deletes:
+		writeOutcomes(w, outcomes, len(deletion.Entries))
+	default:
+		for _, o := range outcomes {
+			if o == cursor.Deleted {
+				n++
+			}
+		}
+		w.Int(int64(n))
+	}
+}
+
+// counted is a deletion that is answered by the number of entries that went.
+type counted struct{ *cursor.Delete }
+
+// onlyAcks reports whether the pipeline waits for nothing but acknowledgements, which have
+// no bearing on what a group delivers next.
+func (s *session) onlyAcks() bool {
+	for _, g := range s.gaps {
+		x, ok := g.by.(*submitted)
+		if !ok {
+			return false
+		}
+		if _, ok := x.command.(*cursor.Ack); !ok {
+			return false
+		}
+	}
+	return !s.multi.running
+}
+
+// look calls fn with the state of a stream, on the loop of its shard.
+func (s *session) look(st *stream, fn func(broker.CursorView)) error {
+	return s.await(func(done func(error)) { s.server.opts.Broker.ViewCursors(st.part, fn, done) })
+}
+
+// lookAtGroup is look for one group. cursor.ErrUnknown.
+func (s *session) lookAtGroup(st *stream, name []byte, fn func(*cursor.Group, cursor.Log)) error {
+	missing := cursor.ErrUnknown
+	err := s.look(st, func(v broker.CursorView) {
+		if g := v.State.Group(st.part.ID(), string(name)); g != nil {
+			missing = nil
+			fn(g, v.Log)
+		}
+	})
+	return cmp.Or(err, missing)
+}
+
+// seek returns the first offset whose entry has at least this id. If that is the end of the
+// log, such an entry may still be on its way, in this pipeline or from the leader: those are
+// waited for.
+func (s *session) seek(st *stream, i id) (record.Offset, error) {
+	end := st.part.HighWatermark()
+	if o, err := st.part.FindID(i, end); err != nil || o < end {
+		return o, err
+	}
+	if s.openBatch(st) != nil || slices.ContainsFunc(s.flying, func(a *adding) bool { return a.part == st.part }) {
+		s.settle()
+	}
+	if err := s.barrier(st.part.Shard()); err != nil {
+		return 0, err
+	}
+	return st.part.FindID(i, st.part.HighWatermark())
+}
+
+// entriesOf returns ids as a command names them: with their offsets if locate is set and the
+// stream has them, else with -1.
+func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]cursor.Run, error) {
+	runs := make([]cursor.Run, len(ids))
+	for i, want := range ids {
+		if runs[i] = (cursor.Run{ID: want, Offset: -1, N: 1}); !locate {
+			continue
+		}
+		o, err := s.seek(st, want)
+		if err != nil {
+			return nil, err
+		}
+		got, o, err := s.firstEntry(st, o)
+		if err != nil {
+			return nil, err
+		}
+		if got == want {
+			runs[i].Offset = o
+		}
+	}
+	return runs, nil
+}
+
+// failed answers with an error unless it is nil, and reports whether it did.
+func (s *session) failed(err error) bool {
+	if err != nil {
+		s.Error(errorText(err))
+	}
+	return err != nil
+}
+
+// refused answers with the text of an error unless it is empty, and reports whether it did.
+func (s *session) refused(text string) bool {
+	if text != "" {
+		s.Error(text)
+	}
+	return text != ""
+}

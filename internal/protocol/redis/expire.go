@@ -1,0 +1,125 @@
+package redis
+
+import (
+	"errors"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// This file is the time to live of keys, streams and values alike.
+
+// The units of times, in ms.
+const (
+	milliseconds = 1
+	seconds      = 1000
+)
+
+func expire(s *session, args [][]byte)    { s.expire(args, s.now(), seconds) }
+func pexpire(s *session, args [][]byte)   { s.expire(args, s.now(), milliseconds) }
+func expireAt(s *session, args [][]byte)  { s.expire(args, 0, seconds) }
+func pexpireAt(s *session, args [][]byte) { s.expire(args, 0, milliseconds) }
+func persist(s *session, args [][]byte)   { s.setExpiry(args[1], 0, cursor.IfSome) }
+
+// expire has a key deleted so many units after a base time.
+func (s *session) expire(args [][]byte, base, unit int64) {
+	when, refused := parseCondition(args[3:])
+	switch n, ok := resp.Int(args[2]); {
+	case s.refused(refused):
+	case !ok:
+		s.Error(errInteger)
+	case n > (math.MaxInt64-base)/unit, n < math.MinInt64/unit:
+		s.Error("ERR invalid expire time in '" + fold(args[0]) + "' command")
+	default:
+		s.setExpiry(args[1], record.LogTime(max(base+n*unit, 1)), when)
+	}
+}
+
+var conditions = map[string]cursor.Condition{"nx": cursor.IfNone, "xx": cursor.IfSome, "gt": cursor.IfLater, "lt": cursor.IfSooner}
+
+func parseCondition(args [][]byte) (when cursor.Condition, refused string) {
+	for _, arg := range args {
+		c, ok := conditions[fold(arg)]
+		if !ok {
+			return 0, "ERR Unsupported option " + cut(arg)
+		}
+		when |= c
+	}
+	switch {
+	case when&cursor.IfNone != 0 && when != cursor.IfNone:
+		return 0, "ERR NX and XX, GT or LT options at the same time are not compatible"
+	case when&cursor.IfLater != 0 && when&cursor.IfSooner != 0:
+		return 0, "ERR GT and LT options at the same time are not compatible"
+	}
+	return when, ""
+}
+
+// setExpiry sets when a key is deleted, 0 for never, and answers whether it did.
+func (s *session) setExpiry(key []byte, at record.LogTime, when cursor.Condition) {
+	past := at != 0 && int64(at) <= s.now()
+	switch st, is := s.find(key); {
+	case is == isString, is == nothing:
+		n := int64(0)
+		if !s.failed(s.change(key, func(was *item.Item) (*item.Put, bool) {
+			if n = 0; was == nil || !when.Holds(was.Ends, at) {
+				return nil, false
+			}
+			n = 1
+			return &item.Put{Value: was.Value, Ends: at, Delete: past}, true
+		})) {
+			s.Int(n)
+		}
+	case !s.deletable(key, st, is), !s.alsoMay(access.Delete, key):
+	case !past:
+		s.submit(st, &cursor.Expire{In: in(st, nil), At: at, If: when})
+	default: // the next command must not find it
+		s.settle()
+		switch was, _, err := s.expiry(key); {
+		case s.failed(err):
+		case when.Holds(was, at):
+			del(s, [][]byte{nil, key})
+		default:
+			s.Int(0)
+		}
+	}
+}
+
+func ttl(s *session, args [][]byte)  { s.ttl(args[1], seconds) }
+func pttl(s *session, args [][]byte) { s.ttl(args[1], milliseconds) }
+
+// ttl answers with how long a key lives: -1 for ever, -2 if there is none.
+func (s *session) ttl(key []byte, unit int64) {
+	switch at, found, err := s.expiry(key); {
+	case s.failed(err):
+	case !found:
+		s.Int(-2)
+	case at == 0:
+		s.Int(-1)
+	default:
+		s.Int((max(int64(at)-s.now(), 0) + unit/2) / unit)
+	}
+}
+
+// expiry returns when a key is deleted, 0 for never.
+func (s *session) expiry(key []byte) (at record.LogTime, found bool, err error) {
+	st, is := s.find(key)
+	if is != isStream {
+		if i := s.value(key); i != nil {
+			return i.Ends, true, nil
+		}
+		return 0, is == isQueue, nil
+	}
+	err = s.look(st, func(v broker.CursorView) {
+		x := v.State.Stream(st.part.ID())
+		at, found = x.Expires, !x.Expired
+	})
+	if errors.Is(err, cursor.ErrUnknown) {
+		err = nil
+	}
+	return at, found, err
+}

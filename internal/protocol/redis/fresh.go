@@ -1,0 +1,85 @@
+package redis
+
+import (
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+)
+
+// This file keeps clients of a cluster from reading a replica that is behind: each command
+// sees all that was acknowledged before it began, at whichever node.
+
+// barrier returns when this node has applied all that a shard has committed.
+func (s *session) barrier(shard record.ShardID) error {
+	b := s.server.opts.Broker
+	if !b.Replicated(shard) {
+		return nil
+	}
+	return s.await(func(done func(error)) { b.ReadBarrier(shard, done) })
+}
+
+// refresh brings this node up to date with the keys of a command. The shard judges a prompt
+// command, for which it suffices to know the stream.
+func (s *session) refresh(c *command, args [][]byte) error {
+	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
+		return nil
+	}
+	if c.has(keyspace) {
+		return s.refreshAll()
+	}
+	for _, key := range c.keysOf(args) {
+		if st, is := s.find(key); is == isStream && c.has(prompt) && st.part.Settings() != nil {
+			continue
+		}
+		if err := s.refreshKey(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) refreshKey(key []byte) error {
+	if st, is := s.find(key); is == isStream { // its shard also knows whether it was deleted
+		if err := s.barrier(st.part.Shard()); err != nil || !st.part.Deleted() {
+			return err
+		}
+	}
+	if err := s.barrier(record.MetadataShard); err != nil {
+		return err
+	}
+	if st, is := s.find(key); is == isStream {
+		return s.barrier(st.part.Shard())
+	}
+	return s.barrier(s.server.opts.Broker.ItemShard(s.itemKey(key), true))
+}
+
+// refreshAll asks all shards at once.
+func (s *session) refreshAll() (err error) {
+	shards := append(s.server.opts.Broker.Shards(), record.MetadataShard)
+	answers := make(chan error, len(shards))
+	for _, shard := range shards {
+		s.server.opts.Broker.ReadBarrier(shard, func(err error) { answers <- err })
+	}
+	for range shards {
+		err = cmp.Or(<-answers, err)
+	}
+	return err
+}
+
+// group returns a group of a stream, and makes sure before it says that there is none.
+// cursor.ErrUnknown, also if the stream is nil.
+func (s *session) group(st *stream, name []byte) (*broker.CursorGroup, error) {
+	if st == nil {
+		return nil, cursor.ErrUnknown
+	}
+	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
+		return g, nil
+	}
+	err := s.barrier(st.part.Shard())
+	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
+		return g, nil
+	}
+	return nil, cmp.Or(err, cursor.ErrUnknown)
+}

@@ -1,0 +1,108 @@
+package redis
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+)
+
+// TestLongNames: a name that the log cannot hold is refused before it gets there.
+func TestLongNames(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	c.do("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
+	c.do("XADD", "s", "1", "a", "b")
+	for _, line := range []string{
+		"XGROUP CREATE s ? 0", "XGROUP DESTROY s ?", "XGROUP CREATECONSUMER s g ?", "XREADGROUP GROUP g ? STREAMS s >",
+		"XCLAIM s g ? 0 1", "XAUTOCLAIM s g ? 0 0", "XACKDEL s ? IDS 1 1",
+	} {
+		c.expect("-ERR "+cursor.ErrName.Error(), strings.Fields(strings.ReplaceAll(line, "?", strings.Repeat("x", cursor.MaxNameLen+1)))...)
+	}
+	c.expect("*1 *2 $1 s *1 *2 $3 1-0 *2 $1 a $1 b", "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
+}
+
+// TestOddArguments replaces the arguments of good commands by extremes: each is answered,
+// and the log can be applied again.
+func TestOddArguments(t *testing.T) {
+	fs := vfs.NewMem()
+	t.Run("commands", func(t *testing.T) {
+		b, end := openBroker(t, fs)
+		t.Cleanup(end)
+		address, _ := serveOver(t, b, b)
+		c, d := dial(t, address), &dice{Rand: rand.New(rand.NewPCG(1, 2))}
+		for i := range 4000 {
+			args := strings.Fields(d.command())
+			if i%4 == 0 {
+				args = args[:1+d.IntN(len(args))]
+			} else if i%2 == 1 {
+				args[d.IntN(len(args))] = d.of("", "-1", "0", "9223372036854775807", "-9223372036854775808", "4294967296", "(", "+", "~", "IDS", "\xff")
+			}
+			c.do(args...)
+		}
+		c.expect("+PONG", "PING")
+	})
+	_, end := openBroker(t, fs)
+	end()
+}
+
+// TestSecondPermissions: some uses of a command need more than its row says.
+func TestSecondPermissions(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	for line, needs := range map[string]access.Action{
+		"XACKDEL s g IDS 1 1": access.Consume, "SET v 1 GET": access.Consume, "EXPIRE s 100": access.Delete,
+	} {
+		address, _ := serveOver(t, b, forbid{needs, access.Topic})
+		c := dial(t, address)
+		c.do("XADD", "s", "*", "a", "b")
+		c.expect("-"+errNoAuth, strings.Fields(line)...)
+	}
+	if keys := keysOfRead(bytes.Fields([]byte("XREADGROUP GROUP streams c STREAMS secret >"))); len(keys) != 1 || string(keys[0]) != "secret" {
+		t.Errorf("permissions are checked for %q", keys)
+	}
+}
+
+// TestReadBounds: MAXCOUNT and MAXSIZE hold over all streams, and a group keeps the rest.
+func TestReadBounds(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	for _, key := range []string{"s", "t"} {
+		c.do("XGROUP", "CREATE", key, "g", "0", "MKSTREAM")
+		for range 3 {
+			c.do("XADD", key, "*", "field", "b")
+		}
+	}
+	for _, x := range []struct {
+		line string
+		want int
+	}{
+		{"XREAD MAXCOUNT 4 STREAMS s t 0 0", 4}, {"XREAD COUNT 2 MAXCOUNT 3 STREAMS s t 0 0", 3}, {"XREAD MAXSIZE 1 STREAMS s t 0 0", 1},
+		{"XREADGROUP GROUP g c MAXSIZE 1 STREAMS s t > >", 1}, {"XREADGROUP GROUP g c MAXCOUNT 3 STREAMS s t > >", 3},
+		{"XREADGROUP GROUP g c STREAMS s t > >", 2}, {"XREADGROUP GROUP g c MAXCOUNT 5 STREAMS s t 0 0", 5},
+	} {
+		if got := c.do(strings.Fields(x.line)...); strings.Count(got, "field") != x.want {
+			t.Errorf("%s: %s, want %d entries", x.line, got, x.want)
+		}
+	}
+}
+
+func TestStatistics(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	for _, line := range []string{"XADD", "CONFIG RESETSTAT", "XADD s 1 a b", "XADD s 1 a b", "XADD", "XPENDING s g"} {
+		c.do(strings.Fields(line)...)
+	}
+	got := c.do("INFO", "all")
+	for _, want := range []string{`cmdstat_xadd:calls=2,.*,rejected_calls=1,failed_calls=1\r`, `errorstat_ERR:count=2\r`, `total_error_replies:3\r`} {
+		if !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("no %s in %s", want, got)
+		}
+	}
+}

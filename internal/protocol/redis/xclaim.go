@@ -1,0 +1,203 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+)
+
+// xclaim gives entries that others have to a consumer.
+func xclaim(s *session, args [][]byte) {
+	st, ok := s.pendingOf(args[1], args[2])
+	if !ok {
+		return
+	}
+	c := &cursor.Claim{In: in(st, args[2]), Consumer: string(args[3]), Redelivery: cursor.Redelivery{Count: cursor.CountUp}}
+	var refused string
+	if c.MinIdle, refused = parseIdle(args[4], "XCLAIM"); refused != "" {
+		s.Error(refused)
+		return
+	}
+	at := 5
+	for ; at < len(args); at++ {
+		if _, ok := strictID(args[at]); !ok {
+			break
+		}
+	}
+	justID, refused := s.parseClaim(c, args[at:])
+	if s.refused(refused) {
+		return
+	}
+	if c.Entries, ok = s.parseEntries(st, args[5:at], c.Force); !ok {
+		return
+	}
+	if c.Last.ID != leastID {
+		var err error
+		if c.Last.Next, err = s.seek(st, c.Last.ID.Next()); s.failed(err) {
+			return
+		}
+	}
+	list, err := propose[[]cursor.Loan](s, st, c)
+	if err != nil {
+		s.groupError(err, args[1], args[2])
+		return
+	}
+	s.writeClaimed(st, list, justID)
+}
+
+// parseClaim reads the options behind the ids of XCLAIM.
+func (s *session) parseClaim(c *cursor.Claim, args [][]byte) (justID bool, refused string) {
+	now := s.server.opts.Clock.Now().UnixMilli()
+	for i := 0; i < len(args); i++ {
+		more := i+1 < len(args)
+		switch opt := args[i]; {
+		case is(opt, "force"):
+			c.Force = true
+		case is(opt, "justid"):
+			justID = true
+		case more && (is(opt, "idle") || is(opt, "time") || is(opt, "retrycount")):
+			i++
+			n, refused := parseClaimNumber(opt, args[i])
+			switch {
+			case refused != "":
+				return false, refused
+			case is(opt, "idle"):
+				c.Idle = n
+			case is(opt, "time"):
+				c.Idle = now - n
+			default:
+				c.Count = n
+			}
+		case more && is(opt, "lastid"):
+			i++
+			var ok bool
+			if c.Last.ID, ok = strictID(args[i]); !ok {
+				return false, errID
+			}
+		default:
+			return false, "ERR Unrecognized XCLAIM option '" + cut(opt) + "'"
+		}
+	}
+	if c.Idle < 0 || c.Idle > now { // a time that cannot be counts as now
+		c.Idle = 0
+	}
+	if justID && c.Count == cursor.CountUp {
+		c.Count = cursor.CountSame
+	}
+	return justID, ""
+}
+
+func parseClaimNumber(opt, arg []byte) (n int64, refused string) {
+	n, ok := resp.Int(arg)
+	switch {
+	case ok && is(opt, "retrycount"):
+		return max(n, -1), "" // -1 is as if it were not said
+	case ok:
+		return n, ""
+	case is(opt, "idle"):
+		return 0, "ERR Invalid IDLE option argument for XCLAIM"
+	case is(opt, "time"):
+		return 0, "ERR Invalid TIME option argument for XCLAIM"
+	}
+	return 0, "ERR Invalid RETRYCOUNT option argument for XCLAIM"
+}
+
+// parseIdle reads for how many ms entries must have been idle.
+func parseIdle(arg []byte, command string) (ms int64, refused string) {
+	n, ok := resp.Int(arg)
+	if !ok {
+		return 0, "ERR Invalid min-idle-time argument for " + command
+	}
+	return max(n, 0), ""
+}
+
+// pendingOf returns the stream of a group whose loans are asked for. ok is false if there
+// is no such group, which was answered.
+func (s *session) pendingOf(key, group []byte) (st *stream, ok bool) {
+	if st, ok = s.read(key); !ok {
+		return nil, false
+	}
+	_, err := s.group(st, group)
+	if errors.Is(err, cursor.ErrUnknown) {
+		s.Error(noKeyOrGroup(key, group))
+		return nil, false
+	}
+	return st, !s.failed(err)
+}
+
+func noKeyOrGroup(key, group []byte) string {
+	return "NOGROUP No such key '" + cut(key) + "' or consumer group '" + cut(group) + "'"
+}
+
+// writeClaimed answers with the entries that were claimed, or their ids.
+func (s *session) writeClaimed(st *stream, list []cursor.Loan, justID bool) {
+	mark := len(s.B)
+	if justID {
+		s.Array(len(list))
+		for i := range list {
+			writeID(&s.Writer, list[i].ID)
+		}
+		return
+	}
+	if err := s.writeLoans(st, list); err != nil {
+		s.B = s.B[:mark]
+		s.Error(errorText(err))
+	}
+}
+
+// xautoclaim gives a consumer what others have had for too long.
+func xautoclaim(s *session, args [][]byte) {
+	c := &cursor.Sweep{Consumer: string(args[3]), Most: 100, Redelivery: cursor.Redelivery{Count: cursor.CountUp}}
+	var refused string
+	if c.MinIdle, refused = parseIdle(args[4], "XAUTOCLAIM"); refused != "" {
+		s.Error(refused)
+		return
+	}
+	from, ok, none := parseBound(args[5], false)
+	switch {
+	case !ok:
+		s.Error(errID)
+		return
+	case none:
+		s.Error("ERR invalid start ID for the interval")
+		return
+	}
+	c.From = from
+	justID := false
+	for i := 6; i < len(args); i++ {
+		switch {
+		case is(args[i], "count") && i+1 < len(args):
+			i++
+			n, ok := resp.Int(args[i])
+			if !ok || n < 1 || n > 1<<57 {
+				s.Error("ERR COUNT must be > 0")
+				return
+			}
+			c.Most = int(min(n, cursor.MaxIDs))
+		case is(args[i], "justid"):
+			justID = true
+			c.Count = cursor.CountSame
+		default:
+			s.Error(errSyntax)
+			return
+		}
+	}
+	st, ok := s.pendingOf(args[1], args[2])
+	if !ok {
+		return
+	}
+	c.In = in(st, args[2])
+	swept, err := propose[*cursor.Swept](s, st, c)
+	if err != nil {
+		s.groupError(err, args[1], args[2])
+		return
+	}
+	s.Array(3)
+	writeID(&s.Writer, swept.Next)
+	s.writeClaimed(st, swept.Claimed, justID)
+	s.Array(len(swept.Missing))
+	for _, i := range swept.Missing {
+		writeID(&s.Writer, i)
+	}
+}

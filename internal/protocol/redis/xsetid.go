@@ -1,0 +1,103 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// xsetid sets from which id on a stream goes on, as tools do that copy one.
+func xsetid(s *session, args [][]byte) {
+	c := &topic.SetID{Added: -1}
+	var ok bool
+	if c.ID, ok = strictID(args[2]); !ok {
+		s.Error(errID)
+		return
+	}
+	for i := 3; i < len(args); i++ {
+		switch more := i+1 < len(args); {
+		case more && is(args[i], "entriesadded"):
+			i++
+			if c.Added, ok = resp.Int(args[i]); !ok {
+				s.Error(errInteger)
+				return
+			}
+			if c.Added < 0 {
+				s.Error("ERR entries_added must be positive")
+				return
+			}
+		case more && is(args[i], "maxdeletedid"):
+			i++
+			if c.Deleted, ok = strictID(args[i]); !ok {
+				s.Error(errID)
+				return
+			}
+			if c.ID.Compare(c.Deleted) < 0 {
+				s.Error("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+				return
+			}
+		default:
+			s.Error(errSyntax)
+			return
+		}
+	}
+	st, ok := s.infoStream(args[1])
+	if !ok {
+		return
+	}
+	for {
+		refused, err := s.trySetID(st, c)
+		switch {
+		case refused != "":
+			s.Error(refused)
+		case errors.Is(err, topic.ErrStale):
+			continue // something was appended meanwhile
+		case err != nil:
+			s.Error(errorText(err))
+		default:
+			s.ok()
+		}
+		return
+	}
+}
+
+// trySetID sets the id of a stream as it is now.
+func (s *session) trySetID(st *stream, c *topic.SetID) (refused string, err error) {
+	e, err := s.ends(st)
+	if err != nil {
+		return "", err
+	}
+	if c.ID.Compare(e.Deleted) < 0 {
+		return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", nil
+	}
+	c.At, c.Least = e.High, id{}
+	if e.Len() > 0 {
+		last, err := s.lastEntry(st)
+		if err != nil {
+			return "", err
+		}
+		if c.Least, _, err = s.firstEntry(st, last); err != nil {
+			return "", err
+		}
+		if c.ID.Compare(c.Least) < 0 {
+			return "ERR The ID specified in XSETID is smaller than the target stream top item", nil
+		}
+		if c.Added >= 0 && e.Len() > c.Added {
+			return "ERR The entries_added specified in XSETID is smaller than the target stream length", nil
+		}
+	}
+	return "", s.await(func(done func(error)) { st.part.SetID(c, done) })
+}
+
+// ends returns where a stream begins and ends, with all that was acknowledged.
+func (s *session) ends(st *stream) (e broker.Ends, err error) {
+	err = s.await(func(done func(error)) {
+		st.part.Ends(func(x broker.Ends, err error) {
+			e = x
+			done(err)
+		})
+	})
+	return e, err
+}
