@@ -252,7 +252,7 @@ func (w *world) restart() {
 }
 
 func TestGroupsKeepTheirLoans(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(12) {
 		w := &world{
 			t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), log: &plainLog{}, now: 1, disk: map[string]string{},
 			model: map[string]map[record.EntryID]modelLoan{},

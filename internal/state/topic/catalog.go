@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"hash/crc32"
-	"hash/fnv"
 	"maps"
 	"slices"
 
@@ -278,9 +277,7 @@ func (c *Catalog) place(n int) []Placement { return c.placeBy("", n) }
 func (c *Catalog) placeBy(affinity string, n int) []Placement {
 	shards := c.shards
 	if affinity != "" {
-		h := fnv.New32a()
-		_, _ = h.Write([]byte(affinity))
-		shards = shards[h.Sum32()%uint32(len(shards)):][:1]
+		shards = shards[int(SlotOf("", affinity))%len(shards):][:1]
 	}
 	out := make([]Placement, n)
 	for i := range out {

@@ -44,7 +44,7 @@ func TestHoles(t *testing.T) {
 						delete(live, o)
 					}
 				}
-				s.DeleteEntries(5, s.Lookup(1), offsets, record.EntryID{}, &fx)
+				s.DeleteEntries(5, s.Lookup(1), offsets, record.EntryID{}, fx)
 			case 3:
 				before := s.Lookup(1).LogStart() + record.Offset(rng.IntN(2_000))
 				apply(&DeleteRecords{Partition: 1, Before: min(before, 20_000)})
