@@ -32,8 +32,8 @@ type Definitions interface {
 // Shard is what the groups and transactions of a shard need of it. *shard.Shard
 // implements it. Its methods may be called from any goroutine.
 type Shard interface {
-	// Leads reports whether this node leads the shard, Term in which term somebody does,
-	// and Closed whether the node is closing.
+	// Leads reports whether this node leads the shard, Term the current term, and Closed
+	// whether the node is closing.
 	Leads() bool
 	Term() record.Term
 	Closed() bool
@@ -69,8 +69,8 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 	return c, Hooks{c}
 }
 
-// Hooks is what the shards, the metadata group and package broker call of the
-// coordinator.
+// Hooks is the coordinator's internal API for the shards, the metadata group and
+// package broker.
 type Hooks struct{ c *Coordinator }
 
 // Components returns the parts of a shard that hold its groups and transactions.
@@ -93,9 +93,9 @@ func (h Hooks) TopicDeleted(id record.TopicID) {
 // Join implements shard.Transactions.
 func (h Hooks) Join(c *txn.Add, done func(number uint64, err error)) { h.c.join(c, done) }
 
-// EndWaits answers all who wait for others, members for the rest of their group above
-// all, with ErrClosed: a node that stops has not the time. It returns at once, and
-// refuses nothing that comes later.
+// EndWaits fails all waiting requests, mainly joins and syncs, with ErrClosed, so that
+// shutdown need not wait for them. It returns at once and does not affect later
+// requests.
 func (co *Coordinator) EndWaits() {
 	for _, id := range co.node.Shards() {
 		if s := co.node.Shard(id); s.Group() != nil {
@@ -126,7 +126,7 @@ func onLeader(s Shard, fn func(), refused func(error)) {
 const (
 	// producerIDBlock is how many producer ids a node takes at a time.
 	producerIDBlock = 1000
-	// maxProducerIDWaiters bounds who waits for the next block.
+	// maxProducerIDWaiters bounds the requests waiting for the next block.
 	maxProducerIDWaiters = 1 << 16
 	// waitingInterval is the heartbeat interval of a member that waits for partitions:
 	// nobody reads them between their release and its next heartbeat.

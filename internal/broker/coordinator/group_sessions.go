@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// sessions watches, on the leader, over the members of a shard's groups. A sign
-// of life moves a number; whether it came in time is looked at when the time
-// noted before is over. Nothing of it is logged but the end of a session.
+// sessions tracks group members' session timeouts on the leader. A heartbeat only
+// updates a deadline, which is checked when the previously scheduled time arrives. Only
+// a session's expiry is logged.
 type sessions struct {
 	g        *groups
 	byMember map[memberKey]*watch
@@ -20,12 +20,12 @@ type sessions struct {
 	armedFor time.Duration // 0: not armed
 }
 
-// watch is the watch over one member. Times are those of the monotonic clock.
+// watch is one member's session timer, in monotonic time.
 type watch struct {
 	due.Place
 	key memberKey
 	due time.Duration // when the session is over
-	at  time.Duration // when to look next, never after due
+	at  time.Duration // the next check, never after due
 	// limit, if not 0, is when the member must have moved on from seen; see
 	// group.Session.Patience.
 	limit time.Duration
@@ -37,7 +37,7 @@ func (s *sessions) init(g *groups) {
 	s.byMember = map[memberKey]*watch{}
 }
 
-// touch begins the member's session anew.
+// touch restarts the member's session timeout.
 func (s *sessions) touch(key memberKey) {
 	known, ok := s.g.state.Session(key.group, key.member)
 	if !ok || !s.g.s.Leads() {
@@ -73,7 +73,7 @@ func (s *sessions) timeout(key memberKey, known group.Session) time.Duration {
 	return session
 }
 
-// arm sets the timer to the next look.
+// arm sets the timer for the next check.
 func (s *sessions) arm() {
 	if s.queue.Len() == 0 || s.armedFor > 0 && s.armedFor <= s.queue.First().at {
 		return
@@ -88,7 +88,7 @@ func (s *sessions) arm() {
 	s.timer.Reset(wait)
 }
 
-// look judges the members whose time to look has come.
+// look checks the members that are due.
 func (s *sessions) look() {
 	s.armedFor = 0
 	now := s.g.all.node.Clock.Mono()
@@ -106,10 +106,9 @@ func (s *sessions) look() {
 	s.arm()
 }
 
-// judge ends the session of a member that is overdue, and returns when to look
-// again. Who waits for an answer is alive as far as one can tell; but one that
-// has not been told its id yet could not even retry with it, so that what is
-// left of it by a broken connection must not stay for ever.
+// judge expires an overdue member and returns the time of its next check. A member with
+// a waiting request counts as alive. One that has not yet received its id cannot retry
+// after a broken connection, so its wait is bounded.
 func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.Duration {
 	timeout := s.timeout(w.key, known)
 	join, sync := s.g.joins[w.key], s.g.syncs[w.key]
@@ -138,7 +137,7 @@ func (s *sessions) clear() {
 	s.armedFor = 0
 }
 
-// Before orders by the time to look.
+// Before orders watches by their next check.
 func (w *watch) Before(o *watch) bool {
 	return cmp.Or(cmp.Compare(w.at, o.at), w.key.compare(o.key)) < 0
 }

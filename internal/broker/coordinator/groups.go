@@ -10,9 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// groups is the part of a shard that holds consumer groups: their state, and on
-// the leader who waits for an answer and who has shown signs of life. It is a
-// component; all of it belongs to the shard's loop.
+// groups is the shard component for consumer groups: their state and, on the leader,
+// waiting requests and sessions. The shard's loop owns it.
 type groups struct {
 	all   *Coordinator
 	s     Shard
@@ -110,8 +109,8 @@ func (g *groups) plant(e *replica.Entry, c group.Command) bool {
 	return fault.On(fault.LoseOffset) && e.Index%8 == 0
 }
 
-// Tick implements shard.Component: it ends the entry, and answers those for whom the
-// waiting is over.
+// Tick implements shard.Component. It ends the entry and answers completed joins and
+// syncs.
 func (g *groups) Tick(e *replica.Entry) {
 	g.state.Begin(e.Now, e.Term)
 	g.state.Tick(e.Now, e.Hold, &g.fx)
@@ -129,8 +128,8 @@ func (g *groups) Tick(e *replica.Entry) {
 // NextDeadline implements shard.Component.
 func (g *groups) NextDeadline() (record.LogTime, bool) { return g.state.NextDeadline() }
 
-// LeaderChanged implements shard.Component. Those who wait ask the new leader; that
-// one gives every member a full session.
+// LeaderChanged implements shard.Component. Waiting requests fail and retry at the new
+// leader, which restarts every member's session timeout.
 func (g *groups) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	g.abandon(replica.ErrNotLeader)
 	g.sessions.clear()
@@ -141,8 +140,8 @@ func (g *groups) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	for id, member := range g.state.Members() {
 		g.sessions.touch(memberKey{id, member})
 	}
-	// The settings may be others than the last leader's; and rebalances under
-	// way go on from the first entry of the new term.
+	// This node's settings may differ from the last leader's, and rebalances in progress
+	// resume with the new term's first entry.
 	if wanted := g.all.settings; g.state.Settings() != wanted || g.state.Rebalancing() {
 		g.proposeOwn(&group.Configure{Settings: wanted})
 	}

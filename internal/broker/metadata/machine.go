@@ -14,9 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// machine is the state machine of the metadata group: the catalog, and on the
-// leader the sending of its definitions to the shards. It implements
-// replica.StateMachine; all that is not in Member belongs to the group's loop.
+// machine is the metadata group's replica.StateMachine. It holds the catalog and, on
+// the leader, sends topic definitions to the shards. The group's loop owns all fields
+// but Member.
 type machine struct {
 	*shard.Member
 	b *Metadata
@@ -24,37 +24,35 @@ type machine struct {
 	catalog *topic.Catalog
 	routes  *route.State
 	users   *access.State
-	// parameters are what operators have said by name, limits among them.
+	// parameters are the runtime parameters set by operators, including limits.
 	parameters *parameter.State
-	// settings are those of brokers and groups that were changed at run time.
+	// settings are the dynamic broker and group settings.
 	settings *dynamic.State
-	// members are the nodes, and where shards are kept.
+	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages
 	locals  shard.Locals
-	// owned are the queues that end with a session or incarnation, queues how many
-	// a tenant has, the former ascending. Both are derived from the catalog.
+	// owned lists, in ascending order, the queues deleted with each session or
+	// incarnation. queues counts queues per tenant. Both are derived from the catalog.
 	owned  map[route.Owner][]topic.ID
 	queues map[string]int
 
-	// waiting holds, on the leader, who is to be told when the last change of
-	// a topic is applied by its shards: with the topic as it then is.
+	// waiting holds callbacks that receive a topic once its shards have applied its
+	// latest change.
 	waiting map[topic.ID][]func(*topic.Topic, error)
-	// sending holds, on the leader, the shards that a definition is under way
-	// to.
+	// sending holds, on the leader, the shards with a definition in flight.
 	sending map[record.ShardID]bool
-	// confirms is reused, now the log time of the last entry.
+	// confirms is a scratch buffer; now is the last entry's log time.
 	confirms []topic.Confirm
 	now      record.LogTime
 	index    record.Index // of that entry
 	changes  changes
-	// leadership counts the changes of leadership, so that what was begun under one
-	// is not continued under the next.
+	// leadership counts leader changes, so that work started before one stops.
 	leadership int
 	policyPass policyPass
 	// sweeping says that a sweep is posted.
 	sweeping bool
-	// starting says that the node's incarnation is being begun.
+	// starting is set while this node's incarnation is being registered.
 	starting bool
 }
 
@@ -84,8 +82,8 @@ func (m *machine) reset() {
 	m.sending = map[record.ShardID]bool{}
 }
 
-// change carries out a change of topic i of a request. The command is made on
-// the group's loop, where the catalog can be looked at. Any goroutine.
+// change changes topic i of a request. command runs on the group's loop, where it may
+// read the catalog. Safe from any goroutine.
 func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
 	m.current(func(err error) {
 		var cmd topic.CatalogCommand
@@ -194,7 +192,7 @@ func (m *machine) publish() {
 	m.b.publishMembers(m.members.Snapshot())
 }
 
-// sweep takes out, a few at a time, the bindings of deleted exchanges.
+// sweep removes the bindings of deleted exchanges, a few at a time.
 func (m *machine) sweep() {
 	if m.sweeping = m.routes.Sweep(sweptAtOnce); m.sweeping {
 		m.Post(m.sweep)
@@ -220,7 +218,7 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 	return nil
 }
 
-// applied carries out what follows from a command.
+// applied performs a command's side effects.
 func (m *machine) applied(cmd topic.CatalogCommand, result *topic.Result, own bool) {
 	if _, ok := cmd.(*topic.Bootstrap); ok {
 		m.b.node.PublishSlots(m.catalog)
@@ -237,19 +235,19 @@ func (m *machine) applied(cmd topic.CatalogCommand, result *topic.Result, own bo
 		}
 	}
 	for _, t := range result.Settled {
-		if !m.Leads() { // the leader has heard of it before
+		if !m.Leads() { // the leader revealed it earlier
 			m.reveal(t)
 		}
 		m.settled(t)
 	}
 }
 
-// NextDeadline implements replica.StateMachine: nothing here ends by time, but
-// what shards have applied is to be logged some time.
+// NextDeadline implements replica.StateMachine. Nothing here expires, but the shards'
+// confirmations must be logged eventually.
 func (m *machine) NextDeadline() (record.LogTime, bool) {
 	m.confirms = m.catalog.Unconfirmed(m.confirms[:0])
 	if m.Group() != nil && m.Group().Shared() {
-		return m.now, len(m.confirms) > 0 // others wait for it
+		return m.now, len(m.confirms) > 0 // other nodes are waiting for it
 	}
 	return m.now + confirmDelay, len(m.confirms) > 0
 }
@@ -258,13 +256,13 @@ func (m *machine) NextDeadline() (record.LogTime, bool) {
 func (m *machine) LeaderChanged(self bool, leader record.NodeID, term record.Term) {
 	m.Led(self, leader, term)
 	m.leadership++
-	if m.Group() == nil || !m.Group().Shared() { // else the log tells who waits, whoever leads
+	if m.Group() == nil || !m.Group().Shared() { // if replicated, the log completes waiters under any leader
 		m.abandon(replica.ErrUnknown)
 	}
 	m.sending = map[record.ShardID]bool{}
 	m.sendAll()
 	if self {
-		for _, t := range m.catalog.Unsettled() { // the leader before may have answered for it
+		for _, t := range m.catalog.Unsettled() { // the previous leader may have acknowledged it
 			m.reveal(t)
 		}
 		m.start()
@@ -275,7 +273,7 @@ func (m *machine) LeaderChanged(self bool, leader record.NodeID, term record.Ter
 	m.b.node.LeaderChanged(m.ID(), self, leader)
 }
 
-// abandon answers everybody who waits for shards.
+// abandon fails all requests that are waiting for shards.
 func (m *machine) abandon(err error) {
 	waiting := m.waiting
 	m.waiting = map[topic.ID][]func(*topic.Topic, error){}

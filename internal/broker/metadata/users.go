@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// User is a user with permissions, as of now. It never changes.
+// User is an immutable snapshot of a user and its permissions.
 type User = access.User
 
 // UserSpec describes a user to create or change.
@@ -32,8 +32,8 @@ func (x *Metadata) User(name string) *User { return x.users.Load().User(name) }
 // Users returns all users, sorted by name.
 func (x *Metadata) Users() []*User { return x.users.Load().Users() }
 
-// Authenticate reports whether a password is the user's. The default user, guest,
-// is let in from this machine alone. It takes no lock.
+// Authenticate reports whether a password is the user's. The default user, guest, is
+// accepted only over loopback. It takes no lock.
 func (x *Metadata) Authenticate(name, password string, loopback bool) bool {
 	return x.users.Load().Authenticate(name, password, loopback)
 }
@@ -44,16 +44,16 @@ func (x *Metadata) MayEnter(user, tenant string) bool {
 	return x.users.Load().MayEnter(user, shard.TenantKey(tenant))
 }
 
-// AuthorizeUser returns nil if the permissions of a user let it do a to r, else an error
-// that wraps access.ErrDenied.
+// AuthorizeUser returns nil if the user's permissions allow action a on r, otherwise an
+// error wrapping access.ErrDenied.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
 	return x.users.Load().Authorize(who, a, r)
 }
 
-// AuthorizeKey returns nil if a user may publish with (Produce) or bind by
-// (Consume) a routing key at a topic exchange, else an error that wraps
-// access.ErrDenied. Authorize is asked before.
+// AuthorizeKey returns nil if a user may publish (Produce) or bind (Consume) with a
+// routing key at a topic exchange, otherwise an error wrapping access.ErrDenied. Call
+// Authorize first.
 func (x *Metadata) AuthorizeKey(who access.Principal, a access.Action, r access.Resource, key string) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
 	return x.users.Load().AuthorizeKey(who, a, r, key)
@@ -78,7 +78,7 @@ func (x *Metadata) PutUser(s *UserSpec, done func(created bool, err error)) {
 // scramSalt is the length of a salt for SCRAM, in bytes.
 const scramSalt = 16
 
-// hash gives a command all that is kept of a password.
+// hash sets the command's password hash and SCRAM verifiers.
 func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 	var salts [4 + 2*scramSalt]byte
 	if err := x.node.Random(salts[:]); err != nil {
@@ -95,8 +95,8 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 	return nil
 }
 
-// PutVerifier gives a user the password of a SCRAM verifier; see access.PutVerifier.
-// ErrInvalidUser, ErrPolicy.
+// PutVerifier sets a user's password from a SCRAM verifier; see access.PutVerifier.
+// Errors: ErrInvalidUser, ErrPolicy.
 func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error)) {
 	x.machine.govern(&access.PutVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
 }
@@ -107,14 +107,14 @@ func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(err
 	x.machine.govern(&access.DeleteVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
 }
 
-// Rules returns what everybody may do in the default tenant as rules, in order.
+// Rules returns all rights in the default tenant as sorted ACL rules.
 func (x *Metadata) Rules() []access.Rule { return x.users.Load().Rules() }
 
-// OwnRules returns the rules that no permission stands for, in order.
+// OwnRules returns the rules not derived from a permission, sorted.
 func (x *Metadata) OwnRules() []access.Rule { return x.users.Load().OwnRules() }
 
-// RulesOf returns the rules of a principal that no permission stands for. It takes no
-// lock; the result is shared: read only.
+// RulesOf returns a principal's rules that are not derived from a permission. It takes
+// no lock; the result is shared and read-only.
 func (x *Metadata) RulesOf(principal string) []access.Rule {
 	return x.users.Load().RulesOf(principal)
 }
@@ -124,7 +124,7 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 	x.machine.govern(&access.PutRules{Rules: list}, func(_ bool, err error) { done(err) })
 }
 
-// DeleteRules deletes those of the rules that there are; see access.DeleteRules.
+// DeleteRules deletes rules, ignoring unknown ones; see access.DeleteRules.
 func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
 	x.machine.govern(&access.DeleteRules{Rules: list}, func(_ bool, err error) { done(err) })
 }
@@ -138,8 +138,8 @@ func (x *Metadata) AccessKeys() []*access.AccessKey { return x.users.Load().Acce
 // HasAccessKeys reports whether there is any access key. It takes no lock.
 func (x *Metadata) HasAccessKeys() bool { return x.users.Load().HasAccessKeys() }
 
-// PutAccessKey makes an access key, or replaces the one of its id, in a tenant that may
-// be named "/" as well as "". ErrInvalidUser, ErrUnknownUser, ErrUnknownTenant, ErrPolicy.
+// PutAccessKey creates or replaces an access key. The default tenant is "/" or "".
+// Errors: ErrInvalidUser, ErrUnknownUser, ErrUnknownTenant, ErrPolicy.
 func (x *Metadata) PutAccessKey(k access.AccessKey, done func(error)) {
 	k.Tenant = shard.TenantKey(k.Tenant)
 	x.machine.govern(&access.PutAccessKey{AccessKey: k}, func(_ bool, err error) { done(err) })
@@ -160,8 +160,7 @@ func (x *Metadata) DeleteToken(id string, done func(error)) {
 	x.machine.govern(&access.DeleteToken{ID: id}, func(_ bool, err error) { done(err) })
 }
 
-// UserSnapshot returns the users, with all that belongs to them, as of now. It takes no
-// lock.
+// UserSnapshot returns the current snapshot of all access state. It takes no lock.
 func (x *Metadata) UserSnapshot() *access.Snapshot { return x.users.Load() }
 
 // ChangeQuota changes the quota for a user, a client or an address. ErrInvalidQuota,
@@ -175,15 +174,15 @@ func (x *Metadata) DeleteUser(name string, done func(error)) {
 	x.machine.govern(&access.DeleteUser{Name: name}, func(_ bool, err error) { done(err) })
 }
 
-// SetPermission says what a user may do in a tenant: with queues and exchanges
-// whose names match the regular expressions. ErrUnknownUser, ErrUnknownTenant,
+// SetPermission sets a user's permissions in a tenant, as regular expressions over
+// queue and exchange names. Errors: ErrUnknownUser, ErrUnknownTenant,
 // ErrInvalidPattern, ErrPolicy.
 func (x *Metadata) SetPermission(user, tenant, configure, write, read string, done func(error)) {
 	cmd := &access.SetPermission{User: user, Tenant: shard.TenantKey(tenant), Configure: configure, Write: write, Read: read}
 	x.machine.govern(cmd, func(_ bool, err error) { done(err) })
 }
 
-// ClearPermission takes all that a user may do in a tenant. ErrUnknownUser.
+// ClearPermission removes a user's permissions in a tenant. Error: ErrUnknownUser.
 func (x *Metadata) ClearPermission(user, tenant string, done func(error)) {
 	x.machine.govern(&access.ClearPermission{User: user, Tenant: shard.TenantKey(tenant)}, func(_ bool, err error) { done(err) })
 }
@@ -195,14 +194,14 @@ func (x *Metadata) SetTopicPermission(user, tenant, exchange, write, read string
 	x.machine.govern(cmd, func(_ bool, err error) { done(err) })
 }
 
-// ClearTopicPermission takes such limits away: those of one exchange, or, if it
-// is "", all in the tenant. ErrUnknownUser.
+// ClearTopicPermission removes a user's topic permission for one exchange, or for all
+// in the tenant if exchange is "". Error: ErrUnknownUser.
 func (x *Metadata) ClearTopicPermission(user, tenant, exchange string, done func(error)) {
 	cmd := &access.ClearTopicPermission{User: user, Tenant: shard.TenantKey(tenant), Exchange: exchange}
 	x.machine.govern(cmd, func(_ bool, err error) { done(err) })
 }
 
-// govern carries out a command about users. Any goroutine.
+// govern proposes an access command. Safe from any goroutine.
 func (m *machine) govern(cmd access.Command, done func(created bool, err error)) {
 	m.current(func(err error) {
 		if err != nil {

@@ -8,29 +8,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Append is one batch on its way into a partition. The caller fills Batch and
-// Done, and may pool and reuse the whole after Done. The other exported fields
-// are the results.
+// Append is a request to append one batch to a partition. The caller sets Batch and
+// Done, and may pool and reuse the request after Done. The fields after Done are the
+// results.
 type Append struct {
 	// Batch is one record batch, checked with record.Validate by the caller. It
 	// belongs to the broker until Done; the broker never writes it.
 	Batch []byte
-	// Lent spares the broker a copy of a large batch: it goes into the log from where
-	// it lies, by the checksum that it bears. Its memory must then not be changed
-	// after an ErrUnknownFate either: it may yet be written.
+	// Lent avoids copying a large batch: it is written to the log from the caller's
+	// memory, reusing its checksum. That memory must then stay unchanged even after
+	// ErrUnknownFate, because the write may still happen.
 	Lent bool
-	// Terms are under which conditions the batch is appended.
+	// Terms are the conditions for appending the batch.
 	Terms Terms
-	// Done is called once, on the shard's loop (or in Partition.Append if the
-	// batch is refused at once), after the results were filled in. It must not
-	// block. Keep it in the pooled object: setting it anew costs an allocation.
+	// Done is called once the results are set, on the shard's loop, or in
+	// Partition.Append if the batch is rejected at once. It must not block. Keep it in
+	// the pooled object: reassigning it allocates.
 	Done func(*Append)
 
 	// Base is the offset of the first record, -1 on error. For a duplicate it
 	// is the offset it got the first time.
 	Base record.Offset
-	// ID is the entry id of the first record, those after it count up Seq; the zero id on
-	// error, and for a duplicate unless Terms.Message has found it, which knows no Base.
+	// ID is the first record's entry id; later records increment Seq. It is zero on error and
+	// for a duplicate, except one detected by Terms.Message, which has an ID but no Base.
 	ID record.EntryID
 	// LogAppendTime is the time in ms that was stamped on the batch, -1 if the
 	// topic keeps the producer's timestamps.
@@ -54,16 +54,16 @@ func (p *Partition) Append(a *Append) {
 	}
 }
 
-// AppendQuietly is Append for a caller that calls Broker.Help when it has appended
-// all it has at hand: until then the shard's loop is not woken.
+// AppendQuietly is Append without waking the shard's loop. The caller must call
+// Broker.Help after its last append.
 func (p *Partition) AppendQuietly(a *Append) {
 	if p.prepare(a) {
 		p.shard.group.ProposeQuietly(&a.proposal)
 	}
 }
 
-// AppendAnywhere is AppendQuietly for clients that do not ask who leads: where others can
-// lead the shard, the batch goes to whoever does.
+// AppendAnywhere is AppendQuietly for clients that are unaware of leaders: in a
+// replicated shard, the batch is forwarded to the leader.
 func (p *Partition) AppendAnywhere(a *Append) {
 	s := p.shard
 	if !s.Shared() {
@@ -79,7 +79,7 @@ func (p *Partition) AppendAnywhere(a *Append) {
 	s.lane.carry(&carried{pub: x, shard: s, local: x})
 }
 
-// prepare makes the proposal of an append, or answers it with why not.
+// prepare builds an append's proposal, or completes the append with an error.
 func (p *Partition) prepare(a *Append) bool { return p.prepareFor(a, false) }
 
 // prepareFor is prepare; anywhere says that this node need not lead.
@@ -95,11 +95,11 @@ func (p *Partition) prepareFor(a *Append, anywhere bool) bool {
 	return true
 }
 
-// admit checks what can be checked before the log, and charges the budget.
+// admit runs the checks that need no log state and charges the memory budget.
 func (p *Partition) admit(a *Append, anywhere bool) error {
 	settings := p.settings.Load()
 	switch {
-	case !anywhere && !p.shard.leads.Load(): // who does not lead need not know every partition yet
+	case !anywhere && !p.shard.leads.Load(): // a follower may not know every partition yet
 		return replica.ErrNotLeader
 	case settings == nil:
 		return topic.ErrUnknownPartition
@@ -150,12 +150,12 @@ func requireKeys(batch []byte) error {
 type appendProposal struct {
 	owner     *Append    // nil if it has a publisher
 	partition *Partition // the first target
-	// batch is what goes into the log: Append.Batch, or a copy under the codec
-	// that the topic stores.
+	// batch is the data to log: Append.Batch, or a copy recompressed with the topic's
+	// codec.
 	batch   []byte
-	spliced bool            // batch goes into the log from where it lies
+	spliced bool            // batch is logged without a copy
 	next    *appendProposal // of the same partition in the same entry
-	at      int             // its place among the proposals of its entry
+	at      int             // its index among the entry's proposals
 
 	published
 }
@@ -163,7 +163,7 @@ type appendProposal struct {
 // Size implements replica.Proposal.
 func (p *appendProposal) Size() int { return len(p.batch) + ProposalOverhead }
 
-// Bulk implements replica.Bulk: what apply keeps of a batch is in its header.
+// Bulk implements replica.Bulk: apply needs only the batch's header.
 func (p *appendProposal) Bulk() (spliced int) {
 	if !p.spliced {
 		return 0
@@ -191,7 +191,7 @@ func (p *appendProposal) Done(err error) {
 	a.Done(a)
 }
 
-// answer fills in what apply made of the batch.
+// answer records the result of applying the batch.
 func (p *appendProposal) answer(said Answer, stamped int64, s *topic.Partition) {
 	if a := p.owner; a != nil {
 		a.Base, a.ID, a.LogAppendTime, a.Floor = said.Base, said.ID, stamped, s.LogStart()
@@ -199,7 +199,7 @@ func (p *appendProposal) answer(said Answer, stamped int64, s *topic.Partition) 
 	p.said = said
 }
 
-// fail fills in why apply did not take the batch.
+// fail records why apply rejected the batch.
 func (p *appendProposal) fail(err error) {
 	if p.owner != nil {
 		p.owner.Err = err

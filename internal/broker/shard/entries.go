@@ -11,43 +11,42 @@ import (
 
 // This file is for protocols whose clients name records by entry ids.
 
-// Len returns how many records there are, the markers of transactions among them.
+// Len returns the number of records, including transaction markers.
 func (p *Partition) Len() int64 {
 	return max(int64(p.HighWatermark()-p.Floor())-p.holes.Load().Len(), 0)
 }
 
-// FindID returns the first offset below limit from which on all records have an entry id
-// of at least id, limit if there are none. It may read the disk. Errors as for Read, but
-// for ErrOffsetOutOfRange.
+// FindID returns the first offset below limit whose entry id is at least id, or limit
+// if there is none. It may read the disk. Errors are those of Read, except
+// ErrOffsetOutOfRange.
 func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offset, error) {
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
 	floor := p.Floor()
-	if floor >= limit { // the store may not have heard of the partition
+	if floor >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
 	o, err := p.shard.node.Store.FindID(p.id, floor, limit, id)
 	return o, p.shard.readError(err)
 }
 
-// Entries calls fn for the records from offset from on and below limit, as many as one
-// read of about maxBytes finds, and returns where to go on. It leaves out what is no
-// record to a client: markers and what transactions have aborted. limit must not be above
-// LastStable. The record is lent to fn until it returns. Errors are those of Read, and
-// fn's but for record.SkipRest, which ends the walk.
+// Entries calls fn for the records in [from, limit) that one read of about maxBytes
+// returns, and returns the next offset. It skips markers and aborted records. limit
+// must not exceed LastStable. The record is valid only until fn returns. Errors are
+// those of Read and fn, except record.SkipRest, which stops the iteration.
 func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int, fn func(id record.EntryID, r *record.Record) error) (record.Offset, error) {
-	from = min(p.holes.Load().Skip(from, 0), limit) // a deleted stretch is not read
+	from = min(p.holes.Load().Skip(from, 0), limit) // skip deleted records
 	if err := p.Read(res, from, limit, maxBytes, true); err != nil {
 		return from, err
 	}
 	aborted := p.Aborted(nil, from, min(res.Next, limit))
-	var lent record.Record // one for all, since it escapes
+	var lent record.Record // reused, since it escapes
 	err := res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {
 			return nil
 		}
-		var ended error // Records keeps it for itself
+		var ended error // Records swallows SkipRest
 		err := h.Records(records, func(r record.Record) error {
 			if r.Offset < from {
 				return nil
@@ -71,13 +70,13 @@ func IsAborted(aborted []topic.Aborted, h *record.Header) bool {
 	return false
 }
 
-// Ends is what a partition's state says of its log at one moment.
+// Ends is a snapshot of the bounds of a partition's log.
 type Ends struct {
 	Floor, High record.Offset
 	// LastID is the entry id of the last record ever appended, the zero id if there was
 	// none.
 	LastID record.EntryID
-	// Holes are the records between them that were deleted by themselves.
+	// Holes are the individually deleted records between Floor and High.
 	Holes *topic.Holes
 	topic.Marks
 }
@@ -85,8 +84,8 @@ type Ends struct {
 // Len returns how many records there are.
 func (e *Ends) Len() int64 { return int64(e.High-e.Floor) - e.Holes.Len() }
 
-// Ends hands done where the log of the partition begins and ends, with what was committed
-// before. ErrUnknownPartition, ErrClosed.
+// Ends calls done with the bounds of the partition's log, reflecting all earlier
+// commits. Errors: ErrUnknownPartition, ErrClosed.
 func (p *Partition) Ends(done func(Ends, error)) {
 	s := p.shard
 	if s.Closed() {

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// thin takes the records that were deleted by themselves out of what was read since a
-// mark, beginning at offset from. Batches without any stay as they are.
+// thin removes individually deleted records from the batches read since a mark,
+// starting at offset from. Other batches are unchanged.
 func (p *Partition) thin(dst *Result, since store.Mark, from record.Offset) error {
 	holes := p.holes.Load()
 	if !holes.Within(from, dst.Next) {

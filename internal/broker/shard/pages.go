@@ -13,9 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// PageKind is the first byte of a page's key: whose it is. The numbers are in
-// checkpoints: they never change their meaning. A component's is its command
-// kind.
+// PageKind is the first byte of a page's key and identifies its section. The numbers
+// are stored in checkpoints and must never change. A component uses its command kind.
 type PageKind = Kind
 
 // The kinds of pages.
@@ -34,7 +33,7 @@ const (
 	PageLanes          = KindLane
 )
 
-// Pages makes the pages of several sections those of one state machine.
+// Pages combines the pages of a state machine's sections.
 type Pages struct {
 	kinds    []PageKind
 	sections []Section
@@ -56,8 +55,8 @@ func (p *Pages) Freeze() {
 	p.encoding = 0
 }
 
-// Encode emits the pages that have changed, as long as more returns true, and reports
-// whether those were all. Called again, it goes on.
+// Encode emits changed pages while more returns true, and reports whether it finished.
+// The next call resumes where it stopped.
 func (p *Pages) Encode(emit func(key, value []byte), more func() bool) bool {
 	for ; p.encoding < len(p.sections); p.encoding++ {
 		prefix := byte(p.kinds[p.encoding])
@@ -111,8 +110,7 @@ func (s *Shard) Durable() {
 	}
 }
 
-// Source returns what reads the pages of one kind that the durable checkpoint of
-// the shard has.
+// Source returns a reader for the pages of one kind in the shard's durable checkpoint.
 func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value []byte) error) error {
 	prefix := []byte{byte(k)}
 	return func(from, to []byte, yield func(key, value []byte) error) error {
@@ -122,7 +120,7 @@ func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value [
 	}
 }
 
-// reset empties the state and lists its sections anew.
+// reset clears the state and registers its sections again.
 func (s *Shard) reset() {
 	s.topics, s.producers, s.once = topic.NewPartitions(), dedup.New(), dedup.NewOnce()
 	s.pages = Pages{}
@@ -189,7 +187,7 @@ func (s *Shard) SnapshotRanges(source replica.PageSource) ([]replica.Range, erro
 	return ranges, nil
 }
 
-// StorePages makes what was encoded the pages of a cut.
+// StorePages encodes the changed pages and adds them to a cut.
 func StorePages(cut *store.GroupCut, p *Pages) {
 	p.Freeze()
 	p.Encode(func(key, value []byte) {

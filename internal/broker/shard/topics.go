@@ -12,12 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// chains is how many chains an index has: a few topics each in a cluster that is
-// full of them.
+// chains is the number of hash buckets in an index: 16 topics each at the topic limit.
 const chains = topic.MaxTopics / 16
 
-// index maps names, uuids or numbers to topics. Reading takes no lock; writing, by
-// one goroutine at a time, makes one short chain anew.
+// index maps names, uuids or ids to topics. Reads are lock-free. The single writer
+// copies one short chain per change.
 type index[K comparable] struct {
 	seed   maphash.Seed
 	chains [chains]atomic.Pointer[link[K]]
@@ -57,7 +56,7 @@ func (x *index[K]) remove(k K) {
 	c.Store(c.Load().without(k))
 }
 
-// without returns the chain l but for k.
+// without returns the chain l with k removed.
 func (l *link[K]) without(k K) *link[K] {
 	switch {
 	case l == nil:
@@ -68,27 +67,27 @@ func (l *link[K]) without(k K) *link[K] {
 	return &link[K]{l.key, l.topic, l.next.without(k)}
 }
 
-// fullName is what names a topic within the cluster; tenant "" is the default.
+// fullName identifies a topic in the cluster; tenant "" is the default.
 type fullName struct{ tenant, name string }
 
 func (t *Topic) fullName() fullName { return fullName{TenantKey(t.Tenant), t.Name} }
 
-// Topics is what protocols see of the topics. Writing belongs to the loop of the
-// metadata group; reading is free.
+// Topics is the protocols' view of the topics. Only the metadata group's loop writes
+// it; any goroutine may read.
 type Topics struct {
 	byName index[fullName]
-	// bySpelling has the topics of the default tenant that go by another name too.
+	// bySpelling indexes the default tenant's topics that have an alias.
 	bySpelling index[string]
 	byUUID     index[[16]byte]
 	byID       index[record.TopicID]
-	// changes counts the changes; sorted is made when it is asked for, and holds
-	// as long as its count is the present one.
+	// changes is a version counter. sorted is built on demand and valid until the
+	// version changes.
 	changes atomic.Uint64
 	sorted  atomic.Pointer[sortedTopics]
 	count   atomic.Int64
 }
 
-// sortedTopics is all topics by tenant and name, after so many changes.
+// sortedTopics lists all topics by tenant and name, as of one version.
 type sortedTopics struct {
 	changes uint64
 	topics  []*Topic
@@ -101,7 +100,7 @@ func newTopics() *Topics {
 	return v
 }
 
-// show makes t visible, in place of an older Topics of the same topic.
+// show makes t visible, replacing an older version of it.
 func (v *Topics) show(t *Topic) {
 	if old := v.byName.get(t.fullName()); old == nil {
 		v.count.Add(1)
@@ -144,7 +143,7 @@ func (v *Topics) ByName(tenant, name string) *Topic {
 	return v.byName.get(fullName{TenantKey(tenant), name})
 }
 
-// BySpelling returns the topic that has this name beside its own, nil if there is none.
+// BySpelling returns the topic with this alias, or nil.
 func (v *Topics) BySpelling(name string) *Topic { return v.bySpelling.get(name) }
 
 // ByUUID returns the topic with this uuid, nil if there is none.

@@ -12,11 +12,11 @@ import (
 
 // DescribeAcls, CreateAcls and DeleteAcls, keys 29, 30 and 31, versions 1-3.
 //
-// Access control lists are the rules of state/access, which every protocol obeys. What
-// RabbitMQ's permissions for the vhost / say is listed among them, and can be deleted; a
-// regular expression that is neither a name nor a prefix is shown as the literal name
-// "regex:<expression>", by which rules with one are made, too.
-// Known gaps: delegation tokens and users are no resources; principals are of the type
+// ACLs are the rules of state/access, which all protocols enforce. RabbitMQ permissions for
+// the vhost / are listed as ACLs and can be deleted. A regular expression that is neither a
+// name nor a prefix is shown, and can be created, as the literal name "regex:<expression>".
+//
+//  Known gaps: delegation tokens and users are not resources; the only principal type is
 // User.
 
 const (
@@ -32,7 +32,7 @@ var aclTypes = map[kmsg.ACLResourceType]access.Type{
 	kmsg.ACLResourceTypeTransactionalId: access.TransactionalID,
 }
 
-// aclResource is the resource of a rule as Kafka has it.
+// aclResource is a rule's resource in Kafka's terms.
 type aclResource struct {
 	kind    kmsg.ACLResourceType
 	pattern kmsg.ACLResourcePatternType
@@ -63,7 +63,7 @@ func permissionType(r access.Rule) kmsg.ACLPermissionType {
 	return kmsg.ACLPermissionTypeAllow
 }
 
-// hostOf returns an address as rules have it.
+// hostOf normalizes an address for use in a rule.
 func hostOf(text string) (string, error) {
 	if text == access.Any {
 		return text, nil
@@ -75,7 +75,7 @@ func hostOf(text string) (string, error) {
 	return ip.Unmap().String(), nil
 }
 
-// ruleOf turns what is asked for into a rule.
+// ruleOf converts a requested ACL to a rule.
 func ruleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
 	user, ok := strings.CutPrefix(a.Principal, userPrefix)
 	if !ok {
@@ -150,7 +150,7 @@ func matches(f *kmsg.DeleteACLsRequestFilter, r access.Rule) bool {
 	}
 }
 
-// checkFilter refuses what no rule can have.
+// checkFilter rejects a filter with unknown values.
 func checkFilter(f *kmsg.DeleteACLsRequestFilter) error {
 	if f.ResourceType == kmsg.ACLResourceTypeUnknown || f.ResourcePatternType == kmsg.ACLResourcePatternTypeUnknown ||
 		f.Operation == kmsg.ACLOperationUnknown || f.PermissionType == kmsg.ACLPermissionTypeUnknown {

@@ -13,8 +13,8 @@ import (
 
 // AlterConfigs, key 33, versions 0-2.
 //
-// Replaces all settings of a topic, a group or the brokers by those named: one that is
-// not named goes back to its default. The answer comes when the shards obey.
+// Replaces all settings of a topic, a group or the brokers; omitted settings revert to
+// their defaults. Responds once the shards have applied the change.
 
 func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 	resp := kmsg.NewPtrAlterConfigsResponse()
@@ -36,7 +36,7 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 	}, func() { c.reply(resp) })
 }
 
-// replacement turns what is asked for one resource into the broker's terms.
+// replacement converts one resource's request to the broker's type.
 func replacement(asked *kmsg.AlterConfigsRequestResource) (t broker.AlterTopic, err error) {
 	t.Name, t.Replace = asked.ResourceName, true
 	for i, cfg := range asked.Configs {
@@ -66,7 +66,7 @@ type configResource struct {
 	name string
 }
 
-// add takes in a change, the i-th of its request, or refuses it.
+// add accepts or rejects the i-th change of a request.
 func (s *configChanges) add(i int, kind kmsg.ConfigResourceType, t broker.AlterTopic) (code int16, message *string) {
 	r := configResource{kind, t.Name}
 	if code, why := s.refusal(r); code != errNone {

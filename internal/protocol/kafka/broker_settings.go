@@ -16,9 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// brokerSettings returns what this broker shows of its own settings, under the
-// names that Kafka has for them: those that mean something here, with the values
-// in force, and those that can be changed.
+// brokerSettings returns the broker's settings under Kafka's names: the fixed ones that
+// apply here, with their effective values, and the dynamic ones.
 func (c *call) brokerSettings(self string) []configEntry {
 	out := slices.Concat(c.nodeSettings(self), c.coordinatorSettings())
 	set := c.server.opts.Broker.DynamicSettings()
@@ -29,7 +28,7 @@ func (c *call) brokerSettings(self string) []configEntry {
 	return out
 }
 
-// clusterSettings returns what was set as the default of all brokers.
+// clusterSettings returns the dynamic cluster-wide defaults.
 func (c *call) clusterSettings() (out []configEntry) {
 	set := c.server.opts.Broker.DynamicSettings()
 	for _, p := range set.Of(dynamic.Resource{Level: dynamic.Cluster}) {
@@ -66,8 +65,7 @@ func (c *call) nodeSettings(self string) []configEntry {
 	}
 }
 
-// advertised returns where the client is told to connect to for this node, as
-// Kafka writes it.
+// advertised returns this node's advertised listener in Kafka's format.
 func (c *call) advertised() string {
 	self := int32(c.server.opts.Broker.NodeID())
 	for _, e := range c.endpoints() {
@@ -104,7 +102,7 @@ func (c *call) coordinatorSettings() []configEntry {
 	}
 }
 
-// fixed is a setting that can only be looked at.
+// fixed returns a read-only setting.
 func fixed(name, value string, kind setting.Type, doc string) configEntry {
 	return configEntry{
 		name: name, value: value, kind: kmsg.ConfigType(kind), doc: doc, readOnly: true,

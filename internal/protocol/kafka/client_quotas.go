@@ -13,10 +13,11 @@ import (
 
 // DescribeClientQuotas, key 48, and AlterClientQuotas, key 49, versions 0-1.
 //
-// Quotas are for users, client ids, both together, or addresses, each by name or as the
-// default. producer_byte_rate, consumer_byte_rate and request_percentage are obeyed.
-// Known gaps: controller_mutation_rate and connection_creation_rate are kept and shown,
-// and limit nothing.
+// Quotas apply to users, client ids, pairs of both, or addresses, by name or as a default.
+// producer_byte_rate, consumer_byte_rate and request_percentage are enforced.
+//
+//  Known gaps: controller_mutation_rate and connection_creation_rate are stored and shown but
+// not enforced.
 
 func describeClientQuotas(c *call, req *kmsg.DescribeClientQuotasRequest) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()

@@ -54,22 +54,22 @@ type conn struct {
 	session *session
 	once    sync.Once // for Abort
 
-	// The reader's, who is the poller while the socket is lent to it.
-	in     *bufio.Reader // nil while it is lent
-	left   []byte        // what the poller has read and not taken
-	fault  error         // that it has found
-	quiet  *time.Timer   // while it is lent: time to see whether the client has said anything
-	heard  bool          // that it has
+	// Owned by the reader, or by the poller while it has the socket.
+	in     *bufio.Reader // nil while the poller has the socket
+	left   []byte        // bytes the poller read but did not consume
+	fault  error         // the poller's error
+	quiet  *time.Timer   // idle check while the poller has the socket
+	heard  bool          // the client sent data since the last check
 	last   int           // bytes of the last frame, up to trustedRead
-	idle   time.Time     // the read deadline while nothing comes
-	resume func()        // given to the broker when it asks for a pause
-	paused atomic.Bool   // until then
+	idle   time.Time     // the read deadline while idle
+	resume func()        // the broker calls it when backpressure ends
+	paused atomic.Bool   // set until resume is called
 
-	// The writer's, who has claimed the pipeline.
+	// Owned by the goroutine that has claimed the pipeline for writing.
 	out    wire.Output
 	slow   time.Time      // the write deadline
 	done   []*call        // answered in out, to be freed once that is written
-	part   net.Buffers    // of out that is being written; here so as not to be allocated
+	part   net.Buffers    // the part of out being written; a field to avoid allocating
 	sent   int            // bytes of out that are written already
 	socket *listen.Socket // nil: only nc can write
 }
@@ -80,7 +80,7 @@ var (
 	errIdle     = errors.New("idle for too long")
 )
 
-// Serve runs the connection to its end.
+// Serve runs until the connection closes.
 func (c *conn) Serve() {
 	written := make(chan struct{})
 	go func() {
@@ -97,7 +97,7 @@ func (c *conn) Serve() {
 	c.session.close()
 }
 
-// note logs why a connection ended, unless that is how connections end.
+// note logs why a connection closed, unless the reason is routine.
 func (c *conn) note(doing string, err error) {
 	log := c.session.server.log
 	switch {
@@ -120,13 +120,13 @@ func (c *conn) Abort() {
 	})
 }
 
-// Drain stops the reader; what is under way is still answered.
+// Drain stops the reader; requests in flight are still answered.
 func (c *conn) Drain() {
 	c.pipe.end()
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 }
 
-// readLoop makes calls of what the client sends, until it ends or breaks.
+// readLoop turns frames into calls until the connection closes or fails.
 func (c *conn) readLoop() error {
 	for {
 		if c.lendable() {
@@ -163,8 +163,8 @@ func (c *conn) readLoop() error {
 	}
 }
 
-// settle waits until all calls are answered. How the next frame is read, and whether, may
-// depend on the last.
+// settle waits until all calls are answered. The last one may decide whether and how
+// the next frame is read.
 func (c *conn) settle() error {
 	for !c.pipe.idle() {
 		if c.pipe.stopped() {
@@ -175,8 +175,8 @@ func (c *conn) settle() error {
 	return nil
 }
 
-// lend lends the socket to the poller and returns when the reader has to go on
-// itself. An error ends the connection.
+// lend hands the socket to the poller and returns when the reader must take over again.
+// An error closes the connection.
 func (c *conn) lend() error {
 	s := c.session.server
 	c.in.Reset(nil)
@@ -200,7 +200,7 @@ func (c *conn) lend() error {
 	return c.goOn()
 }
 
-// begin makes a call of a frame, and handles it if that is to be done at once.
+// begin turns a frame into a call and handles it, unless it must wait its turn.
 func (c *conn) begin(f *wire.Frame) (atOnce bool, err error) {
 	x, err := c.session.open(c.pipe, f)
 	if err != nil {
@@ -229,7 +229,7 @@ func (c *conn) accepting() bool {
 	return true
 }
 
-// pause waits while the broker has too much under way.
+// pause waits while the broker applies backpressure.
 func (c *conn) pause() error {
 	for c.paused.Load() {
 		if c.pipe.stopped() {
@@ -319,8 +319,8 @@ func (c *conn) await(enough int) ([]byte, error) {
 	}
 }
 
-// writeLoop answers the calls in their order, until the connection ends or
-// breaks, but for those that are answered promptly.
+// writeLoop answers calls in order until the connection closes or fails. Prompt calls
+// may be answered by another goroutine.
 func (c *conn) writeLoop() error {
 	for {
 		if !c.pipe.claim() {
@@ -340,8 +340,8 @@ func (c *conn) writeLoop() error {
 	}
 }
 
-// work answers the calls that are ready, with promptOnly those that are prompt,
-// and writes the answers. The caller has the claim.
+// work answers the ready calls (only prompt ones with promptOnly) and writes the
+// responses. The caller must have claimed the pipeline.
 func (c *conn) work(promptOnly bool) error {
 	for {
 		x := c.pipe.take(promptOnly)
@@ -391,7 +391,7 @@ func (c *conn) flush(promptOnly bool) error {
 	return err
 }
 
-// flushed forgets what was written and frees its calls.
+// flushed resets the output and frees its calls.
 func (c *conn) flushed() {
 	for _, x := range c.done {
 		x.free()
@@ -402,9 +402,8 @@ func (c *conn) flushed() {
 	c.sent = 0
 }
 
-// mayWrite sees to it that there is at least the whole of the write timeout for
-// the next bytes, and at most twice that: to set a deadline costs more than to
-// look at the clock.
+// mayWrite keeps the write deadline between one and two write timeouts away. Reading
+// the clock is cheaper than setting a deadline for each write.
 func (c *conn) mayWrite() error {
 	now, limit := time.Now(), c.session.server.times.write
 	if c.slow.Sub(now) >= limit {

@@ -54,7 +54,7 @@ func (c *call) authorizedOperations(t access.Type, name string) int32 {
 	return bits
 }
 
-// leaderOf returns the hint at a partition's leader that goes with a refusal.
+// leaderOf returns the leader hint for an error response.
 func leaderOf(p *broker.Partition) wire.Leader {
 	if p == nil || p.Leader() == 0 {
 		return wire.NoLeader
@@ -73,8 +73,8 @@ func (s *session) endpoints() []wire.Endpoint {
 	return out
 }
 
-// checkEpoch holds a client's idea of the leader epoch (-1: none) against a
-// partition, whose leader must be this node.
+// checkEpoch validates a client's leader epoch (-1 for none) and that this node leads
+// the partition.
 func (s *session) checkEpoch(p *broker.Partition, epoch int32) (code int16) {
 	switch ours := int32(p.Epoch()); {
 	case p.Settings() == nil: // deleted while the client held on to it
@@ -99,8 +99,8 @@ func replicas(p *broker.Partition) []int32 {
 	return []int32{nodeID(p.Leader())}
 }
 
-// find returns a partition by the name of its topic, or the code to refuse it
-// with. Who may not do a to the topic does not learn whether it exists.
+// find returns a partition by topic name, or an error code. A caller not authorized for
+// action a does not learn whether the topic exists.
 func (c *call) find(a access.Action, topic string, number int32) (p *broker.Partition, refused int16) {
 	if !c.allows(a, access.Topic, topic) {
 		return nil, errTopicAuthorizationFailed

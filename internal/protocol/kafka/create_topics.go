@@ -13,13 +13,13 @@ import (
 
 // CreateTopics, key 19, versions 2-7.
 //
-// Makes topics, or only checks that it could, and answers when every shard
-// concerned knows them. Counts of -1 (version 4) stand for the defaults. A
-// manual assignment of replicas must name nodes of the cluster; it then counts
-// as the number of partitions and replicas, since placement is the cluster's
-// own affair. The answer tells the topic's id (version 7) and all its settings
+// Creates or only validates topics, and responds once all their shards know them.
+// Counts of -1 (version 4) mean the defaults. A manual replica assignment must name
+// nodes of the cluster, but only sets the partition and replica counts: the cluster
+// decides placement. The response includes the topic's id (version 7) and settings
 // (version 5).
-// Known gaps: the request's timeout is not obeyed.
+//
+//  Known gaps: the request's timeout is ignored.
 
 func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 	resp := kmsg.NewPtrCreateTopicsResponse()
@@ -52,7 +52,7 @@ func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 	c.server.opts.Broker.CreateTopics(wanted, req.ValidateOnly, finish)
 }
 
-// newTopic turns the wish for a topic into the broker's terms, or refuses it.
+// newTopic converts a requested topic to the broker's type, or rejects it.
 func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsRequestTopic) (t broker.NewTopic, code int16, message string) {
 	same := func(o kmsg.CreateTopicsRequestTopic) bool { return o.Topic == asked.Topic }
 	if i := slices.IndexFunc(req.Topics, same); slices.ContainsFunc(req.Topics[i+1:], same) {
@@ -75,7 +75,7 @@ func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsR
 		if cfg.Value == nil {
 			return t, errInvalidConfig, fmt.Sprintf("the setting %s has no value", cfg.Name)
 		}
-		// Of a setting that is named twice the last value counts, as in Kafka.
+		// If a setting is repeated, the last value wins, as in Kafka.
 		t.Config = slices.DeleteFunc(t.Config, func(o broker.Config) bool { return o.Name == cfg.Name })
 		t.Config = append(t.Config, broker.Config{Name: cfg.Name, Value: *cfg.Value})
 	}
@@ -91,7 +91,7 @@ func (c *call) mayCreate(name string) bool {
 	return c.allows(access.Create, access.Topic, name)
 }
 
-// assignment checks a manual assignment and returns what it amounts to.
+// assignment validates a manual assignment and returns its partition and replica counts.
 func (c *call) assignment(assigned []kmsg.CreateTopicsRequestTopicReplicaAssignment) (partitions int32, replication int16, err error) {
 	first := assigned[0].Replicas
 	seen := make([]bool, len(assigned))

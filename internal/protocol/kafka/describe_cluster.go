@@ -8,10 +8,10 @@ import (
 
 // DescribeCluster, key 60, versions 0-2.
 //
-// Tells the nodes of the cluster, its id and its controller, and who may describe the
-// cluster also what else it may do to it. There are no
-// controllers apart from the nodes, so a request for their endpoints
-// (version 1) is refused as by a Kafka broker, with MISMATCHED_ENDPOINT_TYPE.
+// Returns the cluster's nodes, id and controller, and the authorized operations if the
+// caller may describe the cluster. There are no separate controllers, so a request for
+// their endpoints (version 1) fails with MISMATCHED_ENDPOINT_TYPE, as on a Kafka
+// broker.
 
 // brokerEndpoints is the type of endpoint that a broker lists.
 const brokerEndpoints = 1

@@ -17,15 +17,14 @@ import (
 
 // DescribeConfigs, key 32, versions 1-4.
 //
-// Tells every setting of a topic, since clients read, change and write back all
-// of them: its value, where that comes from, the broker's setting that stands
-// behind the default (the synonym), its type and documentation (version 3).
-// No names, or an empty list of them, ask for all.
+// Returns every setting of a topic, since clients read, modify and write back the whole
+// set. Each has its value, its source, the broker setting behind its default (the
+// synonym), and its type and documentation (version 3). A null or empty list of names
+// means all.
 //
-// Of a group it tells every setting, whether the group exists or not. Of a broker it
-// tells those that can be changed and, read-only, some that tools ask for; under the
-// empty name, the defaults that were set for all brokers. Loggers and client metrics have
-// no settings here: the answer is an empty list.
+// For a group it returns every setting, even if the group does not exist. For a broker
+// it returns the dynamic settings and some read-only ones that tools ask for; the empty
+// name selects the cluster-wide defaults. Loggers and client metrics get an empty list.
 
 // configEntry is one setting as clients are shown it.
 type configEntry struct {
@@ -34,8 +33,7 @@ type configEntry struct {
 	kind        kmsg.ConfigType
 	doc         string
 	readOnly    bool
-	// synonyms are the settings that would give the value, the one that does
-	// first.
+	// synonyms are the sources of the value, in order of precedence.
 	synonyms []synonym
 }
 
@@ -128,7 +126,7 @@ func entriesOf(defs iter.Seq[*setting.Def], own []setting.Pair, source kmsg.Conf
 	return out
 }
 
-// inheritedValues returns what the brokers have for a setting, the value that wins first.
+// inheritedValues returns a setting's broker-level values in order of precedence.
 func inheritedValues(set *dynamic.Snapshot, d *setting.Def) (values []synonym) {
 	if d.Synonym == "" {
 		return nil
@@ -154,7 +152,7 @@ func entryOf(d *setting.Def, values []synonym) configEntry {
 	return e
 }
 
-// describe returns a setting as the response has it.
+// describe converts a setting for the response.
 func (s *configEntry) describe(req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.Source, out.ReadOnly = s.name, &s.value, s.source, s.readOnly

@@ -12,10 +12,9 @@ import (
 
 // DescribeTopicPartitions, key 75, version 0 (KIP-966).
 //
-// Tells the partitions of topics, all or those named, in the order of their
-// names and a bounded number at a time: a cursor says where the next request is
-// to go on. Nobody keeps eligible leader replicas: their lists are empty, and
-// not null, which no client of Kafka expects.
+// Returns the partitions of all or the named topics, sorted by topic name and paginated
+// with a cursor. Eligible leader replicas are not tracked; their lists are empty,
+// because Kafka clients do not expect null.
 
 func describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartitionsRequest) {
 	d := &topicPages{
@@ -38,8 +37,8 @@ func describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartitionsRequest) 
 	c.reply(d.resp)
 }
 
-// replyInvalidCursor refuses a request: each of its topics, since the response
-// has no place for an error of the whole.
+// replyInvalidCursor fails each requested topic, since the response has no top-level
+// error.
 func (c *call) replyInvalidCursor(req *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
 	for i := range req.Topics {
 		resp.Topics = append(resp.Topics, refusedTopic(req.Topics[i].Topic, errInvalidRequest))
@@ -54,14 +53,13 @@ type topicPages struct {
 	// refused are the topics that the caller may not see; they come last.
 	refused []kmsg.DescribeTopicPartitionsResponseTopic
 	all     bool
-	room    int // for so many partitions more
-	// from is the topic that the cursor is at, with its first partition to tell
-	// of.
+	room    int // partitions that still fit in the response
+	// from and first are the cursor's topic and partition.
 	from  string
 	first int32
 }
 
-// names returns the topics that are left to tell of, in order.
+// names returns the remaining topics, sorted.
 func (d *topicPages) names(req *kmsg.DescribeTopicPartitionsRequest) []string {
 	set := map[string]bool{}
 	for i := range req.Topics {
@@ -76,7 +74,7 @@ func (d *topicPages) names(req *kmsg.DescribeTopicPartitionsRequest) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// add tells of a topic, and reports whether there is room for another.
+// add adds a topic to the response and reports whether another fits.
 func (d *topicPages) add(name string) bool {
 	if d.all && !d.may(access.Describe, access.Topic, name) {
 		return true
@@ -87,7 +85,7 @@ func (d *topicPages) add(name string) bool {
 	}
 	t := d.server.opts.Broker.Topic(name)
 	if t == nil {
-		if !d.all { // else it has just been deleted
+		if !d.all { // otherwise it was just deleted
 			d.resp.Topics = append(d.resp.Topics, refusedTopic(name, errUnknownTopicOrPartition))
 		}
 		return true

@@ -9,8 +9,8 @@ import (
 
 // DescribeTransactions, key 65, version 0.
 //
-// Tells the state of transactional ids, with the partitions of their transactions
-// as far as the caller may see them.
+// Returns the state of transactional ids and the partitions in their transactions that
+// the caller may see.
 
 func describeTransactions(c *call, req *kmsg.DescribeTransactionsRequest) {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()

@@ -12,11 +12,10 @@ import (
 
 // IncrementalAlterConfigs, key 44, versions 0-1.
 //
-// Changes settings of topics, groups and the brokers one by one: sets them, puts them
-// back to their defaults, adds to lists and takes from them. The answer comes when the
-// shards obey. A topic's setting that does not
-// exist can be put back to its default: so does MirrorMaker with those that its
-// older source still has.
+// Sets or resets individual settings of topics, groups and brokers, or appends to and
+// subtracts from lists. Responds once the shards have applied the change. Resetting an
+// unknown topic setting succeeds: MirrorMaker does that for settings that only its
+// older source cluster has.
 
 func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
@@ -38,8 +37,7 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 	}, func() { c.reply(resp) })
 }
 
-// incrementalChange turns what is asked for one resource into the broker's
-// terms.
+// incrementalChange converts one resource's request to the broker's type.
 func incrementalChange(asked *kmsg.IncrementalAlterConfigsRequestResource) (t broker.AlterTopic, err error) {
 	t.Name = asked.ResourceName
 	for i, cfg := range asked.Configs {

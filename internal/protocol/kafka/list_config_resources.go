@@ -11,10 +11,9 @@ import (
 
 // ListConfigResources, key 74, versions 0-1.
 //
-// Lists what has settings, by type (version 1; version 0 is about the
-// subscriptions of client metrics alone, of which there are none): the topics,
-// the nodes, the nodes once more for their loggers, and the groups that have settings
-// of their own.
+// Lists configurable resources by type (version 1): topics, nodes, the nodes' loggers,
+// and groups with their own settings. Version 0 lists only client metrics
+// subscriptions, of which there are none.
 
 // configResources are the types that Kafka's brokers list when none is asked for.
 var configResources = []kmsg.ConfigResourceType{

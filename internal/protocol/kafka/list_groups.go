@@ -12,13 +12,13 @@ import (
 
 // ListGroups, key 16, versions 0-5.
 //
-// Lists the groups that this node coordinates; from version 4 only those in the
-// states asked for, from version 5 only those of the types asked for. Who may
-// not describe the cluster sees the groups that it may describe.
+// Lists the groups that this node coordinates, filtered by state (version 4) and type
+// (version 5). A caller that may not describe the cluster sees only the groups it may
+// describe.
 
 func listGroups(c *call, req *kmsg.ListGroupsRequest) {
 	c.server.opts.Broker.ListGroups(func(found []group.Summary, err error) {
-		go c.listedGroups(req, found, err) // there may be many, and others wait for this loop
+		go c.listedGroups(req, found, err) // may be slow; do not block the shard's loop
 	})
 }
 

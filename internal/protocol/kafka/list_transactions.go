@@ -13,10 +13,9 @@ import (
 
 // ListTransactions, key 66, versions 0-2.
 //
-// Lists the transactional ids that this node coordinates and that the caller may
-// see: all, or those in certain states, of certain producers, whose transaction
-// has been under way for longer than so many ms (version 1), or whose id matches a
-// pattern (version 2, KIP-1152).
+// Lists the transactional ids that this node coordinates and the caller may see,
+// filtered by state, producer, transaction duration (version 1) and id pattern (version
+// 2, KIP-1152).
 
 func listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	resp := kmsg.NewPtrListTransactionsResponse()
@@ -39,11 +38,11 @@ func listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	f.now = c.server.opts.Clock.Now().UnixMilli()
 	c.server.opts.Broker.ListTransactions(func(found []txn.Description, err error) {
 		resp.ErrorCode = coordinatorCode(err)
-		go c.listedTransactions(resp, &f, found) // there may be many, and others wait for this loop
+		go c.listedTransactions(resp, &f, found) // may be slow; do not block the shard's loop
 	})
 }
 
-// listedTransactions answers with those that the filter takes, ordered by id.
+// listedTransactions responds with the matching transactions, sorted by id.
 func (c *call) listedTransactions(resp *kmsg.ListTransactionsResponse, f *txnFilter, found []txn.Description) {
 	slices.SortFunc(found, func(a, b txn.Description) int { return strings.Compare(a.ID, b.ID) })
 	for i := range found {
@@ -58,7 +57,7 @@ func (c *call) listedTransactions(resp *kmsg.ListTransactionsResponse, f *txnFil
 	c.reply(resp)
 }
 
-// txnFilter is what a request wants to see.
+// txnFilter holds a request's filters.
 type txnFilter struct {
 	req     *kmsg.ListTransactionsRequest
 	phases  []txn.Phase

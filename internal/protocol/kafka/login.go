@@ -9,18 +9,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// login is what a connection has done to say who it speaks for. Whoever handles its calls
-// changes it. The reader looks at it as well, but only once the calls that may change it
-// are answered; see conn.settle.
+// login is a connection's authentication state. Request handlers change it. The reader
+// reads it only after such requests are answered; see conn.settle.
 type login struct {
 	// mechanism is the one that SaslHandshake has chosen, "" before that.
 	mechanism string
-	dialogue  dialogue // nil when none is under way
-	// bare says that the client sends the tokens of the dialogue without requests around
-	// them, as it does after version 0 of SaslHandshake.
+	dialogue  dialogue // nil unless an exchange is in progress
+	// bare is set when the client sends raw SASL tokens without request framing, as
+	// after SaslHandshake version 0.
 	bare bool
 	done bool // by SASL
-	// until is when the client must have logged in again; zero: never.
+	// until is the deadline for re-authentication, zero for none.
 	until time.Time
 }
 
@@ -28,15 +27,15 @@ type login struct {
 var (
 	errAnonymous = errors.New("clients from other machines have to log in first (SASL)")
 	errExpired   = errors.New("the login has expired, and the client has not renewed it")
-	errRefused   = errors.New("the login was refused") // which was logged before
+	errRefused   = errors.New("the login was refused") // already logged
 )
 
-// named reports whether the connection speaks for somebody who may ask for things.
+// named reports whether the client is authenticated or trusted.
 func (s *session) named() bool {
 	return s.principal.Name != "" || s.server.opts.Policy.Trusts(s.principal)
 }
 
-// admits refuses requests that may not be made yet, or no longer.
+// admits rejects requests before authentication or after it has expired.
 func (s *session) admits(key int16) error {
 	switch {
 	case key == keyAPIVersions || isLogin(key):
@@ -49,12 +48,12 @@ func (s *session) admits(key int16) error {
 	return nil
 }
 
-// isLogin reports whether a request may change for whom the connection speaks. What
-// comes behind it is not read before it is answered.
+// isLogin reports whether a request may change the connection's principal. The next
+// request is not read until it is answered.
 func isLogin(key int16) bool { return key == keySASLHandshake || key == keySASLAuthenticate }
 
-// logIn notes that the client has proven to be somebody, and returns for how many
-// milliseconds that counts, 0 for ever.
+// logIn records a successful authentication and returns the session lifetime in
+// milliseconds, 0 for unlimited.
 func (c *call) logIn(who *identity) (lifetime int64, err error) {
 	l := &c.login
 	if l.done && who.name != c.principal.Name {
@@ -98,7 +97,7 @@ func (s *Server) certified(who access.Principal, name string) access.Principal {
 	return who
 }
 
-// identify takes the name of the client from the certificate that it has shown.
+// identify sets the principal from the client's certificate.
 func (c *conn) identify() {
 	shown := listen.Certificate(c.nc)
 	if shown == nil {

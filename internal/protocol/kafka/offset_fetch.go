@@ -10,15 +10,14 @@ import (
 
 // OffsetFetch, key 9, versions 1-10.
 //
-// Tells what groups have committed: for the partitions asked for, or (version 2
-// and later) for all; from version 8 for several groups at once, from version 10
-// with topics by id. Where nothing is committed the offset is -1. What was
-// acknowledged before is always seen, whichever node is asked.
+// Returns committed offsets for the requested partitions or for all (version 2), for
+// several groups at once (version 8), and by topic id (version 10). The offset is -1 if
+// none is committed. Acknowledged commits are always visible, on any node.
 //
-// A topic that was deleted takes its offsets with it: one of the same name that
-// was made later has none. Member id and epoch (version 9) are checked in a
-// consumer group (KIP-848). With RequireStable (version 7) an offset
-// that a transaction may yet replace is refused with UNSTABLE_OFFSET_COMMIT.
+// Deleting a topic deletes its offsets, so a recreated topic has none. Member id and
+// epoch (version 9) are checked in a consumer group (KIP-848). With RequireStable
+// (version 7), an offset with a pending transactional commit fails with
+// UNSTABLE_OFFSET_COMMIT.
 
 func offsetFetch(c *call, req *kmsg.OffsetFetchRequest) {
 	f := &fetchingOffsets{call: c, req: req}
@@ -96,8 +95,7 @@ func (f *fetchingOffsets) lookUp(asked *kmsg.OffsetFetchRequestGroup, answer *km
 	})
 }
 
-// failed answers for a group that cannot be asked. Version 1 has no room for
-// that but in the partitions.
+// failed reports a group's error. Version 1 has only per-partition errors.
 func (f *fetchingOffsets) failed(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup, code int16) {
 	answer.ErrorCode = code
 	for i := range asked.Topics {
@@ -112,11 +110,11 @@ func (f *fetchingOffsets) failed(asked *kmsg.OffsetFetchRequestGroup, answer *km
 	f.left.down()
 }
 
-// place is where in an answer a partition is.
+// place is a partition's position in the response.
 type place struct{ topic, partition int }
 
-// wanted lists the partitions of a group that are to be looked up, with their
-// places in the answer, which says of all others why not.
+// wanted returns the partitions to look up and their positions in the response, where
+// it sets the error codes of the others.
 func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) (parts []broker.GroupPartition, at []place) {
 	parts = []broker.GroupPartition{}
 	for i := range asked.Topics {

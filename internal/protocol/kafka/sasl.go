@@ -14,28 +14,27 @@ import (
 
 // SaslHandshake, key 17, versions 0-1, and SaslAuthenticate, key 36, versions 0-2.
 //
-// The first chooses a mechanism, the second carries the tokens of its dialogue. After
-// version 0 of the first the tokens come bare: a length and the bytes. A client may log
-// in again at any time, as the same user and by the same mechanism (KIP-368); when its
-// login expires it must. A client that fails is answered after a moment, and disconnected.
+// SaslHandshake selects a mechanism and SaslAuthenticate carries its tokens. After handshake
+// version 0, tokens are sent raw, with only a length prefix. A client may re-authenticate at
+// any time with the same user and mechanism (KIP-368), and must when its session expires. A
+// failed login is answered after a delay, and the client is disconnected.
 
-// identity is who somebody has proven to be.
+// identity is an authenticated user.
 type identity struct {
 	name  string
-	until time.Time // when the proof ends, zero: never
+	until time.Time // when the credentials expire, zero for never
 }
 
-// dialogue is a login by one of the mechanisms.
+// dialogue is one SASL exchange.
 type dialogue interface {
-	// step takes what the client says and returns what it is answered. The login has
-	// succeeded once who is there, and failed with an error.
+	// step processes a client token and returns the reply. A non-nil who means success,
+	// an error failure.
 	step(token []byte) (answer []byte, who *identity, err error)
 	// claimed returns the name that the client has given so far, proven or not.
 	claimed() string
 }
 
-// errCredentials is all that clients learn of why a login is refused: not whether there is
-// such a user.
+// errCredentials does not reveal whether the user exists.
 var errCredentials = errors.New("wrong name or password")
 
 // errOtherRole refuses an authorization id that is not the user's own name.
@@ -47,7 +46,7 @@ type mechanism struct {
 	begin func(*Server, *session) dialogue
 }
 
-// mechanisms are those that are offered.
+// mechanisms returns the enabled mechanisms.
 func (s *Server) mechanisms() []mechanism {
 	all := []mechanism{{"PLAIN", beginPlain}, {"SCRAM-SHA-256", beginScram256}, {"SCRAM-SHA-512", beginScram512}}
 	if s.opts.Tokens != nil {
@@ -97,11 +96,11 @@ func saslAuthenticate(c *call, req *kmsg.SASLAuthenticateRequest) {
 	c.reply(resp)
 }
 
-// saslToken handles a token that came bare.
+// saslToken handles a raw token.
 func saslToken(c *call) {
 	answer, _, err := c.step(c.frame.B)
 	if err != nil {
-		c.refuseLogin(err, func() { c.fail(errRefused) }) // there is no other answer
+		c.refuseLogin(err, func() { c.fail(errRefused) }) // raw SASL has no error response
 		return
 	}
 	c.then(func(_ *call, out *wire.Output) bool {
@@ -112,7 +111,7 @@ func saslToken(c *call) {
 	})
 }
 
-// step goes on with the dialogue, and logs the client in at its end.
+// step advances the exchange and logs the client in when it succeeds.
 func (c *call) step(token []byte) (answer []byte, lifetime int64, err error) {
 	answer, who, err := c.login.dialogue.step(token)
 	if err == nil && who != nil {

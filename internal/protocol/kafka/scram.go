@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// scramming is a dialogue of SCRAM (RFC 5802).
+// scramming is a SCRAM exchange (RFC 5802).
 type scramming struct {
 	*scram.ServerConversation
-	known bool // the user can log in so
+	known bool // the user has a verifier for this mechanism
 }
 
 func beginScram256(s *Server, c *session) dialogue {
@@ -49,7 +49,7 @@ func (refusing) claimed() string { return "" }
 
 func (r refusing) step([]byte) (answer []byte, who *identity, err error) { return nil, nil, r.err }
 
-// verifier returns what a user's password is checked with, nil if it cannot be.
+// verifier returns a user's SCRAM verifier, or nil if none may be used.
 func (s *Server) verifier(c *session, name string, m access.Mechanism) *access.Verifier {
 	u := s.opts.Broker.User(name)
 	if u == nil || name == access.GuestName && !c.principal.Loopback {
@@ -62,8 +62,8 @@ func (s *Server) verifier(c *session, name string, m access.Mechanism) *access.V
 	return v
 }
 
-// decoy returns a verifier that no password fits. It is always the same for a name, so
-// that nobody learns from it which users there are.
+// decoy returns a verifier that matches no password. It is stable per name, to prevent
+// user enumeration.
 func (s *Server) decoy(name string, m access.Mechanism) *access.Verifier {
 	h := hmac.New(sha256.New, s.secret[:])
 	h.Write([]byte(name))

@@ -12,9 +12,9 @@ import (
 // DescribeUserScramCredentials, key 50, version 0, and AlterUserScramCredentials, key 51,
 // version 0.
 //
-// Tell by which mechanisms of SCRAM users can log in, and change their passwords. A user
-// who gets one and does not exist is made, with no rights. The password then is good for
-// every protocol. To delete the last credential leaves the user and its rights.
+// These list users' SCRAM mechanisms and change their passwords. Setting a credential
+// for an unknown user creates the user, with no rights. The password is valid for every
+// protocol. Deleting the last credential keeps the user and its rights.
 
 func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
@@ -70,16 +70,16 @@ func credentialsOf(u *broker.User) kmsg.DescribeUserSCRAMCredentialsResponseResu
 	return result
 }
 
-// credentialChange is what a request asks for one user and mechanism.
+// credentialChange is the requested change for one user and mechanism.
 type credentialChange struct {
 	user      string
 	mechanism access.Mechanism
 	put       *access.Verifier // nil: to delete it
 	err       error
-	code      int16 // of err, if it is not that of the table
+	code      int16 // overrides the default code for err
 }
 
-// check refuses a change that cannot be.
+// check rejects an invalid change.
 func (x *credentialChange) check() {
 	switch {
 	case x.user == "":
