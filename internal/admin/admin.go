@@ -15,8 +15,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/admin/management"
+	"github.com/polylog-mq/polylog/internal/admin/metrics"
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/console"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -65,17 +67,21 @@ const first = "GET /{$}"
 // pages are what says how the server is, by pattern.
 func pages(s *server.Server) map[string]http.Handler {
 	watched := func(h http.Handler) http.Handler { return watched(s, h) }
-	return map[string]http.Handler{
+	meter := new(monitor.Meter)
+	all := map[string]http.Handler{
 		first:         http.HandlerFunc(index),
 		"GET /livez":  http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { verdict(w, alive(s)) }),
 		"GET /readyz": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { verdict(w, ready(s)) }),
 		"GET /v1/node": watched(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			writeJSON(w, http.StatusOK, describe(s))
 		})),
-		"GET /metrics":            watched(pageOf(registry(s))),
-		"GET /metrics/detailed":   watched(detailed(s)),
-		"GET /metrics/per-object": watched(perObject(s)),
+		"GET /v1/health": watched(health(s, meter, http.StatusOK)),
+		"GET /healthz":   watched(health(s, meter, http.StatusServiceUnavailable)),
 	}
+	for pattern, h := range metrics.Pages(s, meter) {
+		all[pattern] = watched(h)
+	}
+	return all
 }
 
 // monitors are the tags of users who may see how the server is.
@@ -224,5 +230,5 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 // index tells who came with a browser what there is.
 func index(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/metrics  for Prometheus; /metrics/per-object has each queue\n/v1/node  what this node is\n/v1/...   queues, exchanges, bindings, tenants, users\n/api/     RabbitMQ's management API\n")
+	fmt.Fprint(w, "Polylog\n\n/livez    is the process alive\n/readyz   may clients be sent here\n/healthz  disk, memory, cluster, certificates, lag, dead letters\n/metrics  for Prometheus; /metrics/per-object has each queue, partition and group\n/v1/node  what this node is\n/v1/...   queues, exchanges, bindings, tenants, users\n/api/     RabbitMQ's management API\n")
 }

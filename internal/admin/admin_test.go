@@ -111,6 +111,7 @@ func TestRequestsWaitForTheStart(t *testing.T) {
 		answers := make(chan string, 2)
 		conf := config.Default()
 		conf.Data.Dir, conf.Data.Shards, conf.Kafka.Listen, conf.AMQP.Listen, conf.HTTP.Listen = "data", 2, "", "", "127.0.0.1:0"
+		conf.AWS.Listen, conf.Redis.Listen = "", ""
 		ask := func(s *server.Server) http.Handler {
 			h := New(s)
 			for _, path := range []string{"/v1/queues", "/api/queues"} {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/membership"
@@ -96,45 +95,4 @@ func (d definitions) safeToStop(c *call) (any, error) {
 	}
 	why := d.s.Members().SafeToStop(id)
 	return adminapi.SafeToStop{Safe: why == "", Why: why}, nil
-}
-
-var (
-	clusterNodes  = desc("cluster_nodes", "Members of the cluster, as this node sees them.", "state")
-	clusterShards = desc("cluster_shards", "Shards by what this node is to them, metadata among them.", "role")
-	clusterOrphan = desc("cluster_shards_without_leader", "Shards of which this node knows no leader.")
-	clusterBehind = desc("cluster_behind_entries", "Entries that the furthest member lacks of a shard that this node leads.")
-	diskStalled   = desc("disk_stalled_seconds", "For how long the disk has not finished a write that other nodes wait for.")
-)
-
-// collectCluster tells of the cluster; a node on its own has nothing to tell.
-func collectCluster(m *membership.Manager, own record.NodeID, gauge func(*prometheus.Desc, float64, ...string)) {
-	status := m.Status()
-	if status.Alone {
-		return
-	}
-	alive, leads, orphans, behind := 0, 0, 0, uint64(0)
-	for i := range status.Nodes {
-		n := &status.Nodes[i]
-		if n.Alive {
-			alive++
-		}
-		if n.ID == own {
-			gauge(diskStalled, float64(n.Stalled)/1000)
-		}
-	}
-	for i := range status.Shards {
-		switch s := &status.Shards[i]; s.Leader {
-		case 0:
-			orphans++
-		case own:
-			leads++
-			behind = max(behind, s.Behind)
-		}
-	}
-	gauge(clusterNodes, float64(alive), "alive")
-	gauge(clusterNodes, float64(len(status.Nodes)-alive), "unreachable")
-	gauge(clusterShards, float64(leads), "leader")
-	gauge(clusterShards, float64(len(status.Shards)-leads), "follower")
-	gauge(clusterOrphan, float64(orphans))
-	gauge(clusterBehind, float64(behind))
 }

@@ -14,3 +14,6 @@ type (
 
 // ElectionsWon returns how often this node has become the leader of a shard since it started.
 func (b *Broker) ElectionsWon() int64 { return b.node.ElectionsWon() }
+
+// QueueOf returns a partition as a queue, which can be browsed. It takes no lock.
+func (b *Broker) QueueOf(p *Partition) *Queue { return b.queueHooks.Of(p) }

@@ -109,6 +109,7 @@ func (a *App) root() *cobra.Command {
 		a.serveCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.benchCommand(),
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
 		a.scheduleCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.clusterCommand(),
+		a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)
 	return root

@@ -18,6 +18,7 @@ type connectionRow struct {
 	Sent, Received                                  int64
 	Since                                           time.Time
 	TLS                                             bool
+	end                                             func(name string) bool
 }
 
 type connectionsPage struct {
@@ -26,25 +27,36 @@ type connectionsPage struct {
 	Ports []port
 }
 
-func connections(q *request) (*view, error) {
-	p := &connectionsPage{}
-	var all []*connectionRow
+// openConnections returns those of all protocols that the user may see: without a tag for
+// it, only the user's own.
+func (q *request) openConnections() (all []*connectionRow) {
 	for _, c := range q.connections() {
-		if q.sees || c.User == q.who.Name {
-			all = append(all, newConnectionRow(&c))
-		}
+		r := newConnectionRow(&c)
+		r.end = func(name string) bool { return q.c.node.AMQP().CloseConnection(name, "closed in the console") }
+		all = append(all, r)
 	}
-	if k := q.c.node.Kafka(); k != nil {
-		for _, c := range k.Connections() {
-			if !q.sees && c.User != q.who.Name {
-				continue
-			}
+	works := verdict{Word: "Works", rank: 2}
+	if s := q.c.node.Kafka(); s != nil {
+		for _, c := range s.Connections() {
 			all = append(all, &connectionRow{
 				Name: c.Name, Client: cmp.Or(c.ClientID, c.Software, "no name"), Protocol: "Kafka", Address: hostOf(c.Client), User: c.User,
-				Software: c.Software, Verdict: verdict{Word: "Works", rank: 2}, Holds: -1, Since: c.Since, TLS: c.TLS,
+				Software: c.Software, Verdict: works, Holds: -1, Since: c.Since, TLS: c.TLS, end: s.CloseConnection,
 			})
 		}
 	}
+	if s := q.c.node.Redis(); s != nil {
+		for _, c := range s.Connections() {
+			all = append(all, &connectionRow{
+				Name: c.Name, Client: cmp.Or(c.ClientName, c.Software, "no name"), Protocol: "Redis", Address: hostOf(c.Client), User: c.User,
+				Software: c.Software, Verdict: works, Holds: -1, Since: c.Since, end: s.CloseConnection,
+			})
+		}
+	}
+	return slices.DeleteFunc(all, func(r *connectionRow) bool { return !q.sees && r.User != q.who.Name })
+}
+
+func connections(q *request) (*view, error) {
+	p, all := &connectionsPage{}, q.openConnections()
 	for _, l := range q.c.node.Listening() {
 		p.Ports = append(p.Ports, portOf(l))
 	}
@@ -125,19 +137,12 @@ func (p *connectionsPage) say(all []*connectionRow) {
 	}
 }
 
-// closeConnection ends a connection: those of others need a tag for it.
+// closeConnection ends a connection that the user may see.
 func closeConnection(q *request) (*view, error) {
 	name := q.FormValue("connection")
-	for _, c := range q.connections() {
-		if c.Name == name && (q.sees || c.User == q.who.Name) && q.c.node.AMQP().CloseConnection(name, "closed in the console") {
-			return q.done("connections", nil, "The connection of %s was closed.", clientOf(&c))
-		}
-	}
-	if k := q.c.node.Kafka(); k != nil {
-		for _, c := range k.Connections() {
-			if c.Name == name && (q.sees || c.User == q.who.Name) && k.CloseConnection(name) {
-				return q.done("connections", nil, "The connection of %s was closed.", cmp.Or(c.ClientID, c.Client))
-			}
+	for _, c := range q.openConnections() {
+		if c.Name == name && c.end(name) {
+			return q.done("connections", nil, "The connection of %s was closed.", c.Client)
 		}
 	}
 	return q.done("connections", nil, "That connection has ended already.")

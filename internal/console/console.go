@@ -11,16 +11,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // Node is the server that is shown.
 type Node interface {
-	// Broker, AMQP and Kafka may be nil until the node serves, Kafka always.
+	// Broker and AMQP may be nil until the node serves, Kafka and Redis always.
 	Broker() *broker.Broker
 	AMQP() *amqp.Server
 	Kafka() *kafka.Server
+	Redis() *redis.Server
 	Listening() []server.Listener
 	State() server.State
 	Version() string

@@ -16,6 +16,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 )
@@ -124,7 +125,7 @@ func (w *world) queue(name, dead string) *broker.Queue {
 	w.t.Helper()
 	s := broker.DefaultQueueSettings()
 	s.DeadLetter, s.DeadLetterKey = dead != "", dead
-	q, err := answer(w.t.Context(), func(done func(*broker.Queue, error)) {
+	q, err := monitor.Await(w.t.Context(), func(done func(*broker.Queue, error)) {
 		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *broker.Queue, _ bool, err error) { done(q, err) })
 	})
 	if err != nil {
@@ -151,7 +152,7 @@ func (w *world) send(q *broker.Queue, value string, headers ...string) {
 }
 
 func await1(ctx context.Context, ask func(func(error))) error {
-	_, err := answer(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
+	_, err := monitor.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
 	return err
 }
 
@@ -163,7 +164,7 @@ func (w *world) kill(q *broker.Queue, n int) {
 	session := b.OpenSession()
 	defer session.Close(nil)
 	for range n {
-		lease, err := answer(w.t.Context(), func(done func(broker.LeaseID, error)) {
+		lease, err := monitor.Await(w.t.Context(), func(done func(broker.LeaseID, error)) {
 			q.Get(session, false, func(d *broker.Delivery, _ int64, ok bool, err error) {
 				if !ok {
 					done(broker.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
@@ -220,7 +221,7 @@ func TestLogin(t *testing.T) {
 	w.host = "broker.example"
 	b := w.s.Broker()
 	for _, u := range []broker.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
-		if _, err := answer(t.Context(), func(done func(bool, error)) { b.PutUser(&u, done) }); err != nil {
+		if _, err := monitor.Await(t.Context(), func(done func(bool, error)) { b.PutUser(&u, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -377,7 +378,7 @@ func TestMessages(t *testing.T) {
 	for i := range 3 {
 		w.send(q, fmt.Sprint("job ", i))
 	}
-	if _, err := answer(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
+	if _, err := monitor.Await(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
 		t.Fatal(err)
 	}
 	if page := w.see("messages?name=jobs", "job 0", "job 2", "2 messages."); strings.Contains(page, "job 1") {

@@ -2,11 +2,11 @@ package console
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -48,7 +48,7 @@ const quiet = 10 * time.Minute
 
 // findTargets finds the queues that dead letters go to, if queues, policies or bindings have
 // changed.
-func (h *history) findTargets(b *broker.Broker) {
+func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
 	select {
 	case <-h.routes:
 	default:
@@ -58,31 +58,12 @@ func (h *history) findTargets(b *broker.Broker) {
 	}
 	h.routes = b.WatchRoutes()
 	found := map[record.PartitionID]*deadTarget{}
-	for vhost := range b.Tenants() {
-		router := b.NewRouter(vhost)
-		router.Inside()
-		known := map[[2]string][]*broker.Queue{}
-		for q := range b.Queues(vhost) {
-			s := q.Settings()
-			if s == nil || !s.DeadLetter {
-				continue
-			}
-			way := [2]string{s.DeadLetterExchange, s.DeadLetterKey}
-			if s.KeepKeys {
-				way[1] = "\x00"
-			}
-			targets, ok := known[way]
-			if !ok {
-				targets = targetsOf(b, router, vhost, s)
-				known[way] = targets
-			}
-			for _, to := range targets {
-				if found[to.ID()] == nil {
-					found[to.ID()] = &deadTarget{queue: to, next: -1}
-				}
-				found[to.ID()].from = append(found[to.ID()].from, queueName{vhost, q.Name()})
-			}
+	for to, sources := range monitor.DeadLetterQueues(ctx, b) {
+		t := &deadTarget{queue: to, next: -1}
+		for _, q := range sources {
+			t.from = append(t.from, queueName{q.Tenant(), q.Name()})
 		}
+		found[to.ID()] = t
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -94,38 +75,8 @@ func (h *history) findTargets(b *broker.Broker) {
 	h.dead = found
 }
 
-// targetsOf returns where the dead letters of a queue with these settings go. With the keys
-// that they were published with, they may go to every queue that the exchange leads to.
-func targetsOf(b *broker.Broker, r *broker.Router, vhost string, s *broker.QueueSettings) []*broker.Queue {
-	if !s.KeepKeys {
-		routes, err := r.Route([]byte(s.DeadLetterExchange), []byte(s.DeadLetterKey), nil)
-		if err != nil {
-			return nil // an exchange that is gone
-		}
-		return slices.Clone(routes.Queues)
-	}
-	if s.DeadLetterExchange == "" {
-		return nil // back to where they came from
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
-	defer cancel()
-	bindings, err := answer(ctx, func(done func(iter.Seq[broker.Binding], error)) {
-		b.BindingsFrom(vhost, s.DeadLetterExchange, func(all iter.Seq[broker.Binding]) { done(all, nil) })
-	})
-	if err != nil {
-		return nil
-	}
-	var all []*broker.Queue
-	for x := range bindings {
-		if q := b.Queue(vhost, x.Destination); q != nil && !x.ToExchange && !slices.Contains(all, q) {
-			all = append(all, q)
-		}
-	}
-	return all
-}
-
 // followDeaths reads the dead letters that have come since the last time.
-func (h *history) followDeaths(b *broker.Broker) {
+func (h *history) followDeaths() {
 	h.mu.Lock()
 	targets := make([]*deadTarget, 0, len(h.dead))
 	for _, t := range h.dead {
@@ -152,7 +103,6 @@ func (h *history) followDeaths(b *broker.Broker) {
 		r.Close()
 		t.next = end
 	}
-	_ = b
 }
 
 // deathsAtOnce bounds how many dead letters of a queue are read at a look.

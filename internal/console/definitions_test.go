@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 )
 
 func TestTopicPages(t *testing.T) {
@@ -50,7 +51,7 @@ func TestUserPages(t *testing.T) {
 	w.refused(http.MethodGet, "users", nil, 403, "Only administrators")
 	w.refused(http.MethodPost, "delete-user", url.Values{"user": {"guest"}}, 403, "Only administrators")
 	// Kafka's topics are in the default vhost, whatever a request says.
-	if _, err := answer(t.Context(), func(done func(bool, error)) { b.CreateTenant("blue", broker.TenantInfo{}, done) }); err != nil {
+	if _, err := monitor.Await(t.Context(), func(done func(bool, error)) { b.CreateTenant("blue", broker.TenantInfo{}, done) }); err != nil {
 		t.Fatal(err)
 	}
 	if err := await1(t.Context(), func(done func(error)) { b.SetPermission("app", "blue", ".*", ".*", ".*", done) }); err != nil {

@@ -54,7 +54,7 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 				}
 			}
 			for _, g := range q.c.history.groupsOf(q) {
-				if !yield(hit{"group", g.Name, q.link("group", "name", g.Name), ""}) {
+				if !yield(hit{"group", g.String(), g.Href(), ""}) {
 					return
 				}
 			}

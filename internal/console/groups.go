@@ -7,18 +7,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 )
 
 // groupRow is a line of the list of groups.
 type groupRow struct {
-	Name    string
-	Verdict verdict
-	Behind  time.Duration
-	Lag     int64
-	Members int
-	Reads   string
-	Spark   string
+	Name, Href string
+	Kind       monitor.Kind
+	Verdict    verdict
+	Behind     time.Duration
+	Lag        int64
+	Members    int
+	Reads      string
+	Spark      string
 }
 
 // groupsPage is the list of groups.
@@ -42,7 +43,7 @@ func groups(q *request) (*view, error) {
 		"behind":  func(a, b *groupRow) int { return cmp.Compare(a.Behind, b.Behind) },
 		"lag":     func(a, b *groupRow) int { return cmp.Compare(a.Lag, b.Lag) },
 		"members": func(a, b *groupRow) int { return cmp.Compare(a.Members, b.Members) },
-	}, "verdict", func(r *groupRow) string { return r.Name + " " + r.Verdict.Word + " " + r.Reads })
+	}, "verdict", func(r *groupRow) string { return r.Name + " " + string(r.Kind) + " " + r.Verdict.Word + " " + r.Reads })
 	return &view{page: "groups", Title: "Groups", Data: p}, nil
 }
 
@@ -50,18 +51,14 @@ func groups(q *request) (*view, error) {
 func (h *history) row(g *groupTrack) *groupRow {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var topics []string
-	for _, p := range g.Parts {
-		if !slices.Contains(topics, p.Topic) {
-			topics = append(topics, p.Topic)
-		}
-	}
+	topics := g.topics()
 	reads := strings.Join(topics, ", ")
 	if len(topics) > 2 {
 		reads = count(len(topics), "topic")
 	}
 	return &groupRow{
-		Name: g.Name, Verdict: g.verdict(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
+		Name: g.Name, Href: g.Href(), Kind: g.Kind,
+		Verdict: g.verdict(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
 	}
 }
 
@@ -127,37 +124,31 @@ type partRow struct {
 }
 
 func groupView(q *request) (*view, error) {
-	name := q.FormValue("name")
-	q.c.history.lookAtGroup(q.Context(), q.b, name, false)
-	h := q.c.history
-	h.mu.Lock()
-	g := h.groups[name]
-	h.mu.Unlock()
-	if g == nil || q.vhost != broker.DefaultTenant || g.Phase.String() == "Dead" {
-		return nil, missing("group", name)
+	g, err := q.group()
+	if err != nil {
+		return nil, err
 	}
+	h := q.c.history
 	p := &groupPage{groupTrack: g}
 	h.mu.Lock()
 	p.Verdict = g.verdict()
 	p.Headline, p.Why = g.explain(p.Verdict)
 	p.Stuck = g.stalled()
 	p.Behind = g.behindChart()
-	if p.Speed = g.trace.chart("/s", "", "", "written", "handled"); p.Speed == nil {
-		p.Speed = nil
-	}
+	p.Speed = g.trace.chart("/s", "", "", "written", "handled")
 	for _, part := range g.Parts {
 		p.Parts = append(p.Parts, partRow{part, g.judge(part)})
-		if !slices.Contains(p.Topics, part.Topic) {
-			p.Topics = append(p.Topics, part.Topic)
-		}
 	}
 	h.mu.Unlock()
-	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == name })
-	var err error
+	if p.Topics = g.topics(); len(p.Parts) > maxParts {
+		slices.SortStableFunc(p.Parts, func(a, b partRow) int { return cmp.Compare(b.Behind, a.Behind) })
+		p.Parts = p.Parts[:maxParts]
+	}
+	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
 	if q.FormValue("to") != "" && !q.live {
 		p.Seek, err = q.plan(g)
 	}
-	return &view{page: "group", Title: name, Scripts: []string{"group.js"}, Data: p}, err
+	return &view{page: "group", Title: g.Name, Scripts: []string{"group.js"}, Data: p}, err
 }
 
 // judge says how a group reads a partition.
@@ -180,15 +171,20 @@ func (g *groupTrack) explain(v verdict) (headline, why string) {
 		p := g.stalled()
 		headline = fmt.Sprintf("Stalled at one record for %s.", span(time.Since(p.Moved)))
 		why = fmt.Sprintf("Partition %d of %s, offset %s. %s wait behind it.", p.Number, p.Topic, count(p.At), capital(count(p.Lag, "record")))
-		if p.Member != "" {
+		switch {
+		case g.Kind != monitor.Kafka:
+			why += " Its consumers take no new records."
+		case p.Member != "":
 			why += fmt.Sprintf(" %s is there but commits nothing: it probably fails on this record and tries again, or works on it for very long.", p.Member)
-		} else {
+		default:
 			why += " No member has this partition."
 		}
 	case "Falling behind":
 		headline = fmt.Sprintf("%s behind, and more every minute.", capital(span(g.Behind)))
 		why = fmt.Sprintf("It handles %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
-		if most := len(g.Parts); len(g.Members) < most {
+		if most := len(g.Parts); g.Kind != monitor.Kafka {
+			why += " More consumers can share the work."
+		} else if len(g.Members) < most {
 			why += fmt.Sprintf(" It has %s; %d can share the work.", count(len(g.Members), "member"), most)
 		} else {
 			why += " There is a member for every partition: more help only with more partitions."
@@ -254,3 +250,15 @@ func (p *groupPage) Places() [][2]string {
 	}
 	return all
 }
+
+// topics returns those that the group reads, sorted.
+func (g *groupTrack) topics() (names []string) {
+	for _, p := range g.Parts {
+		names = append(names, p.Topic)
+	}
+	return slices.Compact(names)
+}
+
+// InUse reports whether members keep the group from being moved or deleted. Those of a Redis
+// group never do: they hold no position of their own, and stay listed when they have gone.
+func (g *groupTrack) InUse() bool { return g.Kind != monitor.Redis && len(g.Members) > 0 }

@@ -3,12 +3,15 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
+	cursors "github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -48,7 +51,7 @@ func TestSeek(t *testing.T) {
 // TestGroupVerdicts judges groups by their numbers.
 func TestGroupVerdicts(t *testing.T) {
 	now := time.Now()
-	members := []member{{ID: "m", Client: "worker-1"}}
+	members := []monitor.Member{{ID: "m", Client: "worker-1"}}
 	trend := func(behind ...float32) *trace {
 		x := &trace{slow: true}
 		for _, b := range behind {
@@ -57,19 +60,19 @@ func TestGroupVerdicts(t *testing.T) {
 		return x
 	}
 	part := func(lag int64, behind, still time.Duration) *partTrack {
-		return &partTrack{Topic: "t", Lag: lag, Behind: behind, Moved: now.Add(-still), Member: "worker-1"}
+		return &partTrack{Position: &monitor.Position{Topic: "t", Lag: lag, Behind: behind, Member: "worker-1"}, Moved: now.Add(-still)}
 	}
 	for _, c := range []struct {
 		want, said string
 		g          groupTrack
 	}{
-		{"Keeps up", "Keeps up.", groupTrack{Members: members, Parts: []*partTrack{part(3, time.Second, 0)}, Behind: time.Second}},
-		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Members: members, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}, Behind: 10 * time.Minute}},
-		{"Falling behind", "1 min behind, and more", groupTrack{Members: members, Parts: []*partTrack{part(3, time.Minute, 0)}, Behind: time.Minute, trace: trend(10, 20, 40, 60)}},
-		{"Catching up", "done in 10 s", groupTrack{Members: members, Parts: []*partTrack{part(100, time.Minute, 0)}, Lag: 100, Behind: time.Minute, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
-		{"Nobody reads", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Lag: 3, Behind: time.Hour, Left: now.Add(-5 * time.Minute)}},
+		{"Keeps up", "Keeps up.", groupTrack{Group: monitor.Group{Members: members}, Parts: []*partTrack{part(3, time.Second, 0)}}},
+		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Group: monitor.Group{Members: members}, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}}},
+		{"Falling behind", "1 min behind, and more", groupTrack{Group: monitor.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
+		{"Catching up", "done in 10 s", groupTrack{Group: monitor.Group{Members: members}, Parts: []*partTrack{part(100, time.Minute, 0)}, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
+		{"Nobody reads", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
 	} {
-		c.g.At = now
+		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, monitor.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind
 		if c.g.trace == nil {
 			c.g.trace = trend()
 		}
@@ -105,4 +108,42 @@ func TestQueuePages(t *testing.T) {
 	w.do("purge", url.Values{"name": {"mails"}}, "1 message deleted")
 	w.do("delete-queue", url.Values{"name": {"mails"}}, "The queue mails is gone")
 	w.refused(http.MethodGet, "queue?name=mails", nil, 404, "mails")
+}
+
+// TestRedisGroup shows, moves and deletes a group that has the name of one of Kafka's.
+func TestRedisGroup(t *testing.T) {
+	w := start(t)
+	q := w.topic("orders", 1)[0]
+	for i := range 5 {
+		w.send(q, strconv.Itoa(i))
+	}
+	w.commit("billing", q.Topic(), 4)
+	b, create := w.s.Broker(), &cursors.Create{In: cursors.In{Partition: q.ID(), Group: "billing"}}
+	if _, err := monitor.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(q.Partition(), create, done) }); err != nil {
+		t.Fatal(err)
+	}
+	next := func(want string) {
+		t.Helper()
+		var got string
+		_, err := b.CursorGroup(q.Partition(), []byte("billing")).Deliver(&broker.CursorDelivery{
+			Consumer: "worker", Most: 1, Again: func() {}, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return true },
+		})
+		if err != nil || got != want {
+			t.Fatalf("the group goes on with %q, want %q (%v)", got, want, err)
+		}
+	}
+	form := func(to string) url.Values {
+		return url.Values{"name": {"billing"}, "stream": {"orders"}, "to": {to}, "shift": {"2"}}
+	}
+	next("0")
+	w.c.history.look()
+	w.see("groups", "stream=orders", ">redis<", ">kafka<")
+	w.see("group?name=billing&stream=orders", "worker", "holds 1 record", `data-l="records">4<`)
+	for _, c := range [][2]string{{"shift", "3"}, {"start", "0"}, {"end", ""}} {
+		w.do("seek", form(c[0]), "billing was moved")
+		next(c[1])
+	}
+	w.do("delete-group", form(""), "The group billing was deleted")
+	w.refused(http.MethodGet, "group?name=billing&stream=orders", nil, 404, "billing on orders")
+	w.see("group?name=billing", `data-l="records">1<`)
 }

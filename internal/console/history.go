@@ -3,11 +3,13 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 )
@@ -17,6 +19,7 @@ import (
 // counters that are kept anyway.
 type history struct {
 	node  Node
+	meter monitor.Meter
 	count int // of ticks
 
 	mu     sync.Mutex
@@ -24,7 +27,7 @@ type history struct {
 	all    trace // written/s, handled/s, died/min
 	queues map[record.PartitionID]*queueTrack
 	topics map[record.TopicID]*topicTrack
-	groups map[string]*groupTrack
+	groups map[monitor.GroupID]*groupTrack
 	events []event
 	// dead are the queues that dead letters go to, and where those come from.
 	dead map[record.PartitionID]*deadTarget
@@ -44,7 +47,7 @@ type event struct {
 	Bad  bool
 	// Group and vhost say who may see it.
 	vhost string
-	group string
+	group monitor.GroupID
 }
 
 // The numbers of a queue's trace.
@@ -82,7 +85,7 @@ type topicTrack struct {
 
 func newHistory(n Node) *history {
 	return &history{
-		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{}, groups: map[string]*groupTrack{},
+		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
 		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deathTrack{},
 	}
 }
@@ -103,13 +106,18 @@ func (h *history) tick() {
 
 func (h *history) look() {
 	b := h.node.Broker()
-	h.findTargets(b)
-	h.followDeaths(b)
+	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
+	defer cancel()
+	h.findTargets(ctx, b)
+	h.followDeaths()
 	if h.count%groupTicks == 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), actionTime)
 		h.lookAtGroups(ctx, b)
-		cancel()
 	}
+	var queues []*broker.Queue
+	for vhost := range b.Tenants() {
+		queues = slices.AppendSeq(queues, b.Queues(vhost))
+	}
+	_ = monitor.Recount(ctx, queues) // without a leader's answer this replica's numbers are shown
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count++
@@ -118,11 +126,9 @@ func (h *history) look() {
 	first := h.last.IsZero()
 	h.last = now
 	var written, handled float32
-	for vhost := range b.Tenants() {
-		for q := range b.Queues(vhost) {
-			if t := h.lookAtQueue(q, now, seconds); t != nil {
-				written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
-			}
+	for _, q := range queues {
+		if t := h.lookAtQueue(q, now, seconds); t != nil {
+			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
 	for t := range b.Topics() {
@@ -240,12 +246,19 @@ func (h *history) noteLocked(e event) {
 	h.events = append(h.events, e)
 }
 
+func (e *event) visibleTo(q *request) bool {
+	if e.group.Name != "" && !q.sees {
+		return e.vhost == q.vhost && q.mayUseGroup(e.group.Name, e.group.Stream) == nil
+	}
+	return e.vhost == "" || q.maySee(e.vhost)
+}
+
 // changes returns what changed lately that somebody may see, the latest first.
 func (h *history) changes(q *request, most int, about func(event) bool) (out []event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := len(h.events) - 1; i >= 0 && len(out) < most; i-- {
-		if e := h.events[i]; (e.vhost == "" || q.maySee(e.vhost)) && (about == nil || about(e)) {
+		if e := h.events[i]; e.visibleTo(q) && (about == nil || about(e)) {
 			out = append(out, e)
 		}
 	}

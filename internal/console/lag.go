@@ -8,220 +8,113 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/monitor"
 )
 
-// groupTrack is a consumer group: as it was at the latest look, and its past.
+// groupTrack is a group as it was at the latest look, with its past. Once published it
+// never changes, but for the traces, which history.mu guards.
 type groupTrack struct {
-	Name    string
-	Phase   group.Phase
-	Members []member
-	Parts   []*partTrack
-	// Lag is in records, Behind how long the oldest unread record has waited.
-	Lag        int64
-	Behind     time.Duration
-	At         time.Time
-	Left       time.Time // when the last member went; zero if that was not seen
-	handled    float32   // records/s
-	written    float32
-	trace      *trace // behind (s), lag, written/s, handled/s
-	generation int32
-}
-
-// member is one of a group.
-type member struct {
-	ID, Client, Host string
-	Parts            []string
+	monitor.Group
+	Parts   []*partTrack // one for each of Positions
+	At      time.Time
+	Left    time.Time // when the last member went; zero if that was not seen
+	handled float32   // records/s
+	written float32
+	trace   *trace // behind (s), lag, written/s, handled/s
 }
 
 // partTrack is a partition as a group reads it.
 type partTrack struct {
-	Topic          string
-	Number         int32
-	Start, At, End int64 // oldest, committed, newest + 1
-	Lag            int64
-	Behind         time.Duration
-	Member         string
-	// Moved is when the committed offset was last seen to change.
+	*monitor.Position
+	// Moved is when the group was last seen to advance, or to have nothing to read.
 	Moved time.Time
-	stamp int64 // of the record at At, ms
-	trace *trace
-	id    record.PartitionID
+	trace *trace // behind (s); nil beyond the first maxParts of a group
 }
 
-// Name writes topic/partition.
-func (p *partTrack) Name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Number) }
+// Href is the address of the group's page.
+func (g *groupTrack) Href() string {
+	return address(g.Tenant, "group", "name", g.Name, "stream", g.Stream)
+}
 
-// lookAtGroups looks at all groups, one after the other.
+// lookAtGroups measures all groups and adds a point to their graphs.
 func (h *history) lookAtGroups(ctx context.Context, b *broker.Broker) {
-	groups, err := answer(ctx, b.ListGroups)
+	groups, err := h.meter.Groups(ctx, b)
 	if err != nil {
 		return // at the next look
 	}
-	if len(groups) > maxGroups {
-		slices.SortFunc(groups, func(a, b group.Summary) int { return cmp.Compare(a.Group, b.Group) })
+	if len(groups) > maxGroups { // those that are furthest behind matter most
+		slices.SortStableFunc(groups, func(a, b monitor.Group) int { return cmp.Compare(b.Behind, a.Behind) })
 		groups = groups[:maxGroups]
 	}
-	known := map[string]bool{}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	tracks := make(map[monitor.GroupID]*groupTrack, len(groups))
 	for i := range groups {
-		known[groups[i].Group] = true
-		h.lookAtGroup(ctx, b, groups[i].Group, true)
+		old := h.groups[groups[i].GroupID]
+		g := newGroupTrack(&groups[i], old)
+		g.speeds(old)
+		h.noteMembers(old, g)
+		g.trace.add(float32(g.Behind.Seconds()), float32(g.Lag), g.written, g.handled)
+		for _, p := range g.Parts[:min(len(g.Parts), maxParts)] {
+			p.trace = cmp.Or(p.trace, &trace{slow: true})
+			p.trace.add(float32(p.Behind.Seconds()))
+		}
+		tracks[g.GroupID] = g
+	}
+	h.groups = tracks
+}
+
+// group measures the group that a request names.
+func (q *request) group() (*groupTrack, error) {
+	h, id := q.c.history, monitor.GroupID{Tenant: q.vhost, Name: q.FormValue("name"), Stream: q.FormValue("stream")}
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	now, found, err := h.meter.Group(ctx, q.b, id)
+	if !found {
+		return nil, cmp.Or(err, missing("group", id.String()))
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for name := range h.groups {
-		if !known[name] {
-			delete(h.groups, name)
-		}
-	}
+	return newGroupTrack(&now, h.groups[id]), nil
 }
 
-// lookAtGroup takes the numbers of a group. What it publishes never changes, but for the
-// traces, which the regular looks alone make longer.
-func (h *history) lookAtGroup(ctx context.Context, b *broker.Broker, name string, regular bool) {
-	d, err := answer(ctx, func(done func(group.Description, error)) {
-		b.DescribeGroup(name, func(d group.Description, err error) {
-			d.Members = cloneMembers(d.Members)
-			done(d, err)
-		})
-	})
-	if err != nil || d.Phase == group.Dead {
-		return
-	}
-	offsets, err := answer(ctx, func(done func([]group.Offset, error)) {
-		b.FetchOffsets(name, nil, func(all []group.Offset, err error) { done(slices.Clone(all), err) })
-	})
-	if err != nil {
-		return
-	}
-	h.mu.Lock()
-	old := h.groups[name]
-	h.mu.Unlock()
-	now := time.Now()
-	g := &groupTrack{Name: name, Phase: d.Phase, At: now, generation: d.Generation, trace: &trace{slow: true}}
-	owners := g.setMembers(d.Members)
-	parts := map[string]*partTrack{}
+// newGroupTrack joins a measurement to the group's past, which may be nil.
+func newGroupTrack(now *monitor.Group, old *groupTrack) *groupTrack {
+	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}}
+	var past map[*broker.Partition]*partTrack
 	if old != nil {
-		g.Left, g.trace = old.Left, old.trace
-		for _, p := range old.Parts {
-			parts[p.Name()] = p
-		}
+		g.Left, g.trace, g.written, g.handled, past = old.Left, old.trace, old.written, old.handled, old.byLog()
 	}
-	for i := range offsets {
-		if p := lookAtPart(b, &offsets[i], parts, now); p != nil && len(g.Parts) < maxParts {
-			p.Member = owners[p.Name()]
-			g.Parts = append(g.Parts, p)
-			g.Lag += p.Lag
-			g.Behind = max(g.Behind, p.Behind)
-		}
-	}
-	slices.SortFunc(g.Parts, func(a, b *partTrack) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
-	})
-	g.speeds(old, parts)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.noteMembers(old, g)
-	h.groups[name] = g
-	if !regular {
-		return
-	}
-	g.trace.add(float32(g.Behind.Seconds()), float32(g.Lag), g.written, g.handled)
-	for _, p := range g.Parts {
-		p.trace.add(float32(p.Behind.Seconds()), float32(p.Lag))
-	}
-}
-
-func cloneMembers(all []group.Member) []group.Member {
-	all = slices.Clone(all)
-	for i := range all {
-		all[i].Assignment = slices.Clone(all[i].Assignment)
-	}
-	return all
-}
-
-// setMembers takes the members, and returns who reads which partition.
-func (g *groupTrack) setMembers(all []group.Member) map[string]string {
-	owners := map[string]string{}
-	for _, m := range all {
-		x := member{ID: m.Member, Client: cmp.Or(m.Instance, m.ClientID, m.Member), Host: strings.TrimPrefix(m.ClientHost, "/")}
-		a := kmsg.NewConsumerMemberAssignment()
-		if a.ReadFrom(m.Assignment) == nil {
-			for _, t := range a.Topics {
-				for _, n := range t.Partitions {
-					part := fmt.Sprintf("%s/%d", t.Topic, n)
-					owners[part] = x.Client
-					x.Parts = append(x.Parts, part)
-				}
+	for i := range g.Positions {
+		p := &partTrack{Position: &g.Positions[i], Moved: g.At}
+		if was := past[p.Log]; was != nil {
+			if p.trace = was.trace; was.At == p.At && was.Lag > 0 {
+				p.Moved = was.Moved
 			}
 		}
-		slices.Sort(x.Parts)
-		g.Members = append(g.Members, x)
+		g.Parts = append(g.Parts, p)
 	}
-	slices.SortFunc(g.Members, func(a, b member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
-	return owners
+	return g
 }
 
-// lookAtPart describes a committed offset; nil if its topic is gone.
-func lookAtPart(b *broker.Broker, o *group.Offset, past map[string]*partTrack, now time.Time) *partTrack {
-	t := b.Topic(o.Name)
-	if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
-		return nil
+func (g *groupTrack) byLog() map[*broker.Partition]*partTrack {
+	parts := make(map[*broker.Partition]*partTrack, len(g.Parts))
+	for _, p := range g.Parts {
+		parts[p.Log] = p
 	}
-	part := t.Partitions[o.Partition]
-	p := &partTrack{
-		Topic: o.Name, Number: o.Partition, Start: int64(part.Floor()), At: int64(o.Offset), End: int64(part.HighWatermark()),
-		Moved: now, id: part.ID(), trace: &trace{slow: true},
-	}
-	p.Lag = max(p.End-max(p.At, p.Start), 0)
-	old := past[p.Name()]
-	if old != nil && old.id == p.id {
-		if p.trace = old.trace; old.At == p.At && old.Lag > 0 {
-			p.Moved = old.Moved
-		}
-	}
-	if p.Lag == 0 {
-		return p
-	}
-	if old != nil && old.At == p.At && old.stamp > 0 {
-		p.stamp = old.stamp
-	} else if queues := b.QueuesOf(t.Tenant, t.Name); int(o.Partition) < len(queues) {
-		p.stamp = stampAt(queues[o.Partition], o.Offset)
-	}
-	if p.stamp > 0 {
-		p.Behind = max(now.Sub(time.UnixMilli(p.stamp)), 0)
-	}
-	return p
-}
-
-// stampAt returns when the first record from an offset on was appended, in ms; 0 if it
-// cannot be read.
-func stampAt(q *broker.Queue, o record.Offset) int64 {
-	r := q.Browse(o)
-	defer r.Close()
-	if more, err := r.Fill(); err != nil || !more {
-		return 0
-	}
-	for rec := r.Take(); rec != nil; rec = r.Take() {
-		if rec.Offset >= o {
-			return r.Appended()
-		}
-	}
-	return 0
+	return parts
 }
 
 // speeds computes how fast the group's partitions are written and read, in records/s.
-func (g *groupTrack) speeds(old *groupTrack, past map[string]*partTrack) {
+func (g *groupTrack) speeds(old *groupTrack) {
 	if old == nil {
 		return
 	}
-	seconds := float32(g.At.Sub(old.At).Seconds())
+	g.written, g.handled = 0, 0
+	seconds, past := float32(g.At.Sub(old.At).Seconds()), old.byLog()
 	for _, p := range g.Parts {
-		if was := past[p.Name()]; was != nil && was.id == p.id {
+		if was := past[p.Log]; was != nil {
 			g.written += float32(max(p.End-was.End, 0)) / seconds
 			g.handled += float32(max(p.At-was.At, 0)) / seconds
 		}
@@ -233,18 +126,23 @@ func (h *history) noteMembers(old, g *groupTrack) {
 	if old == nil {
 		return
 	}
-	has := func(all []member, id string) bool {
-		return slices.ContainsFunc(all, func(m member) bool { return m.ID == id })
+	ids := func(all []monitor.Member) map[string]bool {
+		set := map[string]bool{}
+		for _, m := range all {
+			set[m.ID] = true
+		}
+		return set
 	}
+	before, now := ids(old.Members), ids(g.Members)
 	var came, went []string
 	silent := time.Duration(0)
 	for _, m := range g.Members {
-		if !has(old.Members, m.ID) {
+		if !before[m.ID] {
 			came = append(came, m.Client)
 		}
 	}
 	for _, m := range old.Members {
-		if !has(g.Members, m.ID) {
+		if !now[m.ID] {
 			went = append(went, m.Client)
 			silent = max(silent, h.node.Broker().Lost(m.ID))
 		}
@@ -262,11 +160,11 @@ func (h *history) noteMembers(old, g *groupTrack) {
 	if silent > 0 {
 		text += ": nothing was heard for " + span(silent)
 	}
-	if text == "" && old.generation != g.generation && len(g.Members) > 0 {
+	if text == "" && old.Generation != g.Generation && len(g.Members) > 0 {
 		text = "the members of " + g.Name + " shared their partitions anew: one of them asked for it"
 	}
 	if text != "" {
-		h.noteLocked(event{Text: text, group: g.Name})
+		h.noteLocked(event{Text: text, vhost: g.Tenant, group: g.GroupID})
 	}
 }
 
@@ -296,7 +194,7 @@ func (g *groupTrack) stalled() (worst *partTrack) {
 
 // verdict judges a group, with its trace in hand.
 func (g *groupTrack) verdict() verdict {
-	if len(g.Members) == 0 && g.Phase != group.PreparingRebalance {
+	if len(g.Members) == 0 && !g.Rebalancing {
 		why := "no member"
 		if !g.Left.IsZero() {
 			why = "left " + span(time.Since(g.Left)) + " ago"
@@ -329,17 +227,13 @@ func (g *groupTrack) trend() float32 {
 	return (v[len(v)-1] - v[len(v)-1-n]) / float32(float64(n)*g.trace.every().Seconds())
 }
 
-// groupsOf returns the groups that somebody may see, the worst first. Groups are those of
-// Kafka's clients, in the default vhost.
+// groupsOf returns the groups of the request's vhost that its user may see, in no order.
 func (h *history) groupsOf(q *request) []*groupTrack {
-	if q.vhost != broker.DefaultTenant {
-		return nil
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var all []*groupTrack
 	for _, g := range h.groups {
-		if q.may(readGroup.action, readGroup.on, g.Name) == nil || q.sees {
+		if g.Tenant == q.vhost && (q.sees || q.mayUseGroup(g.Name, g.Stream) == nil) {
 			all = append(all, g)
 		}
 	}

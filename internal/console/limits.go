@@ -19,7 +19,8 @@ const (
 	// groupTicks is after how many ticks consumer groups are looked at.
 	groupTicks = 3
 	// maxTraced bounds the queues and topics whose history is kept, maxGroups the
-	// groups, maxParts the partitions of one group, maxEvents the list of changes.
+	// groups, maxParts the partitions of one group that are drawn and listed,
+	// maxEvents the list of changes.
 	maxTraced = 20_000
 	maxGroups = 2000
 	maxParts  = 500

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -156,7 +157,7 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 	facts = append(facts, count(p.Records, word), size(p.Size))
 	p.Rest = strings.Join(facts, ", ") + "."
 	for _, g := range q.c.history.groupsOf(q) {
-		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Topic == p.Name }) {
+		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.Topic().ID }) {
 			p.Groups = append(p.Groups, g.Name)
 		}
 	}
@@ -177,7 +178,7 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 func newestOf(parts []*broker.Queue) (newest int64) {
 	for _, x := range parts {
 		if o, err := x.Last(); err == nil && o < x.Partition().HighWatermark() {
-			newest = max(newest, stampAt(x, o))
+			newest = max(newest, monitor.AppendTime(x, o))
 		}
 	}
 	return newest

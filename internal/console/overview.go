@@ -149,7 +149,7 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 	}
 	return &want{
 		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.Name + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
-		Text: text, Href: q.link("group", "name", g.Name), Do: "See the group",
+		Text: text, Href: g.Href(), Do: "See the group",
 	}
 }
 

@@ -73,16 +73,7 @@ func (q *request) oldest(r *queueRow) time.Duration {
 	if r.Ready+r.Unacked == 0 {
 		return -1
 	}
-	part := r.queue.Partition()
-	spans, err := waiting(q.Context(), r.queue, part.Floor(), part.HighWatermark())
-	if err != nil || len(spans) == 0 {
-		return -1
-	}
-	at := stampAt(r.queue, spans[0].First)
-	if at == 0 {
-		return -1
-	}
-	return max(time.Since(time.UnixMilli(at)), 0)
+	return cmp.Or(q.c.history.meter.OldestMessage(q.Context(), r.queue), -1)
 }
 
 // Bounds of the verdicts on queues.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -193,7 +194,7 @@ func (x *job) move(ctx context.Context, some []record.Record) error {
 	for i := range some {
 		offsets[i], sizes[i] = some[i].Offset, len(some[i].Value)
 	}
-	n, err := answer(ctx, func(done func(int64, error)) { x.from.Discard(offsets, sizes, done) })
+	n, err := monitor.Await(ctx, func(done func(int64, error)) { x.from.Discard(offsets, sizes, done) })
 	x.mu.Lock()
 	x.done += len(some)
 	x.mu.Unlock()

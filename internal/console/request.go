@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -94,7 +95,8 @@ func (q *request) enter() error {
 	if q.route.need == nobody {
 		return nil
 	}
-	if q.route.kafka {
+	stream := q.FormValue("stream")
+	if q.route.kafka || q.route.need == readGroup && stream == "" {
 		q.vhost = broker.DefaultTenant
 	}
 	if q.vhost == "" {
@@ -116,7 +118,19 @@ func (q *request) enter() error {
 	if q.route.need.action == 0 {
 		return nil
 	}
+	if q.route.need == readGroup {
+		return q.mayUseGroup(q.FormValue("name"), stream)
+	}
 	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
+}
+
+// mayUseGroup returns nil if the user may read as a member of a group. A group of Redis,
+// which names its stream, is open to all who may read that stream.
+func (q *request) mayUseGroup(name, stream string) error {
+	if stream != "" {
+		return q.mayRead(stream)
+	}
+	return q.may(readGroup.action, readGroup.on, name)
 }
 
 // maySee reports whether who asks is shown what is in a vhost.
@@ -238,24 +252,7 @@ func statusOf(err error) int {
 func await[T any](q *request, ask func(done func(T, error))) (T, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
-	return answer(ctx, ask)
-}
-
-// answer waits for an answer of the broker until ctx is done.
-func answer[T any](ctx context.Context, ask func(done func(T, error))) (T, error) {
-	type reply struct {
-		v   T
-		err error
-	}
-	answered := make(chan reply, 1)
-	ask(func(v T, err error) { answered <- reply{v, err} })
-	select {
-	case a := <-answered:
-		return a.v, a.err
-	case <-ctx.Done():
-		var none T
-		return none, ctx.Err()
-	}
+	return monitor.Await(ctx, ask)
 }
 
 // wait is await for an answer that is an error alone.

@@ -44,7 +44,7 @@ type route struct {
 	// send something else.
 	live   bool
 	stream func(*request)
-	// kafka says that it is about topics or groups of Kafka's clients, which are in the
+	// kafka says that it is about topics of Kafka's clients, which are in the
 	// default vhost whatever the request says.
 	kafka bool
 }
@@ -66,9 +66,9 @@ var routes = []route{
 	{pattern: "GET /download", need: readQueue, handle: download},
 
 	{pattern: "GET /groups", need: user, handle: groups, live: true},
-	{pattern: "GET /group", need: readGroup, handle: groupView, live: true, kafka: true},
-	{pattern: "POST /seek", need: readGroup, handle: seek, kafka: true},
-	{pattern: "POST /delete-group", need: readGroup, handle: deleteGroup, kafka: true},
+	{pattern: "GET /group", need: readGroup, handle: groupView, live: true},
+	{pattern: "POST /seek", need: readGroup, handle: seek},
+	{pattern: "POST /delete-group", need: readGroup, handle: deleteGroup},
 
 	{pattern: "GET /queues", need: user, handle: queues, live: true},
 	{pattern: "GET /queue", need: user, handle: queueView, live: true},

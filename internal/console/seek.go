@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
+	cursors "github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -28,7 +30,7 @@ type move struct {
 	Number       int32
 	Start, End   int64
 	From, Target int64
-	id           record.TopicID
+	log          *broker.Partition
 }
 
 // plan reads where a group is to go on, and computes the offsets.
@@ -41,13 +43,9 @@ func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 		if err := q.mayRead(part.Topic); err != nil {
 			return nil, err
 		}
-		t := q.b.Topic(part.Topic)
-		if t == nil {
-			continue
-		}
-		m := move{Topic: part.Topic, Number: part.Number, Start: part.Start, End: part.End, From: part.At, id: t.ID}
+		m := move{Topic: part.Topic, Number: part.Number, Start: part.Start, End: part.End, From: part.At, log: part.Log}
 		var err error
-		if m.Target, err = p.target(q, part, t.Partitions[part.Number]); err != nil {
+		if m.Target, err = p.target(q, part); err != nil {
 			return nil, err
 		}
 		m.Target = min(max(m.Target, m.Start), m.End)
@@ -64,12 +62,12 @@ func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 			p.One = m
 		}
 	}
-	p.describe(g.Name)
+	p.describe(g)
 	return p, nil
 }
 
 // target returns where a partition would go on.
-func (p *seekPlan) target(q *request, part *partTrack, log *broker.Partition) (int64, error) {
+func (p *seekPlan) target(q *request, part *partTrack) (int64, error) {
 	switch p.To {
 	case "skip":
 		return part.At + 1, nil
@@ -85,7 +83,7 @@ func (p *seekPlan) target(q *request, part *partTrack, log *broker.Partition) (i
 		if err != nil {
 			return 0, err
 		}
-		found, err := log.OffsetForTime(at.UnixMilli(), log.HighWatermark())
+		found, err := part.Log.OffsetForTime(at.UnixMilli(), part.Log.HighWatermark())
 		if err != nil {
 			return 0, fmt.Errorf("looking for the time in %s: %w", part.Name(), err)
 		}
@@ -115,7 +113,7 @@ func parseTime(text string) (time.Time, error) {
 }
 
 // describe says what the plan does, and how to do the same from a shell.
-func (p *seekPlan) describe(name string) {
+func (p *seekPlan) describe(g *groupTrack) {
 	var effects []string
 	if p.Skipped > 0 {
 		effects = append(effects, count(p.Skipped, "record")+" will never be handled by this group.")
@@ -127,7 +125,10 @@ func (p *seekPlan) describe(name string) {
 	if effects == nil {
 		p.Effect = "Nothing changes: it stands there already."
 	}
-	shell := "polylog group seek " + quoted(name)
+	if g.Kind != monitor.Kafka {
+		return
+	}
+	shell := "polylog group seek " + quoted(g.Name)
 	if p.Topic != "" {
 		shell += " --topic " + quoted(p.Topic)
 	}
@@ -157,47 +158,84 @@ func quoted(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// seek moves a group that has no members.
+// seek moves a group.
 func seek(q *request) (*view, error) {
-	name := q.FormValue("name")
-	q.c.history.lookAtGroup(q.Context(), q.b, name, false)
-	h := q.c.history
-	h.mu.Lock()
-	g := h.groups[name]
-	h.mu.Unlock()
-	if g == nil {
-		return nil, missing("group", name)
-	}
-	p, err := q.plan(g)
+	g, err := q.group()
 	if err != nil {
 		return nil, err
 	}
+	p, err := q.plan(g)
+	switch {
+	case err != nil:
+	case g.InUse():
+		err = wrong("%s has %s: stop them first, else they would go on from where they are", g.Name, count(len(g.Members), "member"))
+	case g.Kind == monitor.Redis:
+		err = q.moveCursor(g.Name, &p.Moves[0])
+	default:
+		err = q.commit(g.Name, p.Moves)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return q.done("group", []string{"name", g.Name, "stream", g.Stream}, "%s was moved. %s", g.Name, p.Effect)
+}
+
+// commit moves a Kafka group.
+func (q *request) commit(name string, moves []move) error {
 	commit := &group.Commit{Group: name, Generation: -1, Retention: -1}
-	for _, m := range p.Moves {
-		if n := len(commit.Topics); n == 0 || commit.Topics[n-1].Topic != m.id {
-			commit.Topics = append(commit.Topics, group.CommitTopic{Topic: m.id, Name: m.Topic})
+	for _, m := range moves {
+		if n := len(commit.Topics); n == 0 || commit.Topics[n-1].Name != m.Topic {
+			commit.Topics = append(commit.Topics, group.CommitTopic{Topic: m.log.Topic().ID, Name: m.Topic})
 		}
 		t := &commit.Topics[len(commit.Topics)-1]
 		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Number, Offset: record.Offset(m.Target), Epoch: -1})
 	}
-	if len(g.Members) > 0 {
-		return nil, wrong("%s has %s: stop them first, else they would go on from where they are", name, count(len(g.Members), "member"))
-	}
-	if err := wait(q, func(done func(error)) { q.b.CommitOffsets(commit, done) }); err != nil {
-		return nil, err
-	}
-	return q.done("group", []string{"name", name}, "%s was moved. %s", name, p.Effect)
+	return wait(q, func(done func(error)) { q.b.CommitOffsets(commit, done) })
 }
 
-// deleteGroup deletes a group that has no members, with its offsets.
+// moveCursor moves a Redis group as XGROUP SETID does: to just below the id of the first
+// entry from the target on, or to the end if there is none.
+func (q *request) moveCursor(name string, m *move) error {
+	c := &cursors.Create{In: cursors.In{Partition: m.log.ID(), Group: name}, Exists: true, End: true, At: cursors.Position{Read: -1}}
+	for from := record.Offset(m.Target); c.End && from < m.log.LastStable(); {
+		var res broker.Result
+		next, err := m.log.Entries(&res, from, m.log.LastStable(), maxPayload, func(id record.EntryID, r *record.Record) error {
+			if id.Seq--; id.Seq == math.MaxUint64 {
+				id.Time--
+			}
+			c.End, c.At.ID, c.At.Next = false, id, r.Offset
+			return record.SkipRest
+		})
+		if res.Release(); err != nil {
+			return fmt.Errorf("reading %s: %w", m.Topic, err)
+		}
+		from = max(next, from+1)
+	}
+	return q.changeCursor(m.log, c)
+}
+
+func (q *request) changeCursor(log *broker.Partition, c cursors.Command) error {
+	_, err := await(q, func(done func(any, error)) { q.b.ProposeCursor(log, c, done) })
+	return err
+}
+
+// deleteGroup deletes a group with its offsets.
 func deleteGroup(q *request) (*view, error) {
-	name := q.FormValue("name")
-	if err := wait(q, func(done func(error)) { q.b.DeleteGroup(name, done) }); err != nil {
+	g, err := q.group()
+	switch {
+	case err != nil:
+	case g.Kind == monitor.Redis:
+		log := g.Positions[0].Log
+		err = q.changeCursor(log, &cursors.Destroy{In: cursors.In{Partition: log.ID(), Group: g.Name}})
+	default:
+		err = wait(q, func(done func(error)) { q.b.DeleteGroup(g.Name, done) })
+	}
+	if err != nil {
 		return nil, err
 	}
 	h := q.c.history
 	h.mu.Lock()
-	delete(h.groups, name)
+	delete(h.groups, g.GroupID)
 	h.mu.Unlock()
-	return q.done("groups", nil, "The group %s was deleted.", name)
+	return q.done("groups", nil, "The group %s was deleted.", g.Name)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -19,7 +20,7 @@ func waiting(ctx context.Context, q *broker.Queue, from, to record.Offset) ([]br
 	if q.IsStream() || q.Definition() == nil {
 		return []broker.Span{{First: from, Last: to - 1}}, nil
 	}
-	return answer(ctx, func(done func([]broker.Span, error)) { q.Waiting(from, to, done) })
+	return monitor.Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(from, to, done) })
 }
 
 // forward calls fn with the wanted records in [from, to), in order, until it returns false. The

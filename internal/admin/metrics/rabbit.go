@@ -1,13 +1,9 @@
-package admin
+package metrics
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/link"
@@ -25,7 +21,7 @@ import (
 // rabbitFamily is one family that is a number of the AMQP server or the broker.
 type rabbitFamily struct {
 	name, help string
-	kind       prometheus.ValueType
+	kind       kind
 	value      func(*rabbitNumbers) float64
 }
 
@@ -39,27 +35,20 @@ type rabbitNumbers struct {
 }
 
 // queueSums are sums over all queues.
-type queueSums struct{ count, ready, unacked, bytes, consumers int64 }
+type queueSums struct{ count, consumers int64 }
 
 // global is a counter of messages of AMQP.
 func global(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
-	return rabbitFamily{"global_" + name + "_total", help, prometheus.CounterValue, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
+	return rabbitFamily{"global_" + name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
 
 // churn is a counter of connections, channels or queues.
 func churn(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
-	return rabbitFamily{name + "_total", help, prometheus.CounterValue, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
+	return rabbitFamily{name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
 
 func gaugeOf(name, help string, value func(*rabbitNumbers) float64) rabbitFamily {
-	return rabbitFamily{name, help, prometheus.GaugeValue, value}
-}
-
-func truth(is bool) float64 {
-	if is {
-		return 1
-	}
-	return 0
+	return rabbitFamily{name, help, gauge, value}
 }
 
 var rabbitFamilies = []rabbitFamily{
@@ -96,11 +85,11 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 	gaugeOf("queues", "Queues.", func(n *rabbitNumbers) float64 { return float64(n.queues.count) }),
 	churn("queues_declared", "Declarations of queues by AMQP, of those that exist too.", func(c *amqp.Counts) int64 { return c.Declared }),
-	{"queues_created_total", "Queues that were created.", prometheus.CounterValue, func(n *rabbitNumbers) float64 {
+	{"queues_created_total", "Queues that were created.", counter, func(n *rabbitNumbers) float64 {
 		created, _ := n.broker.QueueChurn()
 		return float64(created)
 	}},
-	{"queues_deleted_total", "Queues that were deleted.", prometheus.CounterValue, func(n *rabbitNumbers) float64 {
+	{"queues_deleted_total", "Queues that were deleted.", counter, func(n *rabbitNumbers) float64 {
 		_, deleted := n.broker.QueueChurn()
 		return float64(deleted)
 	}},
@@ -158,140 +147,67 @@ const (
 	sizesHelp = "Bodies of published messages, as a histogram."
 )
 
-// maxObjects bounds the queues that a scrape lists one by one.
-const maxObjects = 10_000
-
-// rabbitCollector collects the families; perObject lists queues one by one.
-type rabbitCollector struct {
-	server    *server.Server
-	perObject bool
+// writeRabbit writes the families; those of queues for each, or as sums.
+func writeRabbit(s *scrape, queues []*queue, perObject bool) {
+	var sums broker.QueueStats
+	for _, q := range queues {
+		sums.Ready += q.Ready
+		sums.Unacked += q.Unacked
+		sums.Bytes += q.Bytes
+		sums.Consumers += q.Consumers
+	}
+	if perObject {
+		writeIdentity(s, "per-object")
+		t := newTable(s, queues, (*queue).labels)
+		for _, f := range queueFamilies {
+			t.ints(gauge, "rabbitmq_"+f.name, f.help, func(q *queue) int64 { return f.value(q.QueueStats) })
+		}
+	} else {
+		writeIdentity(s, "aggregated")
+		for _, f := range queueFamilies {
+			s.one(gauge, "rabbitmq_"+f.name, f.help, float64(f.value(sums)))
+		}
+	}
+	n := numbersOf(s)
+	n.queues = queueSums{count: int64(len(queues)), consumers: sums.Consumers}
+	for _, f := range rabbitFamilies {
+		s.one(f.kind, "rabbitmq_"+f.name, f.help, f.value(n))
+	}
+	for _, f := range linkFamilies {
+		count := map[string]float64{}
+		for _, state := range f.states(s.server) {
+			count[f.words[state]]++
+		}
+		s.by(gauge, "rabbitmq_"+f.name, f.help, "status", count)
+	}
+	writeSizes(s, &n.amqp)
 }
 
-// Describe sends nothing; see collector.
-func (c *rabbitCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c *rabbitCollector) Collect(ch chan<- prometheus.Metric) {
-	b := c.server.Broker()
-	if b == nil {
-		return
-	}
-	emit := emitTo(ch)
-	identify(c.server, b, c.endpoint(), emit)
-	n := numbersOf(c.server, b)
-	c.collectQueues(n, emit)
-	c.collectLinks(emit)
-	ch <- sizes(&n.amqp)
-	for i := range rabbitFamilies {
-		f := &rabbitFamilies[i]
-		emit(f.name, f.help, f.kind, f.value(n), nil)
-	}
-}
-
-// emitTo returns what sends metrics to a channel.
-func emitTo(ch chan<- prometheus.Metric) emitter {
-	return func(name, help string, kind prometheus.ValueType, v float64, labels prometheus.Labels) {
-		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc("rabbitmq_"+name, help, nil, labels), kind, v)
-	}
-}
-
-// identify emits who answers, at which of RabbitMQ's endpoints.
-func identify(s *server.Server, b *broker.Broker, endpoint string, emit emitter) {
-	emit("identity_info", "Who this is, to join by; always 1.", prometheus.GaugeValue, 1, prometheus.Labels{
-		"rabbitmq_node": amqp.NodeName(b), "rabbitmq_cluster": b.ClusterName(), "rabbitmq_cluster_permanent_id": uuid.UUID(b.ClusterID()).String(),
-		"rabbitmq_endpoint": endpoint,
-	})
-	emit("build_info", "What runs; always 1.", prometheus.GaugeValue, 1, prometheus.Labels{
-		"rabbitmq_version": amqp.DefaultVersion, "product_name": "Polylog", "product_version": s.Version(), "erlang_version": "",
-	})
+// writeIdentity writes which node answers at which of RabbitMQ's endpoints; its dashboards select by that.
+func writeIdentity(s *scrape, endpoint string) {
+	b := s.broker
+	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.ClusterName(),
+		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
+	s.one(gauge, "rabbitmq_build_info", "What runs; always 1.", 1,
+		"erlang_version", "", "product_name", "Polylog", "product_version", s.server.Version(), "rabbitmq_version", amqp.DefaultVersion)
 }
 
 // numbersOf returns the numbers of now, without those of queues.
-func numbersOf(s *server.Server, b *broker.Broker) *rabbitNumbers {
-	n := &rabbitNumbers{broker: b, health: b.Health(), uptime: time.Since(s.Started())}
-	if s := s.AMQP(); s != nil {
-		n.amqp = s.Counts()
+func numbersOf(s *scrape) *rabbitNumbers {
+	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.server.Started())}
+	if x := s.server.AMQP(); x != nil {
+		n.amqp = x.Counts()
 	}
 	return n
 }
 
-// endpoint is what RabbitMQ calls the page that is scraped; its dashboards choose by it.
-func (c *rabbitCollector) endpoint() string {
-	if c.perObject {
-		return "per-object"
-	}
-	return "aggregated"
-}
-
-// sizes is the histogram of the bodies of published messages.
-func sizes(c *amqp.Counts) prometheus.Metric {
+// writeSizes writes the histogram of the bodies of published messages.
+func writeSizes(s *scrape, c *amqp.Counts) {
 	below, sum := map[float64]uint64{}, uint64(0)
 	for i, most := range amqp.SizeClasses {
 		sum += uint64(c.Sizes[i])
 		below[float64(most)] = sum
 	}
-	return prometheus.MustNewConstHistogram(prometheus.NewDesc("rabbitmq_"+sizesName, sizesHelp, nil, nil), uint64(c.Received), float64(c.ReceivedBytes), below)
-}
-
-// emitter sends a metric of a family.
-type emitter func(name, help string, kind prometheus.ValueType, v float64, labels prometheus.Labels)
-
-func (c *rabbitCollector) collectLinks(emit emitter) {
-	for _, f := range linkFamilies {
-		count := map[string]int{}
-		for _, s := range f.states(c.server) {
-			count[f.words[s]]++
-		}
-		for status, n := range count {
-			emit(f.name, f.help, prometheus.GaugeValue, float64(n), prometheus.Labels{"status": status})
-		}
-	}
-}
-
-// collectQueues adds up the queues, and emits what is said of each or of all.
-func (c *rabbitCollector) collectQueues(n *rabbitNumbers, emit emitter) {
-	var sums broker.QueueStats
-	for tenant := range n.broker.Tenants() {
-		for q := range n.broker.Queues(tenant) {
-			if q.Definition() == nil {
-				continue
-			}
-			s := q.Stats()
-			sums.Ready += s.Ready
-			sums.Unacked += s.Unacked
-			sums.Bytes += s.Bytes
-			sums.Consumers += s.Consumers
-			if n.queues.count++; !c.perObject || n.queues.count > maxObjects {
-				continue
-			}
-			labels := prometheus.Labels{"vhost": tenant, "queue": q.Name()}
-			for _, f := range queueFamilies {
-				emit(f.name, f.help, prometheus.GaugeValue, float64(f.value(s)), labels)
-			}
-		}
-	}
-	n.queues.ready, n.queues.unacked, n.queues.bytes, n.queues.consumers = sums.Ready, sums.Unacked, sums.Bytes, sums.Consumers
-	for _, f := range queueFamilies {
-		if !c.perObject {
-			emit(f.name, f.help, prometheus.GaugeValue, float64(f.value(sums)), nil)
-		}
-	}
-}
-
-// perObject serves RabbitMQ's families with each queue by itself.
-func perObject(s *server.Server) http.Handler {
-	r := prometheus.NewRegistry()
-	registerRabbit(r, &rabbitCollector{s, true})
-	return pageOf(r)
-}
-
-// pageOf serves a registry, to who asks for it as OpenMetrics, where the bounds of
-// histograms are written as RabbitMQ writes them.
-func pageOf(r *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{EnableOpenMetrics: true})
-}
-
-func registerRabbit(r prometheus.Registerer, c *rabbitCollector) {
-	r.MustRegister(c)
-	prometheus.WrapRegistererWithPrefix("rabbitmq_", r).MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.family(histogram, "rabbitmq_"+sizesName, sizesHelp)
+	s.buckets("rabbitmq_"+sizesName, max(uint64(c.Received), sum), float64(c.ReceivedBytes), below)
 }

@@ -1,0 +1,170 @@
+package metrics
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// writeServer writes the part of /metrics that needs no open data folder.
+func writeServer(s *scrape) {
+	s.one(gauge, "polylog_build_info", "What runs; always 1.", 1, "go", runtime.Version(), "version", s.server.Version())
+	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.server.Started()).Seconds())
+	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.server.State() == server.Serving))
+}
+
+// writeNode writes the rest of /metrics.
+func writeNode(s *scrape) {
+	queues := s.queues()
+	writeBacklog(s, queues)
+	writeClients(s)
+	writeResources(s)
+	writeStore(s)
+	writeCluster(s)
+	writeRabbit(s, queues, false)
+}
+
+// writeBacklog writes what there is and what waits, as sums.
+func writeBacklog(s *scrape, queues []*queue) {
+	var topics, partitions int
+	for t := range s.broker.Topics() {
+		topics, partitions = topics+1, partitions+len(t.Partitions)
+	}
+	s.one(gauge, "polylog_topics", "Topics of the cluster, as Kafka's clients see them.", float64(topics))
+	s.one(gauge, "polylog_partitions", "Partitions of those topics.", float64(partitions))
+
+	var count, ready, unacked, delayed, dead int64
+	for _, q := range queues {
+		if !q.IsStream() {
+			count, ready, unacked, delayed = count+1, ready+q.Ready, unacked+q.Unacked, delayed+q.QueueStats.Scheduled
+		}
+	}
+	for _, q := range s.parked() {
+		dead += q.Ready
+	}
+	s.one(gauge, "polylog_queues", "Queues that this node leads.", float64(count))
+	s.by(gauge, "polylog_queued_messages", "Messages in them: ready, unacked or delayed.", "state",
+		map[string]float64{"ready": float64(ready), "unacked": float64(unacked), "delayed": float64(delayed)})
+	s.one(gauge, "polylog_dead_letters", "Messages that wait in dead-letter queues.", float64(dead))
+
+	groups, ok := s.groups(s.coordinates)
+	if !ok {
+		return // a lag of 0 would be a false all-clear
+	}
+	var lag int64
+	var behind time.Duration
+	for _, g := range groups {
+		lag, behind = lag+g.Lag, max(behind, g.Behind)
+	}
+	s.one(gauge, "polylog_groups", "Groups of all kinds that this node coordinates.", float64(len(groups)))
+	s.one(gauge, "polylog_lag_records", "Records that wait for them.", float64(lag))
+	s.one(gauge, "polylog_lag_max_seconds", "How long the oldest of those has waited.", behind.Seconds())
+}
+
+// connections counts the open connections by protocol.
+func (s *scrape) connections() map[string]float64 {
+	open := map[string]float64{}
+	if x := s.server.Kafka(); x != nil {
+		open["kafka"] = float64(len(x.Connections()))
+	}
+	if x := s.server.AMQP(); x != nil {
+		open["amqp"] = float64(x.Counts().Connections)
+	}
+	if x := s.server.Redis(); x != nil {
+		open["redis"] = float64(len(x.Connections()))
+	}
+	return open
+}
+
+func writeClients(s *scrape) {
+	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP and Redis.", "protocol", s.connections())
+	s.one(gauge, "polylog_connections_limit", "How many there may be, all together.", float64(listen.Clients().Limit()))
+	expiry := map[string]float64{}
+	for _, l := range s.server.Listening() {
+		if !l.Expires.IsZero() {
+			expiry[l.Protocol] = float64(l.Expires.Unix())
+		}
+	}
+	s.by(gauge, "polylog_certificate_expiry_timestamp_seconds", "When the certificate of each `protocol` with TLS expires.", "protocol", expiry)
+	writeKafkaLatency(s, "polylog_kafka_request_duration_seconds", "request", "fetch")
+}
+
+// writeKafkaLatency writes a histogram whose label key is "produce" or fetchName.
+func writeKafkaLatency(s *scrape, name, key, fetchName string) {
+	s.family(histogram, name, "Time to answer Produce, with its sync, and Fetch, with its wait for records.")
+	if k := s.server.Kafka(); k != nil {
+		produce, fetch := k.Latencies()
+		count, sum, below := produce.Read()
+		s.buckets(name, count, sum, below, key, "produce")
+		count, sum, below = fetch.Read()
+		s.buckets(name, count, sum, below, key, fetchName)
+	}
+}
+
+func writeResources(s *scrape) {
+	h := s.broker.Health()
+	s.one(gauge, "polylog_disk_free_bytes", "Free space of the disk that holds the data folder.", float64(h.Free))
+	s.one(gauge, "polylog_disk_total_bytes", "Size of the disk that holds the data folder.", float64(h.Total))
+	s.one(gauge, "polylog_disk_state", "0 ok, 1 filling up, 2 full (produces are refused), 3 failed.", float64(h.State))
+	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
+	s.one(gauge, "polylog_memory_limit_bytes", "Above this much produces are refused; 0: never.", float64(h.Memory.Limit))
+	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
+	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a share of what is allowed; at 1 producers wait.", h.Debt)
+}
+
+func writeStore(s *scrape) {
+	n, u := s.server.Store().Stats(), s.server.Store().Usage()
+	s.one(counter, "polylog_wal_appended_bytes_total", "Entries given to the write-ahead log.", float64(n.Appended.Load()))
+	s.one(counter, "polylog_wal_flushes_total", "Writes of the write-ahead log, each with one sync.", float64(n.Flushes.Load()))
+	s.by(counter, "polylog_read_bytes_total", "Record bytes read, from memory or from files.", "from",
+		map[string]float64{"memory": float64(n.TailReads.Load()), "files": float64(n.FileReads.Load())})
+	s.by(counter, "polylog_written_bytes_total", "Bytes written beside the one write of every record.", "by", map[string]float64{
+		"index": float64(n.IndexWritten.Load()), "rewrite": float64(n.RewriteWritten.Load()), "checkpoint": float64(n.CheckpointWritten.Load()),
+	})
+	s.one(counter, "polylog_checkpoints_total", "Checkpoints made.", float64(n.Checkpoints.Load()))
+	s.one(counter, "polylog_rewrites_total", "Rewrites of level 0 files finished.", float64(n.Rewrites.Load()))
+	s.one(counter, "polylog_compactions_total", "Compactions of a partition finished.", float64(n.Compactions.Load()))
+	s.one(counter, "polylog_compacted_bytes_total", "Record bytes that compaction has removed.", float64(n.Compacted.Load()))
+	s.one(gauge, "polylog_compaction_last_timestamp_seconds", "When the last compaction was finished; 0: none since the start.", float64(n.LastCompaction.Load())/1000)
+	s.one(gauge, "polylog_compaction_max_dirty_ratio", "The largest share of uncompacted bytes among compacted partitions.", float64(n.DirtyPermille.Load())/1000)
+	s.one(counter, "polylog_files_freed_total", "Files given back for reuse.", float64(n.FilesFreed.Load()))
+	s.by(gauge, "polylog_files", "Files of the store.", "kind", map[string]float64{"wal": float64(u.WALFiles), "segment": float64(u.SegmentFiles)})
+	s.by(gauge, "polylog_file_bytes", "Size of the store's files.", "kind",
+		map[string]float64{"wal": float64(u.WALBytes), "segment": float64(u.SegmentBytes), "index": float64(u.IndexBytes)})
+	s.one(gauge, "polylog_wanted_bytes", "Record bytes that are still retained.", float64(u.Wanted))
+	s.one(gauge, "polylog_tail_bytes", "Recent records in memory, which is given back when others need it.", float64(u.Tail))
+}
+
+func writeCluster(s *scrape) {
+	status, own := s.server.Members().Status(), s.broker.NodeID()
+	alive, unreachable, stalled := 1.0, 0.0, 0.0
+	for _, n := range status.Nodes {
+		switch {
+		case n.ID == own:
+			stalled = float64(n.Stalled) / 1000
+		case n.Alive:
+			alive++
+		default:
+			unreachable++
+		}
+	}
+	var leads, leaderless, behind float64
+	for _, shard := range status.Shards {
+		switch shard.Leader {
+		case 0:
+			leaderless++
+		case own:
+			leads, behind = leads+1, max(behind, float64(shard.Behind))
+		}
+	}
+	s.by(gauge, "polylog_cluster_nodes", "Members of the cluster as this node sees them: alive or unreachable.", "state",
+		map[string]float64{"alive": alive, "unreachable": unreachable})
+	s.by(gauge, "polylog_cluster_shards", "Shards, metadata among them, of which this node is leader or follower.", "role",
+		map[string]float64{"leader": leads, "follower": float64(len(status.Shards)) - leads})
+	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards of which this node knows no leader.", leaderless)
+	s.one(gauge, "polylog_cluster_behind_entries", "Entries that the furthest member lacks of a shard that this node leads.", behind)
+	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
+	s.one(gauge, "polylog_disk_stalled_seconds", "For how long the disk has not finished a write that other nodes wait for.", stalled)
+}

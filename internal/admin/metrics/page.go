@@ -1,0 +1,89 @@
+package metrics
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/common/expfmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// scrapeTime bounds how long a scrape waits for shards: less than Prometheus waits for it.
+const scrapeTime = 8 * time.Second
+
+// Pages returns the handlers by pattern. They check no permission, and answer also while
+// the server recovers.
+func Pages(s *server.Server, m *monitor.Meter) map[string]http.Handler {
+	process, rabbitProcess := prometheus.NewRegistry(), prometheus.NewRegistry()
+	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	rabbitProcess.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{Namespace: "rabbitmq"}))
+	return map[string]http.Handler{
+		"GET /metrics":            &page{server: s, meter: m, always: writeServer, serving: writeNode, rest: prometheus.Gatherers{process, rabbitProcess}},
+		"GET /metrics/per-object": &page{server: s, meter: m, serving: writeObjects, rest: rabbitProcess},
+		"GET /metrics/detailed":   &page{server: s, meter: m, serving: writeDetailed},
+		"GET /metrics/kafka":      &page{server: s, meter: m, serving: writeKafkaExporter},
+		"GET /metrics/redpanda":   &page{server: s, meter: m, serving: writeRedpanda},
+	}
+}
+
+// page is the handler of one path. Its parts are written in this order; always and rest may be nil.
+type page struct {
+	server  *server.Server
+	meter   *monitor.Meter
+	always  func(*scrape)
+	serving func(*scrape) // once the data folder is open
+	rest    prometheus.Gatherer
+}
+
+// scrape is one request for a page.
+type scrape struct {
+	writer
+	request *http.Request
+	server  *server.Server
+	broker  *broker.Broker
+	meter   *monitor.Meter
+}
+
+// ServeHTTP answers in Prometheus' text format, or in OpenMetrics if that is accepted.
+func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
+	defer cancel()
+	s := &scrape{request: r.WithContext(ctx), server: p.server, broker: p.server.Broker(), meter: p.meter}
+	format := expfmt.NewFormat(expfmt.TypeTextPlain)
+	if s.openMetrics = strings.Contains(r.Header.Get("Accept"), expfmt.OpenMetricsType); s.openMetrics {
+		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)
+	}
+	w.Header().Set("Content-Type", string(format))
+	out := io.Writer(w)
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		w.Header().Set("Content-Encoding", "gzip")
+		zipped, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+		defer zipped.Close()                                //nolint:errcheck // the client has gone
+		out = zipped
+	}
+	s.out = bufio.NewWriterSize(out, 64<<10)
+	if p.always != nil {
+		p.always(s)
+	}
+	if s.broker != nil {
+		p.serving(s)
+	}
+	if p.rest != nil {
+		families, _ := p.rest.Gather() // what could be read of the process is better than nothing
+		encoder := expfmt.NewEncoder(s.out, format)
+		for _, f := range families {
+			_ = encoder.Encode(f) // the client has gone
+		}
+	}
+	s.end()
+}

@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/polylog-mq/polylog/internal/adminapi"
+)
+
+var errUnhealthy = errors.New("the server is not healthy")
+
+// watchInterval is how often 'health --watch' asks.
+const watchInterval = time.Second
+
+func (a *App) healthCommand() *cobra.Command {
+	var c adminClient
+	var watch, untilHealthy bool
+	cmd := &cobra.Command{
+		Use: "health", Short: "Show whether the server is well and its consumers keep up", Args: arguments(0, 0),
+		Long: "Run all health checks. The exit code is 1 if one is critical; warnings do not count.\n" +
+			"'polylog check' runs one check, with thresholds of your own.",
+		Example: "  polylog health --watch\n  polylog health --exit-when-healthy     in a script, after a restart",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if watch || untilHealthy {
+				return a.watchHealth(cmd.Context(), &c, untilHealthy)
+			}
+			return a.reportHealth(cmd.Context(), &c, nil, errUnhealthy)
+		},
+	}
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep asking, and print a report whenever a status changes")
+	cmd.Flags().BoolVarP(&untilHealthy, "exit-when-healthy", "e", false, "watch until the server is healthy")
+	return a.formatFlag(a.adminFlags(cmd, &c))
+}
+
+// reportHealth prints the checks that a query asks for, and returns failure if they fail.
+func (a *App) reportHealth(ctx context.Context, c *adminClient, query url.Values, failure error) error {
+	var h adminapi.Health
+	if err := c.ask(ctx, "GET", "/v1/health?"+query.Encode(), nil, &h); err != nil {
+		return err
+	}
+	if err := a.showHealth(h, ""); err != nil || h.Healthy {
+		return err
+	}
+	return failure
+}
+
+func (a *App) showHealth(h adminapi.Health, heading string) error {
+	return a.show(h, func(w io.Writer, _ bool) error {
+		fmt.Fprint(w, heading)
+		t := newTable(w, "CHECK", "STATUS", "DETAIL")
+		for _, c := range h.Checks {
+			t.row(c.Name, c.Status, c.Message)
+		}
+		return t.flush()
+	})
+}
+
+// watchHealth outlasts restarts of the server: that it cannot be reached is a status too.
+func (a *App) watchHealth(ctx context.Context, c *adminClient, untilHealthy bool) error {
+	var shown []adminapi.Check
+	for {
+		var h adminapi.Health
+		if err := c.ask(ctx, "GET", "/v1/health", nil, &h); err != nil {
+			message, _, code := explain(err)
+			if code != exitUnreachable || ctx.Err() != nil {
+				return err
+			}
+			h.Checks = []adminapi.Check{{Name: "ready", Status: adminapi.StatusCritical, Message: message}}
+		}
+		if !slices.EqualFunc(shown, h.Checks, func(x, y adminapi.Check) bool { return x.Status == y.Status }) {
+			if err := a.showHealth(h, "\n"+time.Now().Format(time.DateTime)+"\n"); err != nil {
+				return err
+			}
+			shown = h.Checks
+		}
+		if untilHealthy && h.Healthy {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(watchInterval):
+		}
+	}
+}
+
+func (a *App) checkCommand() *cobra.Command {
+	return noun("check", "Run one health check; the exit code is 1 unless it is ok",
+		a.check("ready", "Succeed if clients are served", nil),
+		a.check("disk", "Succeed if the disk works and has more room than disk.warn-free", nil),
+		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),
+		a.check("cluster", "Succeed on a single node, or if the cluster can lose one", nil),
+		a.check("certificates", "Succeed if no TLS certificate expires soon", func(f *pflag.FlagSet) {
+			f.Uint16("days", adminapi.DefaultCertificateDays, "how many days they must stay valid")
+		}),
+		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
+			f.Duration("max-lag", adminapi.DefaultMaxLag, "how long a record may wait")
+		}),
+		a.check("dead-letters [QUEUE]", "Succeed if the dead-letter queues are empty", func(f *pflag.FlagSet) {
+			f.Uint32("max-messages", 0, "how many messages each may hold")
+		}),
+	)
+}
+
+// check makes the command of one check. Its thresholds are flags that are named like the
+// parameters of the request.
+func (a *App) check(use, short string, define func(thresholds *pflag.FlagSet)) *cobra.Command {
+	var c adminClient
+	thresholds := pflag.NewFlagSet(use, pflag.ContinueOnError)
+	if define != nil {
+		define(thresholds)
+	}
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			query := url.Values{"checks": {cmd.Name()}, "name": args}
+			thresholds.VisitAll(func(f *pflag.Flag) { query.Set(f.Name, f.Value.String()) })
+			return a.reportHealth(cmd.Context(), &c, query, fmt.Errorf("the check %s has failed", cmd.Name()))
+		},
+	}
+	if use != cmd.Name() {
+		cmd.Args = arguments(0, 1)
+	}
+	cmd.Flags().AddFlagSet(thresholds)
+	return a.formatFlag(a.adminFlags(cmd, &c))
+}

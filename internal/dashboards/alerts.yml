@@ -1,0 +1,89 @@
+# Alerting rules for Polylog. The first group needs /metrics, the second /metrics/per-object.
+# The thresholds of the second depend on your applications: adjust them.
+groups:
+  - name: polylog-server
+    rules:
+      - alert: PolylogDown
+        expr: up == 0 and on (job, instance) last_over_time(polylog_build_info[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          description: See whether the process runs, and read the end of its log.
+      - alert: PolylogNotReady
+        expr: polylog_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} serves no clients."
+          description: It is recovering or catching up with its cluster; its log says which.
+      - alert: PolylogDiskFull
+        expr: polylog_disk_state >= 2
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full or has failed."
+          description: Messages are refused. Shorten retention, delete topics or enlarge the disk.
+      - alert: PolylogDiskFilling
+        expr: polylog_disk_state == 1 or predict_linear(polylog_disk_free_bytes[1h], 6 * 3600) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full, or will be within six hours."
+          description: Shorten retention, delete topics or enlarge the disk.
+      - alert: PolylogMemoryLow
+        expr: polylog_memory_low == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses messages for lack of memory."
+          description: Give it more memory, or raise memory.refuse-above.
+      - alert: PolylogConnectionsNearLimit
+        expr: sum without (protocol) (polylog_connections) > 0.9 * polylog_connections_limit
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} connections and will soon refuse more."
+          description: Look for a client that leaks connections, or raise the limit on open files.
+      - alert: PolylogCertificateExpiring
+        expr: polylog_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.protocol }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: Replace its files; no restart is needed.
+      - alert: PolylogNodeUnreachable
+        expr: polylog_cluster_nodes{state="unreachable"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} of its peers."
+          description: Run 'polylog cluster status', and stop no other node meanwhile.
+      - alert: PolylogShardWithoutLeader
+        expr: polylog_cluster_shards_without_leader > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader for {{ $value }} shards."
+          description: Their topics and queues take no messages until a majority of the nodes is back.
+  - name: polylog-consumers
+    rules:
+      - alert: PolylogGroupBehind
+        expr: max by (job, vhost, group, topic) (polylog_group_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}."
+          description: The group's page in the console says whether it is stalled, too slow or has no members.
+      - alert: PolylogQueueBehind
+        expr: max by (job, vhost, queue) (polylog_queue_oldest_message_age_seconds unless polylog_queue_dead_letters) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message has waited in {{ $labels.queue }} for {{ $value | humanizeDuration }}."
+          description: The queue has no consumers, too few, or one that does not acknowledge.
+      - alert: PolylogDeadLetters
+        expr: max by (job, vhost, queue) (polylog_queue_dead_letters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} dead letters wait in {{ $labels.queue }}."
+          description: The console shows why they died, and sends them back.

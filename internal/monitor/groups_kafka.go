@@ -1,0 +1,69 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// kafkaGroups measures the group of a name, or all for "".
+func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
+	for _, shard := range b.Shards() {
+		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.SurveyGroups(shard, name, done) })
+		if err != nil {
+			return nil, err
+		}
+		for i := range some {
+			g := kafkaGroup(b, &some[i])
+			m.complete(b, &g)
+			all = append(all, g)
+		}
+	}
+	return all, nil
+}
+
+func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
+	g := Group{
+		GroupID: GroupID{Tenant: broker.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.CoordinatorOf(s.Group),
+		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Generation: s.Generation,
+	}
+	owners := map[string]string{}
+	for _, m := range s.Members {
+		x := Member{ID: m.Member, Client: cmp.Or(m.Instance, m.ClientID, m.Member), Host: strings.TrimPrefix(m.ClientHost, "/"), Parts: assigned(m.Assignment)}
+		for _, part := range x.Parts {
+			owners[part] = x.Client
+		}
+		g.Members = append(g.Members, x)
+	}
+	for _, o := range s.Offsets {
+		t := b.Topic(o.Name)
+		if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
+			continue
+		}
+		log := t.Partitions[o.Partition]
+		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.Floor()), At: int64(o.Offset), End: int64(log.HighWatermark())}
+		p.Lag, p.Member = max(p.End-max(p.At, p.Start), 0), owners[p.Name()]
+		g.Positions = append(g.Positions, p)
+	}
+	return g
+}
+
+// assigned returns the partitions of a consumer's assignment; none if it is of another
+// protocol, such as Kafka Connect's.
+func assigned(assignment []byte) (parts []string) {
+	a := kmsg.NewConsumerMemberAssignment()
+	if a.ReadFrom(assignment) != nil {
+		return nil
+	}
+	for _, t := range a.Topics {
+		for _, n := range t.Partitions {
+			parts = append(parts, partName(t.Topic, n))
+		}
+	}
+	return parts
+}

@@ -1,0 +1,46 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+)
+
+// redisGroups measures the groups of a stream.
+func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *broker.Partition) ([]Group, error) {
+	if log.Topic() == nil {
+		return nil, nil
+	}
+	all, err := Await(ctx, func(done func([]Group, error)) {
+		var found []Group
+		b.LookAtCursors(log, func(groups []*cursor.Group, ends broker.Ends) {
+			for _, g := range groups {
+				found = append(found, redisGroup(log, g, ends))
+			}
+		}, func(err error) { done(found, err) })
+	})
+	if errors.Is(err, cursor.ErrUnknown) { // the stream was just deleted
+		return nil, nil
+	}
+	for i := range all {
+		m.complete(b, &all[i])
+	}
+	return all, err
+}
+
+// redisGroup copies a group, on its shard's loop.
+func redisGroup(log *broker.Partition, from *cursor.Group, ends broker.Ends) Group {
+	t, next := log.Topic(), max(from.Position().Next, ends.Floor)
+	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}
+	g.Positions = []Position{{
+		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.Floor), At: int64(next), End: int64(ends.High),
+		Lag: max(int64(ends.High-next)-ends.Holes.From(next), 0), Pending: int64(from.Pending()),
+	}}
+	for _, c := range from.Consumers() {
+		g.Members = append(g.Members, Member{ID: c.Name(), Client: c.Name(), Pending: c.Pending(), Seen: time.UnixMilli(int64(c.Seen()))})
+	}
+	return g
+}
