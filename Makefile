@@ -65,6 +65,10 @@ bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only
 bench-aws: ## Amazon's services on Polylog and on other servers of them, side by side; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 
+.PHONY: bench-monitoring
+bench-monitoring: build ## what console and metrics cost with 10,000 topics and queues; takes two minutes
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
+
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover
 	$(GO) test -short -count=1 -coverpkg=$(COVERED) ./internal/store/... ./internal/replica ./internal/state/... ./internal/brokertest \

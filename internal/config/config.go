@@ -79,6 +79,9 @@ type Config struct {
 		Format    string
 		AuditFile string
 	}
+	Tracing struct {
+		Endpoint string
+	}
 	Definitions string
 	Insecure    bool
 }

@@ -286,6 +286,10 @@ var settings = []setting{
 		"log.audit-file", "file to which the audit log is appended, as JSON lines; empty: it is part of the server's log, at level info",
 		func(c *Config) any { return &c.Log.AuditFile }, nil,
 	},
+	{
+		"tracing.endpoint", "OpenTelemetry collector (OTLP over HTTP, like http://localhost:4318) for the spans of messages with a traceparent; empty switches tracing off",
+		func(c *Config) any { return &c.Tracing.Endpoint }, collectorURL,
+	},
 
 	{
 		"definitions", "file of definitions, in RabbitMQ's form, that is imported at each start (RabbitMQ: load_definitions)",

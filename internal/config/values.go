@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -275,6 +276,19 @@ func seedAddresses(v any) error {
 		if err := advertisedAddress(address); err != nil || address == "" {
 			return errors.Join(fmt.Errorf("%q is no list of host:port", s), err)
 		}
+	}
+	return nil
+}
+
+// collectorURL refuses credentials, since settings are printed and logged.
+func collectorURL(v any) error {
+	s, _ := v.(string)
+	if s == "" {
+		return nil
+	}
+	u, err := url.Parse(s)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+		return errors.New("write it like http://localhost:4318, without credentials or a query")
 	}
 	return nil
 }

@@ -54,10 +54,11 @@ func parseCursor(text string) (cursor, error) {
 // browsing is a look at a topic or a queue: at the records from a place on, or with back
 // set at those before it, the nearest first.
 type browsing struct {
-	parts []*broker.Queue
-	back  bool
-	from  cursor // of each partition
-	match filter
+	parts   []*broker.Queue
+	back    bool
+	from    cursor // of each partition
+	match   filter
+	decoder decoder
 	// looked is how many records were read, next where to go on, more whether there is
 	// anything left there.
 	looked int
@@ -107,7 +108,7 @@ func (b *browsing) read(ctx context.Context, q *broker.Queue, most int) (some []
 	from, ok := b.from[p.Number()]
 	take := func(rec *record.Record, _ int64) bool {
 		if b.looked++; b.match(rec) {
-			some = append(some, newMessage(q, rec, false))
+			some = append(some, b.decoder.apply(newMessage(q, rec, false), rec))
 		}
 		return len(some) < pageRows
 	}

@@ -131,6 +131,7 @@ type scans struct {
 // scan is a look at the newest records of a dead-letter queue.
 type scan struct {
 	version [3]int64
+	schemas <-chan struct{} // another one once parameters, and so perhaps schemas, have changed
 	causes  map[string]*cause
 	newest  []*dead // the newest pageRows of each cause
 	// looked is how many records it has looked at.
@@ -144,10 +145,11 @@ func (c *console) scan(ctx context.Context, q *broker.Queue) (*scan, error) {
 	c.scans.mu.Lock()
 	old := c.scans.found[q.ID()]
 	c.scans.mu.Unlock()
-	if old != nil && old.version == version {
+	_, schemas := c.node.Broker().WatchParameters()
+	if old != nil && old.version == version && old.schemas == schemas {
 		return old, nil
 	}
-	x := &scan{version: version, causes: map[string]*cause{}}
+	x := &scan{version: version, schemas: schemas, causes: map[string]*cause{}}
 	shown := map[string]int{}
 	_, err := newestFirst(ctx, q, q.Partition().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
 		x.looked++
@@ -161,6 +163,7 @@ func (c *console) scan(ctx context.Context, q *broker.Queue) (*scan, error) {
 		why.First = d.Died
 		why.times = append(why.times, d.Died)
 		if shown[d.Cause]++; shown[d.Cause] <= pageRows {
+			c.decoder(q).apply(&d.message, rec)
 			x.newest = append(x.newest, d)
 		}
 		return true

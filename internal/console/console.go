@@ -44,6 +44,7 @@ type console struct {
 	history  *history
 	jobs     jobs
 	scans    scans
+	schemas  schemas
 }
 
 //go:embed assets pages

@@ -111,18 +111,20 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	rec, appended, err := one(q.Context(), target, record.Offset(o))
 	if rec != nil {
 		p.One = newDead(target, rec, appended, true)
+		q.c.decoder(target).apply(&p.One.message, rec)
 	}
 	return err
 }
 
 // search looks for messages of the chosen cause that match the text.
 func (p *deadPage) search(q *request, target *broker.Queue) error {
-	match, err := parseFilter(p.Find)
+	match, err := q.c.decoder(target).parseFilter(p.Find)
 	if err != nil {
 		return wrong("%w", err)
 	}
 	_, err = newestFirst(q.Context(), target, target.Partition().LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
 		if d := newDead(target, rec, appended, false); d.Cause == p.Chosen.ID && match(rec) {
+			q.c.decoder(target).apply(&d.message, rec)
 			p.Rows = append(p.Rows, d)
 		}
 		return len(p.Rows) < pageRows

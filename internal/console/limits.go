@@ -39,6 +39,10 @@ const (
 	maxPayload = 1 << 20
 	// maxPreview is how many bytes of it a list shows.
 	maxPreview = 300
+	// maxIndent is the depth beyond which JSON is indented no further.
+	maxIndent = 20
+	// maxSchemas bounds the compiled schemas that are cached.
+	maxSchemas = 64
 	// maxJobs bounds the redrives that are remembered.
 	maxJobs = 20
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/schema"
 )
 
 // logRow is a topic, a queue or a stream as the list of those has it.
@@ -31,19 +32,20 @@ type placesPage struct{ table[*logRow] }
 // messagesPage shows the messages of one of them.
 type messagesPage struct {
 	logRow
-	Headline, Rest string
-	From, At, Part string
-	Find           string
-	Numbers        []int32
-	Rows           []*message
-	One            *message
-	Groups         []string
-	Written        *chart
-	Older          string // the cursor of the next page
-	Looked         int
-	Follow         bool
-	Shell          string
-	MayWrite       bool
+	Headline, Rest         string
+	From, At, Part         string
+	Find                   string
+	Numbers                []int32
+	Rows                   []*message
+	One                    *message
+	Groups                 []string
+	Written                *chart
+	Older                  string // the cursor of the next page
+	Looked                 int
+	Follow                 bool
+	Shell                  string
+	MayWrite, MaySetSchema bool
+	Schema                 schema.Definition
 }
 
 func messages(q *request) (*view, error) {
@@ -61,6 +63,10 @@ func messages(q *request) (*view, error) {
 	p := &messagesPage{
 		logRow: *q.logRow(parts), From: q.FormValue("from"), At: q.FormValue("at"), Part: q.FormValue("partition"), Find: strings.TrimSpace(q.FormValue("find")),
 		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
+		MaySetSchema: q.all,
+	}
+	if s := q.c.schemaOf(q.vhost, name); s != nil {
+		p.Schema = s.Definition
 	}
 	p.describe(q, parts)
 	if q.live {
@@ -186,11 +192,12 @@ func newestOf(parts []*broker.Queue) (newest int64) {
 
 // browsing reads where to look, and for what.
 func (q *request) browsing(parts []*broker.Queue) (*browsing, error) {
-	match, err := parseFilter(q.FormValue("find"))
+	d := q.c.decoder(parts[0])
+	match, err := d.parseFilter(q.FormValue("find"))
 	if err != nil {
 		return nil, wrong("%w", err)
 	}
-	b := &browsing{parts: parts, match: match, from: cursor{}}
+	b := &browsing{parts: parts, match: match, decoder: d, from: cursor{}}
 	if text := q.FormValue("partition"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n >= len(parts) {
@@ -250,7 +257,7 @@ func (p *messagesPage) choose(q *request, parts []*broker.Queue) error {
 	if err != nil || rec == nil {
 		return err
 	}
-	p.One = newMessage(parts[number], rec, true)
+	p.One = q.c.decoder(parts[number]).apply(newMessage(parts[number], rec, true), rec)
 	if p.Kind == "queue" {
 		p.Shell = "polylog queue peek " + quoted(p.Name)
 	} else {

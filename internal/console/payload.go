@@ -25,11 +25,13 @@ type message struct {
 	// Size is that of the value, in bytes. Null says that there is none.
 	Size int
 	Null bool
-	// As is how the value is shown: JSON, text or hex; Cut that it is longer than that.
+	// As is how the value is shown: JSON, text, hex or by a schema; Cut that it is longer than that.
 	As     string
 	Tokens []token
 	Raw    string
 	Cut    bool
+	// Misfit says why the schema could not decode the value.
+	Misfit string
 	// Headers are those that the sender gave, Properties what a protocol has added.
 	Headers, Properties []pair
 	Protocol            string
@@ -42,6 +44,9 @@ type pair struct{ Name, Value string }
 
 // ID names the record in addresses.
 func (m *message) ID() string { return fmt.Sprintf("%d/%d", m.Partition, m.Offset) }
+
+// Binary reports whether the value is other bytes than the text that is shown.
+func (m *message) Binary() bool { return m.As != "JSON" && m.As != "text" }
 
 // token is a piece of a payload: its kind is that of console.css.
 type token struct{ Kind, Text string }
@@ -105,14 +110,14 @@ func (m *message) decode(value []byte) {
 // exact.
 func pretty(text []byte) (out []token) {
 	add := func(kind, s string) {
-		if n := len(out); n > 0 && out[n-1].Kind == kind {
+		if n := len(out); n > 0 && out[n-1].Kind == kind && len(out[n-1].Text) < maxPreview { // joining copies
 			out[n-1].Text += s
 			return
 		}
 		out = append(out, token{kind, s})
 	}
 	deep := 0
-	line := func() { add("", "\n"+strings.Repeat("  ", deep)) }
+	line := func() { add("", "\n"+strings.Repeat("  ", min(deep, maxIndent))) }
 	for len(text) > 0 {
 		t, rest := nextToken(text)
 		rest = bytes.TrimLeft(rest, " \t\r\n")
@@ -220,7 +225,7 @@ func (m *message) again() map[string]string {
 	switch {
 	case m.Null:
 		f["as"] = "null"
-	case m.As == "hex":
+	case m.Binary():
 		f["as"], f["value"] = "hex", m.hex
 	}
 	for _, h := range m.Headers {

@@ -327,7 +327,7 @@ func (q *request) newJob() (*job, error) {
 		x.total = len(x.offsets)
 		return x, nil
 	}
-	match, err := parseFilter(q.FormValue("find"))
+	match, err := decoder{q.c, q.vhost, q.FormValue("name")}.parseFilter(q.FormValue("find"))
 	if err != nil {
 		return nil, wrong("%w", err)
 	}

@@ -63,6 +63,7 @@ var routes = []route{
 
 	{pattern: "GET /messages", need: user, handle: messages, live: true, stream: follow},
 	{pattern: "POST /produce", need: writeQueue, handle: produce},
+	{pattern: "POST /schema", need: administrator, handle: putSchema},
 	{pattern: "GET /download", need: readQueue, handle: download},
 
 	{pattern: "GET /groups", need: user, handle: groups, live: true},

@@ -78,7 +78,7 @@ func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 		from := max(next[p.Number()], end-maxScan/record.Offset(len(b.parts)))
 		err := forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
 			if b.match(rec) {
-				rows = append(rows, newMessage(x, rec, false))
+				rows = append(rows, b.decoder.apply(newMessage(x, rec, false), rec))
 			}
 			return true
 		})

@@ -40,6 +40,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/wal"
+	"github.com/polylog-mq/polylog/internal/tracing"
 )
 
 // Options says what to run.
@@ -101,6 +102,7 @@ type Server struct {
 	redis  *redis.Server
 	http   *http.Server
 
+	tracer     *tracing.Tracer
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
@@ -236,7 +238,7 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	s.host = replica.New(replica.Options{Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.fail})
 	b, err := broker.Open(broker.Options{
 		Node: node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
-		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards,
+		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards,
 	})
@@ -254,6 +256,9 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	s.halt = halt
 	s.running.Go(func() { s.host.Run(ctx) })
 	s.running.Go(func() { s.members.Run(ctx) })
+	if s.tracer != nil {
+		s.running.Go(func() { s.tracer.Run(ctx) })
+	}
 	if !s.opts.Embedded {
 		s.running.Go(func() { s.memory.watch(ctx) })
 		s.running.Go(func() { cacheOf(st, c.Memory.Cache, os.ReadFile).watch(ctx) })

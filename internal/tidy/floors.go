@@ -51,7 +51,7 @@ var floors = []floor{
 	{folders: []string{"internal/protocol"}, family: true},
 	{folders: []string{"internal/link"}}, // an AMQP client of this server and of others
 	{folders: []string{"internal/shovel", "internal/federation"}},
-	{folders: []string{"internal/config", "internal/adminapi", "internal/recordfmt", "internal/dashboards"}},
+	{folders: []string{"internal/config", "internal/adminapi", "internal/recordfmt", "internal/dashboards", "internal/schema", "internal/tracing"}},
 	{folders: []string{"internal/server"}},
 	{folders: []string{"internal/monitor"}}, // lag, dead letters and health, for the console and the metrics
 	{folders: []string{"internal/console"}}, // what people see of the server in a browser

@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/federation"
+	"github.com/polylog-mq/polylog/internal/schema"
 	"github.com/polylog-mq/polylog/internal/shovel"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -41,6 +42,9 @@ func (p *parameterInfo) judge() (vhosts []string, err error) {
 	switch p.Component {
 	case parameter.TenantLimits:
 		return nil, nil
+	case schema.Component:
+		_, err := schema.Parse(p.Value)
+		return nil, err
 	case shovel.Component:
 		c, err := shovel.Parse(p.Name, p.Value)
 		if err != nil {
@@ -194,6 +198,9 @@ func (a *api) putParameter(q *request) {
 	vhosts, err := p.judge()
 	if p.Component == parameter.TenantLimits && !q.admin {
 		err = errors.New("only administrators set limits")
+	}
+	if p.Component == schema.Component && !q.admin {
+		err = errors.New("only administrators set schemas")
 	}
 	for _, vhost := range vhosts {
 		if !q.mayEnter(vhost) {

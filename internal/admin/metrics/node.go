@@ -23,6 +23,7 @@ func writeNode(s *scrape) {
 	writeResources(s)
 	writeStore(s)
 	writeCluster(s)
+	writeTracing(s)
 	writeRabbit(s, queues, false)
 }
 
@@ -167,4 +168,14 @@ func writeCluster(s *scrape) {
 	s.one(gauge, "polylog_cluster_behind_entries", "Entries that the furthest member lacks of a shard that this node leads.", behind)
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "For how long the disk has not finished a write that other nodes wait for.", stalled)
+}
+
+func writeTracing(s *scrape) {
+	var exported, failed, dropped int64
+	if t := s.server.Tracer(); t != nil {
+		exported, failed, dropped = t.Counts()
+	}
+	s.by(counter, "polylog_tracing_spans_total", "Spans sent to the collector: exported or failed.", "result",
+		map[string]float64{"exported": float64(exported), "failed": float64(failed)})
+	s.one(counter, "polylog_tracing_dropped_total", "Batches and deliveries that got no spans because tracing could not keep up.", float64(dropped))
 }

@@ -1,0 +1,31 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+)
+
+// TestSchema gives a queue a schema, by which its messages and dead letters are shown and searched.
+func TestSchema(t *testing.T) {
+	w := start(t)
+	w.queue("failed", "")
+	q := w.queue("orders", "failed")
+	for _, value := range []string{"\x08\x07", "{oops", "\x08\x2a"} {
+		w.send(q, value)
+	}
+	w.kill(q, 1)
+	w.c.history.look()
+	w.see("dead-letters", "1 message died")
+	form := func(text string) url.Values {
+		return url.Values{"name": {"orders"}, "type": {"protobuf"}, "schema": {text}}
+	}
+	w.refused(http.MethodPost, "schema", form("message {"), 400, "schema.proto:1")
+	w.do("schema", form("message Order { optional int32 total = 1; }"), "read as Protobuf", "{&#34;total&#34;:42}", "082a")
+	w.see("messages?name=orders&find=$.total>40", `"more">1 message.`)
+	w.see("messages?name=orders&one=0/1", "does not fit the Protobuf schema")
+	w.see("dead-letters", "<code>{&#34;total&#34;:7}", ", Protobuf", " disabled>Edit")
+	w.see("dead-letters?find=$.total=7", "<code>{&#34;total&#34;:7}")
+	w.do("schema", form(""), "orders has no schema now")
+	w.see("messages?name=orders&find=$.total>40", "Nothing here has that")
+}

@@ -1,0 +1,20 @@
+package tracing
+
+import "time"
+
+const (
+	// maxQueued bounds the events that wait, and maxQueuedBytes the batches copied for them.
+	maxQueued      = 16 << 10
+	maxQueuedBytes = 32 << 20
+	// maxState bounds a tracestate, in bytes; a longer one is left out.
+	maxState = 512
+
+	// maxExport is how many spans go into a request, and exportDelay how long one waits for others.
+	maxExport   = 1024
+	exportDelay = 200 * time.Millisecond
+	// exportTime bounds a request, and lastExportTime the one made when the server stops.
+	exportTime     = 10 * time.Second
+	lastExportTime = 250 * time.Millisecond
+	// maxAnswer is how many bytes of the collector's answer are read.
+	maxAnswer = 4 << 10
+)

@@ -1,0 +1,142 @@
+package tracing
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Options says where spans go and whose they are.
+type Options struct {
+	// Endpoint is the collector's base URL; /v1/traces is added unless it ends so.
+	Endpoint string
+	Version  string
+	Node     record.NodeID
+	Logger   *slog.Logger
+}
+
+// Tracer is a broker.Observer. Its methods may be called from any goroutine.
+type Tracer struct {
+	events   chan *event
+	bytes    atomic.Int64 // of the batches in events
+	dropped  atomic.Int64
+	exporter *exporter
+}
+
+// event is something that happened to one record, or to those of a batch.
+type event struct {
+	operation   operation
+	partition   *broker.Partition
+	start, end  time.Time
+	redelivered bool
+	// Either message is set, or batch, of which the records from offset from on count.
+	message    message
+	batch      []byte
+	base, from record.Offset
+}
+
+// New returns a tracer. It sends nothing until Run is called.
+func New(o Options) *Tracer {
+	return &Tracer{events: make(chan *event, maxQueued), exporter: newExporter(o)}
+}
+
+// Stored implements broker.Observer.
+func (t *Tracer) Stored(p *broker.Partition, batch []byte, base record.Offset, proposed record.LogTime) {
+	if _, ok := mayBeTraced(batch); ok {
+		t.enqueue(&event{operation: store, partition: p, start: time.UnixMilli(int64(proposed)), batch: batch, base: base})
+	}
+}
+
+// Fetched implements broker.Observer.
+func (t *Tracer) Fetched(p *broker.Partition, batch []byte, from record.Offset) {
+	if h, ok := mayBeTraced(batch); ok {
+		t.enqueue(&event{operation: deliver, partition: p, batch: batch, base: h.BaseOffset, from: from})
+	}
+}
+
+// Delivered implements broker.Observer.
+func (t *Tracer) Delivered(p *broker.Partition, r record.Record, redelivered bool) {
+	if m, ok := traced(&r); ok {
+		t.enqueue(&event{operation: deliver, partition: p, message: m, redelivered: redelivered})
+	}
+}
+
+// mayBeTraced rules out batches without unpacking them.
+func mayBeTraced(batch []byte) (record.Header, bool) {
+	h, err := record.ParseHeader(batch)
+	return h, err == nil && (h.Codec() != record.None || bytes.Contains(batch, []byte(parentHeader)))
+}
+
+// enqueue ends an event now and copies its batch, or drops it.
+func (t *Tracer) enqueue(e *event) {
+	if e.end = time.Now(); e.start.IsZero() || e.start.After(e.end) { // log time can be ahead of this clock
+		e.start = e.end
+	}
+	size := int64(len(e.batch))
+	if t.bytes.Add(size) <= maxQueuedBytes {
+		e.batch = bytes.Clone(e.batch)
+		select {
+		case t.events <- e:
+			return
+		default:
+		}
+	}
+	t.bytes.Add(-size)
+	t.dropped.Add(1)
+}
+
+// Counts returns the spans that the collector has taken, those that it has not, and the
+// batches and deliveries for which the queue had no room.
+func (t *Tracer) Counts() (exported, failed, dropped int64) {
+	return t.exporter.exported.Load(), t.exporter.failed.Load(), t.dropped.Load()
+}
+
+// Run makes and sends spans until ctx is done, and then tries briefly to send the rest.
+func (t *Tracer) Run(ctx context.Context) {
+	var due <-chan time.Time
+	for ctx.Err() == nil {
+		select {
+		case e := <-t.events:
+			if t.handle(ctx, e); due == nil {
+				due = time.After(exportDelay)
+			}
+		case <-due:
+			due = nil
+			t.exporter.flush(ctx)
+		case <-ctx.Done():
+		}
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastExportTime)
+	defer cancel()
+	for len(t.events) > 0 && last.Err() == nil {
+		t.handle(last, <-t.events)
+	}
+	t.exporter.flush(last)
+}
+
+// handle makes the spans of an event.
+func (t *Tracer) handle(ctx context.Context, e *event) {
+	t.bytes.Add(-int64(len(e.batch)))
+	topic := e.partition.Topic()
+	if topic == nil {
+		return
+	}
+	if e.batch == nil {
+		t.exporter.add(ctx, newSpan(e, topic, e.message))
+		return
+	}
+	h, _ := record.ParseHeader(e.batch) // mayBeTraced has parsed it
+	// Produce does not look inside batches, so one may be malformed: it gets no further spans.
+	_ = record.Records(e.batch, func(r record.Record) error {
+		r.Offset += e.base - h.BaseOffset
+		if m, ok := traced(&r); ok && r.Offset >= e.from {
+			t.exporter.add(ctx, newSpan(e, topic, m))
+		}
+		return nil
+	})
+}
