@@ -44,7 +44,10 @@ func open(t *testing.T, address string) *browser {
 		t.Skip("there is no Chromium on PATH (Debian's package is called chromium)")
 	}
 	options := append([]chromedp.ExecAllocatorOption{}, chromedp.DefaultExecAllocatorOptions[:]...)
-	options = append(options, chromedp.ExecPath(path), chromedp.StartTimeout(patience), chromedp.WSURLReadTimeout(patience), chromedp.DisableGPU, chromedp.Flag("host-resolver-rules", "MAP broker.example 127.0.0.1"))
+	options = append(options, chromedp.ExecPath(path), chromedp.StartTimeout(patience), chromedp.WSURLReadTimeout(patience), chromedp.DisableGPU, chromedp.Flag("host-resolver-rules", "MAP broker.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
+	for _, quiet := range []string{"disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync"} {
+		options = append(options, chromedp.Flag(quiet, true))
+	}
 	if os.Geteuid() == 0 { // else Chromium does not start
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -87,7 +90,7 @@ func (b *browser) reach(page, text string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
-	for {
+	for pause := 200 * time.Millisecond; ; pause += pause / 8 {
 		if err := chromedp.Do(ctx, chromedp.Navigate(b.base+page)); err != nil {
 			b.t.Fatalf("%s never has %q: %v", page, text, err)
 		}
@@ -95,6 +98,7 @@ func (b *browser) reach(page, text string) {
 			b.see(text)
 			return
 		}
+		<-time.After(pause)
 	}
 }
 

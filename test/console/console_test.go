@@ -21,7 +21,7 @@ func TestConsole(t *testing.T) {
 	t.Run("a poison message is found, mended and sent back", func(t *testing.T) { b.t = t; mend(t, s, b) })
 	t.Run("what SQS gave up is shown", func(t *testing.T) { b.t = t; givenUp(t, s, b) })
 	t.Run("a group that is behind is moved", func(t *testing.T) { b.t = t; move(t, s, b) })
-	t.Run("a topic is made and followed", func(t *testing.T) { b.t = t; follow(t, s, b) })
+	t.Run("a topic is made, followed, written to and decoded", func(t *testing.T) { b.t = t; follow(t, s, b) })
 	t.Run("a login may do what it may", func(t *testing.T) { b.t = t; login(t, s, b) })
 	b.t = t
 	b.quiet()
@@ -174,6 +174,18 @@ func follow(t *testing.T, s *harness.Server, b *browser) {
 	}
 	b.see("<b>click</b>")
 	b.shoot("messages")
+
+	b.press("[data-ask=again]")
+	b.fill("#again [name=as]", "hex")
+	b.fill("#again [name=value]", "54 0a2f6d756773")
+	b.press("#again .primary")
+	b.see("1 message was written")
+	b.press("[data-ask=schema]")
+	b.fill("#schema [name=schema]", `{"type":"record","name":"Click","fields":[{"name":"user","type":"long"},{"name":"page","type":"string"}]}`)
+	b.shoot("schema")
+	b.press("#schema .primary")
+	b.see(`{"user":42,"page":"/mugs"}`)
+	b.shoot("avro")
 }
 
 // login comes from elsewhere, as a user who may read some queues.
@@ -196,6 +208,7 @@ func login(t *testing.T, s *harness.Server, b *browser) {
 	_, port, _ := strings.Cut(s.Address("http"), ":")
 	b.base = "http://broker.example:" + port + "/"
 	b.to("queues", "Password")
+	b.shoot("login")
 	b.fill("[name=user]", "ann")
 	b.fill("[name=password]", "wrong")
 	b.press(".login .primary")
