@@ -49,7 +49,7 @@ func busy(t *testing.T) *server.Server {
 		t.Fatal(err)
 	}
 	create := &cursor.Create{In: cursor.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
-	if _, err := monitor.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(orders.Partitions[0], create, done) }); err != nil {
+	if _, err := monitor.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(orders.Partitions[0], nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	for q := range b.Queues(broker.DefaultTenant) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
 	"github.com/polylog-mq/polylog/internal/protocol/redis"
@@ -23,6 +24,7 @@ type Node interface {
 	AMQP() *amqp.Server
 	Kafka() *kafka.Server
 	Redis() *redis.Server
+	Members() *membership.Manager
 	Listening() []server.Listener
 	State() server.State
 	Version() string

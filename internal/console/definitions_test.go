@@ -62,5 +62,5 @@ func TestUserPages(t *testing.T) {
 	w.host = ""
 	w.do("logout", nil)
 	w.do("delete-user", url.Values{"user": {"app"}}, "The user app is gone")
-	w.see("node", "This node is well", "127.0.0.1:", "leads the metadata")
+	w.see("node", "This node is well", "127.0.0.1:", "the only one")
 }

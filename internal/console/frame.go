@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -141,7 +142,7 @@ func headOf(name string) int {
 }
 
 func protocolName(p string) string {
-	if name, ok := map[string]string{"kafka": "Kafka", "amqp": "AMQP", "aws": "Amazon SQS", "http": "HTTP", "redis": "Redis"}[p]; ok {
+	if name, ok := map[string]string{"kafka": "Kafka", "amqp": "AMQP", "aws": "SQS, Kinesis", "http": "HTTP", "redis": "Redis"}[p]; ok {
 		return name
 	}
 	return strings.ToUpper(p)
@@ -302,6 +303,10 @@ func (q *request) alarms() (all []string) {
 	}
 	if h.Memory.Low {
 		all = append(all, fmt.Sprintf("The server has %s of memory, more than the %s that it may: messages are refused until it has less.", size(h.Memory.Used), size(h.Memory.Limit)))
+	}
+	cluster := q.c.node.Members().Status()
+	if health, why := cluster.Health(); health == membership.HealthDegraded {
+		all = append(all, "The cluster is degraded: "+why+".")
 	}
 	if q.c.node.State() == server.Stopping {
 		all = append(all, "The server is stopping.")

@@ -145,6 +145,9 @@ func groupView(q *request) (*view, error) {
 		p.Parts = p.Parts[:maxParts]
 	}
 	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
+	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // from before the start, or since the last look
+		p.Changes = slices.Insert(p.Changes, 0, last)
+	}
 	if q.FormValue("to") != "" && !q.live {
 		p.Seek, err = q.plan(g)
 	}

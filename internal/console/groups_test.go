@@ -119,14 +119,16 @@ func TestRedisGroup(t *testing.T) {
 	}
 	w.commit("billing", q.Topic(), 4)
 	b, create := w.s.Broker(), &cursors.Create{In: cursors.In{Partition: q.ID(), Group: "billing"}}
-	if _, err := monitor.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(q.Partition(), create, done) }); err != nil {
+	if _, err := monitor.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(q.Partition(), nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	next := func(want string) {
 		t.Helper()
 		var got string
-		_, err := b.CursorGroup(q.Partition(), []byte("billing")).Deliver(&broker.CursorDelivery{
-			Consumer: "worker", Most: 1, Again: func() {}, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return true },
+		_, err := monitor.Await(t.Context(), func(done func(cursors.Taken, error)) {
+			b.CursorGroup(q.Partition(), []byte("billing")).Deliver(&broker.CursorDelivery{
+				Consumer: "worker", Most: 1, Done: done, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return false },
+			})
 		})
 		if err != nil || got != want {
 			t.Fatalf("the group goes on with %q, want %q (%v)", got, want, err)
@@ -146,4 +148,31 @@ func TestRedisGroup(t *testing.T) {
 	w.do("delete-group", form(""), "The group billing was deleted")
 	w.refused(http.MethodGet, "group?name=billing&stream=orders", nil, 404, "billing on orders")
 	w.see("group?name=billing", `data-l="records">1<`)
+}
+
+// TestQueueHistory: each point of a graph keeps the value of its own time.
+func TestQueueHistory(t *testing.T) {
+	w := start(t)
+	q := w.queue("mails", "")
+	for range 3 {
+		w.send(q, "x")
+		if err := await1(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
+			t.Fatal(err)
+		}
+		w.c.history.look()
+	}
+	w.see("queues", `data-spark="1,2,3"`)
+}
+
+// TestSkipMovesOnePartition: the others keep their next record.
+func TestSkipMovesOnePartition(t *testing.T) {
+	now := time.Now()
+	g := &groupTrack{At: now, Group: monitor.Group{Kind: monitor.Kafka}, Parts: []*partTrack{
+		{Position: &monitor.Position{Topic: "t", Number: 0, At: 5, End: 9, Lag: 4}, Moved: now},
+		{Position: &monitor.Position{Topic: "t", Number: 1, At: 5, End: 9, Lag: 4, Behind: time.Hour}, Moved: now.Add(-time.Hour)},
+	}}
+	p, err := (&request{Request: &http.Request{Form: url.Values{"to": {"skip"}}}, all: true}).plan(g)
+	if err != nil || p.Skipped != 1 || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
+		t.Errorf("%+v, %v", p, err)
+	}
 }

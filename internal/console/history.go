@@ -239,7 +239,9 @@ func (h *history) noteAlarm(b *broker.Broker) {
 }
 
 func (h *history) noteLocked(e event) {
-	e.At = time.Now()
+	if e.At.IsZero() {
+		e.At = time.Now()
+	}
 	if len(h.events) == maxEvents {
 		h.events = h.events[:copy(h.events, h.events[1:])]
 	}

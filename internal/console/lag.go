@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -121,51 +120,22 @@ func (g *groupTrack) speeds(old *groupTrack) {
 	}
 }
 
-// noteMembers notes who has come and gone.
+// noteMembers notes a rebalance, and when the last member went.
 func (h *history) noteMembers(old, g *groupTrack) {
 	if old == nil {
 		return
 	}
-	ids := func(all []monitor.Member) map[string]bool {
-		set := map[string]bool{}
-		for _, m := range all {
-			set[m.ID] = true
-		}
-		return set
-	}
-	before, now := ids(old.Members), ids(g.Members)
-	var came, went []string
-	silent := time.Duration(0)
-	for _, m := range g.Members {
-		if !before[m.ID] {
-			came = append(came, m.Client)
-		}
-	}
-	for _, m := range old.Members {
-		if !now[m.ID] {
-			went = append(went, m.Client)
-			silent = max(silent, h.node.Broker().Lost(m.ID))
-		}
-	}
 	if len(g.Members) == 0 && len(old.Members) > 0 {
 		g.Left = g.At
 	}
-	text := ""
-	if came != nil {
-		text = list(came) + " joined " + g.Name
+	if g.Cause != old.Cause && g.Cause.At != 0 {
+		h.noteLocked(g.rebalance())
 	}
-	if went != nil {
-		text = strings.TrimPrefix(text+", "+list(went)+" left "+g.Name, ", ")
-	}
-	if silent > 0 {
-		text += ": nothing was heard for " + span(silent)
-	}
-	if text == "" && old.Generation != g.Generation && len(g.Members) > 0 {
-		text = "the members of " + g.Name + " shared their partitions anew: one of them asked for it"
-	}
-	if text != "" {
-		h.noteLocked(event{Text: text, vhost: g.Tenant, group: g.GroupID})
-	}
+}
+
+// rebalance describes the group's last one.
+func (g *groupTrack) rebalance() event {
+	return event{At: time.UnixMilli(int64(g.Cause.At)), Text: g.Name + " rebalanced: " + g.Cause.String(), vhost: g.Tenant, group: g.GroupID}
 }
 
 // verdict is how something is: a mark, its word, and why.

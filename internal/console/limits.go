@@ -30,6 +30,8 @@ const (
 	// search finds.
 	pageRows = 100
 	maxFound = 50
+	// maxNeeds is how many problems the overview lists.
+	maxNeeds = 12
 
 	// maxScan and maxScanBytes bound the records that one look at dead letters or at a
 	// topic reads.

@@ -38,6 +38,7 @@ type messagesPage struct {
 	Numbers                []int32
 	Rows                   []*message
 	One                    *message
+	Readers                []*groupTrack
 	Groups                 []string
 	Written                *chart
 	Older                  string // the cursor of the next page
@@ -164,10 +165,13 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 	p.Rest = strings.Join(facts, ", ") + "."
 	for _, g := range q.c.history.groupsOf(q) {
 		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.Topic().ID }) {
-			p.Groups = append(p.Groups, g.Name)
+			p.Readers = append(p.Readers, g)
 		}
 	}
-	slices.SortFunc(p.Groups, compareNames)
+	slices.SortFunc(p.Readers, func(a, b *groupTrack) int { return compareNames(a.String(), b.String()) })
+	for _, g := range p.Readers {
+		p.Groups = append(p.Groups, g.Name)
+	}
 	draw := func(t *trace, names ...string) {
 		if p.Written = t.chart("/s", names...); p.Written != nil {
 			p.Written.bars(96)

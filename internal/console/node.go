@@ -20,7 +20,6 @@ type nodePage struct {
 	Cluster, Name string
 	Node          uint64
 	Nodes         []nodeRow
-	Leader        uint64
 	Started       time.Time
 }
 
@@ -32,10 +31,10 @@ type listenerRow struct {
 }
 
 type nodeRow struct {
-	ID   uint64
-	Here bool
-	Rack string
-	Role string
+	ID                     uint64
+	Here                   bool
+	Rack, Address, Version string
+	Role, Mark             string
 }
 
 func nodeView(q *request) (*view, error) {
@@ -45,15 +44,13 @@ func nodeView(q *request) (*view, error) {
 	p.Free, p.FullBelow = size(h.Free), size(h.FullBelow)
 	p.Headline = "This node is well."
 	if len(q.alarms()) > 0 {
-		p.Headline = "This node is short of something."
+		p.Headline = "This node needs attention."
 	}
 	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.ClusterName(), uint64(q.b.NodeID())
-	quorum := q.b.Quorum()
-	p.Leader = uint64(quorum.Leader)
-	for _, n := range q.b.Nodes() {
-		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Role: "follows"}
-		if n.ID == quorum.Leader {
-			r.Role = "leads the metadata"
+	for _, n := range q.c.node.Members().Status().Nodes {
+		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
+		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); !n.Alive {
+			r.Role, r.Mark = "cannot be reached", "bad"
 		}
 		p.Nodes = append(p.Nodes, r)
 	}

@@ -66,6 +66,12 @@ func overview(q *request) (*view, error) {
 	}
 	p.Empty = queues == 0 && topics == 0 && len(groups) == 0
 	p.say(queues, len(groups))
+	if len(p.Needs) > maxNeeds {
+		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues and Groups list all.", maxNeeds)
+	}
+	if len(p.Needs) == 0 && len(q.alarms()) > 0 {
+		p.Headline, p.Rest = "The server needs attention.", "Queues and groups keep up."
+	}
 	h := q.c.history
 	h.mu.Lock()
 	p.Written = h.all.chart("/s", "written", "handled")

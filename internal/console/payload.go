@@ -84,10 +84,16 @@ func shown(b []byte, most int) string {
 			cut = cut[:len(cut)-1]
 		}
 	}
-	if !utf8.Valid(cut) || bytes.IndexByte(cut, 0) >= 0 {
+	if !isText(cut) {
 		return hex.EncodeToString(b[:min(len(b), most/2)])
 	}
 	return string(cut)
+}
+
+// isText reports whether b is UTF-8 without control characters, but for white space and
+// the escape of coloured logs.
+func isText(b []byte) bool {
+	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && strings.IndexByte("\t\n\r\x1b", c) < 0 })
 }
 
 // decode shows the value as what it is.
@@ -99,7 +105,7 @@ func (m *message) decode(value []byte) {
 	switch {
 	case len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text):
 		m.As, m.Raw, m.Tokens = "JSON", string(value), pretty(text)
-	case utf8.Valid(value) && bytes.IndexByte(value, 0) < 0:
+	case isText(value):
 		m.As, m.Raw, m.Tokens = "text", string(value), []token{{"", string(value)}}
 	default:
 		m.As, m.Tokens, m.hex = "hex", []token{{"", hex.Dump(value)}}, hex.EncodeToString(value)
@@ -181,7 +187,7 @@ func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
 	encoded, ofAMQP := rec.Headers.Get(broker.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
-	m.Protocol = "Kafka"
+	m.Protocol = "Kafka, Kinesis or the console" // none of them adds a header
 	if ofAMQP {
 		m.Protocol = "AMQP"
 	}
@@ -190,6 +196,8 @@ func (m *message) describe(rec *record.Record) {
 		case strings.HasPrefix(key, "sqs."):
 			m.Protocol = "SQS"
 			m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "sqs."), shown(value, maxPayload)})
+		case strings.HasPrefix(key, "redis."):
+			m.Protocol = "Redis"
 		case slices.Contains(ownHeaders, key):
 			if key == broker.HeaderExchange || key == broker.HeaderRoutingKey {
 				m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "amqp."), shown(value, maxPayload)})

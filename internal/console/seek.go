@@ -36,6 +36,13 @@ type move struct {
 // plan reads where a group is to go on, and computes the offsets.
 func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
+	if p.To == "skip" && p.Part == "" {
+		stuck := g.stalled()
+		if stuck == nil {
+			return nil, wrong("the group is not stuck at a record any more")
+		}
+		p.Topic, p.Part = stuck.Topic, strconv.Itoa(int(stuck.Number))
+	}
 	for _, part := range g.Parts {
 		if p.Topic != "" && part.Topic != p.Topic || p.Part != "" && p.Part != strconv.Itoa(int(part.Number)) {
 			continue
@@ -215,7 +222,7 @@ func (q *request) moveCursor(name string, m *move) error {
 }
 
 func (q *request) changeCursor(log *broker.Partition, c cursors.Command) error {
-	_, err := await(q, func(done func(any, error)) { q.b.ProposeCursor(log, c, done) })
+	_, err := await(q, func(done func(any, error)) { q.b.ProposeCursor(log, nil, c, done) })
 	return err
 }
 

@@ -20,8 +20,11 @@ type trace struct {
 	slow   bool
 	step   int8 // of the ladder
 	looks  int32
-	points [][]float32
+	points []point
 }
+
+// point holds the numbers of one moment; a queue has the most.
+type point [queueNumbers]float32
 
 func (t *trace) steps() []int32 {
 	if t.slow {
@@ -43,7 +46,7 @@ func (t *trace) every() time.Duration {
 func (t *trace) add(values ...float32) {
 	steps := t.steps()
 	if n := len(t.points); n > 0 && t.looks < steps[t.step] {
-		last := t.points[n-1]
+		last := &t.points[n-1]
 		t.looks++
 		for i, v := range values {
 			last[i] += (v - last[i]) / float32(t.looks)
@@ -58,7 +61,9 @@ func (t *trace) add(values ...float32) {
 			t.widen(int(steps[t.step+1] / steps[t.step]))
 		}
 	}
-	t.points, t.looks = append(t.points, values), 1
+	var p point
+	copy(p[:], values)
+	t.points, t.looks = append(t.points, p), 1
 }
 
 // widen makes one point of every n.
@@ -76,7 +81,6 @@ func (t *trace) widen(n int) {
 		t.points[kept] = mean
 		kept++
 	}
-	clear(t.points[kept:])
 	t.points = t.points[:kept]
 	t.step++
 }

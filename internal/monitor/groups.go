@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
 // Kind says whose rules a group follows.
@@ -43,7 +44,10 @@ type Group struct {
 	// Leader is the node that coordinates it, 0 while there is none.
 	Leader      record.NodeID
 	Rebalancing bool
-	// Generation changes with every rebalance.
+	// Type is Kafka's name of its protocol, Cause that of its last rebalance, and
+	// Generation rises with each. They are zero for a Redis group.
+	Type       string
+	Cause      group.Cause
 	Generation int32
 	Members    []Member   // sorted by client
 	Positions  []Position // sorted by topic and number

@@ -30,7 +30,7 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) 
 func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	g := Group{
 		GroupID: GroupID{Tenant: broker.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.CoordinatorOf(s.Group),
-		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Generation: s.Generation,
+		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
 	}
 	owners := map[string]string{}
 	for _, m := range s.Members {

@@ -80,6 +80,8 @@ func TestCommandsAndMetrics(t *testing.T) {
 	run(t, s, "", "check disc", 2, "")
 	run(t, s, "", "env --timeout 3m", 0, "redis://"+s.Address("redis"))
 	await(t, s, "/metrics/per-object", `polylog_group_lag_seconds\{group="billing".*\} [0.]*[1-9]`)
+	await(t, s, "/metrics/per-object", `last_rebalance_timestamp_seconds\{group="billing",reason="[^n]\w+"\} [1-9]`)
+	await(t, s, "/group?name=billing", `billing rebalanced: member`)
 	await(t, s, "/metrics", `duration_seconds_count\{request="produce"\} [1-9]`)
 	await(t, s, "/metrics/redpanda", `"orders",redpanda_request="produce"\} [1-9].*\n.*"consume"\} [1-9]`)
 }

@@ -55,6 +55,11 @@ func writeEachGroup(s *scrape) {
 	newTable(s, groups, func(g *monitor.Group) labels {
 		return label("group", g.Name, "kind", string(g.Kind), "topic", g.Stream, "vhost", g.Tenant)
 	}).ints(gauge, "polylog_group_members", "Members of a group; only a Redis group has a topic.", members)
+	ofKafka := slices.DeleteFunc(slices.Clone(groups), func(g *monitor.Group) bool { return g.Kind == monitor.Redis })
+	newTable(s, ofKafka, func(g *monitor.Group) labels { return label("group", g.Name, "type", g.Type) }).
+		ints(gauge, "polylog_group_epoch", "Rises with each rebalance; the type is classic, consumer or share.", func(g *monitor.Group) int64 { return int64(g.Generation) })
+	newTable(s, ofKafka, func(g *monitor.Group) labels { return label("group", g.Name, "reason", g.Cause.Reason.String()) }).
+		floats(gauge, "polylog_group_last_rebalance_timestamp_seconds", "When the last rebalance began, and why.", func(g *monitor.Group) float64 { return float64(g.Cause.At) / 1000 })
 	t := newTable(s, positionsOf(groups), func(p position) labels {
 		return label("group", p.group.Name, "kind", string(p.group.Kind), "partition", number(p.Number), "topic", p.Topic, "vhost", p.group.Tenant)
 	})
