@@ -96,7 +96,7 @@ func (s *Server) awaitShards(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if !s.Broker().Members().Founded() {
-		return nil
+		return ctx.Err() // select may have preferred the shards to an interrupt
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardTime)
 	defer cancel()
