@@ -101,6 +101,15 @@ const (
 	ForgetReturn
 	// KeepCancelled delivers scheduled records that were cancelled (broker).
 	KeepCancelled
+	// LoseAck answers some acknowledgements of share groups that it forgets (state/lease).
+	LoseAck
+	// ForeignAck takes acknowledgements of records that another member has acquired
+	// (state/lease).
+	ForeignAck
+	// ShortLock ends the locks of share groups long before their time (state/lease).
+	ShortLock
+	// SettleAbandoned settles a record of every lock that ends unacknowledged (state/lease).
+	SettleAbandoned
 	// ForgetLast does not tell Raft, when it leads again, of the last entry that was
 	// written without it (replica).
 	ForgetLast
@@ -142,6 +151,7 @@ var names = [...]string{
 	"lose-settle", "forget-redelivered", "lose-returned", "give-twice", "lose-letter", "repeat-letter",
 	"drop-unsettled",
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",
+	"lose-ack", "foreign-ack", "short-lock", "settle-abandoned",
 	"forget-last", "two-voters", "early-vote", "forget-lane", "accept-gap",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",

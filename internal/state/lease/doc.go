@@ -14,4 +14,7 @@
 // commands that make it last. It is gone with the leadership; the next leader
 // finds what it needs in the Set, and marks as redelivered whatever may have
 // been delivered before.
+//
+// [Shares] is replicated too. It gives each of Kafka's share groups a Set of its own in
+// every partition that the group reads, with logged locks in place of a Dispatcher.
 package lease

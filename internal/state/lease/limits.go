@@ -61,3 +61,21 @@ const (
 	// it is empty.
 	shrinkLeases = 1 << 8
 )
+
+// Limits of share groups.
+const (
+	// MaxGroupLen and MaxMemberLen bound the ids of groups and members, in bytes.
+	MaxGroupLen  = 1<<15 - 1
+	MaxMemberLen = maxOwner
+	// MaxAcquired bounds the records that one Exchange takes, MaxAcks its acknowledgements.
+	MaxAcquired = 1 << 15
+	MaxAcks     = 2 * MaxAcquired
+	// maxShares bounds the shares of a shard.
+	maxShares = 1 << 16
+	// maxSetAside is how many records of a share may wait for their next attempt or for
+	// the dead-letter topic before no new ones are handed out.
+	maxSetAside = 100_000
+	// maxRedriveDistance is for how many offsets behind its start a share remembers what it
+	// has given up. A redrive costs a page for every chunk that the start goes back.
+	maxRedriveDistance = 1 << 29
+)

@@ -169,14 +169,11 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	if lo == set.floor {
 		return s.raise(set, hi+1)
 	}
-	for o := lo; o <= hi; {
-		k := chunkOf(o)
-		end := min(record.Offset(k+1)<<chunkBits-1, hi)
-		n, held := s.chunk(set, k).settle(low(o), low(end))
+	Range{lo, hi}.byChunk(func(k uint64, lo, hi uint16) {
+		n, held := s.chunk(set, k).settle(lo, hi)
 		fresh += n
 		set.held -= held
-		o = end + 1
-	}
+	})
 	set.settled += fresh
 	return fresh
 }

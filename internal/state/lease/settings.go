@@ -193,6 +193,15 @@ func (s *Settings) Refuses() bool {
 	return s.Overflow != DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0)
 }
 
+// ReturnLimit returns how often a record may be given back, counted, before it dies, by
+// DeliveryLimit and Retry together; -1 for any number.
+func (s *Settings) ReturnLimit() int32 {
+	if most := s.Retry.Attempts; most > 0 && (s.DeliveryLimit < 0 || most-1 < s.DeliveryLimit) {
+		return most - 1
+	}
+	return s.DeliveryLimit
+}
+
 func (s *Settings) flags() (f byte) {
 	for i, on := range [...]bool{s.DeadLetter, s.KeepKeys, s.SingleActive, s.Grouped, s.Fair} {
 		if on {

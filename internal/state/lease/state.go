@@ -248,11 +248,7 @@ func (s *State) giveBack(set *Set, x Return, fx *Effects) {
 		c.untouch(low(o), low(o))
 	}
 	n := int32(c.count(low(o)))
-	limit := set.settings.DeliveryLimit
-	if most := set.settings.Retry.Attempts; most > 0 && (limit < 0 || most-1 < limit) {
-		limit = most - 1
-	}
-	if limit >= 0 && n > limit {
+	if limit := set.settings.ReturnLimit(); limit >= 0 && n > limit {
 		if s.kill(set, o, DeliveryLimit) {
 			fx.Dying = note(fx.Dying, set)
 		}

@@ -1,0 +1,41 @@
+package lease
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// archive remembers a record that was given up.
+func (s *Shares) archive(x *Share, o record.Offset) {
+	if o >= x.archive.floor {
+		s.sets.holdRange(x.archive, Range{o, o})
+	}
+}
+
+// bury settles the dying records up to a number, whose dead letters have arrived.
+func (s *Shares) bury(x *Share, through uint64) {
+	for x.set.Dying() > 0 && x.set.dying.list[0].Number <= through {
+		d := x.set.dying.list[0]
+		s.sets.Bury(x.set, d.Number, 0)
+		s.archive(x, d.Offset)
+	}
+}
+
+// redrive makes the archived records available again, with no delivery counted, and
+// returns how many they are.
+func (s *Shares) redrive(x *Share) int64 {
+	n := x.archive.held
+	for _, k := range slices.Sorted(maps.Keys(x.archive.chunks)) {
+		base := record.Offset(k) << chunkBits
+		s.sets.chunk(x.archive, k).held.each(func(in span) {
+			r := Range{base + record.Offset(in.lo), base + record.Offset(in.hi)}
+			s.sets.unsettle(x.set, r)
+			x.ready = min(x.ready, r.First)
+		})
+		delete(x.archive.chunks, k)
+	}
+	x.archive.held = 0
+	return n
+}

@@ -1,0 +1,114 @@
+package lease
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// The kinds of pages that Shares has beside those of its lease sets (docs/format/share.md).
+const (
+	pageLastShare = 'N' // the latest ShareID
+	pageShare     = 'S' // a share's key and locks
+	pageRetries   = 'R' // the backoffs of loansPerPage offsets
+
+	shareKeySize = 1 + 8 + 8
+)
+
+func (s *Shares) touch(x *Share) {
+	s.pages.Touch(pageKey{kind: pageShare, id: record.PartitionID(x.id)})
+}
+
+func (s *Shares) touchRetry(x *Share, o record.Offset) {
+	s.pages.Touch(pageKey{pageRetries, record.PartitionID(x.id), loanPageOf(o)})
+}
+
+// Freeze makes the present state the cut of a checkpoint.
+func (s *Shares) Freeze() {
+	s.pages.Freeze()
+	s.sets.Freeze()
+}
+
+// EncodePages is as for State.
+func (s *Shares) EncodePages(emit func(key, value []byte), more func() bool) bool {
+	for s.pages.Next(func(k pageKey, value []byte) { emit(k.appendKey(nil), value) }) {
+		if !more() {
+			return false
+		}
+	}
+	return s.sets.EncodePages(emit, more)
+}
+
+func (s *Shares) encodePage(dst []byte, k pageKey) (_ []byte, exists bool) {
+	dst = append(dst, pageVersion)
+	x := s.byID[ShareID(k.id)]
+	switch {
+	case k.kind == pageLastShare:
+		return codec.AppendUvarint(dst, s.lastID), true
+	case x == nil:
+		return dst, false
+	case k.kind == pageRetries:
+		for i := range uint64(loansPerPage) {
+			if at, ok := x.retryAt[record.Offset(k.chunk*loansPerPage+i)]; ok {
+				dst, exists = codec.AppendVarint(codec.AppendUvarint(dst, i), at), true
+			}
+		}
+		return dst, exists
+	}
+	dst = x.letters.appendTo(x.key.appendTo(dst))
+	var list ascending
+	for _, l := range x.locks {
+		dst = codec.AppendVarint(codec.AppendBytes(list.append(dst, l.Range), l.member), l.until)
+	}
+	return dst, true
+}
+
+// RestorePage is as for State.
+func (s *Shares) RestorePage(key, value []byte) error {
+	if len(key) != shareKeySize || key[0] != pageLastShare && key[0] != pageShare && key[0] != pageRetries {
+		return s.sets.RestorePage(key, value)
+	}
+	id, number := ShareID(binary.BigEndian.Uint64(key[1:])), binary.BigEndian.Uint64(key[9:])
+	r := &reader{codec.NewReader(value)}
+	if v := r.Byte(); v != pageVersion {
+		r.Fail("version %d of a page", v)
+	}
+	if key[0] != pageLastShare && s.byID[id] == nil {
+		s.byID[id] = &Share{id: id}
+	}
+	switch x := s.byID[id]; key[0] {
+	case pageLastShare:
+		s.lastID = r.shareID()
+	case pageShare:
+		x.key, x.letters = r.shareKey(), r.deadLetterTopic()
+		for list := (ascending{}); r.Len() > 0; {
+			s.lock(x, lock{list.read(r), r.String(MaxMemberLen), record.LogTime(r.Varint(0, math.MaxInt64))})
+		}
+	case pageRetries:
+		for r.Len() > 0 {
+			s.retry(x, record.Offset(number*loansPerPage+r.Uvarint(loansPerPage-1)), record.LogTime(r.Varint(0, math.MaxInt64)))
+		}
+	}
+	if err := r.Close(); err != nil {
+		return fmt.Errorf("page %q of the share groups: %w", key, err)
+	}
+	return nil
+}
+
+// Restored ends the loading: it checks that the pages fit together.
+func (s *Shares) Restored() error {
+	if err := s.sets.Restored(); err != nil {
+		return err
+	}
+	for _, x := range s.All() {
+		x.set, x.archive = s.sets.Lookup(record.PartitionID(x.id)), s.sets.Lookup(record.PartitionID(x.id+1))
+		if x.set == nil || x.archive == nil || x.key == (ShareKey{}) || x.id > s.lastID {
+			return fmt.Errorf("restoring the share groups: %w: pages of share %d are missing", codec.ErrMalformed, x.id)
+		}
+		s.index(x)
+	}
+	return nil
+}

@@ -1,0 +1,298 @@
+package lease
+
+import (
+	"cmp"
+	"container/heap"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Shares is what the log of a data shard says of share groups (KIP-932, ADR 28). It is
+// not safe for concurrent use.
+type Shares struct {
+	// sets holds two lease sets for each share: under its id the records that were
+	// handed out, under the next number those that were given up.
+	sets   *State
+	fx     Effects
+	bounds Bounds
+
+	lastID      ShareID
+	byID        map[ShareID]*Share
+	byGroup     map[string]map[record.PartitionID]*Share
+	byPartition map[record.PartitionID][]*Share // ascending by id
+
+	// locking are the shares that may have locks, by when the first one may end.
+	locking due.Queue[*Share]
+	// retries is when records that wait for their next attempt may be acquired again.
+	retries loanEnds
+
+	pages *page.Set[pageKey]
+}
+
+// Bounds returns the first offset that a partition keeps and its high watermark, or
+// false if the shard has no such partition.
+type Bounds func(record.PartitionID) (start, end record.Offset, ok bool)
+
+// ShareID numbers the shares of a shard. It is even and never reused, so a late command
+// cannot reach a share that was reset.
+type ShareID uint64
+
+// ShareKey names a share as clients do.
+type ShareKey struct {
+	Group     string
+	Partition record.PartitionID
+}
+
+// Share is the progress of one share group in one partition, which Kafka calls a
+// share-partition. A record of its lease set is held while it is locked, waits for its
+// next attempt or is dying. Records beyond the set have never been handed out.
+type Share struct {
+	due.Place
+	id  ShareID
+	key ShareKey
+	set *Set
+	// archive holds the records that were rejected or reached the delivery limit, for a
+	// redrive.
+	archive *Set
+	letters DeadLetterTopic
+
+	locks  []lock // ascending, disjoint
+	locked int64  // records in locks
+	// check is at or before the end of every lock.
+	check   record.LogTime
+	retryAt map[record.Offset]record.LogTime
+	// ready is an offset below which nothing is available, to begin the search at.
+	ready record.Offset
+}
+
+// NewShares returns the state of a shard without shares.
+func NewShares(bounds Bounds) *Shares {
+	s := &Shares{
+		sets: New(nil), bounds: bounds, byID: map[ShareID]*Share{},
+		byGroup: map[string]map[record.PartitionID]*Share{}, byPartition: map[record.PartitionID][]*Share{},
+	}
+	s.pages = page.New(s.encodePage)
+	return s
+}
+
+// Lookup returns a share, nil if there is none.
+func (s *Shares) Lookup(k ShareKey) *Share { return s.byGroup[k.Group][k.Partition] }
+
+// All returns the shares in the order of their ids.
+func (s *Shares) All() []*Share { return slices.SortedFunc(maps.Values(s.byID), compareShares) }
+
+// OfGroup returns the shares of a group in the order of their ids.
+func (s *Shares) OfGroup(group string) []*Share {
+	return slices.SortedFunc(maps.Values(s.byGroup[group]), compareShares)
+}
+
+func compareShares(a, b *Share) int { return cmp.Compare(a.id, b.id) }
+
+// ID returns the number by which commands name the share.
+func (x *Share) ID() ShareID { return x.id }
+
+// Key returns its group and partition.
+func (x *Share) Key() ShareKey { return x.key }
+
+// Set returns its lease set, for reading.
+func (x *Share) Set() *Set { return x.set }
+
+// Settings returns what the latest Exchange with settings has said.
+func (x *Share) Settings() ShareSettings { return ShareSettings{*x.set.settings, x.letters} }
+
+// Locked returns how many records members have acquired and not acknowledged.
+func (x *Share) Locked() int64 { return x.locked }
+
+// Before implements due.Item.
+func (x *Share) Before(y *Share) bool {
+	return cmp.Or(cmp.Compare(x.check, y.check), compareShares(x, y)) < 0
+}
+
+// Progress is how far a share has come. Counts are of offsets.
+type Progress struct {
+	// Start is the first offset that is not done with, Lag how many are not.
+	Start record.Offset
+	Lag   int64
+	// Of the lag, Locked are with members, Retrying wait for their next attempt and Dying
+	// for the dead-letter topic.
+	Locked, Retrying, Dying int64
+	// Archived were given up and can be redriven.
+	Archived int64
+}
+
+// Progress returns how far a share has come.
+func (s *Shares) Progress(x *Share) Progress {
+	start, end, _ := s.bounds(x.key.Partition)
+	start = max(start, x.set.floor)
+	return Progress{
+		Start: start, Lag: max(0, min(int64(end-start), int64(end-x.set.next)+x.set.Unsettled())),
+		Locked: x.locked, Retrying: int64(len(x.retryAt)), Dying: x.set.Dying(), Archived: x.archive.held,
+	}
+}
+
+// ShareResult is what a command has done.
+type ShareResult struct {
+	// Err refuses the whole command: ErrUnknownShare, ErrTooManyShares.
+	Err error
+	// AckErr is ErrNotAcquired if the acknowledgements were refused, all of them.
+	AckErr   error
+	Acquired []Acquired
+	// Redriven is how many records a redrive has made available.
+	Redriven int64
+}
+
+// Apply carries out a command, and calls changed with every share that it has made,
+// changed or dropped.
+func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share)) (r ShareResult) {
+	switch c := c.(type) {
+	case *OpenShare:
+		r.Err = s.open(c, changed)
+	case *Exchange:
+		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { r.Acquired, r.AckErr = s.exchange(now, x, c) })
+	case *ReleaseLocks:
+		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) {
+			s.releaseLocks(now, x, func(l *lock) bool { return c.Member == "" || l.member == c.Member })
+		})
+	case *BuryLetters:
+		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { s.bury(x, c.Through) })
+	case *DropShares:
+		s.dropGroup(c, changed)
+	case *RedriveShares:
+		for _, x := range s.OfGroup(c.Group) {
+			_ = s.update(x, changed, func(x *Share) { r.Redriven += s.redrive(x) }) // x is not nil
+		}
+	}
+	return r
+}
+
+// update makes a change to a share, nil if it is gone. Records that retention has
+// deleted are settled here, so that neither an append nor a trim has to visit shares.
+func (s *Shares) update(x *Share, changed func(*Share), change func(*Share)) error {
+	if x == nil {
+		return ErrUnknownShare
+	}
+	s.touch(x)
+	start, _, _ := s.bounds(x.key.Partition)
+	s.sets.skipTo(x.set, start)
+	s.sets.skipTo(x.archive, max(start, x.set.floor-maxRedriveDistance))
+	change(x)
+	x.ready = x.firstAvailable(x.ready)
+	changed(x)
+	return nil
+}
+
+func (s *Shares) open(c *OpenShare, changed func(*Share)) error {
+	start, end, ok := s.bounds(c.Partition)
+	switch old := s.Lookup(c.ShareKey); {
+	case !ok:
+		return ErrUnknownShare
+	case old != nil && !c.Reset:
+		return nil
+	case old != nil:
+		s.drop(old, changed)
+	case len(s.byID) >= maxShares:
+		return ErrTooManyShares
+	}
+	s.pages.Touch(pageKey{kind: pageLastShare})
+	s.lastID += 2
+	x := &Share{id: s.lastID, key: c.ShareKey}
+	s.touch(x)
+	from, settings := min(max(c.From, start), end), DefaultSettings()
+	x.set = s.sets.Define(record.PartitionID(x.id), from, &settings)
+	x.archive = s.sets.Define(record.PartitionID(x.id+1), from, &settings)
+	s.index(x)
+	changed(x)
+	return nil
+}
+
+func (s *Shares) index(x *Share) {
+	s.byID[x.id] = x
+	if s.byGroup[x.key.Group] == nil {
+		s.byGroup[x.key.Group] = map[record.PartitionID]*Share{}
+	}
+	s.byGroup[x.key.Group][x.key.Partition] = x
+	s.byPartition[x.key.Partition] = append(s.byPartition[x.key.Partition], x)
+}
+
+func (s *Shares) dropGroup(c *DropShares, changed func(*Share)) {
+	if len(c.Partitions) == 0 {
+		for _, x := range s.OfGroup(c.Group) {
+			s.drop(x, changed)
+		}
+	}
+	for _, p := range c.Partitions {
+		if x := s.Lookup(ShareKey{c.Group, p}); x != nil {
+			s.drop(x, changed)
+		}
+	}
+}
+
+// DropPartition forgets the shares of a partition that is gone; changed is as for Apply.
+func (s *Shares) DropPartition(p record.PartitionID, changed func(*Share)) {
+	for _, x := range slices.Backward(s.byPartition[p]) {
+		s.drop(x, changed)
+	}
+}
+
+func (s *Shares) drop(x *Share, changed func(*Share)) {
+	s.touch(x)
+	for _, o := range slices.Sorted(maps.Keys(x.retryAt)) {
+		s.touchRetry(x, o)
+	}
+	s.sets.Drop(x.set.id)
+	s.sets.Drop(x.archive.id)
+	s.locking.Remove(x)
+	delete(s.byID, x.id)
+	if delete(s.byGroup[x.key.Group], x.key.Partition); len(s.byGroup[x.key.Group]) == 0 {
+		delete(s.byGroup, x.key.Group)
+	}
+	list := s.byPartition[x.key.Partition]
+	i, _ := slices.BinarySearchFunc(list, x, compareShares)
+	if s.byPartition[x.key.Partition] = slices.Delete(list, i, i+1); len(list) == 1 {
+		delete(s.byPartition, x.key.Partition)
+	}
+	changed(x)
+}
+
+// NextDeadline returns the log time at which Tick may have work to do.
+func (s *Shares) NextDeadline() (record.LogTime, bool) {
+	at := Never
+	if s.locking.Len() > 0 {
+		at = s.locking.First().check
+	}
+	if len(s.retries) > 0 {
+		at = min(at, s.retries[0].at)
+	}
+	return at, at != Never
+}
+
+// Tick ends the locks and the backoffs whose time has passed; changed is as for Apply.
+// NextDeadline stays in the past while there are more than one call ends.
+func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
+	for s.locking.Len() > 0 && s.locking.First().check <= now {
+		// An early check must change nothing: a replica that was restored does not make it.
+		x := s.locking.First()
+		if s.watchLocks(x); x.check <= now {
+			_ = s.update(x, changed, func(x *Share) { // x is not nil
+				s.releaseLocks(now, x, func(l *lock) bool { return l.until <= now })
+			})
+		}
+	}
+	for n := 0; n < endsPerTick && len(s.retries) > 0 && s.retries[0].at <= now; {
+		end := heap.Pop(&s.retries).(loanEnd)
+		err := s.update(s.byID[ShareID(end.set)], changed, func(x *Share) {
+			s.touchRetry(x, end.offset)
+			delete(x.retryAt, end.offset)
+			s.sets.free(x.set, end.offset)
+			x.ready = min(x.ready, end.offset)
+		})
+		// Entries of dropped shares do not count: a replica that was restored has none.
+		if err == nil {
+			n++
+		}
+	}
+}

@@ -1,0 +1,255 @@
+package lease
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// modelRecord is what the rules of share groups say of one record.
+type modelRecord struct {
+	member            string         // who has its lock
+	until             record.LogTime // of the lock, or of the backoff
+	failures          int32
+	done, dying, dead bool
+}
+
+func (r *modelRecord) available() bool { return !r.done && !r.dying && r.until == 0 }
+
+// shareModel holds a share against a table of records. One replica runs all the time, the
+// other is restored from its checkpoints.
+type shareModel struct {
+	*testing.T
+	rand     *rand.Rand
+	now      record.LogTime
+	start    record.Offset
+	settings ShareSettings
+	records  [60]modelRecord
+	replicas [2]*Shares
+	disks    [2]map[string][]byte
+}
+
+// modelBase is the offset of the first record: the table lies across the end of a chunk.
+const modelBase = 3*chunkSize - 30
+
+var modelKey = ShareKey{"g", 7}
+
+func (m *shareModel) bounds(record.PartitionID) (start, end record.Offset, ok bool) {
+	return m.start, modelBase + record.Offset(len(m.records)), true
+}
+
+func (m *shareModel) share() *Share { return m.replicas[0].Lookup(modelKey) }
+
+func (m *shareModel) apply(c ShareCommand) ShareResult {
+	var results [2]ShareResult
+	for i, s := range m.replicas {
+		decoded, err := DecodeShareCommand(c.AppendTo(nil))
+		if err != nil {
+			m.Fatal(err)
+		}
+		results[i] = s.Apply(m.now, decoded, func(*Share) {})
+	}
+	if !reflect.DeepEqual(results[0], results[1]) || results[0].Err != nil {
+		m.Fatalf("%+v: %+v", c, results)
+	}
+	return results[0]
+}
+
+func (m *shareModel) someRange() (Range, []modelRecord) {
+	i := m.rand.IntN(len(m.records))
+	n := min(1+m.rand.IntN(1+m.rand.IntN(12)), len(m.records)-i)
+	return Range{modelBase + record.Offset(i), modelBase + record.Offset(i+n-1)}, m.records[i : i+n]
+}
+
+func (m *shareModel) fail(r *modelRecord, rejected bool) {
+	r.member, r.until = "", 0
+	switch r.failures++; {
+	case r.done:
+	case rejected || r.failures > m.settings.DeliveryLimit:
+		r.dying, r.done, r.dead = m.settings.DeadLetter, !m.settings.DeadLetter, !m.settings.DeadLetter
+	case m.settings.Retry.First > 0:
+		r.until = m.now + record.LogTime(m.settings.Retry.First<<(r.failures-1))
+	}
+}
+
+func (m *shareModel) take(member string) {
+	span, records := m.someRange()
+	want, got := map[record.Offset]int32{}, map[record.Offset]int32{}
+	for i := range records {
+		if r := &records[i]; r.available() {
+			r.member, r.until, want[span.First+record.Offset(i)] = member, m.now+100, r.failures+1
+		}
+	}
+	for _, a := range m.apply(&Exchange{Share: m.share().id, Member: member, LockMs: 100, Settings: &m.settings, Take: []Range{span}}).Acquired {
+		for o := a.First; o <= a.Last; o++ {
+			got[o] = a.Delivery
+		}
+	}
+	if !maps.Equal(got, want) {
+		m.Fatalf("of %v: acquired %v, want %v", span, got, want)
+	}
+}
+
+func (m *shareModel) acknowledge(member string) {
+	span, records := m.someRange()
+	verdict := AckType(1 + m.rand.IntN(4))
+	refused := slices.ContainsFunc(records, func(r modelRecord) bool { return r.member != member })
+	err := m.apply(&Exchange{Share: m.share().id, Member: member, LockMs: 100, Acks: []Ack{{span, verdict}}}).AckErr
+	if errors.Is(err, ErrNotAcquired) != refused {
+		m.Fatalf("%s acknowledges %+v: %v", member, records, err)
+	}
+	for i := 0; i < len(records) && !refused; i++ {
+		switch r := &records[i]; verdict {
+		case AckAccept:
+			*r = modelRecord{done: true}
+		case AckRenew:
+			r.until = m.now + 100
+		default:
+			m.fail(r, verdict == AckReject)
+		}
+	}
+}
+
+// each changes the records that a condition holds for, and counts them.
+func (m *shareModel) each(is func(*modelRecord) bool, change func(*modelRecord)) (n int64) {
+	for i := range m.records {
+		if is(&m.records[i]) {
+			change(&m.records[i])
+			n++
+		}
+	}
+	return n
+}
+
+func (m *shareModel) step() {
+	member := []string{"a", "b"}[m.rand.IntN(2)]
+	switch n := m.rand.IntN(100); {
+	case n < 25:
+		m.take(member)
+	case n < 75:
+		m.acknowledge(member)
+	case n < 85:
+		m.now += record.LogTime(m.rand.IntN(40))
+		for _, s := range m.replicas {
+			if at, ok := s.NextDeadline(); ok && at <= m.now {
+				s.Tick(m.now, func(*Share) {})
+			}
+		}
+		m.each(func(r *modelRecord) bool { return r.member != "" && r.until <= m.now }, func(r *modelRecord) { m.fail(r, false) })
+		m.each(func(r *modelRecord) bool { return r.until <= m.now }, func(r *modelRecord) { r.until = 0 })
+	case n < 88:
+		m.apply(&ReleaseLocks{m.share().id, member})
+		m.each(func(r *modelRecord) bool { return r.member == member }, func(r *modelRecord) { m.fail(r, false) })
+	case n < 91:
+		m.apply(&BuryLetters{m.share().id, 1 << 40})
+		m.each(func(r *modelRecord) bool { return r.dying }, func(r *modelRecord) { r.dying, r.dead, r.done = false, !r.done, true })
+	case n < 92:
+		want := m.each(func(r *modelRecord) bool { return r.dead }, func(r *modelRecord) { *r = modelRecord{} })
+		if got := m.apply(&RedriveShares{"g"}).Redriven; got != want {
+			m.Fatalf("redriven %d, want %d", got, want)
+		}
+	case n < 93: // retention
+		m.records[m.start-modelBase].done, m.records[m.start-modelBase].dead = true, false
+		m.start++
+		m.take(member)
+	default:
+		m.checkpoint()
+	}
+}
+
+func (m *shareModel) checkpoint() {
+	for i, s := range m.replicas {
+		s.Freeze()
+		s.EncodePages(func(key, value []byte) {
+			if m.disks[i][string(key)] = value; value == nil {
+				delete(m.disks[i], string(key))
+			}
+		}, func() bool { return true })
+	}
+	if !maps.EqualFunc(m.disks[0], m.disks[1], bytes.Equal) {
+		m.Fatalf("the replicas differ:\n%q\n%q", m.disks[0], m.disks[1])
+	}
+	s := NewShares(m.bounds)
+	var err error
+	for key, value := range m.disks[1] {
+		err = errors.Join(err, s.RestorePage([]byte(key), value))
+	}
+	if err = errors.Join(err, s.Restored()); err != nil {
+		m.Fatal(err)
+	}
+	m.replicas[1] = s
+}
+
+func (m *shareModel) checkProgress() {
+	count := func(is func(*modelRecord) bool) int64 { return m.each(is, func(*modelRecord) {}) }
+	want := Progress{
+		Start:    modelBase,
+		Lag:      count(func(r *modelRecord) bool { return !r.done }),
+		Locked:   count(func(r *modelRecord) bool { return r.member != "" }),
+		Retrying: count(func(r *modelRecord) bool { return r.member == "" && r.until > 0 }),
+		Dying:    count(func(r *modelRecord) bool { return r.dying }),
+		Archived: count(func(r *modelRecord) bool { return r.dead }),
+	}
+	for i := 0; i < len(m.records) && m.records[i].done; i++ {
+		want.Start++
+	}
+	if got := m.replicas[0].Progress(m.share()); got != want {
+		m.Fatalf("progress %+v, want %+v", got, want)
+	}
+}
+
+func TestSharesAgainstModel(t *testing.T) {
+	for seed := range uint64(120) {
+		m := &shareModel{T: t, rand: rand.New(rand.NewPCG(seed, 0)), now: 1, start: modelBase}
+		m.settings.Settings = DefaultSettings()
+		m.settings.DeliveryLimit, m.settings.DeadLetter = int32(seed%5), seed%2 == 0
+		m.settings.Retry = Retry{First: int64(seed % 3 * 10), Factor: 2000}
+		for i := range m.replicas {
+			m.replicas[i], m.disks[i] = NewShares(m.bounds), map[string][]byte{}
+		}
+		m.apply(&OpenShare{ShareKey: modelKey})
+		for range 600 {
+			m.step()
+			m.checkProgress()
+		}
+		m.apply(&DropShares{Group: "g"})
+		if m.checkpoint(); len(m.disks[0]) != 1 {
+			t.Fatalf("seed %d: a dropped share leaves pages: %q", seed, m.disks[0])
+		}
+	}
+}
+
+// FuzzShareCommand applies whatever decodes to a share with locks.
+func FuzzShareCommand(f *testing.F) {
+	take := &Exchange{Share: 2, Member: "a", LockMs: 10, Skip: []Range{{0, 1}}, Take: []Range{{2, 9}, {20, 9000}}}
+	for _, c := range []ShareCommand{
+		take, &OpenShare{modelKey, 5, true}, &ReleaseLocks{2, "a"}, &BuryLetters{2, 1}, &RedriveShares{"g"},
+		&DropShares{"g", []record.PartitionID{7}},
+		&Exchange{Share: 2, Member: "a", Settings: &ShareSettings{}, Acks: []Ack{{Range{2, 3}, AckReject}, {Range{5, 5}, AckRenew}}},
+	} {
+		f.Add(c.AppendTo(nil))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := DecodeShareCommand(b)
+		if err != nil {
+			return
+		}
+		if again, err := DecodeShareCommand(c.AppendTo(nil)); err != nil || !reflect.DeepEqual(c, again) {
+			t.Fatalf("%+v is read back as %+v, %v", c, again, err)
+		}
+		s := NewShares(func(record.PartitionID) (record.Offset, record.Offset, bool) { return 0, 10_000, true })
+		for _, c := range []ShareCommand{&OpenShare{ShareKey: modelKey}, take, c} {
+			s.Apply(1, c, func(x *Share) {
+				if p := s.Progress(x); p.Locked+p.Retrying+p.Dying != x.set.held {
+					t.Fatalf("%+v, but %d are held", p, x.set.held)
+				}
+			})
+		}
+	})
+}
