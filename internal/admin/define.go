@@ -40,6 +40,7 @@ func (d definitions) routes() map[string]handler {
 		"POST /v1/queues/{name}/peek": d.peekQueue, "POST /v1/queues/{name}/redrive": d.redriveQueue,
 		"GET /v1/queues/{name}/schedule": d.listSchedule, "POST /v1/queues/{name}/schedule/cancel": d.cancelScheduled,
 		"POST /v1/queues/{name}/schedule/now": d.deliverNow,
+		"POST /v1/groups/{name}/redrive":      d.redriveGroup,
 		"GET /v1/policies":                    d.listPolicies, "PUT /v1/policies/{name}": d.putPolicy, "DELETE /v1/policies/{name}": d.deletePolicy,
 		"GET /v1/exchanges": d.listExchanges, "GET /v1/exchanges/{name}": d.getExchange,
 		"PUT /v1/exchanges/{name}": d.putExchange, "DELETE /v1/exchanges/{name}": d.deleteExchange,

@@ -10,6 +10,7 @@
 //	POST            /v1/queues/{name}/purge    Count
 //	POST            /v1/queues/{name}/peek     ?max=10, []Message
 //	POST            /v1/queues/{name}/redrive  Redrive, Count
+//	POST            /v1/groups/{name}/redrive  Count, of a share group
 //	GET             /v1/queues/{name}/schedule ?from=ms&max=100, []Scheduled
 //	POST            /v1/queues/{name}/schedule/cancel, /now  Scheduled
 //	GET             /v1/policies               ?operator=true, []Policy

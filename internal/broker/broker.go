@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/shares"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -23,6 +24,7 @@ type (
 	definitions  = metadata.Metadata
 	groups       = coordinator.Coordinator
 	cursorGroups = cursors.Cursors
+	shareGroups  = shares.Shares
 	values       = items.Items
 )
 
@@ -33,6 +35,7 @@ type Broker struct {
 	*definitions
 	*groups
 	*cursorGroups
+	*shareGroups
 	*values
 
 	opts    Options
@@ -69,8 +72,12 @@ func Open(opts Options) (*Broker, error) {
 	b.groups, groups = coordinator.New(b.node, b.metadataHooks, b.definitions, opts.Groups)
 	b.node.Transactions = groups
 	cursorComponent, itemComponent := b.openState()
+	var shareComponent func(*shard.Shard) shard.Component
+	b.shareGroups, shareComponent = shares.New(shares.Options{
+		Node: b.node, Definitions: b.definitions, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
+	})
 	b.node.Components = func(s *shard.Shard) []shard.Component {
-		return append(groups.Components(s), b.queueHooks.Component(s), cursorComponent(s), itemComponent(s))
+		return append(groups.Components(s), b.queueHooks.Component(s), cursorComponent(s), itemComponent(s), shareComponent(s))
 	}
 	b.node.AddShards(opts.Joins)
 	if err := b.metadataHooks.Open(b.queueHooks, groups); err != nil {

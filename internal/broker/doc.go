@@ -3,7 +3,7 @@
 //
 //	broker                              what protocols call
 //	coordinator · dispatch · metadata   groups and transactions · queues · topics, exchanges, users
-//	cursors · items                     groups that read a log by a cursor · values by name
+//	cursors · items · shares            groups that read a log by a cursor · values by name · share groups
 //	shard · deadletter                  partitions and the loop that applies entries · what dead letters bear
 //
 // A Broker has the methods of the three in the middle and a few of its own: those that

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/dispatch"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/shares"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -28,6 +29,15 @@ type (
 	TimeOffset        = shard.TimeOffset
 	Topic             = shard.Topic
 	Waiter            = shard.Waiter
+)
+
+// The names of package shares.
+
+type (
+	ShareOffset  = shares.Offset
+	SharePart    = shares.Part
+	ShareRequest = shares.Request
+	ShareSession = shares.Session
 )
 
 // The names of package dispatch.

@@ -42,7 +42,7 @@ var floors = []floor{
 	{folders: []string{"internal/state"}, family: true, pure: []string{"internal/record", "internal/page", "internal/codec", "internal/due", "internal/fault", "internal/immutable", "internal/regex", "internal/setting"}},
 	{folders: []string{"internal/cluster"}}, // what nodes say to each other
 	{folders: []string{"internal/broker/deadletter", "internal/broker/shard"}},
-	{folders: []string{"internal/broker/coordinator", "internal/broker/cursors", "internal/broker/dispatch", "internal/broker/items", "internal/broker/metadata"}},
+	{folders: []string{"internal/broker/coordinator", "internal/broker/cursors", "internal/broker/dispatch", "internal/broker/items", "internal/broker/metadata", "internal/broker/shares"}},
 	{folders: []string{"internal/broker"}},
 	{folders: []string{"internal/membership"}},
 	{folders: []string{"internal/brokertest"}},

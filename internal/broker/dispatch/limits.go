@@ -1,6 +1,10 @@
 package dispatch
 
-import "time"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+)
 
 // Limits.
 const (
@@ -35,7 +39,7 @@ const (
 	arenaBytes = 64 << 10
 	// maxLetters bounds the dead letters of one move, transferBytes from which size
 	// on no more are added.
-	maxLetters    = 256
+	maxLetters    = shard.MaxLetters
 	transferBytes = 256 << 10
 	// maxReceive bounds the records of one Receive or Claim, receiveBytes from
 	// which size on no more are added, and maxOwner the name of an owner in bytes.

@@ -35,6 +35,16 @@ type letter struct {
 	at int
 }
 
+// add gives a letter, the last one or a new one, another target. batch is rec as it is
+// appended there.
+func (m *move) add(number uint64, rec *record.Record, batch []byte, to shard.Target) {
+	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
+		m.letters = append(m.letters, letter{number: number, body: int64(len(rec.Value)), batch: batch})
+	}
+	l := &m.letters[len(m.letters)-1]
+	l.targets = append(l.targets, to)
+}
+
 // appendTo appends the logged form, drawn in docs/format/entry.md.
 func (m *move) appendTo(dst []byte) []byte {
 	dst = codec.AppendBool(codec.AppendUvarint(dst, m.source), m.settles)

@@ -80,11 +80,7 @@ func (f *transfer) add(dead lease.Dead) (int, error) {
 				f.moves[id] = m
 			}
 		}
-		if n := len(m.letters); n == 0 || m.letters[n-1].number != dead.Number {
-			m.letters = append(m.letters, letter{number: dead.Number, body: int64(len(rec.record.Value)), batch: batch})
-		}
-		l := &m.letters[len(m.letters)-1]
-		l.targets = append(l.targets, q.target(deadletter.LevelOf(&rec.record, rec.level)))
+		m.add(dead.Number, &rec.record, batch, q.target(deadletter.LevelOf(&rec.record, rec.level)))
 	}
 	return len(batch), nil
 }
@@ -97,39 +93,50 @@ func (d *dispatcher) letter(rec *fetched, dead lease.Dead) (batch []byte, target
 		batch, err = batchOf(out)
 		return batch, targets, err
 	}
-	settings := d.Set().Settings()
-	history, err := deadletter.Deaths(&rec.record)
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), &rec.record, dead.Reason, d.q.now)
+	if err != nil {
+		return nil, nil, err
+	}
+	batch, err = batchOf(out)
+	return batch, targets, err
+}
+
+// deadLetter returns the record that a dead-letter exchange is given in place of one that
+// has died, and the queues that it routes it to.
+func deadLetter(
+	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, now record.LogTime,
+) (out record.Record, targets []*Queue, err error) {
+	history, err := deadletter.Deaths(rec)
 	if err != nil {
 		history = nil // somebody else's header; the record must not be stuck for it
 	}
-	exchange, _ := rec.record.Headers.Get(deadletter.HeaderExchange)
-	at := deadletter.AddressOf(&rec.record, history, d.queue.Name())
+	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
+	at := deadletter.AddressOf(rec, history, from.Name())
 	history = deadletter.AddDeath(history, deadletter.Death{
-		Queue: d.queue.Name(), Reason: dead.Reason.String(), Count: 1, Time: int64(d.q.now),
+		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now),
 		Exchange: string(exchange), Keys: append([]string{string(at.Key)}, at.Copies...), Rekeyed: !settings.KeepKeys,
 	})
 	if !settings.KeepKeys {
 		at.Key, at.Copies, at.Blind = []byte(settings.DeadLetterKey), nil, nil
 	}
-	d.router().Properties(func(name string) []byte { return propertyOf(&rec.record, name) })
-	routes, err := d.route(&at, settings)
+	router.Properties(func(name string) []byte { return propertyOf(rec, name) })
+	routes, err := routeLetter(router, &at, settings)
 	if err != nil {
-		return nil, nil, nil //nolint:nilerr // an exchange that is gone drops its dead letters, as RabbitMQ's does
+		return out, nil, nil //nolint:nilerr // an exchange that is gone drops its dead letters, as RabbitMQ's does
 	}
 	for _, q := range routes.Queues {
-		if dead.Reason == lease.Rejected || dead.Reason == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
+		if why == lease.Rejected || why == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
 			targets = append(targets, q)
 		}
 	}
-	out, err := deadletter.Letter(&rec.record, history, []byte(settings.DeadLetterExchange), at.Key)
+	out, err = deadletter.Letter(rec, history, []byte(settings.DeadLetterExchange), at.Key)
 	if err != nil {
-		return nil, nil, err
+		return out, nil, err
 	}
 	if settings.ReceiveLimit > 0 {
-		out = deadletter.WithOrigin(&out, d.part.ID(), rec.record.Offset)
+		out = deadletter.WithOrigin(&out, from.part.ID(), rec.Offset)
 	}
-	batch, err = batchOf(out)
-	return batch, targets, err
+	return out, targets, nil
 }
 
 // batchOf returns a batch of one record.
@@ -154,9 +161,8 @@ func (d *dispatcher) router() *Router {
 	return d.deadRouter
 }
 
-// route returns where a letter goes, and the exchange and key that it says it
-// went by.
-func (d *dispatcher) route(a *deadletter.Address, s *lease.Settings) (Routes, error) {
+// routeLetter returns where a letter goes.
+func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Routes, error) {
 	exchange := []byte(s.DeadLetterExchange)
 	keys := [][]byte{a.Key}
 	for _, further := range [...][]string{a.Copies, a.Blind} {
@@ -164,7 +170,7 @@ func (d *dispatcher) route(a *deadletter.Address, s *lease.Settings) (Routes, er
 			keys = append(keys, []byte(key))
 		}
 	}
-	return d.router().RouteAll(exchange, keys, a.Headers)
+	return router.RouteAll(exchange, keys, a.Headers)
 }
 
 // readDead reads one record, whatever its level; nil if it does not exist.

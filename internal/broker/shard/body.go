@@ -33,6 +33,7 @@ const (
 	KindLane   Kind = 11
 	KindCursor Kind = 12 // cursor.Command
 	KindItem   Kind = 13 // item.Put
+	KindShare  Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle
 

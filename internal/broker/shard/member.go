@@ -111,6 +111,17 @@ func (m *Member) ProposeWith(kind Kind, body []byte, result any, done func(resul
 	m.group.Propose(c)
 }
 
+// ProposeQuietly is Propose for a caller that calls replica.Host.Help when it has proposed
+// all it has at hand, so that its commands share one sync.
+func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, err error)) {
+	c := &Command{node: m.node, kind: kind, body: body, done: done}
+	if err := m.node.Admit(c.Size()); err != nil {
+		done(nil, err)
+		return
+	}
+	m.group.ProposeQuietly(c)
+}
+
 // ProposeOwn is Seat.ProposeOwn likewise.
 func (m *Member) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
 	m.Submit(&Command{node: m.node, kind: kind, body: body, done: done})

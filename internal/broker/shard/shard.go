@@ -30,7 +30,7 @@ type Shard struct {
 	components []Component
 	// owners are the components by the kinds of their commands; follower is the one
 	// that is told of partitions, nil if there is none.
-	owners   [KindItem + 1]Component
+	owners   [KindRoute]Component
 	follower PartitionComponent
 	talker   Talker // nil if there is none
 

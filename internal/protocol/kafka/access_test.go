@@ -119,6 +119,8 @@ var variants = map[int16][]func(kmsg.Request, [16]byte){
 		r.(*kmsg.DeleteTopicsRequest).Topics[0] = kmsg.DeleteTopicsRequestTopic{TopicID: id}
 	}},
 	22: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.InitProducerIDRequest).TransactionalID = new("x") }},
+	78: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.ShareFetchRequest).ShareSessionEpoch = 1 }},
+	79: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.ShareAcknowledgeRequest).ShareSessionEpoch = 1 }},
 	69: {func(r kmsg.Request, _ [16]byte) { r.(*kmsg.ConsumerGroupDescribeRequest).Groups[0] = "c" }},
 	32: {func(r kmsg.Request, _ [16]byte) {
 		r.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
@@ -169,6 +171,7 @@ func TestEveryHandlerAsks(t *testing.T) {
 			id := r.topic("t", 1)
 			r.transact("t", "t")
 			r.consumer("c", row.name, "t").beat(errNone)
+			r.ask(&kmsg.ShareFetchRequest{Version: 1, GroupID: new("t"), MemberID: new("t")}) // a share session
 			g.take()
 			examples(t, row, id, func(req kmsg.Request) {
 				if p, ok := req.(*kmsg.ProduceRequest); ok {

@@ -334,6 +334,41 @@ var apis = []api{
 		needs:  []permission{{access.Describe, access.Topic}},
 		handle: on(describeTopicPartitions),
 	},
+	{
+		key: 76, name: "ShareGroupHeartbeat", served: versions{1, 1}, maxFrame: maxFrame,
+		needs:  []permission{{access.Consume, access.Group}, {access.Describe, access.Topic}},
+		handle: on(shareGroupHeartbeat),
+	},
+	{
+		key: 77, name: "ShareGroupDescribe", served: versions{1, 1}, maxFrame: maxFrame,
+		needs:  []permission{{access.Describe, access.Group}, {access.Describe, access.Topic}},
+		handle: on(shareGroupDescribe),
+	},
+	{
+		key: 78, name: "ShareFetch", served: versions{1, 2}, maxFrame: maxFrame,
+		needs:  []permission{{access.Consume, access.Group}, {access.Consume, access.Topic}},
+		handle: on(shareFetch),
+	},
+	{
+		key: 79, name: "ShareAcknowledge", served: versions{1, 2}, maxFrame: maxFrame,
+		needs:  []permission{{access.Consume, access.Group}, {access.Consume, access.Topic}},
+		handle: on(shareAcknowledge),
+	},
+	{
+		key: 90, name: "DescribeShareGroupOffsets", served: versions{0, 1}, maxFrame: maxFrame,
+		needs:  []permission{{access.Describe, access.Group}, {access.Describe, access.Topic}},
+		handle: on(describeShareGroupOffsets),
+	},
+	{
+		key: 91, name: "AlterShareGroupOffsets", served: versions{0, 0}, maxFrame: maxFrame,
+		needs:  []permission{{access.Consume, access.Group}, {access.Consume, access.Topic}},
+		handle: on(alterShareGroupOffsets),
+	},
+	{
+		key: 92, name: "DeleteShareGroupOffsets", served: versions{0, 0}, maxFrame: maxFrame,
+		needs:  []permission{{access.Delete, access.Group}, {access.Consume, access.Topic}},
+		handle: on(deleteShareGroupOffsets),
+	},
 }
 
 // The keys that code outside the table must know.

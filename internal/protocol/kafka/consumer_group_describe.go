@@ -35,19 +35,26 @@ func consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
 			answer.AuthorizedOperations = c.authorizedOperations(access.Group, id)
 		}
 		c.server.opts.Broker.DescribeGroup(id, func(d group.Description, err error) {
-			switch {
-			case err != nil:
-				answer.ErrorCode = coordinatorCode(err)
-			case d.Type != group.Consumer:
-				answer.ErrorCode, answer.ErrorMessage = errGroupIDNotFound, groupNotFound(&d, group.Consumer)
-			case !c.seesTopicsOf(&d):
-				answer.ErrorCode, answer.ErrorMessage = errTopicAuthorizationFailed, new("not allowed to describe a topic of the group")
-			default:
+			if answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(&d, group.Consumer, err); answer.ErrorCode == errNone {
 				describeConsumerGroup(answer, &d)
 			}
 			left.down()
 		})
 	}
+}
+
+// describeRefusal returns why what DescribeGroup has answered is not shown as a group of
+// the wanted type, errNone if it is.
+func (c *call) describeRefusal(d *group.Description, wanted group.Type, err error) (code int16, message *string) {
+	switch {
+	case err != nil:
+		return coordinatorCode(err), nil
+	case d.Type != wanted:
+		return errGroupIDNotFound, groupNotFound(d, wanted)
+	case !c.seesTopicsOf(d):
+		return errTopicAuthorizationFailed, new("not allowed to describe a topic of the group")
+	}
+	return errNone, nil
 }
 
 // groupNotFound says why a group is not one of the wanted type.

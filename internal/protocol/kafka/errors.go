@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
@@ -94,7 +95,11 @@ const (
 	errStaleMemberEpoch            int16 = 113
 	errMismatchedEndpointType      int16 = 114
 	errTransactionAbortable        int16 = 120
+	errInvalidRecordState          int16 = 121
+	errShareSessionNotFound        int16 = 122
+	errInvalidShareSessionEpoch    int16 = 123
 	errInvalidRegularExpression    int16 = 128
+	errShareSessionLimitReached    int16 = 133
 )
 
 // coordinatorCode is codeOf for what a coordinator answers: clients then look
@@ -188,6 +193,12 @@ var codes = []struct {
 	{group.ErrNotEnlisted, errInvalidTxnState},
 	{group.ErrStillOpen, errConcurrentTransactions},
 	{group.ErrProducerEpoch, errInvalidProducerEpoch},
+
+	{lease.ErrUnknownShare, errUnknownTopicOrPartition},
+	{lease.ErrTooManyShares, errPolicyViolation},
+	{lease.ErrNotAcquired, errInvalidRecordState},
+	{errNoRenewals, errInvalidRecordState},
+	{lease.ErrInvalidAcks, errInvalidRequest},
 
 	{group.ErrUnknownMember, errUnknownMemberID},
 	{group.ErrMemberIDRequired, errMemberIDRequired},

@@ -12,8 +12,8 @@ import (
 // lives in; from version 4 for several at once. The first look for a group makes
 // the topic that tools expect to see; see internal_topics.go. While there is no leader:
 // COORDINATOR_NOT_AVAILABLE, and the client asks again.
-// Known gaps: the keys of share groups (version 6) are refused with
-// INVALID_REQUEST, as Kafka does when share groups are off.
+// Keys of the type share (version 6), by which Kafka's brokers find each other, are
+// INVALID_REQUEST: a share group is found as any other.
 
 // The types of keys.
 const (

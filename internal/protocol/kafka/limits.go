@@ -64,6 +64,9 @@ const (
 	// many partitions in all of them.
 	maxFetchSessions     = 1000
 	maxSessionPartitions = 1 << 19
+	// maxShareSessions is how many share sessions there may be. They may have
+	// maxSessionPartitions together, too.
+	maxShareSessions = 100_000
 	// sessionEviction is how long a session is safe from others that want its
 	// place (min.incremental.fetch.session.eviction.ms).
 	sessionEviction = 2 * time.Minute

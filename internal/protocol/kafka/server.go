@@ -71,6 +71,8 @@ type Server struct {
 
 	produceTimes, fetchTimes Latency
 
+	shareSessions shareSessions
+
 	makingOffsets atomic.Bool // __consumer_offsets is being made
 
 	readers   sync.Pool // of *bufio.Reader

@@ -50,6 +50,13 @@ type session struct {
 	interests []broker.Interest
 	// member is the latest JoinGroup or SyncGroup, which may be waiting.
 	member *broker.GroupWait
+	// sharing is the latest ShareFetch or ShareAcknowledge, until its answer is written;
+	// shareFetches counts those that ask for records.
+	sharing      *shareCall
+	shareFetches uint
+
+	// shares are the share sessions that it has opened, under the lock of all of them.
+	shares map[shareMember]*shareSession
 }
 
 func newSession(s *Server, remote, local netip.AddrPort) *session {
@@ -128,6 +135,10 @@ func (s *session) close() {
 	if s.member != nil {
 		s.member.Cancel()
 	}
+	if s.sharing != nil {
+		s.sharing.abandon()
+	}
+	s.server.shareSessions.disconnect(s)
 }
 
 // address returns the host and port at which the client should connect to node.

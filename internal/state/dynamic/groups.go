@@ -21,9 +21,17 @@ var groupDefs = setting.NewTable("group", []setting.Def{
 		Doc: "After how long without a heartbeat a member of a consumer group is removed, in ms.",
 	},
 	{
+		Name: "errors.deadletterqueue.copy.record.enable", Type: setting.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether the dead letters of a share group have the keys and values of their records.",
+	},
+	{
+		Name: "errors.deadletterqueue.topic.name", Type: setting.String, Honoured: true, Refuse: refuseDeadLetterTopic,
+		Doc: "The topic that gets a dead letter for each record that a share group gives up; empty for none.",
+	},
+	{
 		Name: "share.auto.offset.reset", Type: setting.String, Default: "latest", Honoured: true,
-		OneOf: []string{"latest", "earliest"},
-		Doc:   "Where a share group starts in a partition that it has not read before.",
+		Refuse: refuseReset,
+		Doc:    "Where a share group starts in a partition that it has not read before: latest, earliest, or by_duration: and an ISO 8601 duration.",
 	},
 	{
 		Name: "share.delivery.count.limit", Type: setting.Int, Default: "5", Synonym: "group.share.delivery.count.limit", Honoured: true,
@@ -42,7 +50,7 @@ var groupDefs = setting.NewTable("group", []setting.Def{
 	},
 	{
 		Name: "share.partition.max.record.locks", Type: setting.Int, Default: "2000", Synonym: "group.share.partition.max.record.locks", Honoured: true,
-		Min: 1, Max: 1_000_000,
+		Min: 1, Max: 100_000,
 		Doc: "How many records of one partition a share group may hold at a time.",
 	},
 	{
@@ -73,6 +81,12 @@ type GroupConfig struct {
 
 // Group returns the settings of a group, which need not exist.
 func (s *Snapshot) Group(id string) GroupConfig { return GroupConfig{s, s.Of(Resource{Group, id})} }
+
+// Has reports whether the group has a value of its own for a setting.
+func (c GroupConfig) Has(name string) bool {
+	_, ok := setting.Get(c.own, name)
+	return ok
+}
 
 // Text returns the value of a setting.
 func (c GroupConfig) Text(name string) string {

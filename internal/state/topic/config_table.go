@@ -50,6 +50,10 @@ var configDefs = setting.NewTable("topic", []setting.Def{
 		Doc: "How long a compacted topic keeps tombstones after they were first compacted, in ms: a reader that starts at the beginning must finish within it to see every deletion.",
 	},
 	{
+		Name: "errors.deadletterqueue.group.enable", Type: setting.Boolean, Default: "false", Honoured: true,
+		Doc: "Whether share groups may write their dead letters to this topic.",
+	},
+	{
 		Name: "file.delete.delay.ms", Type: setting.Long, Default: "60000", Synonym: "log.segment.delete.delay.ms",
 		Min: 0, Max: math.MaxInt64,
 		Doc: "How long Kafka waits before it deletes a file, in ms. Polylog gives files back as soon as nothing in them is wanted.",

@@ -23,8 +23,8 @@ func TestTableOfSettings(t *testing.T) {
 			t.Errorf("%s cannot be looked up, or says nothing", d.Name)
 		}
 	}
-	if !slices.IsSorted(names) || len(slices.Compact(names)) != 33 {
-		t.Errorf("%d settings, sorted %v; Kafka 4.2 has 33", len(names), slices.IsSorted(names))
+	if !slices.IsSorted(names) || len(slices.Compact(names)) != 34 {
+		t.Errorf("%d settings, sorted %v; Kafka 4.2 has 33, and KIP-1191 adds one", len(names), slices.IsSorted(names))
 	}
 }
 

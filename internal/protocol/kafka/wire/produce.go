@@ -229,15 +229,21 @@ func appendLeader(dst []byte, tag uint32, l Leader) []byte {
 
 // appendEndpoints appends nodes as the tagged field of number tag.
 func appendEndpoints(dst []byte, tag uint32, nodes []Endpoint) []byte {
-	body := appendCount(nil, len(nodes), true)
-	for _, n := range nodes {
-		body = appendInt32(body, n.Node)
-		body = appendString(body, n.Host, true)
-		body = appendInt32(body, n.Port)
-		body = appendNullable(body, n.Rack, true)
-		body = append(body, 0)
-	}
+	body := appendNodes(nil, nodes)
 	dst = appendUvarint(dst, tag)
 	dst = appendUvarint(dst, uint32(len(body)))
 	return append(dst, body...)
+}
+
+// appendNodes appends nodes as a compact array.
+func appendNodes(dst []byte, nodes []Endpoint) []byte {
+	dst = appendCount(dst, len(nodes), true)
+	for _, n := range nodes {
+		dst = appendInt32(dst, n.Node)
+		dst = appendString(dst, n.Host, true)
+		dst = appendInt32(dst, n.Port)
+		dst = appendNullable(dst, n.Rack, true)
+		dst = append(dst, 0)
+	}
+	return dst
 }

@@ -63,6 +63,14 @@ var shapes = compile([]shapeText{
 	{74, 0, "1+:( 1 )"},                                                           // ListConfigResources
 	{75, 0, "[ s ] 4 { s 4 }"},                                                    // DescribeTopicPartitions
 
+	{76, 0, "s s 4 S ( s )"}, // ShareGroupHeartbeat
+	{77, 0, "( s ) 1"},       // ShareGroupDescribe
+	{78, 0, "S S 4 4 4 4 1+:4 1+:4 2+:1 2+:1 [ u [ 4 0-0:4 [ 8 8 ( 1 ) ] ] ] [ u ( 4 ) ]"}, // ShareFetch
+	{79, 0, "S S 4 2+:1 [ u [ 4 [ 8 8 ( 1 ) ] ] ]"},                                        // ShareAcknowledge
+	{90, 0, "[ s [ s ( 4 ) ] ]"},                                                           // DescribeShareGroupOffsets
+	{91, 0, "s [ s [ 4 8 ] ]"},                                                             // AlterShareGroupOffsets
+	{92, 0, "s [ s ]"},                                                                     // DeleteShareGroupOffsets
+
 	{keyProduce, 9, ""}, // walked by ProduceRequest
 	{keyFetch, 12, ""},  // walked by FetchRequest
 })

@@ -1,0 +1,60 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// AlterShareGroupOffsets, key 91, version 0.
+//
+// Has a share group without members begin anew at the given offsets, with no delivery
+// counted; it is made if it does not exist. An offset outside the log counts as the nearest
+// one inside.
+
+// shareReset is one partition that is to begin anew.
+type shareReset struct {
+	partition *broker.Partition
+	start     record.Offset
+	answer    *kmsg.AlterShareGroupOffsetsResponseTopicPartition
+}
+
+func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
+	if !c.allows(access.Consume, access.Group, req.GroupID) {
+		c.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: errGroupAuthorizationFailed})
+		return
+	}
+	b, resp := c.server.opts.Broker, kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	var resets []shareReset
+	for _, rt := range req.Topics {
+		t := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: rt.Topic}
+		t.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(rt.Partitions))
+		for i, rp := range rt.Partitions {
+			p, refused := c.find(access.Consume, rt.Topic, rp.Partition)
+			if p != nil && rp.StartOffset < 0 {
+				refused = errInvalidRequest
+			}
+			if t.Partitions[i].Partition, t.Partitions[i].ErrorCode = rp.Partition, refused; refused == errNone {
+				t.TopicID = p.Topic().UUID
+				resets = append(resets, shareReset{p, record.Offset(rp.StartOffset), &t.Partitions[i]})
+			}
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	b.EnsureShareGroup(req.GroupID, func(err error) {
+		if err != nil {
+			c.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
+			return
+		}
+		var left countdown
+		left.begin(len(resets), func() { c.reply(resp) })
+		for _, r := range resets {
+			b.SetShareOffset(req.GroupID, r.partition, r.start, func(err error) {
+				r.answer.ErrorCode, r.answer.ErrorMessage = coordinatorCode(err), messageOf(err)
+				left.down()
+			})
+		}
+	})
+}

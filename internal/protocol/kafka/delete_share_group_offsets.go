@@ -1,0 +1,49 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// DeleteShareGroupOffsets, key 92, version 0.
+//
+// Has a share group without members forget topics: it then begins there as
+// share.auto.offset.reset says.
+
+func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) {
+	if !c.allows(access.Delete, access.Group, req.GroupID) {
+		c.reply(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: errGroupAuthorizationFailed})
+		return
+	}
+	b, resp := c.server.opts.Broker, kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	resp.Topics = make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))
+	topics := map[int]*broker.Topic{} // by their place in the answer
+	for i, rt := range req.Topics {
+		answer := &resp.Topics[i]
+		answer.Topic = rt.Topic
+		switch t := b.Topic(rt.Topic); {
+		case !c.allows(access.Consume, access.Topic, rt.Topic):
+			answer.ErrorCode = errTopicAuthorizationFailed
+		case t == nil:
+			answer.ErrorCode = errUnknownTopicOrPartition
+		default:
+			answer.TopicID, topics[i] = t.UUID, t
+		}
+	}
+	b.CheckShareGroupEmpty(req.GroupID, func(err error) {
+		if err != nil {
+			c.reply(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
+			return
+		}
+		var left countdown
+		left.begin(len(topics), func() { c.reply(resp) })
+		for i, t := range topics {
+			b.DeleteShareOffsets(req.GroupID, t, func(err error) {
+				resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = coordinatorCode(err), messageOf(err)
+				left.down()
+			})
+		}
+	})
+}

@@ -1,0 +1,266 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// shareCall is a ShareFetch or a ShareAcknowledge while it is answered. Each of its steps
+// runs on the connection's writer, and has the next one called when the broker is ready.
+type shareCall struct {
+	*call
+	who    shareMember
+	epoch  int32
+	renews bool // the request says that it renews locks
+	// named are the partitions of the request, then of the answer; resolve sorts them.
+	named []sharePart
+	// answer is the last step.
+	answer step
+
+	config   dynamic.GroupConfig
+	locks    *broker.ShareSession
+	req      broker.ShareRequest
+	maxBytes int
+	charged  int           // bytes that the server's budget counts for this call
+	deadline time.Duration // of the wait, on the monotonic clock
+	rounds   int           // of exchanges
+}
+
+// sharePart is one partition of a shareCall.
+type sharePart struct {
+	topicPartition
+	fetch  bool
+	acks   []lease.Ack
+	ackErr error // why they are refused unseen
+	// refused is the code of a partition that is unknown or not the caller's to read; the
+	// others have a part of the broker's request.
+	refused int16
+	part    *broker.SharePart
+}
+
+// beginShare returns the state of a call, or the code that refuses it.
+func (c *call) beginShare(group, member *string, epoch int32) (*shareCall, int16) {
+	switch {
+	case group == nil || member == nil:
+		return nil, errInvalidRequest
+	case !c.allows(access.Consume, access.Group, *group):
+		return nil, errGroupAuthorizationFailed
+	}
+	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.GroupConfig(*group)}, errNone
+}
+
+func (p *sharePart) acknowledges() bool { return len(p.acks) > 0 || p.ackErr != nil }
+
+// addAcks takes a batch of acknowledgements, with one type for all offsets or one for each.
+func (s *shareCall) addAcks(p *sharePart, first, last int64, types []int8) {
+	renews := slices.Contains(types, int8(lease.AckRenew))
+	switch {
+	case first < 0 || last < first || len(types) != 1 && int64(len(types))-1 != last-first:
+		p.ackErr = fmt.Errorf("%w: %d types for the offsets %d to %d", lease.ErrInvalidAcks, len(types), first, last)
+	case renews && !s.renews:
+		p.ackErr = fmt.Errorf("%w: a renewal in a request without IsRenewAck", lease.ErrInvalidAcks)
+	case renews && !s.config.Bool("share.renew.acknowledge.enable"):
+		p.ackErr = errNoRenewals
+	}
+	// CheckAcks refuses a list that is longer than its limit.
+	for i := 0; i < len(types) && p.ackErr == nil && len(p.acks) <= lease.MaxAcks; i++ {
+		o := record.Offset(first) + record.Offset(i)
+		a := lease.Ack{Range: lease.Range{First: o, Last: o}, Type: lease.AckType(types[i])}
+		if len(types) == 1 {
+			a.Last = record.Offset(last)
+		}
+		if n := len(p.acks) - 1; n >= 0 && p.acks[n].Type == a.Type && p.acks[n].Last == o-1 {
+			p.acks[n].Last = a.Last
+			continue
+		}
+		p.acks = append(p.acks, a)
+	}
+}
+
+var errNoRenewals = errors.New("the group has share.renew.acknowledge.enable=false")
+
+// run carries out the request, which its session has taken.
+func (s *shareCall) run() {
+	s.resolve()
+	s.release, s.session.sharing = s.free, s
+	s.prepare(nil, nil)
+}
+
+// resolve joins what is said of the same partition, and makes the broker's request. That
+// begins with another partition each time, so that a busy one does not starve the rest.
+func (s *shareCall) resolve() {
+	slices.SortStableFunc(s.named, func(a, b sharePart) int { return a.compare(b.topicPartition) })
+	joined := s.named[:0]
+	for _, p := range s.named {
+		if n := len(joined) - 1; n >= 0 && joined[n].topicPartition == p.topicPartition {
+			j := &joined[n]
+			j.fetch, j.acks, j.ackErr = j.fetch || p.fetch, append(j.acks, p.acks...), cmp.Or(j.ackErr, p.ackErr)
+			continue
+		}
+		joined = append(joined, p)
+	}
+	s.named, s.req.Parts = joined, make([]broker.SharePart, 0, len(joined))
+	if s.req.MaxRecords > 0 {
+		s.shareFetches++
+	}
+	var t *broker.Topic
+	var allowed bool
+	for i := range joined {
+		p := &joined[(s.shareFetches+uint(i))%uint(len(joined))]
+		if t == nil || t.UUID != p.topic {
+			t = s.server.opts.Broker.TopicByID(p.topic)
+			allowed = t != nil && s.allows(access.Consume, access.Topic, t.Name)
+		}
+		switch {
+		case t == nil:
+			p.refused = errUnknownTopicID
+		case !allowed:
+			p.refused = errTopicAuthorizationFailed
+		case p.number < 0 || int(p.number) >= len(t.Partitions):
+			p.refused = errUnknownTopicOrPartition
+		default:
+			s.req.Parts = append(s.req.Parts, broker.SharePart{Partition: t.Partitions[p.number], Fetch: p.fetch})
+			if p.part = &s.req.Parts[len(s.req.Parts)-1]; p.ackErr == nil {
+				p.part.Acks = p.acks
+			}
+		}
+	}
+}
+
+func (s *shareCall) prepare(*call, *wire.Output) bool {
+	s.locks.Prepare(&s.req, func() { s.then(s.exchange) })
+	return false
+}
+
+func (s *shareCall) exchange(*call, *wire.Output) bool {
+	s.rounds++
+	if s.pipe.stopped() { // what it acquired would be released at once, and counted
+		s.req.MaxRecords = 0
+	}
+	s.req.MaxBytes = s.server.outbound.grant(s.maxBytes)
+	s.charged += s.req.MaxBytes
+	s.locks.Exchange(&s.req, func() {
+		if s.epoch == finalEpoch {
+			s.locks.Close(func() { s.then(s.answer) })
+			return
+		}
+		s.then(s.answerOrWait)
+	})
+	s.charge(s.size())
+	return false
+}
+
+// answerOrWait answers once there is a record or an error to tell, or the time is over.
+func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
+	fetches, news := false, false
+	for i := range s.req.Parts {
+		p := &s.req.Parts[i]
+		fetches, news = fetches || p.Fetch, news || len(p.Acquired) > 0 || p.Err != nil || p.AckErr != nil
+	}
+	left := s.deadline - s.server.opts.Clock.Mono()
+	// However little time there is, a second round sees what the acknowledgements have freed.
+	if !fetches || news || left <= 0 && s.rounds > 1 || s.pipe.stopped() {
+		return s.answer(c, out)
+	}
+	if s.waiter == nil {
+		s.waiter = s.server.opts.Broker.NewWaiter(s.pipe.wake)
+	}
+	s.write = func(*call, *wire.Output) bool {
+		s.waiter.Cancel()
+		return s.prepare(nil, nil)
+	}
+	s.pipe.poll(c)
+	s.waiter.Wait(nil, 1, left)
+	s.req.Wait(s.pipe.wake)
+	return false
+}
+
+// size returns how many bytes of records were read.
+func (s *shareCall) size() (n int) {
+	for i := range s.req.Parts {
+		if r := s.req.Parts[i].Records; r != nil {
+			n += r.Size
+		}
+	}
+	return n
+}
+
+// charge makes the server's budget count n bytes for this call.
+func (s *shareCall) charge(n int) {
+	s.server.outbound.add(n - s.charged)
+	s.charged = n
+}
+
+// free gives back what the call holds, when its answer is written or its connection gone.
+func (s *shareCall) free() {
+	s.req.Release()
+	s.charge(0)
+	if s.session.sharing == s {
+		s.session.sharing = nil
+	}
+}
+
+// abandon is free for a call that will not be answered.
+func (s *shareCall) abandon() {
+	if s.free(); s.epoch == finalEpoch {
+		s.locks.Close(func() {})
+	}
+}
+
+// topics yields the named partitions, topic by topic.
+func (s *shareCall) topics() iter.Seq[[]sharePart] {
+	return func(yield func([]sharePart) bool) {
+		for from, to := 0, 1; from < len(s.named); to++ {
+			if to < len(s.named) && s.named[to].topic == s.named[from].topic {
+				continue
+			}
+			if !yield(s.named[from:to]) {
+				return
+			}
+			from = to
+		}
+	}
+}
+
+func (s *shareCall) lockMillis() int32 { return int32(s.config.Int("share.record.lock.duration.ms")) }
+
+// outcome returns what the answer says of a partition, but for its records.
+func (p *sharePart) outcome() wire.SharedPartition {
+	a := wire.SharedPartition{Partition: p.number, Code: p.refused, Leader: wire.NoLeader}
+	if p.part == nil {
+		if p.acknowledges() {
+			a.AckCode = p.refused
+		}
+		return a
+	}
+	if err := p.part.Err; err != nil && p.fetch {
+		a.Code, a.Message = shareCode(err), err.Error()
+	}
+	if err := cmp.Or(p.ackErr, p.part.AckErr); err != nil {
+		a.AckCode, a.AckMessage = shareCode(err), err.Error()
+	}
+	if a.Code == errNotLeaderOrFollower || a.AckCode == errNotLeaderOrFollower {
+		a.Leader = leaderOf(p.part.Partition)
+	}
+	return a
+}
+
+// shareCode is codeOf for a partition of a share session. Java's consumer takes
+// REQUEST_TIMED_OUT there for fatal.
+func shareCode(err error) int16 {
+	if code := codeOf(err); code != errRequestTimedOut {
+		return code
+	}
+	return errKafkaStorageError
+}

@@ -1,0 +1,55 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// ShareGroupDescribe, key 77, version 1.
+//
+// Shows share groups with their members and what these are assigned. Any other group is
+// GROUP_ID_NOT_FOUND. The caller must be allowed to describe every topic that is assigned.
+
+func shareGroupDescribe(c *call, req *kmsg.ShareGroupDescribeRequest) {
+	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
+	var left countdown
+	left.begin(len(req.GroupIDs), func() { c.reply(resp) })
+	for i, id := range req.GroupIDs {
+		answer := &resp.Groups[i]
+		*answer = kmsg.NewShareGroupDescribeResponseGroup()
+		answer.GroupID = id
+		if !c.allows(access.Describe, access.Group, id) {
+			answer.ErrorCode = errGroupAuthorizationFailed
+			left.down()
+			continue
+		}
+		if req.IncludeAuthorizedOperations {
+			answer.AuthorizedOperations = c.authorizedOperations(access.Group, id)
+		}
+		c.server.opts.Broker.DescribeGroup(id, func(d group.Description, err error) {
+			if answer.ErrorCode, answer.ErrorMessage = c.describeRefusal(&d, group.Share, err); answer.ErrorCode == errNone {
+				describeShareGroup(answer, &d)
+			}
+			left.down()
+		})
+	}
+}
+
+func describeShareGroup(answer *kmsg.ShareGroupDescribeResponseGroup, d *group.Description) {
+	answer.GroupState, answer.GroupEpoch, answer.AssignmentEpoch, answer.Assignor = d.Phase.String(), d.Generation, d.TargetEpoch, d.Protocol
+	for i := range d.Members {
+		m := &d.Members[i]
+		member := kmsg.ShareGroupDescribeResponseGroupMember{
+			MemberID: m.Member, RackID: orNull(m.Rack), MemberEpoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, SubscribedTopicNames: m.Topics,
+		}
+		for _, t := range m.Assigned {
+			member.Assignment.TopicPartitions = append(member.Assignment.TopicPartitions,
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.UUID, Topic: t.Name, Partitions: t.Partitions})
+		}
+		answer.Members = append(answer.Members, member)
+	}
+}

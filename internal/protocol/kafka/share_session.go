@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+)
+
+// A share session (KIP-932) is what a node knows of one member of a share group: the
+// partitions that it fetches from, and an epoch that orders its requests. It ends with a
+// request of the final epoch or with the connection that opened it, and the records that
+// the member has not acknowledged are released then.
+
+// shareMember names a share session.
+type shareMember struct{ group, member string }
+
+// topicPartition names a partition by the id of its topic.
+type topicPartition struct {
+	topic  [16]byte
+	number int32
+}
+
+func (a topicPartition) compare(b topicPartition) int {
+	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
+}
+
+// shareSession is one of them. Its fields belong to the lock of shareSessions.
+type shareSession struct {
+	locks *broker.ShareSession
+	owner *session
+	epoch int32            // of the next request
+	parts []topicPartition // sorted; replaced, never changed
+}
+
+// shareSessions are those of a server. The zero value is ready for use from any goroutine.
+type shareSessions struct {
+	mu       sync.Mutex
+	byMember map[shareMember]*shareSession
+	parts    int // of all together
+}
+
+// open begins a session on a connection. One that the member has begins anew, with its locks.
+func (t *shareSessions) open(owner *session, who shareMember) (code int16) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := &shareSession{owner: owner}
+	var err error
+	if old := t.byMember[who]; old != nil {
+		s.locks = old.locks
+		t.remove(who, old)
+	} else if len(t.byMember) >= maxShareSessions {
+		return errShareSessionLimitReached
+	} else if s.locks, err = owner.server.opts.Broker.OpenShareSession(who.group, who.member); err != nil {
+		return errInvalidRequest
+	}
+	if t.byMember == nil {
+		t.byMember = map[shareMember]*shareSession{}
+	}
+	if owner.shares == nil {
+		owner.shares = map[shareMember]*shareSession{}
+	}
+	t.byMember[who], owner.shares[who] = s, s
+	return errNone
+}
+
+func (t *shareSessions) remove(who shareMember, s *shareSession) {
+	delete(t.byMember, who)
+	delete(s.owner.shares, who)
+	t.parts -= len(s.parts)
+}
+
+// advance takes a request into its session, and returns the session as it is then. After
+// the final epoch it is the caller's to close its locks.
+func (t *shareSessions) advance(who shareMember, epoch int32, add, forget []topicPartition) (_ shareSession, code int16) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.byMember[who]
+	switch {
+	case s == nil:
+		return shareSession{}, errShareSessionNotFound
+	case epoch == finalEpoch:
+		t.remove(who, s)
+		return shareSession{locks: s.locks}, errNone
+	case epoch != s.epoch:
+		return shareSession{}, errInvalidShareSessionEpoch
+	}
+	parts := withPartitions(s.parts, add, forget)
+	if t.parts+len(parts)-len(s.parts) > maxSessionPartitions {
+		return shareSession{}, errShareSessionLimitReached
+	}
+	t.parts += len(parts) - len(s.parts)
+	s.parts, s.epoch = parts, nextEpoch(epoch)
+	return *s, errNone
+}
+
+// withPartitions returns a sorted list with some more and some less, the same if it has them.
+func withPartitions(parts, add, forget []topicPartition) []topicPartition {
+	has := func(list []topicPartition, p topicPartition) bool {
+		_, ok := slices.BinarySearchFunc(list, p, topicPartition.compare)
+		return ok
+	}
+	if len(forget) == 0 && !slices.ContainsFunc(add, func(p topicPartition) bool { return !has(parts, p) }) {
+		return parts
+	}
+	parts = slices.Concat(parts, add)
+	slices.SortFunc(parts, topicPartition.compare)
+	slices.SortFunc(forget, topicPartition.compare)
+	return slices.DeleteFunc(slices.Compact(parts), func(p topicPartition) bool { return has(forget, p) })
+}
+
+// disconnect ends the sessions that a connection has opened.
+func (t *shareSessions) disconnect(owner *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for who, s := range owner.shares {
+		t.remove(who, s)
+		s.locks.Close(func() {})
+	}
+}
