@@ -52,6 +52,7 @@ func (w *world) makeActors() {
 		}, &committedReader{w: w, topic: t})
 	}
 	w.makeQueueActors()
+	w.makeShareActors(plans[0])
 	for range w.o.Careless {
 		w.actors = append(w.actors, &careless{w: w})
 	}

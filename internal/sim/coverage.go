@@ -28,6 +28,7 @@ type Coverage struct {
 	Replacements                  int // of members
 	Growths                       int // from one node to three and back
 	Delivered, Lent, Cancelled    int // messages of queues
+	Shared                        int // deliveries to the share group
 	Messages, Lost                int
 	Words                         int // between brokers
 
@@ -94,6 +95,7 @@ func (c *Coverage) counters() []counter {
 		{"growths", &c.Growths, 0.1, 0},
 		{"delivered", &c.Delivered, 50, 50},
 		{"lent", &c.Lent, 5, 5},
+		{"shared", &c.Shared, 20, 20},
 		{"cancelled", &c.Cancelled, 0.1, 0.1},
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},

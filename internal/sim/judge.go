@@ -19,6 +19,7 @@ func (w *world) judge() {
 	}
 	w.judgeTransactions()
 	w.judgeQueues()
+	w.shares.judge()
 	w.linear.judge()
 }
 

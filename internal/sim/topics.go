@@ -52,6 +52,11 @@ func (w *world) topicPlans() []*topicPlan {
 	if w.o.Keyed > 0 {
 		plans = append(plans, &topicPlan{name: "latest", partitions: 1, compacted: true, config: compacted})
 	}
+	if w.o.Sharers > 0 {
+		plans = append(plans, &topicPlan{name: shareLetters, partitions: 1, config: []broker.Config{
+			{Name: "errors.deadletterqueue.group.enable", Value: "true"}, {Name: "retention.ms", Value: "-1"},
+		}})
+	}
 	if w.o.Transactors > 0 {
 		plans = append(plans,
 			&topicPlan{name: "ledger", partitions: 3, config: []broker.Config{{Name: "retention.ms", Value: "-1"}}},

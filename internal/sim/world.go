@@ -36,6 +36,7 @@ type world struct {
 	history
 	elections elections
 	queues    queueHistory
+	shares    *shareHistory // nil in a run without a share group
 	cover     Coverage
 	actors    []actor
 	pipes     pipes

@@ -1,0 +1,175 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// sharer is a worker of the share group. It accepts, releases, rejects and renews, stalls
+// beyond its locks, leaves, and vanishes without a word.
+type sharer struct {
+	*shareHistory
+	number, lives int
+	ending        bool
+	life          *sharerLife
+}
+
+// sharerLife is one session of a sharer, under a member id of its own.
+type sharerLife struct {
+	at      *process
+	session *broker.ShareSession
+	held    []map[record.Offset]*shareDelivery // by partition
+}
+
+func (k *sharer) begin()       { k.w.after(around(k.w.clients, k.w.o.Pace), k.tick) }
+func (k *sharer) finish()      { k.ending = true }
+func (k *sharer) busy() string { return "" }
+
+func (k *sharer) tick() {
+	if k.life != nil && (k.life.at.over() || k.w.clients.IntN(40) == 0) {
+		k.leave()
+	}
+	if k.life == nil && !k.connect() {
+		k.begin()
+		return
+	}
+	life, sent := k.life, k.w.clock.Mono()
+	vanish := func() { k.life = nil; k.begin() }
+	k.w.ask(life.at.n, 0, func(b *broker.Broker, reply func(func())) {
+		if life.at.over() {
+			return
+		}
+		req := k.request(life, b.Topic(k.topic.name))
+		asked := slices.Clone(req.Parts)
+		epochs := epochsOf(req)
+		life.session.Prepare(req, func() {
+			life.session.Exchange(req, func() {
+				if req.Release(); !slices.Equal(epochs, epochsOf(req)) {
+					clear(epochs)
+				}
+				reply(func() { k.answered(req, asked, epochs, sent) })
+			})
+		})
+	}, vanish)
+}
+
+func epochsOf(req *broker.ShareRequest) (epochs []record.Epoch) {
+	for _, p := range req.Parts {
+		epochs = append(epochs, p.Partition.Epoch()+1)
+	}
+	return epochs
+}
+
+// connect begins a session at the leader of some partition, if that knows the settings.
+func (k *sharer) connect() bool {
+	n := k.w.whoLeads(k.topic.name, k.w.clients.Int32N(k.topic.partitions))
+	if !k.ready || n == nil || n.down || !n.broker.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Topic(k.topic.name) == nil {
+		return false
+	}
+	k.lives++
+	session, err := n.broker.OpenShareSession(shareGroup, fmt.Sprintf("sharer-%d-%d", k.number, k.lives))
+	if err != nil {
+		panic(err)
+	}
+	k.life = &sharerLife{at: n.process, session: session}
+	for range k.topic.partitions {
+		k.life.held = append(k.life.held, map[record.Offset]*shareDelivery{})
+	}
+	return true
+}
+
+// leave ends the session, in half of the cases without telling the node.
+func (k *sharer) leave() {
+	life := k.life
+	if k.life = nil; life.at.over() || k.w.clients.IntN(2) == 0 {
+		return
+	}
+	for _, held := range life.held {
+		for _, d := range held {
+			d.until = 0
+		}
+	}
+	life.at.run(func() { life.session.Close(func() {}) })
+}
+
+// request has verdicts on what is held, and asks for more.
+func (k *sharer) request(life *sharerLife, t *broker.Topic) *broker.ShareRequest {
+	req := &broker.ShareRequest{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
+	if k.ending {
+		req.MaxRecords, req.MaxBytes = 1000, 1<<20
+	}
+	verdicts := []lease.AckType{lease.AckRelease, lease.AckRelease, lease.AckReject, lease.AckRenew}
+	for _, i := range k.w.clients.Perm(len(life.held)) {
+		p := broker.SharePart{Partition: t.Partitions[i], Fetch: true}
+		for _, o := range slices.Sorted(maps.Keys(life.held[i])) {
+			d, v := life.held[i][o], lease.AckAccept
+			if n := k.w.clients.IntN(16); n < len(verdicts) && !k.ending {
+				v = verdicts[n]
+			}
+			if k.record(d.sharePlace).asked[v] = true; v != lease.AckRenew {
+				d.until = 0
+			}
+			p.Acks = append(p.Acks, lease.Ack{Range: lease.Range{First: o, Last: o}, Type: v})
+		}
+		req.Parts = append(req.Parts, p)
+	}
+	return req
+}
+
+func (k *sharer) answered(req *broker.ShareRequest, asked []broker.SharePart, epochs []record.Epoch, sent time.Duration) {
+	acquired := false
+	for i, p := range req.Parts {
+		part := p.Partition.Number()
+		held := k.life.held[part]
+		k.w.note("sharer %d: partition %d: %v: %v; %v: %v", k.number, part, asked[i].Acks, p.AckErr, p.Acquired, p.Err)
+		for _, a := range asked[i].Acks {
+			d := held[a.First]
+			if p.AckErr == nil && a.Type == lease.AckRenew {
+				d.until = sent + slow(shareLock)
+				continue
+			}
+			if delete(held, a.First); p.AckErr == nil {
+				k.confirmed(d, a.Type)
+			}
+			d.until = 0
+		}
+		for _, a := range p.Acquired {
+			for o := a.First; o <= a.Last; o++ {
+				held[o], acquired = &shareDelivery{sharePlace{part, o}, a.Delivery, epochs[i], sent + slow(shareLock)}, true
+				k.delivered(held[o])
+			}
+		}
+		if is(p.Err, lease.ErrUnknownShare) {
+			k.join()
+		}
+	}
+	k.rest(acquired)
+}
+
+// rest goes on after a while. Who got nothing may try another node.
+func (k *sharer) rest(acquired bool) {
+	if !acquired && k.w.clients.IntN(3) == 0 {
+		k.leave()
+	}
+	switch {
+	case k.ending:
+		k.w.after(20*time.Millisecond, k.tick)
+	case k.w.clients.IntN(20) == 0:
+		k.w.after(shareLock+upTo(k.w.clients, 2*k.w.o.Pace), k.tick)
+	default:
+		k.begin()
+	}
+}
+
+// join gives the group a member, without which it cannot begin in a partition.
+func (k *sharer) join() {
+	beat := &group.Heartbeat{Type: group.Share, Group: shareGroup, Member: fmt.Sprint("sharer-", k.number), Topics: []string{k.topic.name}}
+	k.w.ask(k.w.anyone(), 0, func(b *broker.Broker, _ func(func())) { b.GroupHeartbeat(beat, func(group.HeartbeatReply) {}) }, func() {})
+}

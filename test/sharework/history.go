@@ -1,0 +1,107 @@
+package sharework
+
+import (
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// place names a record.
+type place struct {
+	partition int32
+	offset    int64
+}
+
+// fate is what is known of a record.
+type fate struct {
+	value                string
+	seen                 [deliveryLimit + 1]bool // by delivery count
+	accepting, rejecting bool
+	// verdict is the one that was confirmed, 0 for none.
+	verdict kgo.AckStatus
+	letters int
+}
+
+// history is what producer and workers were told. Any goroutine may add to it.
+type history struct {
+	t                                      *testing.T
+	deliveries, finals, renewals, vanished atomic.Int64
+
+	mu      sync.Mutex
+	records map[place]*fate
+}
+
+// note changes what is known of a record, whose value must always be the same.
+func (h *history) note(r *kgo.Record, change func(*fate)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	at := place{r.Partition, r.Offset}
+	if h.records[at] == nil {
+		h.records[at] = &fate{value: string(r.Value)}
+	}
+	if change(h.records[at]); h.records[at].value != string(r.Value) {
+		h.t.Errorf("%v is %q and %q", at, h.records[at].value, r.Value)
+	}
+}
+
+func (h *history) produced(r *kgo.Record) { h.note(r, func(*fate) {}) }
+
+func (h *history) delivered(r *kgo.Record) {
+	h.deliveries.Add(1)
+	h.note(r, func(f *fate) {
+		n := r.DeliveryCount()
+		if n > deliveryLimit || f.seen[n] {
+			h.t.Errorf("{%d %d} comes with the delivery count %d, again or beyond the limit", r.Partition, r.Offset, n)
+			return
+		}
+		f.seen[n] = true
+	})
+}
+
+func (h *history) asked(r *kgo.Record, v kgo.AckStatus) {
+	h.note(r, func(f *fate) {
+		f.accepting, f.rejecting = f.accepting || v == kgo.AckAccept, f.rejecting || v == kgo.AckReject
+	})
+}
+
+func (h *history) confirmed(r *kgo.Record, v kgo.AckStatus) {
+	h.finals.Add(1)
+	h.note(r, func(f *fate) {
+		if f.verdict != 0 {
+			h.t.Errorf("{%d %d} was acknowledged, came back, and was acknowledged again", r.Partition, r.Offset)
+		}
+		f.verdict = v
+	})
+}
+
+func (h *history) letter(r *kgo.Record) {
+	says := map[string]int{}
+	for _, header := range r.Headers {
+		says[header.Key], _ = strconv.Atoi(string(header.Value))
+	}
+	of := &kgo.Record{Partition: int32(says["__dlq.errors.partition"]), Offset: int64(says["__dlq.errors.offset"]), Value: r.Value}
+	h.note(of, func(f *fate) {
+		if f.letters++; !f.rejecting && says["__dlq.errors.delivery.count"] != deliveryLimit {
+			h.t.Errorf("a record was given up early: %v", says)
+		}
+	})
+}
+
+// judge finds every record accepted or, once, among the dead letters. One that came back
+// after a confirmed verdict was confirmed twice, or has a dead letter too many.
+func (h *history) judge() {
+	letters := 0
+	for at, f := range h.records {
+		switch letters += f.letters; {
+		case f.letters == 0 && (!f.accepting || f.verdict == kgo.AckReject):
+			h.t.Errorf("%v is lost: %+v", at, f)
+		case f.letters > 1 || f.letters == 1 && f.verdict == kgo.AckAccept:
+			h.t.Errorf("%v has a dead letter too many: %+v", at, f)
+		}
+	}
+	h.t.Logf("%d records, %d deliveries, %d verdicts confirmed, %d dead letters, %d renewals, %d workers vanished",
+		len(h.records), h.deliveries.Load(), h.finals.Load(), letters, h.renewals.Load(), h.vanished.Load())
+}
