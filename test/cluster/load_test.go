@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,24 +19,22 @@ const (
 	partitions = 4
 )
 
+var pace = flag.Duration("pace", 5*time.Millisecond, "time between two messages of a client")
+
 // load is a producer that writes the numbers from 0 on to each partition, and what it
 // was told of them.
 type load struct {
 	t    *testing.T
 	stop context.CancelFunc
 	done chan error
+	// written counts the numbers handed to the client, per partition.
+	written atomic.Int64
 
 	mu      sync.Mutex
 	acked   map[int32][]int64 // offsets, by number
 	total   int
-	waiting []waiting
 	slowest time.Duration // between two answers
 	last    time.Time
-}
-
-type waiting struct {
-	total int
-	done  chan struct{}
 }
 
 func options(seeds ...string) []kgo.Opt {
@@ -62,7 +62,7 @@ func createTopic(t *testing.T, seed string) {
 	}
 }
 
-// produce begins to write, a few thousand numbers a second.
+// produce begins to write, a number to each partition every -pace.
 func produce(t *testing.T, seeds ...string) *load {
 	t.Helper()
 	createTopic(t, seeds[0])
@@ -83,9 +83,10 @@ func produce(t *testing.T, seeds ...string) *load {
 
 func (l *load) write(ctx context.Context, c *kgo.Client) error {
 	failed := make(chan error, 1)
-	pace := time.NewTicker(5 * time.Millisecond)
-	defer pace.Stop()
+	tick := time.NewTicker(*pace)
+	defer tick.Stop()
 	for n := int64(0); ctx.Err() == nil; n++ {
+		l.written.Add(1)
 		for p := range int32(partitions) {
 			r := &kgo.Record{Partition: p, Value: strconv.AppendInt(nil, n, 10)}
 			c.Produce(context.Background(), r, func(r *kgo.Record, err error) {
@@ -102,7 +103,7 @@ func (l *load) write(ctx context.Context, c *kgo.Client) error {
 		select {
 		case err := <-failed:
 			return err
-		case <-pace.C:
+		case <-tick.C:
 		}
 	}
 	if err := c.Flush(context.Background()); err != nil {
@@ -125,36 +126,25 @@ func (l *load) answered(partition int32, offset int64) {
 	l.slowest, l.last = max(l.slowest, now.Sub(l.last)), now
 	l.acked[partition] = append(l.acked[partition], offset)
 	l.total++
-	kept := l.waiting[:0]
-	for _, w := range l.waiting {
-		if l.total >= w.total {
-			close(w.done)
-		} else {
-			kept = append(kept, w)
-		}
-	}
-	l.waiting = kept
 }
 
-// progress waits until n more numbers are acknowledged, and returns the longest time
-// without any since it was last called.
-func (l *load) progress(n int) time.Duration {
+// progress waits until every partition has acknowledged its share of n numbers that were
+// written after the call, and returns the longest time without any answer since it was
+// last called.
+func (l *load) progress(n int) (slowest time.Duration) {
 	l.t.Helper()
-	l.mu.Lock()
-	w := waiting{l.total + n, make(chan struct{})}
-	l.waiting = append(l.waiting, w)
-	l.mu.Unlock()
-	select {
-	case <-w.done:
-	case err := <-l.done:
-		l.t.Fatalf("the producer gave up: %v", err)
-	case <-time.After(patience):
-		l.t.Fatal("nothing is acknowledged any more")
+	want := int(l.written.Load()) + n/partitions + 1
+	for p := range int32(partitions) {
+		eventually(l.t, fmt.Sprintf("partition %d acknowledges", p), func() bool {
+			if len(l.done) > 0 {
+				l.t.Fatalf("the producer gave up: %v", <-l.done)
+			}
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			slowest, l.slowest = max(slowest, l.slowest), 0
+			return len(l.acked[p]) >= want
+		})
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	slowest := l.slowest
-	l.slowest = 0
 	return slowest
 }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -104,17 +105,29 @@ func three(t *testing.T) map[uint64]*harness.Server {
 // safe waits until a node can be stopped, as another one says.
 func safe(t *testing.T, ask *harness.Server, id uint64) {
 	t.Helper()
+	eventually(t, fmt.Sprintf("node %d is safe to stop", id), func() bool {
+		_, _, code := ask.CLI("", "cluster", "safe-to-stop", strconv.FormatUint(id, 10))
+		return code == 0
+	})
+}
+
+// eventually waits until something holds.
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.After(patience); ; {
-		_, errs, code := ask.CLI("", "cluster", "safe-to-stop", strconv.FormatUint(id, 10))
-		if code == 0 {
-			return
-		}
+	for limit := time.After(patience); !holds(); {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf("node %d can never be stopped: %s", id, errs)
+			t.Fatalf("waited in vain until %s", what)
 		}
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

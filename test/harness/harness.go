@@ -74,6 +74,8 @@ type Server struct {
 	t    testing.TB
 	args []string
 	dir  string
+	// Machine applies from the next start on.
+	Machine Machine
 	// bound holds the addresses by protocol. A restart keeps them, so that
 	// clients find the server again.
 	bound map[string]string
@@ -93,7 +95,13 @@ func Start(t testing.TB, flags ...string) *Server {
 // StartIn is Start with the data in a folder of the caller's.
 func StartIn(t testing.TB, dir string, flags ...string) *Server {
 	t.Helper()
-	s := &Server{t: t, args: flags, dir: dir, bound: map[string]string{}, log: &tail{}}
+	return StartOn(t, Machine{}, dir, flags...)
+}
+
+// StartOn is StartIn on a machine of the caller's.
+func StartOn(t testing.TB, m Machine, dir string, flags ...string) *Server {
+	t.Helper()
+	s := &Server{t: t, Machine: m, args: flags, dir: dir, bound: map[string]string{}, log: &tail{}}
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() {
@@ -139,7 +147,7 @@ func (s *Server) TryRestart() error {
 		"serve", "--data-dir", filepath.Join(s.dir, "data"),
 		"--kafka-listen", address("kafka"), "--amqp-listen", address("amqp"), "--aws-listen", address("aws"), "--redis-listen", address("redis"), "--http-listen", address("http"),
 	}, s.args...)
-	s.cmd = exec.Command(Binary(s.t), args...)
+	s.cmd = s.command(args)
 	var said tail
 	s.cmd.Stderr = io.MultiWriter(s.log, &said)
 	out, err := s.cmd.StdoutPipe()
@@ -262,7 +270,7 @@ func (s *Server) signal(sig os.Signal) {
 // its stderr and its exit code.
 func (s *Server) CLI(stdin string, args ...string) (out, errs string, code int) {
 	s.t.Helper()
-	cmd := exec.Command(Binary(s.t), args...)
+	cmd := s.command(args)
 	cmd.Env = append(os.Environ(), "POLYLOG_BROKERS="+s.Kafka(), "POLYLOG_HTTP="+s.HTTP())
 	cmd.Stdin = strings.NewReader(stdin)
 	var o, e bytes.Buffer

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"flag"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var (
+	chaosTime = flag.Duration("chaos", 0, "run TestChaos for this long")
+	chaosSeed = flag.Uint64("seed", 1, "chooses the faults of TestChaos")
+	chaosOnly = flag.String("fault", "", "only the faults whose name contains this")
+)
+
+// failure is a fault around node a; b and c are the other nodes.
+type failure struct {
+	name string
+	// total says that no majority is left, so clients cannot work while it lasts.
+	total  bool
+	inject func(l *lab, a, b, c uint64) (undo func())
+}
+
+// cut returns a fault that drops matching packets between pairs of a, b and c: "ab" is
+// from a to b.
+func cut(match string, pairs ...string) func(l *lab, a, b, c uint64) func() {
+	return func(l *lab, a, b, c uint64) func() {
+		nodes := map[byte]uint64{'a': a, 'b': b, 'c': c}
+		for _, p := range pairs {
+			l.drop(nodes[p[0]], nodes[p[1]], match)
+		}
+		return l.reconnect
+	}
+}
+
+// dialled matches the connections that the sender has opened. A node sends over those
+// only, so dropping them cuts one direction and leaves the other one working.
+const dialled = "tcp dport " + peerPort
+
+var failures = []failure{
+	{"cut off", false, cut("", "ab", "ba", "ac", "ca")},
+	{"cut from one node", false, cut("", "ab", "ba")},
+	{"cut outbound", false, cut(dialled, "ab", "ac")},
+	{"cut inbound", false, cut(dialled, "ba", "ca")},
+	{"cut towards one node", false, cut(dialled, "ab")},
+	{"cut everywhere", true, cut("", "ab", "bc", "ca")},
+	{"SIGSTOP", false, func(l *lab, a, _, _ uint64) func() { l.servers[a].Freeze(); return l.servers[a].Thaw }},
+	{"SIGTERM", false, func(l *lab, a, _, _ uint64) func() { l.servers[a].Stop(); return l.servers[a].Restart }},
+	{"kill -9", false, func(l *lab, a, _, _ uint64) func() { return l.kill(a) }},
+	{"kill -9 of two", true, func(l *lab, a, b, _ uint64) func() { return l.kill(a, b) }},
+	{"kill -9 of all", true, func(l *lab, a, b, c uint64) func() { return l.kill(a, b, c) }},
+	{"disk full", false, func(l *lab, a, _, _ uint64) func() { return l.fillDisk(a) }},
+	{"disk stalled", false, func(l *lab, a, _, _ uint64) func() { return l.stallDisk(a) }},
+}
+
+// kill kills nodes. They start again together, since each waits for a majority.
+func (l *lab) kill(ids ...uint64) (undo func()) {
+	for _, id := range ids {
+		l.servers[id].Kill()
+	}
+	return func() {
+		var all sync.WaitGroup
+		for _, id := range ids {
+			all.Go(func() {
+				if err := l.servers[id].TryRestart(); err != nil {
+					l.t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+	}
+}
+
+// TestChaos injects one fault after the other while Kafka and AMQP clients work. While a
+// majority is left, clients at the other nodes must get on; afterwards all must; and in
+// the end nothing acknowledged is lost, or doubled without its flag.
+func TestChaos(t *testing.T) {
+	router := os.Getenv(labVariable)
+	if *chaosTime == 0 {
+		t.Skip("run by make chaos")
+	}
+	if router == "" {
+		runInLab(t)
+		return
+	}
+	l := startLab(t, router)
+	records := produce(t, l.servers[1].Kafka(), l.servers[2].Kafka(), l.servers[3].Kafka())
+	messages := startQueues(t, l.servers, true)
+	random := rand.New(rand.NewPCG(*chaosSeed, 0))
+	chosen := slices.DeleteFunc(slices.Clone(failures), func(f failure) bool { return !strings.Contains(f.name, *chaosOnly) })
+	began, rounds := time.Now(), 0
+	for ; time.Since(began) < *chaosTime && !t.Failed(); rounds++ {
+		if rounds%len(chosen) == 0 {
+			random.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
+		}
+		l.endure(chosen[rounds%len(chosen)], random, records, messages)
+		l.restartHung()
+		messages.progress(1, 2, 3)
+		records.progress(1)
+		until(t, l.servers[1], "healthy", healthy)
+		<-time.After(time.Duration(random.Int64N(int64(10 * time.Second))))
+	}
+	records.end(l.servers[1].Kafka())
+	messages.end()
+	t.Logf("%d faults in %s; %d Kafka records and %d AMQP messages checked", rounds, time.Since(began).Round(time.Second), records.total, len(messages.all))
+}
+
+// endure keeps up a fault for a random time, and at least until clients have got on.
+func (l *lab) endure(f failure, random *rand.Rand, records *load, messages *queueLoad) {
+	order := random.Perm(3)
+	a, b, c := uint64(order[0]+1), uint64(order[1]+1), uint64(order[2]+1)
+	over := time.After(time.Duration(random.ExpFloat64() * float64(8*time.Second)))
+	l.t.Logf("%s %s: node %d (then %d, %d)", time.Now().Format(time.TimeOnly), f.name, a, b, c)
+	defer f.inject(l, a, b, c)()
+	if !f.total {
+		began := time.Now()
+		messages.progress(b, c)
+		amqp := time.Since(began)
+		records.progress(1)
+		l.t.Logf("  AMQP works after %s, Kafka after at most %s", amqp.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
+	}
+	<-over
+}
+
+// restartHung restarts nodes that gave up on their disk. No other exit is expected.
+func (l *lab) restartHung() {
+	for id, s := range l.servers {
+		// A node that is giving up may still be on its way out.
+		eventually(l.t, "a node answers or exits", func() bool {
+			_, _, code := s.CLI("", "cluster", "status")
+			return code == 0 || s.Exited()
+		})
+		if !s.Exited() {
+			continue
+		}
+		if log := s.Log(); !strings.Contains(log[max(len(log)-1000, 0):], "disk") {
+			l.t.Fatalf("node %d has exited", id)
+		}
+		l.t.Logf("  node %d gave up on its disk", id)
+		s.Restart()
+	}
+}
