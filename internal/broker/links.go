@@ -20,3 +20,9 @@ func (b *Broker) Linked(node record.NodeID, session uint64) { b.node.Linked(node
 // Received takes what the broker of another node has handed to its Links. An error says
 // that it makes no sense.
 func (b *Broker) Received(from record.NodeID, body []byte) error { return b.node.Received(from, body) }
+
+// HandOver has another node lead a group that this one leads, without consumers noticing;
+// to and done are as for replica.Group.HandOver.
+func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
+	b.node.HandOver(id, to, done)
+}

@@ -75,9 +75,11 @@ func (b *Broker) DeleteQueue(q *Queue, ifUnused, ifEmpty bool, done func(message
 		done(0, ErrNotQueue)
 		return
 	}
-	q.Count(func() { // who leads the queue knows who uses it
+	q.Recount(func(err error) {
 		stats := q.Stats()
 		switch {
+		case err != nil && (ifUnused || ifEmpty):
+			done(0, err)
 		case ifUnused && stats.Consumers > 0:
 			done(0, &queueRefusal{t, "in use", ErrInUse})
 		case ifEmpty && stats.Ready > 0:

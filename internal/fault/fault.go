@@ -123,6 +123,20 @@ const (
 	// AcceptGap applies commands of lanes although earlier ones are missing
 	// (state/dedup).
 	AcceptGap
+	// ForgetLeases adopts no lease of an earlier leader (broker).
+	ForgetLeases
+	// OldAttachment takes what a leader has said before the node attached anew (broker).
+	OldAttachment
+	// LateDelivery hands on deliveries of strict queues however old they are (broker).
+	LateDelivery
+	// StaleRoute answers a definition before the other nodes have it (broker).
+	StaleRoute
+	// ExpireByOwnCount lets any node delete a queue that its own clients do not use (broker).
+	ExpireByOwnCount
+	// UnloggedRefusal leaves the number of a refused command out of the log (broker).
+	UnloggedRefusal
+	// TrustOldFolder lets a node in that has less than it has acknowledged (replica).
+	TrustOldFolder
 	// SkipOnce appends batches again whose key the partition has taken (broker).
 	SkipOnce
 	// ForgetOnce restores shards without the keys that were taken (broker).
@@ -153,6 +167,7 @@ var names = [...]string{
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",
 	"lose-ack", "foreign-ack", "short-lock", "settle-abandoned",
 	"forget-last", "two-voters", "early-vote", "forget-lane", "accept-gap",
+	"forget-leases", "old-attachment", "late-delivery", "stale-route", "expire-by-own-count", "unlogged-refusal", "trust-old-folder",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 }

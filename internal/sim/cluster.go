@@ -130,7 +130,7 @@ func (w *world) moveLeaders() {
 	}
 	for g := range record.ShardID(w.o.Shards + 1) {
 		if n := w.leader(g); n != nil && !n.paused && w.faults.IntN(3) == 0 {
-			n.host.Group(g).HandOver(0, func(error) {})
+			n.broker.HandOver(g, 0, func(error) {})
 			n.touch()
 		}
 	}

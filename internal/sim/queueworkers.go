@@ -224,6 +224,7 @@ func (k *worker) consume() {
 		s = b.OpenSession()
 		k.p, k.session, k.held, k.stuck = p, s, nil, 0
 		gone := func() {
+			s.Close(nil)
 			if k.session == s {
 				k.leave()
 			}

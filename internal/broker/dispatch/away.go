@@ -1,15 +1,14 @@
 package dispatch
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -20,10 +19,8 @@ import (
 //
 // When another node leads, or a connection breaks, a new round begins: consumers go to
 // the leader with the credit that they have left, and what was not answered is asked
-// again, unless it might be done twice. The same leader is told what the clients hold: that
-// stays theirs, and what was lost on the way is given back. What they held under another
-// leader comes again, with the redelivered flag; where nothing may have two owners, the
-// consumers are cancelled instead.
+// again, unless it might be done twice. The leader is told what the clients hold (held.go):
+// that stays theirs, and what was lost on the way is given back.
 type away struct {
 	q      *shardQueues
 	leader record.NodeID // 0: nobody is known to lead
@@ -34,8 +31,8 @@ type away struct {
 	// consumers are those of this node, wherever they consume.
 	consumers map[uint64]*Consumer
 	sessions  map[*Session][]*Consumer // the same
-	// held are the leases of the sessions at another node, by session.
-	held map[uint64]map[LeaseID]struct{}
+	// held are the leases that another leader gave, or whose verdict is not committed yet.
+	held map[*Session]map[LeaseID]heldLease
 	// echoed is the latest reading of this node's clock that the leader has had.
 	echoed  time.Duration
 	armed   bool
@@ -66,31 +63,17 @@ func (a *away) now(c *call) {
 	case a.q.shard.Closed():
 		c.answer(nil, replica.ErrStopped)
 	default:
-		a.number++
-		a.calls[a.number] = c
-		c.since = a.q.clock.Mono()
-		c.sent = a.say(c.ask, a.number, c.body)
-		a.arm()
+		c.sent = a.say(c.ask, a.remember(c), c.body)
 	}
 }
 
-// settle carries out the verdicts of a session.
-func (a *away) settle(s *Session, v Verdict, ids []LeaseID, all *gathering) {
-	if a.q.shard.Leads() || !a.q.shard.Shared() {
-		a.q.judge(s, v, ids, all)
-		return
-	}
-	// They count as held until the leader has answered: else he would give them away if
-	// this is lost and the node attaches anew.
-	a.now(&call{
-		ask: askSettle, body: appendLeases(append(codec.AppendUvarint(nil, s.number), byte(v)), ids),
-		here: func() { a.q.judge(s, v, ids, all) },
-		answer: func(_ *codec.Reader, err error) {
-			if a.drop(s.number, ids); all != nil {
-				all.answer(err)
-			}
-		},
-	})
+// remember keeps a call, for later rounds too, until it is answered, and returns its number.
+func (a *away) remember(c *call) uint64 {
+	a.number++
+	a.calls[a.number] = c
+	c.since = a.q.clock.Mono()
+	a.arm()
+	return a.number
 }
 
 // say sends a message to the leader, if there is one and a way to it.
@@ -103,43 +86,27 @@ func (a *away) say(w word, number uint64, body []byte) bool {
 
 // follow turns to another leader, or to the same one that was lost from sight.
 func (a *away) follow(leader record.NodeID, term record.Term) {
-	if a.leader = leader; leader != 0 && term != a.term {
+	if a.leader = leader; leader != 0 {
 		a.term = term
-		a.lose(false)
 	}
 	a.renew()
-}
-
-// lose forgets what the sessions hold at another node, since it is given to others. With
-// all set their consumers are told; else those alone whose records have one owner.
-func (a *away) lose(all bool) {
-	a.held = map[uint64]map[LeaseID]struct{}{}
-	for _, n := range shard.SortedKeys(a.consumers) {
-		if c := a.consumers[n]; (all || c.strict()) && c.begun == nil {
-			a.attached(c, errLost)
-		}
-	}
 }
 
 // renew begins a round.
 func (a *away) renew() {
 	a.round++
-	a.echoed = a.q.clock.Mono()
 	leads := a.q.shard.Leads()
 	if !leads && a.leader != 0 {
-		body := codec.AppendUvarint(nil, uint(len(a.consumers)))
+		body := codec.AppendUvarint(codec.AppendUvarint(nil, a.term), uint(len(a.consumers)))
 		for _, n := range shard.SortedKeys(a.consumers) {
 			body = codec.AppendUvarint(body, n)
 		}
-		body = codec.AppendUvarint(body, uint(len(a.held)))
-		for _, s := range shard.SortedKeys(a.held) {
-			body = appendLeases(codec.AppendUvarint(body, s), a.holds(s))
-		}
-		a.say(askAttach, 0, body)
+		a.say(askAttach, 0, appendOffers(body, a.offers()))
 	}
 	for _, n := range shard.SortedKeys(a.calls) {
 		c := a.calls[n]
 		switch {
+		case c == nil: // answered meanwhile
 		case c.once && c.sent:
 			delete(a.calls, n)
 			c.answer(nil, replica.ErrUnknown)
@@ -153,6 +120,7 @@ func (a *away) renew() {
 	for _, n := range shard.SortedKeys(a.consumers) {
 		a.attach(a.consumers[n])
 	}
+	a.say(askAttached, 0, nil)
 }
 
 // arm sees to it that no call waits for ever.
@@ -165,7 +133,7 @@ func (a *away) arm() {
 		a.q.shard.Post(func() {
 			a.armed = false
 			for _, n := range shard.SortedKeys(a.calls) {
-				if c := a.calls[n]; a.q.clock.Mono()-c.since > awayPatience || a.q.shard.Closed() {
+				if c := a.calls[n]; c != nil && (a.q.clock.Mono()-c.since > awayPatience || a.q.shard.Closed()) {
 					delete(a.calls, n)
 					c.answer(nil, replica.ErrUnknown)
 				}
@@ -197,6 +165,9 @@ func (a *away) forget(c *Consumer) {
 
 // attach lets a consumer consume where the shard is led.
 func (a *away) attach(c *Consumer) {
+	if c == nil || c.left {
+		return
+	}
 	if a.q.shard.Leads() {
 		c.queue.consume(c, func(err error) { a.attached(c, err) })
 		return
@@ -206,7 +177,9 @@ func (a *away) attach(c *Consumer) {
 	body = codec.AppendUvarint(body, spec.Session.number)
 	body = codec.AppendBool(codec.AppendBool(body, spec.Exclusive), spec.NoAck)
 	body = codec.AppendVarint(codec.AppendVarint(body, spec.Priority), c.credit)
-	if c.strict() {
+	body = appendLease(body, c.latest)
+	if c.strict() && !a.showing {
+		a.echoed = a.q.clock.Mono()
 		a.showClock()
 	}
 	a.say(askConsume, c.number, body)
@@ -246,11 +219,8 @@ func (q *shardQueues) Told(from record.NodeID, body []byte) {
 	switch {
 	case w < tellAnswer:
 		q.served(from, w, life, round, number, &r)
-	case life != q.shard.Life() || round != a.round || from != a.leader:
+	case life != q.shard.Life() || round != a.round && !fault.On(fault.OldAttachment) || from != a.leader:
 		// Of before.
-	case w == tellOver:
-		a.lose(true)
-		a.renew()
 	case w == tellRenew:
 		a.renew()
 	default:
@@ -266,7 +236,7 @@ func (a *away) told(w word, number uint64, r *codec.Reader) {
 			delete(a.calls, number)
 			if err := readError(r); err != nil {
 				if isNotLeader(err) { // who leads has changed: whoever does next is asked
-					a.calls[number] = c
+					a.calls[number], c.sent = c, false
 					return
 				}
 				c.answer(nil, err)
@@ -283,6 +253,10 @@ func (a *away) told(w word, number uint64, r *codec.Reader) {
 		if c := a.consumers[number]; c != nil {
 			a.attached(c, readError(r))
 		}
+	case tellLost:
+		a.lose(readLeases(r))
+	case tellCounts:
+		a.q.readCounts(r)
 	case tellClock:
 		a.echoed = time.Duration(r.Varint(0, 1<<62))
 	case tellTimeout:
@@ -313,36 +287,12 @@ func (a *away) delivered(number uint64, shown time.Duration, ds []Delivery) {
 	for i := range ds {
 		bytes += len(ds[i].Record.Value)
 		if !c.spec.NoAck {
-			a.hold(c.spec.Session.number, ds[i].Lease)
+			a.hold(c.spec.Session, heldOf(&ds[i], c.queue))
 		}
 	}
+	c.latest = ds[0].Lease
 	c.spec.Deliver(ds)
 	a.say(askTaken, number, codec.AppendUvarint(codec.AppendUvarint(nil, uint(len(ds))), uint(bytes)))
-}
-
-// hold notes that a session has a record, drop that it has said what becomes of some.
-func (a *away) hold(session uint64, id LeaseID) {
-	if a.held[session] == nil {
-		a.held[session] = map[LeaseID]struct{}{}
-	}
-	a.held[session][id] = struct{}{}
-}
-
-func (a *away) drop(session uint64, ids []LeaseID) {
-	held := a.held[session]
-	for _, id := range ids {
-		delete(held, id)
-	}
-	if len(held) == 0 {
-		delete(a.held, session)
-	}
-}
-
-// holds lists what a session has.
-func (a *away) holds(session uint64) []LeaseID {
-	ids := slices.Collect(maps.Keys(a.held[session]))
-	slices.SortFunc(ids, func(x, y LeaseID) int { return cmp.Compare(x.Counter, y.Counter) })
-	return ids
 }
 
 // errLost cancels consumers whose records are given to others.
@@ -364,33 +314,14 @@ func (a *away) timedOut(session uint64, id record.PartitionID) {
 	}
 }
 
-// endSession ends what a session has at the leader, if that is another node.
-func (a *away) endSession(s *Session, done func()) {
-	for _, c := range a.sessions[s] {
-		delete(a.consumers, c.number)
-	}
-	delete(a.sessions, s)
-	delete(a.held, s.number)
-	if a.q.shard.Leads() || a.leader == 0 || a.q.shard.Closed() {
-		done()
-		return
-	}
-	a.number++
-	c := &call{ask: askClose, body: codec.AppendUvarint(nil, s.number), here: done, once: true, since: a.q.clock.Mono()}
-	c.answer = func(*codec.Reader, error) { done() }
-	if c.sent = a.say(c.ask, a.number, c.body); !c.sent {
-		done() // without a connection nothing is held there for long
-		return
-	}
-	a.calls[a.number] = c
-	a.arm()
-}
-
 // Linked implements shard.Talker.
 func (q *shardQueues) Linked(node record.NodeID, up bool) {
 	if g := q.guests[node]; g != nil {
 		g.linked(up)
+	} else if up {
+		q.invite(node)
 	}
+	q.reviewTakeover()
 	if up && node == q.away.leader {
 		q.away.renew()
 	}

@@ -69,6 +69,7 @@ type dispatcher struct {
 
 	kept      bool // its readings are kept
 	touched   bool
+	recounted bool
 	reporting bool
 	posted    bool // it will go on by itself
 	closed    bool
@@ -160,6 +161,9 @@ func endRequests(gets []*request, h *holder) []*request {
 func (d *dispatcher) close(reason error) {
 	d.closed = true
 	d.q.due.Remove(d)
+	if isNotLeader(reason) && d.q.shard.Shared() {
+		d.saveLeases()
+	}
 	for _, lc := range d.Consumers() {
 		c := lc.User.(*Consumer)
 		c.dispatcher = nil
@@ -195,10 +199,10 @@ func (d *dispatcher) workNow() {
 
 // work gives away what can be given, and reports what was decided.
 func (d *dispatcher) work() {
-	if d.closed {
+	if d.closed || d.q.takeover != nil {
 		return
 	}
-	more := d.pump() // first, so that a consumer which waits gets what lives no time at all
+	more := !d.q.paused && d.pump() // first, so that a consumer which waits gets what lives no time at all
 	d.expire()
 	d.overflow()
 	d.handOver()
@@ -230,10 +234,8 @@ func (d *dispatcher) show() {
 	s.letters.Store(set.Letters())
 	d.queue.drained.Store(uint32(d.drained))
 	d.queue.behind.Store(d.behind())
-	if is := d.UnusedCredit(); d.queue.unusedCredit.Load() != is {
-		d.queue.unusedCredit.Store(is)
-		d.queue.creditChanged.Tell()
-	}
+	d.queue.setUnusedCredit(d.UnusedCredit())
+	d.q.shareCounts(d)
 	var single *Consumer
 	if first := d.SingleActive(); first != nil {
 		single, _ = first.User.(*Consumer)
@@ -384,10 +386,12 @@ func (d *dispatcher) delivery(w lease.Want, f *fetched, g *lease.Grant) Delivery
 }
 
 // found describes a record to the lease.Dispatcher.
-func (d *dispatcher) found(f *fetched) lease.Found {
-	x := lease.Found{Offset: f.record.Offset, Size: int32(len(f.record.Value))}
-	if s := d.Set().Settings(); s.Grouped || s.Fair && len(f.record.Key) > 0 {
-		x.Group = groupOf(f.record.Key)
+func (d *dispatcher) found(f *fetched) lease.Found { return foundOf(&f.record, d.Set().Settings()) }
+
+func foundOf(r *record.Record, s *QueueSettings) lease.Found {
+	x := lease.Found{Offset: r.Offset, Size: int32(len(r.Value))}
+	if s != nil && (s.Grouped || s.Fair && len(r.Key) > 0) {
+		x.Group = groupOf(r.Key)
 	}
 	return x
 }

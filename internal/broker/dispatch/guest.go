@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"time"
 
@@ -46,11 +47,19 @@ func (q *shardQueues) served(from record.NodeID, w word, life, round, number uin
 	switch {
 	case w == askAttach:
 		q.attach(from, life, round, r)
-	case g == nil:
-		q.shard.Say(from, begin(tellRenew, life, round, 0))
+	case g == nil || g.over:
+		q.early[from] = [2]uint64{life, round}
+		q.invite(from)
 	case g.life != life || g.round != round: // of before
 	default:
 		g.serve(w, number, r)
+	}
+}
+
+// invite asks a node to attach again that came while this one did not lead.
+func (q *shardQueues) invite(node record.NodeID) {
+	if at, ok := q.early[node]; ok && q.shard.Leads() {
+		q.shard.Say(node, begin(tellRenew, at[0], at[1], 0))
 	}
 }
 
@@ -58,51 +67,62 @@ func (q *shardQueues) served(from record.NodeID, w word, life, round, number uin
 // not know of is given back.
 func (q *shardQueues) attach(from record.NodeID, life, round uint64, r *codec.Reader) {
 	g := q.guests[from]
-	if g != nil && (g.life > life || g.life == life && g.round >= round) {
+	switch term := record.Term(r.Uvarint(math.MaxUint64)); {
+	case g != nil && (g.life > life || g.life == life && g.round >= round):
 		return
+	case !q.shard.Leads() || term != q.shard.Term():
+		q.early[from] = [2]uint64{life, round}
+		return
+	case g != nil && g.life != life:
+		g.end()
 	}
+	if g == nil || g.over {
+		g = &guest{q: q, from: from, life: life, sessions: map[uint64]*Session{}, consumers: map[uint64]*stranger{}, receives: map[uint64]func(){}}
+		if q.guests[from] = g; !q.all.node.Reaches(from) {
+			g.linked(false)
+		}
+	}
+	delete(q.early, from)
+	g.round = round
 	consumers := make(map[uint64]bool)
 	for range r.Count(math.MaxInt32, 1) {
 		consumers[r.Uvarint(math.MaxUint64)] = true
 	}
-	held := make(map[uint64][]LeaseID)
-	for range r.Count(math.MaxInt32, 2) {
-		session := r.Uvarint(math.MaxUint64)
-		held[session] = readLeases(r)
+	if offers := readOffers(r, g.session); r.Err() == nil {
+		g.keep(consumers, offers)
 	}
-	if r.Err() != nil {
-		return
-	}
-	if !q.shard.Leads() { // it is asked to come again when this node does
-		q.early[from] = [2]uint64{life, round}
-		return
-	}
-	if g != nil && (g.life != life || g.over) {
-		g.end()
-		g = nil
-	}
-	if g == nil {
-		g = &guest{q: q, from: from, life: life, sessions: map[uint64]*Session{}, consumers: map[uint64]*stranger{}, receives: map[uint64]func(){}}
-		q.guests[from] = g
-		if g.round = round; len(held) > 0 {
-			g.over = true
-			g.say(tellOver, 0, nil)
-			return
-		}
-	}
-	g.round = round
+	q.eachDispatcher(q.shareCounts)
+}
+
+// keep ends all that the guest has beside these consumers and leases, and tells it which of
+// the leases it has lost.
+func (g *guest) keep(consumers map[uint64]bool, offers []offer) {
+	q := g.q
 	for _, n := range shard.SortedKeys(g.receives) {
 		g.receives[n]()
 	}
+	clear(g.receives)
 	for _, n := range shard.SortedKeys(g.consumers) {
-		if !consumers[n] {
-			g.consumers[n].c.leave(func() {})
-			delete(g.consumers, n)
+		// Each consumer says next how much credit it has left.
+		if g.consumers[n].c.limit(0); !consumers[n] {
+			g.cancel(n)
 		}
 	}
-	for _, n := range shard.SortedKeys(g.sessions) {
-		g.q.keepFor(g.sessions[n], held[n])
+	held := map[*Session][]LeaseID{}
+	for _, o := range offers {
+		held[o.session] = append(held[o.session], o.ID)
 	}
+	for _, n := range shard.SortedKeys(g.sessions) {
+		q.keepFor(g.sessions[n], held[g.sessions[n]])
+	}
+	if q.takeover != nil {
+		q.takeover.offers[g.from] = offers
+	}
+	q.afterTakeover(func() {
+		if lost := q.notHeld(offers); len(lost) > 0 && q.shard.Leads() {
+			g.say(tellLost, 0, appendLeases(nil, lost))
+		}
+	})
 	q.settle()
 }
 
@@ -157,6 +177,9 @@ func (g *guest) say(w word, number uint64, body []byte) {
 
 // answer answers a call.
 func (g *guest) answer(number uint64, err error, body []byte) {
+	if errors.Is(err, replica.ErrStopped) && g.q.shard.Closed() {
+		err = replica.ErrNotLeader // the guest's node goes on
+	}
 	if !g.over {
 		g.say(tellAnswer, number, append(appendError(nil, err), body...))
 	}
@@ -181,6 +204,7 @@ func (g *guest) session(number uint64) *Session {
 	s := g.sessions[number]
 	if s == nil {
 		s = g.q.all.OpenSession()
+		s.guest = true
 		s.OnTimeout(func(q *Queue) { g.say(tellTimeout, number, codec.AppendUvarint(nil, q.part.ID())) })
 		g.sessions[number] = s
 	}
@@ -198,17 +222,28 @@ func (g *guest) queue(r *codec.Reader) *Queue {
 // serve carries out a message.
 func (g *guest) serve(w word, number uint64, r *codec.Reader) {
 	switch w {
-	case askGrant, askLimit, askTaken, askCancel, askReturn:
+	case askReturn:
+		g.takeBack(g.consumers[number], readLeases(r))
+		return
+	case askCancel:
+		g.cancel(r.Uvarint(math.MaxUint64))
+		g.answer(number, nil, nil)
+		return
+	case askGrant, askLimit, askTaken:
 		g.steer(w, number, r)
 		return
 	case askSettle:
 		g.settle(number, r)
 		return
 	case askClose:
-		session := r.Uvarint(math.MaxUint64)
-		s := g.session(session)
-		delete(g.sessions, session)
-		s.Close(func() { g.answer(number, nil, nil) })
+		g.closeSession(number, r.Uvarint(math.MaxUint64))
+		return
+	case askAttached:
+		g.q.shard.Post(func() { // behind its consumers, which were posted
+			if g.q.guests[g.from] == g {
+				g.q.heard(g.from)
+			}
+		})
 		return
 	case askClock:
 		g.shows(time.Duration(r.Varint(0, math.MaxInt64)))
@@ -228,6 +263,16 @@ func (g *guest) serve(w word, number uint64, r *codec.Reader) {
 	g.use(q, w, number, r)
 }
 
+// closeSession ends a session, behind its verdicts.
+func (g *guest) closeSession(number, session uint64) {
+	g.q.afterTakeover(func() {
+		s := g.session(session)
+		delete(g.sessions, session)
+		maps.DeleteFunc(g.consumers, func(_ uint64, x *stranger) bool { return x.c.spec.Session == s })
+		s.Close(func() { g.answer(number, nil, nil) })
+	})
+}
+
 // use carries out what is about one queue.
 func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 	switch w {
@@ -235,7 +280,15 @@ func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 		g.consume(q, number, r)
 	case askGet:
 		s, noAck := g.session(r.Uvarint(math.MaxUint64)), r.Bool()
+		round := g.round
 		q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
+			if g.round != round { // it was asked again
+				if ok {
+					ids := []LeaseID{d.Lease}
+					g.q.shard.Post(func() { g.q.judge(s, Release, ids) })
+				}
+				return
+			}
 			var body []byte
 			if body = codec.AppendVarint(nil, remaining); ok {
 				body = appendDeliveries(body, []Delivery{*d})
@@ -268,8 +321,7 @@ func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 	case askStats:
 		// The other node may have applied already what this one has yet to.
 		q.of.shard.CatchUp(func() {
-			s := q.Stats()
-			g.answer(number, nil, appendStats(nil, &s))
+			q.countHere(func(err error) { g.answer(number, err, q.appendCounts(nil)) })
 		})
 	case askUse:
 		q.Use()
@@ -304,7 +356,7 @@ func (g *guest) consume(q *Queue, number uint64, r *codec.Reader) {
 		g.answer(number, route.ErrInvalidArgument, nil)
 		return
 	}
-	x.c = &Consumer{queue: q, spec: spec, credit: x.more()}
+	x.c = &Consumer{queue: q, spec: spec, credit: x.more(), latest: readLease(r)}
 	g.consumers[number] = x
 	q.consume(x.c, func(err error) {
 		if err != nil {
@@ -336,9 +388,6 @@ func (g *guest) deliver(number uint64, x *stranger, ds []Delivery) {
 func (g *guest) steer(w word, number uint64, r *codec.Reader) {
 	x := g.consumers[number]
 	if x == nil {
-		if w == askCancel {
-			g.answer(number, nil, nil)
-		}
 		return
 	}
 	switch w {
@@ -356,28 +405,39 @@ func (g *guest) steer(w word, number uint64, r *codec.Reader) {
 		x.out = max(x.out-n, 0)
 		x.size = max((x.size+bytes/max(n, 1))/2, 1)
 		x.c.grant(x.more())
-	case askReturn:
-		ids := readLeases(r)
-		x.out = max(x.out-int64(len(ids)), 0)
-		if x.left >= 0 {
-			x.left += int64(len(ids))
-		}
-		g.q.judge(x.c.spec.Session, Release, ids, nil)
-		x.c.grant(x.more())
 	default:
-		delete(g.consumers, number)
-		x.c.leave(func() { g.answer(number, nil, nil) })
 	}
 }
 
-// settle carries out verdicts. Number 0 wants no answer.
-func (g *guest) settle(number uint64, r *codec.Reader) {
-	s, v, ids := g.session(r.Uvarint(math.MaxUint64)), Verdict(r.Byte()), readLeases(r)
-	var all *gathering
-	if number != 0 {
-		all = gather(1, func(err error) { g.answer(number, err, nil) })
+// cancel ends a consumer, if it is there.
+func (g *guest) cancel(number uint64) {
+	if x := g.consumers[number]; x != nil {
+		delete(g.consumers, number)
+		x.c.leave(func() {})
 	}
-	g.q.judge(s, v, ids, all)
+}
+
+// takeBack releases deliveries that the other node did not hand over. x is nil if their
+// consumer has gone meanwhile.
+func (g *guest) takeBack(x *stranger, ids []LeaseID) {
+	if x == nil {
+		for _, n := range shard.SortedKeys(g.sessions) {
+			g.q.judge(g.sessions[n], Release, ids)
+		}
+		return
+	}
+	x.out = max(x.out-int64(len(ids)), 0)
+	if x.left >= 0 {
+		x.left += int64(len(ids))
+	}
+	g.q.judge(x.c.spec.Session, Release, ids)
+	x.c.grant(x.more())
+}
+
+// settle carries out verdicts.
+func (g *guest) settle(number uint64, r *codec.Reader) {
+	s, v, urgent, ids := g.session(r.Uvarint(math.MaxUint64)), Verdict(r.Byte()), r.Bool(), readLeases(r)
+	g.q.judgeAndTell(s, v, ids, urgent, func(err error) { g.answer(number, err, nil) })
 }
 
 func (g *guest) receive(q *Queue, number uint64, r *codec.Reader) {
@@ -385,7 +445,11 @@ func (g *guest) receive(q *Queue, number uint64, r *codec.Reader) {
 		Owner: r.String(maxOwner), Again: r.Bool(), Max: int(r.Varint(0, math.MaxInt32)), For: r.Varint(math.MinInt64, math.MaxInt64),
 		Wait: time.Duration(r.Varint(0, math.MaxInt64)),
 	}
+	round := g.round
 	spec.Done = func(ds []Delivery, err error) {
+		if g.round != round { // it was cancelled, and asked again under the same number
+			return
+		}
 		delete(g.receives, number)
 		g.answer(number, err, appendDeliveries(nil, ds))
 	}

@@ -145,6 +145,7 @@ func (d *dispatcher) hand(x *handover) {
 		x.get.done(&kept[0], d.Ready(), true, nil)
 	default:
 		d.taken(holder, x.consumer.spec.NoAck, kept)
+		x.consumer.latest = kept[0].Lease
 		x.consumer.spec.Deliver(kept)
 	}
 }
@@ -177,7 +178,7 @@ func (d *dispatcher) certain(x *handover) bool {
 		return true
 	}
 	h, now := &d.handovers, d.q.clock.Mono()
-	if wait := d.q.ledSince + handOverGrace - now; wait > 0 {
+	if wait := d.q.ledSince + handOverGrace - now; wait > 0 && (len(d.q.unheard) > 0 || !d.q.shard.Shared()) {
 		d.lookAgain(wait)
 		return false
 	}

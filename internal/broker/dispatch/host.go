@@ -41,6 +41,8 @@ type Log interface {
 	// counts the starts of this node.
 	Shared() bool
 	Life() uint64
+	// Others returns the other nodes that keep the shard.
+	Others() []record.NodeID
 	// Say hands a message to the queues of the same shard on another node, in order. It
 	// reports false if there is no connection, and has done nothing.
 	Say(to record.NodeID, body []byte) bool

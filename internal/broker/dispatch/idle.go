@@ -6,6 +6,7 @@ import (
 	"weak"
 
 	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
@@ -71,7 +72,7 @@ func (x *Queues) look(q *Queue) {
 		q.idle.watched.Store(false)
 		return
 	}
-	if q.Stats().Consumers > 0 || !q.of.shard.Leads() {
+	if q.Stats().Consumers > 0 || !q.decides() {
 		q.idle.used.Store(int64(x.node.Clock.Mono()))
 	}
 	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)
@@ -86,5 +87,29 @@ func (x *Queues) look(q *Queue) {
 // cannot be deleted now, it ends like one that nobody ever consumed: when its last
 // consumer has gone, or it expires, again.
 func (x *Queues) deleteUnused(q *Queue) {
-	x.definitions.DeleteUnused(q.Topic(), func() bool { return q.Stats().Consumers > 0 })
+	t := q.Topic()
+	if !q.of.shard.Shared() || fault.On(fault.ExpireByOwnCount) {
+		x.definitions.DeleteUnused(t, func() bool { return q.Stats().Consumers > 0 })
+		return
+	}
+	// A deposed leader knows nothing of its successor's consumers.
+	q.of.shard.ConfirmLead(func(err error) {
+		if err == nil && q.of.takeover == nil {
+			x.definitions.DeleteUnused(t, func() bool { return !q.decides() || q.Stats().Consumers > 0 })
+		}
+	})
+}
+
+// decides reports whether this node knows of every use of the queue.
+func (q *Queue) decides() bool { return q.of.shard.Leads() || fault.On(fault.ExpireByOwnCount) }
+
+// orphanTime is how long an auto-delete queue waits under a new leader for the consumers
+// that it had: their node may be cut off for a while, or gone.
+const orphanTime = 30 * time.Second
+
+// awaitConsumers is called on the shard's loop when this node begins to lead.
+func (q *Queue) awaitConsumers() {
+	if d := q.Definition(); q.stats.consumers.Swap(0) > 0 && d != nil && d.AutoDelete {
+		q.of.clock.AfterFunc(orphanTime, func() { q.of.all.deleteUnused(q) })
+	}
 }

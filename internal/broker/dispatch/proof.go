@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/fault"
 )
 
 // Records of message groups and of single active consumers have one owner, also while
@@ -47,8 +48,10 @@ func (g *guest) shows(shown time.Duration) {
 }
 
 // strict reports whether a consumer's records have one owner.
-func (c *Consumer) strict() bool {
-	s := c.queue.settings.Load()
+func (c *Consumer) strict() bool { return c.queue.strict() }
+
+func (q *Queue) strict() bool {
+	s := q.settings.Load()
 	return s != nil && (s.Grouped || s.SingleActive)
 }
 
@@ -66,9 +69,7 @@ func (a *away) showClock() {
 	}
 	now := a.q.clock.Mono()
 	if now-a.echoed > contactTime {
-		a.lose(true)
-		a.renew()
-		return
+		a.giveUpStrict()
 	}
 	a.showing = true
 	a.say(askClock, 0, codec.AppendVarint(nil, now))
@@ -82,7 +83,7 @@ func (a *away) showClock() {
 
 // recent reports whether deliveries may still be handed over.
 func (a *away) recent(shown time.Duration) bool {
-	return shown == noProof || a.q.clock.Mono()-shown <= handOverWithin+clockInterval
+	return shown == noProof || a.q.clock.Mono()-shown <= handOverWithin+clockInterval || fault.On(fault.LateDelivery)
 }
 
 const (

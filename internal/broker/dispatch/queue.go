@@ -123,13 +123,13 @@ type QueueStats struct {
 	// Bytes is the size of the bodies of all records that are not settled, as
 	// far as the publishers have told it (Facts.Bytes).
 	Bytes int64
-	// Consumers is how many there are. It is that of this node if it leads.
+	// Consumers is how many there are.
 	Consumers int64
-	// Published, Delivered, Redelivered and Settled count records since this
-	// node leads the queue.
+	// Published, Delivered, Redelivered and Settled count records that the present
+	// leader's node has seen.
 	Published, Delivered, Redelivered, Settled int64
 	// Letters is how many records have left for where dead letters go, or for where the
-	// queue is drained to, ever. It is that of this node if it leads.
+	// queue is drained to, ever.
 	Letters int64
 }
 
@@ -153,7 +153,8 @@ func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
 	return q.unusedCredit.Load(), changed
 }
 
-// Stats returns how the queue stands. It takes no lock.
+// Stats returns how the queue stands. It takes no lock. Where another node leads, the
+// numbers are up to countsEvery old; see Count.
 func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
@@ -172,7 +173,7 @@ func (q *Queue) Stats() QueueStats {
 	}
 }
 
-// Draining returns how far the queue is drained, as this node knows it if it leads.
+// Draining returns how far the queue is drained.
 func (q *Queue) Draining() Draining { return Draining(q.drained.Load()) }
 
 // Tenant returns the tenant that the queue is in.

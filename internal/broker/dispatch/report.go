@@ -76,18 +76,16 @@ func (q *shardQueues) Finish() {
 		return
 	}
 	q.shard.FinishWith(func() {
-		for _, set := range q.state.All() {
-			if d := q.dispatcherOf(set.ID()); d != nil {
-				d.Stop()
-				q.report(d)
-			}
-		}
+		q.eachDispatcher(func(d *dispatcher) {
+			d.Stop()
+			q.report(d)
+		})
 		q.hurry()
 	})
 }
 
 func (q *shardQueues) propose() {
-	q.waiting = &report{q: q}
+	q.waiting, q.patient = &report{q: q, dones: q.patient}, nil
 	q.shard.Submit(q.waiting)
 }
 
@@ -103,6 +101,15 @@ func (q *shardQueues) tell(done func(error)) {
 		return
 	}
 	done(nil)
+}
+
+// tellLater is tell without hurrying the report.
+func (q *shardQueues) tellLater(done func(error)) {
+	if len(q.dirty) == 0 || q.waiting != nil {
+		q.tell(done)
+		return
+	}
+	q.patient = append(q.patient, done)
 }
 
 // fill takes from the dispatchers what they have decided.

@@ -26,15 +26,11 @@ type Scheduled struct {
 var ErrNotScheduled = fmt.Errorf("the record is not scheduled for this time")
 
 // Scheduled answers up to limit records that wait for their time, from the given
-// time (ms) on, about in its order. ErrNotLeader, ErrUnknownQueue.
+// time (ms) on, about in its order. Every node has the schedule. ErrUnknownQueue.
 func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) {
 	s := q.of
 	s.shard.Post(func() {
-		switch {
-		case !s.shard.Leads():
-			done(nil, replica.ErrNotLeader)
-			return
-		case q.part.Deleted():
+		if q.part.Deleted() {
 			done(nil, route.ErrUnknownQueue)
 			return
 		}
@@ -58,7 +54,7 @@ func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, 
 
 func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
 	c := later{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Level: x.Level}}
-	q.of.shard.Propose(shard.KindLater, c.appendTo(nil), func(_ any, err error) { done(err) })
+	q.of.shard.Seat(q.part.Shard()).Propose(shard.KindLater, c.appendTo(nil), func(_ any, err error) { done(err) })
 }
 
 // later ends the waiting of a scheduled record before its time.

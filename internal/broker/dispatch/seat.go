@@ -80,12 +80,21 @@ func (c *Consumer) Cancel(done func()) {
 	}
 	c.queue.of.shard.Post(func() {
 		a := &c.queue.of.away
-		known := a.consumers[c.number] == c
-		a.forget(c)
-		if c.dispatcher == nil && known {
-			a.say(askCancel, c.number, nil)
+		leave := func() {
+			a.forget(c)
+			c.leave(done)
 		}
-		c.leave(done)
+		if a.consumers[c.number] != c || a.q.shard.Leads() {
+			leave()
+			return
+		}
+		// Deliveries on their way are still handed over: without acknowledgements they are
+		// settled already.
+		a.now(&call{
+			ask: askCancel, body: codec.AppendUvarint(nil, c.number), here: leave,
+			answer: func(*codec.Reader, error) { leave() },
+		})
+		c.left = true
 	})
 }
 
@@ -119,6 +128,9 @@ func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int
 			}
 			remaining := r.Varint(0, 1<<62)
 			if ds := readDeliveries(r); r.Err() == nil && len(ds) == 1 {
+				if !noAck {
+					q.of.away.hold(s, heldOf(&ds[0], q))
+				}
 				done(&ds[0], remaining, true, nil)
 				return
 			}
@@ -133,13 +145,25 @@ func (q *Queue) call(c *call) {
 	q.of.away.do(c)
 }
 
+// orAgain returns done, except that a call which found this node no longer leading is
+// made again.
+func orAgain[T any](done func(T, error), again func()) func(T, error) {
+	return func(result T, err error) {
+		if isNotLeader(err) {
+			again()
+			return
+		}
+		done(result, err)
+	}
+}
+
 // Purge settles all records that are ready, and answers how many there were.
 func (q *Queue) Purge(done func(n int64, err error)) {
 	if !q.of.shard.Shared() {
 		q.purge(done)
 		return
 	}
-	q.call(&call{ask: askPurge, here: func() { q.purge(done) }, answer: answerCount(done)})
+	q.call(&call{ask: askPurge, here: func() { q.purge(orAgain(done, func() { q.Purge(done) })) }, answer: answerCount(done)})
 }
 
 // Discard settles the records at these offsets that are ready, and answers how many
@@ -155,7 +179,8 @@ func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64,
 	for i, o := range offsets {
 		body = codec.AppendVarint(codec.AppendVarint(body, o), sizes[i])
 	}
-	q.call(&call{ask: askDiscard, body: body, here: func() { q.discard(offsets, sizes, done) }, answer: answerCount(done)})
+	here := func() { q.discard(offsets, sizes, orAgain(done, func() { q.Discard(offsets, sizes, done) })) }
+	q.call(&call{ask: askDiscard, body: body, here: here, answer: answerCount(done)})
 }
 
 func answerCount(done func(int64, error)) func(*codec.Reader, error) {
@@ -193,20 +218,6 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 // is in it or has failed; then Stats tells of it, whoever leads. Without it that shows
 // when it is committed. done must not block.
 func (q *Queue) CatchUp(done func()) { q.of.shard.CatchUp(func() { q.Count(done) }) }
-
-// Count calls done when Stats says how the queue stands now.
-func (q *Queue) Count(done func()) {
-	if !q.of.shard.Shared() || q.of.shard.Leads() {
-		done()
-		return
-	}
-	q.call(&call{ask: askStats, here: done, answer: func(r *codec.Reader, err error) {
-		if err == nil {
-			q.stats.read(r)
-		}
-		done()
-	}})
-}
 
 // Receive leases records for a time, to nobody's session: they are the owner's
 // when Done is called, also under the next leader, until they are settled
@@ -275,7 +286,7 @@ func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(e
 	ids := append([]LeaseID(nil), leases...)
 	q.call(&call{
 		ask: askSettleLent, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), once: true,
-		here: func() { q.settleLent(v, strict, ids, done) }, answer: answerEach(done),
+		here: func() { q.settleLent(v, strict, ids, orAgain(done, func() { q.SettleLent(v, strict, ids, done) })) }, answer: answerEach(done),
 	})
 }
 
@@ -291,7 +302,7 @@ func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error,
 	ids := append([]LeaseID(nil), leases...)
 	q.call(&call{
 		ask: askExtend, body: appendLeases(codec.AppendVarint(codec.AppendVarint(nil, ms), most), ids),
-		here: func() { q.extend(ids, ms, most, done) }, answer: answerEach(done),
+		here: func() { q.extend(ids, ms, most, orAgain(done, func() { q.Extend(ids, ms, most, done) })) }, answer: answerEach(done),
 	})
 }
 

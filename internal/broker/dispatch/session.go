@@ -1,7 +1,7 @@
 package dispatch
 
 import (
-	"cmp"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -18,6 +18,8 @@ import (
 type Session struct {
 	number uint64
 	ended  atomic.Bool
+	// guest says that it stands for a session of another node.
+	guest bool
 	// timedOut is what OnTimeout has set.
 	timedOut atomic.Pointer[func(*Queue)]
 
@@ -65,7 +67,6 @@ func (s *Session) Close(done func()) {
 	for _, id := range shard.SortedKeys(shards) {
 		q := shards[id]
 		q.shard.Post(func() {
-			q.endSession(s)
 			q.away.endSession(s, func() {
 				if waiting.Add(-1) == 0 && done != nil {
 					done()
@@ -141,16 +142,22 @@ type Consumer struct {
 	number uint64
 	credit int64
 	begun  func(*Consumer, error)
+	// latest is a lease of its latest delivery, if its queue is strict.
+	latest LeaseID
 
 	lease      lease.Consumer
 	dispatcher *dispatcher // nil before it consumes and after it has ended
 	out        []Delivery
+	left       bool // it was cancelled
 }
 
 // consume begins to deliver from this node to a consumer, with the credit that it has.
 func (q *Queue) consume(c *Consumer, done func(error)) {
 	spec := &c.spec
 	q.of.enter(q, spec.Session, done, func(d *dispatcher) {
+		if c.left || c.dispatcher != nil { // cancelled, or attached twice, while this was posted
+			return
+		}
 		h := d.holder(spec.Session)
 		c.lease = lease.Consumer{
 			Holder: &h.Holder, Exclusive: spec.Exclusive, NoAck: spec.NoAck, Priority: spec.Priority, User: c,
@@ -198,6 +205,8 @@ func (c *Consumer) grant(n int64) {
 	if d := c.dispatcher; d != nil {
 		d.Grant(&c.lease, n)
 		d.workNow()
+	} else if c.number == 0 { // a guest's, about to be added
+		c.credit += n
 	}
 }
 
@@ -205,10 +214,13 @@ func (c *Consumer) limit(n int64) {
 	if d := c.dispatcher; d != nil {
 		d.Limit(&c.lease, n)
 		d.workNow()
+	} else {
+		c.credit = n
 	}
 }
 
 func (c *Consumer) leave(done func()) {
+	c.left = true
 	if d := c.dispatcher; d != nil {
 		c.dispatcher = nil
 		d.Remove(&c.lease)
@@ -306,13 +318,12 @@ func (g *gathering) answer(err error) {
 	}
 }
 
-// judge carries out the verdicts of a session on the shard's loop.
-func (q *shardQueues) judge(s *Session, v Verdict, ids []LeaseID, all *gathering) {
+// judge carries out the verdicts of a session on the shard's loop. It reports whether the
+// session had lost one of the leases by a change of leaders or a broken connection.
+func (q *shardQueues) judge(s *Session, v Verdict, ids []LeaseID) (lost bool) {
 	var d *dispatcher
 	var h *holder
-	lost := false // of a leader before, who has not told what became of it
 	for i, id := range ids {
-		lost = lost || id.Term != q.shard.Term()
 		if i == 0 || id.Partition != ids[i-1].Partition {
 			h = nil
 			if d = q.dispatcherOf(id.Partition); d != nil {
@@ -322,18 +333,37 @@ func (q *shardQueues) judge(s *Session, v Verdict, ids []LeaseID, all *gathering
 		if h != nil && d.Settle(&h.Holder, id, v) {
 			d.queue.stats.settled.Add(1)
 			q.touch(d)
+		} else if id.Term != q.shard.Term() || s.guest && d != nil {
+			lost = true
 		}
 	}
 	q.settle()
-	switch {
-	case all == nil:
-	case !q.shard.Leads():
-		all.answer(replica.ErrNotLeader)
-	case lost:
-		q.tell(func(err error) { all.answer(cmp.Or(err, replica.ErrUnknown)) })
-	default:
-		q.tell(all.answer)
-	}
+	return lost
+}
+
+// judgeAndTell is judge, and calls done when the verdicts are committed; with urgent set,
+// as soon as can be. ErrNotLeader asks for them to be repeated to the next leader.
+func (q *shardQueues) judgeAndTell(s *Session, v Verdict, ids []LeaseID, urgent bool, done func(error)) {
+	q.afterTakeover(func() {
+		lost := q.judge(s, v, ids)
+		committed := func(err error) {
+			switch {
+			case err == nil && lost:
+				err = replica.ErrUnknown
+			case errors.Is(err, replica.ErrUnknown) && q.shard.Shared():
+				err = replica.ErrNotLeader
+			}
+			done(err)
+		}
+		switch {
+		case !q.shard.Leads():
+			done(replica.ErrNotLeader)
+		case urgent:
+			q.tell(committed)
+		default:
+			q.tellLater(committed)
+		}
+	})
 }
 
 // endSession gives back what a session has here, and ends its consumers.
@@ -412,6 +442,8 @@ func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.shard.Leads():
 			refuse(replica.ErrNotLeader)
+		case s.takeover != nil:
+			s.afterTakeover(func() { q.asQueue(refuse, fn) })
 		case d == nil:
 			s.openFor(q, refuse, func() { q.asQueue(refuse, fn) })
 		default:

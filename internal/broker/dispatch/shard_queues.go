@@ -42,6 +42,13 @@ type shardQueues struct {
 	guests map[record.NodeID]*guest
 	// early are those that have come before this node led, with their life and round.
 	early map[record.NodeID][2]uint64
+	// takeover is set while a new leader waits for other nodes, unheard are those that have
+	// not attached in its term, and paused says that it is about to hand over.
+	takeover *takeover
+	unheard  []record.NodeID
+	paused   bool
+	// recounted are the dispatchers whose counts other nodes have yet to hear.
+	recounted []*dispatcher
 
 	// ledSince is when this node began to lead, by the monotonic clock.
 	ledSince time.Duration
@@ -53,6 +60,8 @@ type shardQueues struct {
 	inLog   []*report
 	// dirty are the dispatchers that have something to report.
 	dirty []*dispatcher
+	// patient are called when the next report is applied, and do not hurry it.
+	patient []func(error)
 	// urgent says that somebody waits for what they have to report; otherwise a timer
 	// sends the report, and delayed is set.
 	urgent  bool
@@ -76,7 +85,7 @@ type sessionAt struct {
 
 func newShardQueues(all *Queues, s Shard, c clock.Clock, log *slog.Logger) *shardQueues {
 	q := &shardQueues{all: all, shard: s, clock: c, log: log, queues: map[record.PartitionID]*Queue{}, guests: map[record.NodeID]*guest{}, early: map[record.NodeID][2]uint64{}}
-	q.away = away{q: q, calls: map[uint64]*call{}, consumers: map[uint64]*Consumer{}, sessions: map[*Session][]*Consumer{}, held: map[uint64]map[LeaseID]struct{}{}}
+	q.away = away{q: q, calls: map[uint64]*call{}, consumers: map[uint64]*Consumer{}, sessions: map[*Session][]*Consumer{}, held: map[*Session]map[LeaseID]heldLease{}}
 	return q
 }
 
@@ -271,6 +280,7 @@ func (q *shardQueues) opened(x *Queue) {
 		q.openDispatcher(x)
 	default:
 		x.show()
+		x.drained.Store(uint32(drainOf(x.set.Settings()))) // until the leader tells
 	}
 	q.touch(x.dispatcher)
 }
@@ -393,11 +403,13 @@ func (q *shardQueues) NextDeadline() (record.LogTime, bool) {
 func (q *shardQueues) LeaderChanged(self bool, leader record.NodeID, term record.Term) {
 	q.closeDispatchers(replica.ErrNotLeader)
 	q.guests = map[record.NodeID]*guest{}
+	q.endTakeover()
 	if !self {
 		q.away.follow(leader, term)
 		return
 	}
 	q.ledSince = q.clock.Mono()
+	q.beginTakeover()
 	for _, set := range q.state.All() {
 		if x := q.queues[set.ID()]; x != nil {
 			q.openDispatcher(x)
@@ -405,14 +417,14 @@ func (q *shardQueues) LeaderChanged(self bool, leader record.NodeID, term record
 				q.compare(x)
 			}
 			x.Use() // how long it was not used before nobody knows
+			x.awaitConsumers()
 		}
 	}
 	q.away.follow(leader, term)
 	q.settle()
 	for _, n := range shard.SortedKeys(q.early) {
-		q.shard.Say(n, begin(tellRenew, q.early[n][0], q.early[n][1], 0))
+		q.invite(n)
 	}
-	clear(q.early)
 }
 
 // closeDispatchers ends everything that only a leader does.
@@ -422,9 +434,9 @@ func (q *shardQueues) closeDispatchers(err error) {
 			x.dispatcher.close(err)
 			x.dispatcher = nil
 			x.setGate()
-			x.show()
 		}
 	}
+	q.paused, q.patient = false, nil // their calls are repeated
 	q.touched, q.dirty, q.waiting, q.inLog, q.kept = nil, nil, nil, nil, nil
 	q.sessions = map[uint64]*sessionAt{}
 	q.due = expiries{}
@@ -438,7 +450,6 @@ func (q *Queue) show() {
 	s.dying.Store(q.set.Dying())
 	s.bytes.Store(q.set.Bytes())
 	s.unacked.Store(q.set.Lent())
-	s.consumers.Store(0)
 }
 
 // Reset implements shard.Component.

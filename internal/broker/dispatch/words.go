@@ -38,9 +38,10 @@ const (
 	askWaiting
 	askStats
 	askUse
-	askReturn // leases of a consumer that is gone
-	askClock  // what the node's clock shows; see proof.go
-	askAttach // begins a round: which consumers there are, and what the sessions hold
+	askReturn   // leases of a consumer that is gone
+	askClock    // what the node's clock shows; see proof.go
+	askAttach   // begins a round: which consumers there are, and what the sessions hold
+	askAttached // all consumers of the round have been named
 )
 
 // The other way.
@@ -49,9 +50,10 @@ const (
 	tellDelivery
 	tellCancelled
 	tellTimeout
-	tellClock // the latest reading that came
-	tellRenew // something that was told may be lost
-	tellOver  // what the sessions held is lost to them
+	tellClock  // the latest reading that came
+	tellRenew  // something that was told may be lost
+	tellLost   // leases that the sessions have no more
+	tellCounts // how some queues stand
 )
 
 // begin begins a message.
@@ -151,6 +153,7 @@ func appendDeliveries(dst []byte, ds []Delivery) []byte {
 		d := &ds[i]
 		dst = appendLease(dst, d.Lease)
 		dst = append(codec.AppendVarint(codec.AppendBool(dst, d.Redelivered), d.Attempts), d.Level)
+		dst = codec.AppendVarint(dst, d.First)
 		b.Reset(record.Template(record.None))
 		b.Add(d.Record)
 		batch, err := b.AppendTo(nil)
@@ -170,6 +173,7 @@ func readDeliveries(r *codec.Reader) []Delivery {
 		d := &ds[i]
 		d.Lease, d.Redelivered = readLease(r), r.Bool()
 		d.Attempts, d.Level = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Byte()
+		d.First = record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
 		batch := r.Bytes(math.MaxInt32)
 		if r.Err() != nil {
 			return nil
@@ -218,33 +222,4 @@ func readSpans(r *codec.Reader) []Span {
 		list[i].First, list[i].Last = record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 	}
 	return list
-}
-
-// appendStats appends how a queue stands.
-func appendStats(dst []byte, s *QueueStats) []byte {
-	for _, n := range [...]int64{s.Ready, s.Unacked, s.Scheduled, s.Dying, s.Bytes, s.Consumers, s.Published, s.Delivered, s.Redelivered, s.Settled} {
-		dst = codec.AppendVarint(dst, n)
-	}
-	return dst
-}
-
-// readStats takes in how the leader says that a queue stands.
-func (q *queueStats) read(r *codec.Reader) {
-	var all [10]int64
-	for i := range all {
-		all[i] = r.Varint(math.MinInt64, math.MaxInt64)
-	}
-	if r.Err() != nil {
-		return
-	}
-	q.ready.Store(all[0])
-	q.unacked.Store(all[1])
-	q.scheduled.Store(all[2])
-	q.dying.Store(all[3])
-	q.bytes.Store(all[4])
-	q.consumers.Store(all[5])
-	q.published.Store(all[6])
-	q.delivered.Store(all[7])
-	q.redelivered.Store(all[8])
-	q.settled.Store(all[9])
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
@@ -65,4 +66,10 @@ func (m *machine) ask() {
 
 // spread calls done when all nodes that can be reached have applied what this one has.
 // It is called on the group's loop.
-func (m *machine) spread(done func()) { m.AwaitMembers(m.index, done) }
+func (m *machine) spread(done func()) {
+	if fault.On(fault.StaleRoute) {
+		done()
+		return
+	}
+	m.AwaitMembers(m.index, done)
+}

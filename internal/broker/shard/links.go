@@ -32,6 +32,10 @@ type Talker interface {
 	Linked(node record.NodeID, up bool)
 	// Told takes what another node has said.
 	Told(from record.NodeID, body []byte)
+	// Pause prepares a planned change of leaders, and calls done when all that the next
+	// leader needs is committed or sent. Resume follows if this node leads on.
+	Pause(done func())
+	Resume()
 }
 
 // Say hands a message to the Talker of the same shard on another node. Those to one node
@@ -47,14 +51,24 @@ func (s *Shard) Life() uint64 { return s.node.life.Load() }
 // Linked says that there is a new connection to a node or, with session 0, none any
 // more. Any goroutine may call it.
 func (n *Node) Linked(node record.NodeID, session uint64) {
+	n.linked.Store(node, session != 0)
 	for _, m := range n.members() {
 		m.lane.linked(node, session != 0)
+		if session == 0 && m.group != nil {
+			m.Post(func() { m.reach.excuse(node) })
+		}
 	}
 	for _, id := range n.Shards() {
 		if s := n.Shard(id); s.talker != nil && s.group != nil {
 			s.Post(func() { s.talker.Linked(node, session != 0) })
 		}
 	}
+}
+
+// Reaches reports whether there is a connection to a node.
+func (n *Node) Reaches(node record.NodeID) bool {
+	up, ok := n.linked.Load(node)
+	return ok && up.(bool)
 }
 
 // Received takes what another node has handed to its Links. Any goroutine may call it.

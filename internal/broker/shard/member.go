@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -132,4 +133,10 @@ func (m *Member) ProposeOwn(kind Kind, body []byte, done func(result any, err er
 func (m *Member) Submit(p replica.Proposal) {
 	m.node.budget.used.Add(int64(p.Size()))
 	m.group.Propose(p)
+}
+
+// Others returns the other nodes that keep the group, with a vote or without.
+func (m *Member) Others() []record.NodeID {
+	s := m.group.Status()
+	return slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(n record.NodeID) bool { return n == m.node.ID })
 }

@@ -64,6 +64,7 @@ type Node struct {
 	health     *checkup
 	closed     atomic.Bool
 	links      atomic.Pointer[Links]
+	linked     sync.Map // record.NodeID: whether there is a connection
 	life       atomic.Uint64
 	keys       atomic.Int64 // that the shards keep to know repeats, see Terms.Once
 	elections  atomic.Int64 // that this node has won

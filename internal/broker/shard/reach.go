@@ -41,9 +41,8 @@ func (m *Member) AwaitMembers(i record.Index, done func()) {
 	a := &awaiting{done: done}
 	if m.node.links.Load() != nil {
 		r.last++
-		s := m.group.Status()
-		for _, n := range slices.Concat(s.Voters, s.Learners) {
-			if n != m.node.ID && m.node.say(n, m.id, &laneMessage{what: reachAsk, attachment: r.last, number: uint64(i)}) {
+		for _, n := range m.Others() {
+			if m.node.say(n, m.id, &laneMessage{what: reachAsk, attachment: r.last, number: uint64(i)}) {
 				a.left = append(a.left, n)
 			}
 		}
@@ -75,12 +74,23 @@ func (m *Member) reached(from record.NodeID, x *laneMessage) {
 		m.tellReached(m.group.Applied())
 		return
 	}
-	a := r.asked[x.attachment]
+	r.answered(x.attachment, from)
+}
+
+// excuse ends the waits for a node whose connection has ended.
+func (r *reach) excuse(node record.NodeID) {
+	for _, number := range SortedKeys(r.asked) {
+		r.answered(number, node)
+	}
+}
+
+func (r *reach) answered(number uint64, from record.NodeID) {
+	a := r.asked[number]
 	if a == nil {
 		return
 	}
 	if a.left = slices.DeleteFunc(a.left, func(n record.NodeID) bool { return n == from }); len(a.left) == 0 {
-		r.end(x.attachment)
+		r.end(number)
 	}
 }
 

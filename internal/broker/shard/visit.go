@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -74,6 +75,10 @@ func (m *Member) takeIn(v *visit, x *laneMessage) {
 	}
 	if p.refusal == accepted && !m.node.Host.HasRoom(p.Size()) {
 		p.refusal = refusedRoom
+	}
+	if p.refusal != accepted && fault.On(fault.UnloggedRefusal) {
+		v.next++
+		return
 	}
 	if p.refusal != accepted {
 		p.body, p.pub = nil, nil

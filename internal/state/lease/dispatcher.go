@@ -42,6 +42,12 @@ type Dispatcher struct {
 	discarding map[record.Offset]struct{}
 	// stopped says that no more is given; see Stop.
 	stopped bool
+	// narrowing says that the set's marks are about to be lowered, see Narrow; marking counts
+	// the marks that were taken and are not applied yet.
+	narrowing bool
+	marking   int
+	// adopted are the leases of earlier leaders that go on.
+	adopted map[record.Offset]adoption
 
 	// leasedBytes and pendingBytes are the bodies that leases and pending have.
 	leasedBytes, pendingBytes int64
@@ -57,6 +63,8 @@ type level struct {
 	// old is below which offset an earlier leader may have delivered.
 	old   record.Offset
 	asked record.Offset // the mark last asked for
+	// skip holds the adopted records that the cursor has yet to pass.
+	skip map[record.Offset]bool
 }
 
 // NewDispatcher opens a dispatcher over a set, at the beginning of a leader's term.
@@ -246,12 +254,21 @@ func (d *Dispatcher) head(n uint8) (Want, bool) {
 		}
 		d.advance(d.popBack(l))
 	}
-	if !d.set.settings.Grouped {
-		l.cursor = d.notDiscarding(d.set.NextReady(l.cursor))
-	} else if l.cursor = d.set.nextUnsettled(l.cursor); d.groups.parked >= maxParked {
+	for l.cursor = d.nextToLookAt(l.cursor); l.skip[l.cursor]; l.cursor = d.nextToLookAt(l.cursor + 1) {
+		delete(l.skip, l.cursor)
+	}
+	if d.set.settings.Grouped && d.groups.parked >= maxParked {
 		return Want{}, false
 	}
 	return Want{Level: n, From: l.cursor, Limit: l.high}, l.cursor < l.high
+}
+
+// nextToLookAt returns where a cursor stops next, from o on.
+func (d *Dispatcher) nextToLookAt(o record.Offset) record.Offset {
+	if d.set.settings.Grouped {
+		return d.set.nextUnsettled(o)
+	}
+	return d.notDiscarding(d.set.NextReady(o))
 }
 
 // mayGive reports whether a record that was given back is still to be given.
@@ -377,7 +394,7 @@ func (d *Dispatcher) take(w Want, f Found) {
 // go further in good time. While the dispatcher waits, it waits for all levels at once:
 // a consumer gets what there is in one go, as if leave were not needed.
 func (d *Dispatcher) ask(n uint8, o record.Offset) bool {
-	if d.stopped {
+	if d.stopped || d.narrowing {
 		return false
 	}
 	d.askAhead(n, o)
@@ -461,12 +478,9 @@ func (d *Dispatcher) settleRange(r Range, size int32) {
 }
 
 // Settle carries out a verdict of a holder, and reports whether the lease was
-// its. Leases end with the leadership that gave them.
+// its. Leases end with the leadership that gave them, unless they are adopted.
 func (d *Dispatcher) Settle(h *Holder, id ID, v Verdict) bool {
-	if id.Term != d.term {
-		return false
-	}
-	at := d.leases.find(h, id.Counter)
+	at := d.placeOf(h, id)
 	if at == 0 {
 		return false
 	}
@@ -476,6 +490,7 @@ func (d *Dispatcher) Settle(h *Holder, id ID, v Verdict) bool {
 
 func (d *Dispatcher) judge(l lease, v Verdict) {
 	d.leasedBytes -= int64(l.size)
+	delete(d.adopted, l.offset)
 	f := Found{Offset: l.offset, Size: l.size}
 	switch {
 	case v == Accept:
@@ -502,6 +517,7 @@ func (d *Dispatcher) counts() bool {
 // was lent by an earlier leader, is met in its turn.
 func (d *Dispatcher) back(n uint8, o record.Offset, fresh bool) {
 	d.look(n)
+	delete(d.levels[n].skip, o)
 	passed := o < d.levels[n].cursor
 	if !d.groupBack(o, fresh, passed) && passed {
 		d.levels[n].back.add(backItem{o, fresh})
@@ -510,14 +526,14 @@ func (d *Dispatcher) back(n uint8, o record.Offset, fresh bool) {
 
 // Keep gives back what a holder has beside these leases: it never got it.
 func (d *Dispatcher) Keep(h *Holder, ids []ID) {
-	kept := make(map[uint64]bool, len(ids))
+	kept := make(map[int32]bool, len(ids))
 	for _, id := range ids {
-		kept[id.Counter] = id.Term == d.term
+		kept[d.placeOf(h, id)] = true
 	}
 	for at := h.first; at != 0; {
 		l := &d.leases.table[at-1]
 		next := l.next
-		if !kept[l.number] {
+		if !kept[at] {
 			d.judge(d.leases.remove(at), Release)
 		}
 		at = next

@@ -80,7 +80,7 @@ func (d *Dispatcher) loan(id ID) (*Loan, Outcome) {
 // Holds reports whether a loan, or the lease of a holder, lasts.
 func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	if h != nil {
-		return id.Term == d.term && d.leases.find(h, id.Counter) != 0
+		return d.placeOf(h, id) != 0
 	}
 	l := d.set.Loan(id.Offset)
 	return l != nil && !l.Over && l.Term == id.Term && l.Counter == id.Counter

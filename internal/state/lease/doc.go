@@ -12,8 +12,8 @@
 // [Dispatcher] is the leader's own: consumers and their credit, leases under way, the
 // records that were given back. It decides who gets what, and asks for the
 // commands that make it last. It is gone with the leadership; the next leader
-// finds what it needs in the Set, and marks as redelivered whatever may have
-// been delivered before.
+// finds what it needs in the Set, adopts the leases that it is told of, and marks as
+// redelivered whatever else may have been delivered before.
 //
 // [Shares] is replicated too. It gives each of Kafka's share groups a Set of its own in
 // every partition that the group reads, with logged locks in place of a Dispatcher.

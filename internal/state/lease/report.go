@@ -29,6 +29,7 @@ func (d *Dispatcher) Take(limit int) Change {
 		Loans: cut(&d.out.Loans, limit), Term: d.term,
 	}
 	d.out.Bytes = 0
+	d.marking += len(c.Marks)
 	c.records = c.count()
 	c.tidy()
 	return c
@@ -94,6 +95,7 @@ func (d *Dispatcher) Refused(c *Change) {
 	out.Returned = append(c.Returned, out.Returned...)
 	out.Died = append(c.Died, out.Died...)
 	out.Marks = append(c.Marks, out.Marks...)
+	d.marking -= len(c.Marks)
 	out.Loans = append(c.Loans, out.Loans...)
 	d.pending += c.count()
 }
@@ -102,6 +104,8 @@ func (d *Dispatcher) Refused(c *Change) {
 func (d *Dispatcher) Applied(c *Change) {
 	d.pending -= c.records
 	d.pendingBytes -= c.Bytes
+	d.marking -= len(c.Marks)
+	d.narrowing = d.narrowing && d.marking+len(d.out.Marks) > 0
 	for i := range c.Loans {
 		d.lentApplied(&c.Loans[i])
 	}

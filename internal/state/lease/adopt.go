@@ -1,0 +1,119 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Held describes a lease well enough for another leader to adopt it without reading
+// the record.
+type Held struct {
+	ID
+	// Size and Group are as in Found.
+	Size  int32
+	Group uint64
+	Level uint8
+	// Attempts is how often the record had been given back when the lease was given.
+	Attempts int32
+}
+
+// adoption is a lease of an earlier leader. Its holder goes on using the old id.
+type adoption struct {
+	id ID
+	at int32 // its place in the table, plus 1
+}
+
+// Compare orders the ids of one partition by when the leases were given.
+func (id ID) Compare(other ID) int {
+	return cmp.Or(cmp.Compare(id.Term, other.Term), cmp.Compare(id.Counter, other.Counter))
+}
+
+// Adopt continues a lease of an earlier leader and reports whether it could: not if the
+// record has been settled or given back since, or is adopted already. Of two leases of
+// one record the caller offers the newer first. Adopt must precede the first Next.
+func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
+	o := x.Offset
+	if _, taken := d.adopted[o]; taken || x.Term >= d.term || int(x.Level) >= len(d.levels) || d.leases.full() {
+		return false
+	}
+	l := &d.levels[x.Level]
+	if o < l.cursor || o >= l.old || !d.mayGive(o) || d.set.Attempts(o) != x.Attempts {
+		return false
+	}
+	if d.adopted == nil {
+		d.adopted = map[record.Offset]adoption{}
+	}
+	if l.skip == nil {
+		l.skip = map[record.Offset]bool{}
+	}
+	d.leases.add(h, o, x.Level, x.Size)
+	d.adopted[o], l.skip[o] = adoption{x.ID, h.first}, true
+	d.leasedBytes += int64(x.Size)
+	d.forget(o)
+	d.groupOut(x.Group, o)
+	return true
+}
+
+// placeOf returns the place plus 1 of a holder's lease, 0 if it has no such lease.
+func (d *Dispatcher) placeOf(h *Holder, id ID) int32 {
+	if id.Term == d.term {
+		return d.leases.find(h, id.Counter)
+	}
+	if a, ok := d.adopted[id.Offset]; ok && a.id == id && d.leases.table[a.at-1].holder == h {
+		return a.at
+	}
+	return 0
+}
+
+// Describe returns one lease of a holder, and false if it has no such lease.
+func (d *Dispatcher) Describe(h *Holder, id ID) (Held, bool) {
+	at := d.placeOf(h, id)
+	if at == 0 {
+		return Held{}, false
+	}
+	return d.describe(&d.leases.table[at-1]), true
+}
+
+// HeldBy returns all leases of a holder.
+func (d *Dispatcher) HeldBy(h *Holder) (all []Held) {
+	for at := h.first; at != 0; at = d.leases.table[at-1].next {
+		all = append(all, d.describe(&d.leases.table[at-1]))
+	}
+	return all
+}
+
+func (d *Dispatcher) describe(l *lease) Held {
+	x := Held{
+		ID: ID{d.set.id, l.offset, d.term, l.number}, Size: l.size, Level: l.level,
+		Group: cmp.Or(d.groups.of[l.offset], d.fair.of[l.offset]), Attempts: d.set.Attempts(l.offset),
+	}
+	if a, ok := d.adopted[l.offset]; ok {
+		x.ID = a.id
+	}
+	return x
+}
+
+// Promote makes a consumer of the dispatcher the single active one.
+func (d *Dispatcher) Promote(x *Consumer) {
+	c := &d.consumers
+	was := c.all[0]
+	copy(c.all[1:], c.all[:slices.Index(c.all, x)])
+	c.all[0] = x
+	c.queue(was)
+	c.queue(x)
+}
+
+// Narrow shrinks the delivery window to what was delivered, before a planned change of
+// leaders. Unlike Stop it covers records that are yet to come, and deliveries can go on
+// once it is applied.
+func (d *Dispatcher) Narrow() {
+	for i := range d.levels {
+		n, l := uint8(i), &d.levels[i]
+		if went := max(l.cursor, l.old); went < max(d.set.Marked(n), l.asked) && !d.Strict() {
+			d.out.Marks = append(d.out.Marks, Mark{n, went + 1}, Mark{n, went}) // see Change.Marks
+			l.asked, d.narrowing = 0, true
+		}
+	}
+}
