@@ -141,6 +141,9 @@ func ready(s *server.Server) string {
 	if state := s.State(); state != server.Serving {
 		return "the server is " + state.String()
 	}
+	if s.Broker().CutOff() {
+		return "the node has no contact with a majority of its cluster"
+	}
 	return ""
 }
 

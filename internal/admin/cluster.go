@@ -23,7 +23,7 @@ func (d definitions) getCluster(c *call) (any, error) {
 	status := d.s.Members().Status()
 	answer := adminapi.Cluster{
 		ID: uuid.UUID(c.b.ClusterID()).String(), Node: uint64(c.b.NodeID()), Leader: uint64(c.b.Controller()),
-		Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
+		Level: c.b.Members().Level(), Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()
 	for i := range status.Nodes {

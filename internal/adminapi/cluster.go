@@ -19,6 +19,8 @@ type Cluster struct {
 	// none is known.
 	Node   uint64 `json:"node" yaml:"node"`
 	Leader uint64 `json:"leader" yaml:"leader"`
+	// Level is the lowest that a program must know to be a member.
+	Level uint32 `json:"level" yaml:"level"`
 	// Health is "alone", "copying", "ok" or "degraded"; Why explains it.
 	Health string         `json:"health" yaml:"health"`
 	Why    string         `json:"why,omitempty" yaml:"why,omitempty"`

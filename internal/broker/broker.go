@@ -43,6 +43,8 @@ type Broker struct {
 	node    *shard.Node
 	ready   readiness
 	nodes   atomic.Pointer[nodesOf]
+	// controller tells when the metadata group has another leader.
+	controller shard.Signal
 
 	queueHooks    dispatch.Hooks
 	metadataHooks metadata.Hooks
@@ -111,7 +113,9 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 	if self || leader != 0 && leader != b.opts.Node {
 		b.ready.note(id, 0, true)
 	}
-	if self && id != record.MetadataShard {
+	if id == record.MetadataShard {
+		b.controller.Tell()
+	} else if self {
 		b.metadataHooks.ShardLed(id)
 	}
 }

@@ -1,6 +1,10 @@
 package broker
 
 import (
+	"context"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -11,7 +15,34 @@ type Links = shard.Links
 // Connect gives the broker a way to those of other nodes. It must have one before
 // another node gets a vote in any group. life counts the starts of this node, from 1 on:
 // it is another one in each process.
-func (b *Broker) Connect(l Links, life uint64) { b.node.Connect(l, life) }
+func (b *Broker) Connect(l Links, life uint64) {
+	b.metadataHooks.KeepContact()
+	b.node.Connect(l, life)
+}
+
+// LifeTime is how long a node may be silent before EndLife is due.
+const LifeTime = metadata.LifeTime
+
+// WhileController calls run whenever this node begins to lead the metadata group, with a
+// context that ends when it stops leading. It returns when ctx is done and run has returned.
+func (b *Broker) WhileController(ctx context.Context, run func(context.Context)) {
+	await := func(leads bool) {
+		for changed := b.controller.Watch(); ctx.Err() == nil && (b.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+	for await(true); ctx.Err() == nil; await(true) {
+		term, end := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() { run(term) })
+		await(false)
+		end()
+		running.Wait()
+	}
+}
 
 // Linked says that there is a new connection to a node or, with session 0, none any
 // more.

@@ -34,6 +34,7 @@ type visit struct {
 	*tls.Conn
 	hello *hello
 	alive chan struct{} // the process has answered; closed at the end
+	past  *past
 }
 
 // Serve accepts other nodes, and those that want to join, until the listener or the
@@ -108,6 +109,9 @@ func (p *Peers) visited(raw net.Conn) {
 		return
 	}
 	known()
+	if v.hello.lane == work {
+		defer p.arrived(v)()
+	}
 	err = v.read(p)
 	close(v.alive)
 	p.left(v)
@@ -133,7 +137,7 @@ func (p *Peers) met(conn *tls.Conn) (*visit, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &visit{conn, h, make(chan struct{}, 1)}
+	v := &visit{Conn: conn, hello: h, alive: make(chan struct{}, 1)}
 	answer := p.judge(v)
 	if answer == welcome {
 		answer = p.take(v)
@@ -164,6 +168,8 @@ func (p *Peers) judge(v *visit) verdict {
 		return retired
 	case members.Founded() && h.level < members.Level():
 		return tooOld
+	case n != nil && n.Outdates(h.count, h.nonce), !p.remembers(v):
+		return outdated
 	}
 	return welcome
 }
@@ -191,7 +197,7 @@ func (p *Peers) take(v *visit) verdict {
 		p.incoming[h.from] = now
 	}
 	old := now.conns[h.lane]
-	now.conns[h.lane] = v
+	now.conns[h.lane], v.past.nonce = v, h.nonce
 	p.mu.Unlock()
 	old.close()
 	return welcome
@@ -223,14 +229,20 @@ func anyAnswers(conns []*visit, patience time.Duration) bool {
 
 // answers asks over one connection; false says that it has ended.
 func (v *visit) answers(patience time.Duration) bool {
-	if v.SetWriteDeadline(time.Now().Add(patience)) != nil {
-		return false
-	}
-	if _, err := v.Write([]byte{framePong}); err != nil {
+	if v.send(framePong, patience) != nil {
 		return false
 	}
 	_, lives := <-v.alive
 	return lives
+}
+
+// send writes a frame of one byte.
+func (v *visit) send(kind byte, patience time.Duration) error {
+	if err := v.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+		return err
+	}
+	_, err := v.Write([]byte{kind})
+	return err
 }
 
 // close ends a connection, if there is one.
@@ -254,11 +266,17 @@ func (p *Peers) left(v *visit) {
 
 // read takes messages until the connection ends.
 func (v *visit) read(p *Peers) error {
-	r := &reader{in: bufio.NewReaderSize(v.Conn, spareBuffer), partial: map[uint32][]byte{}}
+	r := &reader{in: bufio.NewReaderSize(watched{v.Conn}, spareBuffer), partial: map[uint32][]byte{}}
 	for {
 		kind, body, err := r.next()
 		if err != nil {
 			return err
+		}
+		if kind == frameBeat {
+			if err := v.send(frameBeat, progressTime); err != nil {
+				return err
+			}
+			continue
 		}
 		if kind == framePong {
 			select {
@@ -275,6 +293,7 @@ func (v *visit) read(p *Peers) error {
 		if err != nil {
 			return err
 		}
+		v.past.Note(&m)
 		p.o.Host.Receive(v.hello.from, m)
 	}
 }
@@ -289,7 +308,7 @@ type reader struct {
 // next returns the next whole message.
 func (r *reader) next() (kind byte, body []byte, err error) {
 	for {
-		if kind, err = r.in.ReadByte(); err != nil || kind == framePong {
+		if kind, err = r.in.ReadByte(); err != nil || kind == framePong || kind == frameBeat {
 			return kind, nil, err
 		}
 		stream, err := readNumber(r.in, math.MaxUint32)

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 )
 
 // lane is one of the connections to a node.
@@ -36,6 +39,8 @@ type hello struct {
 	// session numbers the connections of the process.
 	session uint64
 	address string // where others reach it
+	// recovered is what the process found in its folder.
+	recovered map[record.ShardID]replica.Position
 }
 
 // verdict is how a hello is answered. The numbers are part of the protocol.
@@ -60,7 +65,7 @@ var (
 	// ErrCloned: another process runs as the same node.
 	ErrCloned = errors.New("another process runs as this node")
 	// ErrOutdated: the folder is older than what the node has said.
-	ErrOutdated = errors.New("this folder is older than what the node has told the others")
+	ErrOutdated = replica.ErrRolledBack
 	// ErrLevel: the cluster has gone over to what a newer program knows.
 	ErrLevel = errors.New("the cluster needs a newer version")
 )
@@ -76,7 +81,12 @@ func (h *hello) appendTo(dst []byte) []byte {
 	dst = append(append(append(dst, protocolVersion), h.cluster[:]...), byte(h.lane))
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, h.from), h.to)
 	dst = codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, h.level), h.count), h.nonce)
-	return codec.AppendBytes(codec.AppendUvarint(dst, h.session), h.address)
+	dst = codec.AppendBytes(codec.AppendUvarint(dst, h.session), h.address)
+	for _, id := range slices.Sorted(maps.Keys(h.recovered)) {
+		at := h.recovered[id]
+		dst = codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, id), at.Term), at.Index)
+	}
+	return dst
 }
 
 func parseHello(b []byte) (*hello, error) {
@@ -94,6 +104,11 @@ func parseHello(b []byte) (*hello, error) {
 	h.from, h.to = record.NodeID(r.Uvarint(math.MaxUint64)), record.NodeID(r.Uvarint(math.MaxUint64))
 	h.level, h.count, h.nonce = uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
 	h.session, h.address = r.Uvarint(math.MaxUint64), r.String(maxHello)
+	h.recovered = map[record.ShardID]replica.Position{}
+	for r.Len() > 0 && r.Err() == nil {
+		id := record.ShardID(r.Uvarint(math.MaxUint32))
+		h.recovered[id] = replica.Position{Term: record.Term(r.Uvarint(math.MaxUint64)), Index: record.Index(r.Uvarint(math.MaxUint64))}
+	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("reading who dials: %w", err)
 	}

@@ -23,6 +23,12 @@ const (
 	// maxQueued the bytes of everything else, or there is one larger message.
 	maxUrgent = 4096
 	maxQueued = 64 << 20
+	// maxWork bounds the bytes that wait for the work connection. Its users have windows of
+	// their own, which keep them far below.
+	maxWork = 512 << 20
+	// beatEvery is how often each connection is probed; it ends after silenceTime without a byte.
+	beatEvery   = time.Second
+	silenceTime = 5 * time.Second
 
 	// dialTime bounds the making of a connection, progressTime how long one may take a
 	// frame, handshakeTime how long who dials may take to say who it is.

@@ -18,6 +18,8 @@ type link struct {
 	p     *Peers
 	to    record.NodeID
 	queue *queue
+	// hurry ends the wait before the next attempt: the node has been heard from.
+	hurry chan struct{}
 }
 
 // run has a connection until ctx is done.
@@ -34,12 +36,14 @@ func (l *link) run(ctx context.Context) {
 			l.queue.open(session)
 			l.p.linked(l, session)
 			err = l.carry(ctx, conn)
-			_ = conn.Close()
+			_ = conn.raw.Close() // TLS would wait to say goodbye
 		}
 		l.queue.close()
 		l.p.broken(l, err)
-		if !pause(ctx, wait) {
-			return
+		select {
+		case <-time.After(wait):
+		case <-l.hurry:
+		case <-ctx.Done():
 		}
 		wait = min(2*wait, lastRedial)
 	}
@@ -86,7 +90,7 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 	session := l.p.sessions.Add(1)
 	h := hello{
 		cluster: self.Cluster, from: self.Node, to: l.to, lane: l.queue.lane, level: l.p.o.Level,
-		count: self.Count, nonce: self.Nonce, session: session, address: self.Address,
+		count: self.Count, nonce: self.Nonce, session: session, address: self.Address, recovered: self.Recovered,
 	}
 	if err := greet(conn, &h); err != nil {
 		return nil, 0, errors.Join(err, conn.Close())
@@ -124,10 +128,20 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	defer stop(nil)
 	pings := make(chan struct{}, 1)
 	go func() { stop(listen(conn, pings)) }()
+	beat := time.NewTicker(beatEvery)
+	defer beat.Stop()
 	var buffer []byte
-	for {
+	for ctx.Err() == nil {
 		buffer = l.queue.fill(buffer[:0])
+		select {
+		case <-beat.C:
+			buffer = append(buffer, frameBeat)
+		default:
+		}
 		if l.queue.missed() {
+			if l.queue.lane == work {
+				return errOverrun
+			}
 			l.p.dropped(l)
 		}
 		if len(buffer) > 0 {
@@ -145,24 +159,48 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 			if err := conn.send([]byte{framePong}); err != nil {
 				return err
 			}
+		case <-beat.C:
+			if err := conn.send([]byte{frameBeat}); err != nil {
+				return err
+			}
 		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
+	return context.Cause(ctx)
 }
 
-// listen hears whether the other side asks if this process lives, and when it closes.
+// errOverrun ends a work connection that has dropped a message: only a new one makes its
+// users repeat what they have said.
+var errOverrun = errors.New("too much waits to be sent")
+
+// listen hears whether the other side asks if this process lives, and when it closes or falls
+// silent. Without that a frozen or cut-off node would count as connected for as long as the
+// system buffers what is written to it.
 func listen(conn net.Conn, pings chan<- struct{}) error {
 	var b [1]byte
 	for {
-		if _, err := conn.Read(b[:]); err != nil {
+		if _, err := (watched{conn}).Read(b[:]); err != nil {
 			return fmt.Errorf("the connection has ended: %w", err)
+		}
+		if b[0] == frameBeat {
+			continue
 		}
 		select {
 		case pings <- struct{}{}:
 		default:
 		}
 	}
+}
+
+// watched is a connection whose reads fail after silenceTime.
+type watched struct{ net.Conn }
+
+// Read implements io.Reader.
+func (w watched) Read(b []byte) (int, error) {
+	if err := w.SetReadDeadline(time.Now().Add(silenceTime)); err != nil {
+		return 0, err
+	}
+	return w.Conn.Read(b)
 }
 
 // gathered is a connection with TLS that hands the records of one write to the system

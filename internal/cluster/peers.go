@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -29,8 +30,8 @@ type Host interface {
 // called from any goroutine, those of one connection one at a time, and must not block
 // for long.
 type Worker interface {
-	// Linked says that there is a new connection to a node for Work, or (session 0)
-	// none any more: what was handed over may or may not have arrived.
+	// Linked says that there is a new connection to or from a node for Work, or (session 0)
+	// that one of the two is missing: what was handed over may or may not have arrived.
 	Linked(node record.NodeID, session uint64)
 	// Received takes a message, which is the receiver's from then on. The session is
 	// that of the sender's connection; a message of an earlier one never follows.
@@ -68,6 +69,8 @@ type Self struct {
 	Key, Certificate, Authority []byte
 	// Count and Nonce are those of this start; see member.Start.
 	Count, Nonce uint64
+	// Recovered is where its groups stood at this start.
+	Recovered map[record.ShardID]replica.Position
 	// Address is where others reach it.
 	Address string
 }
@@ -95,17 +98,21 @@ type Peers struct {
 	// addresses are kept also of nodes that nothing was said to.
 	addresses map[record.NodeID]string
 	incoming  map[record.NodeID]*visitor
+	pasts     map[record.NodeID]*past
 	strangers int
 	// complaints are those of the last minute, and when they were logged.
 	complaints map[string]time.Time
 }
 
 // peer is another node.
-type peer struct{ links [lanes]*link }
+type peer struct {
+	links   [lanes]*link
+	contact contact
+}
 
 // New returns peers without anybody.
 func New(o Options) *Peers {
-	p := &Peers{o: o, patience: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*visitor{}, complaints: map[string]time.Time{}}
+	p := &Peers{o: o, patience: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*visitor{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	p.known.Store(&map[record.NodeID]*peer{})
 	return p
@@ -138,18 +145,18 @@ func (p *Peers) Know(addresses map[record.NodeID]string) {
 			continue
 		}
 		known = maps.Clone(known)
-		known[id] = p.start(id)
+		known[id] = p.newPeer(id)
+		p.known.Store(new(known))
+		for _, l := range known[id].links {
+			p.running.Go(func() { l.run(p.ctx) })
+		}
 	}
-	p.known.Store(&known)
 }
 
-// start begins the connections to a node.
-func (p *Peers) start(id record.NodeID) *peer {
+func (p *Peers) newPeer(id record.NodeID) *peer {
 	n := &peer{}
 	for i := range n.links {
-		l := &link{p: p, to: id, queue: newQueue(lane(i))}
-		n.links[i] = l
-		p.running.Go(func() { l.run(p.ctx) })
+		n.links[i] = &link{p: p, to: id, queue: newQueue(lane(i)), hurry: make(chan struct{}, 1)}
 	}
 	return n
 }
@@ -184,7 +191,7 @@ func (p *Peers) Send(to record.NodeID, m replica.Message) {
 // immutable from then on.
 func (p *Peers) Work(to record.NodeID, session uint64, stream uint32, body []byte) bool {
 	n := (*p.known.Load())[to]
-	return n != nil && len(body) > 0 && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
+	return n != nil && len(body) > 0 && n.contact.up.Load() && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
 }
 
 func laneOf(m *replica.Message) lane {
@@ -205,7 +212,11 @@ const overhead = 128
 func (p *Peers) linked(l *link, session uint64) {
 	p.o.Logger.Debug("connected to a node", "node", uint64(l.to), "for", l.queue.lane.String())
 	if l.queue.lane == work {
-		p.o.Worker.Linked(l.to, session)
+		p.changeContact(l.to, func(c *contact) bool {
+			c.session = session
+			c.refuses.Store(false)
+			return true
+		})
 	}
 }
 
@@ -215,7 +226,11 @@ func (p *Peers) broken(l *link, why error) {
 		return
 	}
 	if l.queue.lane == work {
-		p.o.Worker.Linked(l.to, 0)
+		p.changeContact(l.to, func(c *contact) bool {
+			c.session = 0
+			c.refuses.Store(errors.Is(why, syscall.ECONNREFUSED))
+			return true
+		})
 	} else {
 		p.o.Host.Unreachable(l.to)
 	}

@@ -48,8 +48,12 @@ func (q *queue) add(id uint32, o outgoing) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	full := q.bytes > 0 && q.bytes+o.size > maxQueued
-	if q.lane == urgent {
+	switch q.lane {
+	case urgent:
 		full = q.messages >= maxUrgent
+	case work:
+		full = q.bytes >= maxWork
+	default:
 	}
 	if q.closed || full {
 		q.lost = true
@@ -93,6 +97,7 @@ const (
 	frameEnd  = 0 // a message ends with it
 	frameMore = 1 // and goes on
 	framePong = 2 // the process lives; no stream, no length
+	frameBeat = 3 // likewise, unasked; the other side sends it back
 )
 
 // fill appends frames, in turn, up to about maxFrame bytes.

@@ -58,13 +58,14 @@ type Config struct {
 		TLS            TLS
 	}
 	Cluster struct {
-		Listen     string
-		Advertise  string
-		Rack       string
-		Join       string
-		Seeds      string
-		SecretFile string
-		Replace    int
+		UpgradeAfter time.Duration
+		Listen       string
+		Advertise    string
+		Rack         string
+		Join         string
+		Seeds        string
+		SecretFile   string
+		Replace      int
 	}
 	Disk struct {
 		WarnFree   Size
@@ -123,6 +124,7 @@ func Default() Config {
 	c.AMQP.LoginFrom = "none"
 	c.AMQP.MaxMessageSize = 128 << 20
 	c.AMQP.ConsumerTimeout = 30 * time.Minute
+	c.Cluster.UpgradeAfter = time.Hour
 	c.AWS.Listen = DefaultAWS
 	c.Redis.Listen = DefaultRedis
 	c.HTTP.Listen = "localhost:15672"

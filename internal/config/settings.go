@@ -256,6 +256,10 @@ var settings = []setting{
 		"cluster.replace", "id of a lost node whose place a node that joins is to take; 0: none",
 		func(c *Config) any { return &c.Cluster.Replace }, between(0, math.MaxInt32),
 	},
+	{
+		"cluster.upgrade-after", "how long all nodes must have run a newer version before the upgrade is final; until then each can go back",
+		func(c *Config) any { return &c.Cluster.UpgradeAfter }, atMost(365 * 24 * time.Hour),
+	},
 
 	{
 		"disk.warn-free", "warn when less than this is free on the disk of data.dir; 0: a tenth of the disk, at most 8GiB",

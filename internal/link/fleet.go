@@ -73,8 +73,13 @@ func (f *Fleet[K, W, M]) Adjust(ctx context.Context, wanted map[K]W, build func(
 	}
 }
 
-// Wait waits until all members have ended.
-func (f *Fleet[K, W, M]) Wait() { f.running.Wait() }
+// Wait waits until all members have ended, and leaves the fleet empty for another run.
+func (f *Fleet[K, W, M]) Wait() {
+	f.running.Wait()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all, f.leaving = nil, nil
+}
 
 // Members returns the current members.
 func (f *Fleet[K, W, M]) Members() []M {

@@ -21,6 +21,8 @@ const (
 	sayAnswer  = 2 // the 8 bytes, an answer as JSON
 	sayReport  = 3 // a report as JSON
 	sayDrain   = 4 // the node that hears it is to lead nothing
+	sayCall    = 5 // a number, a service, its message; see Calls
+	sayReturn  = 6 // the same with the answer
 )
 
 // answer is what became of a command.
@@ -168,6 +170,7 @@ func (m *Manager) Linked(node record.NodeID, session uint64) {
 	if session == 0 {
 		m.reports.forget(node)
 	}
+	m.greet.Store(true)
 	m.broker.Linked(node, session)
 }
 
@@ -182,6 +185,8 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 		err = m.broker.Received(from, body)
 	case kind == sayReport:
 		err = m.reports.take(from, rest)
+	case kind == sayCall || kind == sayReturn:
+		err = m.o.Calls.received(from, kind, rest)
 	case kind == sayDrain:
 		m.draining.Store(true)
 		m.again()

@@ -39,6 +39,8 @@ type identity struct {
 	Founding []byte `json:"founding,omitempty"`
 	// Starts counts those of the node; see member.Start.
 	Starts uint64 `json:"starts"`
+	// Outdated: the folder was found to be an old copy, and is a member no more.
+	Outdated bool `json:"outdated,omitempty"`
 	// Bound is where it listens for others, Advertise where they reach it.
 	Bound     string `json:"listen"`
 	Advertise string `json:"advertise"`
@@ -194,7 +196,7 @@ func (f *Folder) founded() error {
 // info is what the node says of itself.
 func (f *Folder) info(of func(peers string) member.Info) member.Info {
 	i := of(f.Advertise)
-	i.Peers, i.Level = f.Advertise, Level
+	i.Peers, i.Level = f.Advertise, Level()
 	return i
 }
 
@@ -208,6 +210,7 @@ func (f *Folder) self(nonce uint64) cluster.Self {
 
 // Alone forgets the other nodes: they are lost for good.
 func (f *Folder) Alone() error {
+	f.Outdated = false // nobody is left to whom it has promised anything
 	f.Nodes = nil
 	return f.save()
 }

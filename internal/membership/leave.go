@@ -2,12 +2,10 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -27,7 +25,7 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 		}
 		s, left := g.Status(), 0
 		for _, v := range s.Voters {
-			if v != id && m.reports.get(v) != nil && (v == s.Leader || m.reports.holds(shard, v)) {
+			if v != id && m.reports.get(v) != nil && !m.reports.get(v).Starting && (v == s.Leader || m.reports.holds(shard, v)) {
 				left++
 			}
 		}
@@ -119,48 +117,6 @@ func (m *Manager) needed() bool {
 		}
 	}
 	return false
-}
-
-// lead sees to who leads. The shards are gathered at the node that leads the metadata
-// group, since some of what clients ask for is only answered where a shard is led; who
-// drains hands that over first.
-func (m *Manager) lead(s *member.Snapshot) {
-	to, own := m.broker.Controller(), m.broker.NodeID()
-	r := m.reports.get(to)
-	if m.draining.Load() {
-		if to == own {
-			m.handOver(record.MetadataShard, 0)
-			return
-		}
-		if r == nil {
-			to = 0 // whoever can
-		}
-	} else if to == own || r == nil || r.Draining {
-		return
-	}
-	for _, id := range m.groups() {
-		if to == 0 || slices.Contains(s.Placement(id).Voters, to) {
-			m.handOver(id, to)
-		}
-	}
-}
-
-// handOver has another node lead a group that this one leads; 0: whoever can soonest.
-func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
-	g := m.host.Group(id)
-	if g == nil || !g.IsLeader() {
-		return
-	}
-	if _, busy := m.placing.LoadOrStore(id, true); busy {
-		return
-	}
-	g.HandOver(to, func(err error) {
-		m.placing.Delete(id)
-		if err != nil && !errors.Is(err, replica.ErrRefused) && !errors.Is(err, replica.ErrNotLeader) {
-			m.o.Logger.Info("a shard's leader does not change", "shard", uint32(id), "to", uint64(to), "reason", err)
-		}
-		m.again()
-	})
 }
 
 // CatchUp returns once this node has applied what was committed in every group when it

@@ -11,6 +11,15 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
+	// A node gives up its leaders when its disk has stalled for slowDisk, or it has missed a
+	// living node for partialAfter, which lets reports of a dead one expire. It gets them
+	// back after steadyAfter without trouble. handOverRest follows a hand-over that failed.
+	slowDisk     = time.Second
+	partialAfter = 2500 * time.Millisecond
+	steadyAfter  = 10 * time.Second
+	handOverRest = 5 * time.Second
+	// callTime bounds the wait for an answer of Calls.
+	callTime = 3 * time.Second
 	// commandTime bounds a command about members, answerTime one try of it.
 	commandTime = 10 * time.Second
 	answerTime  = 2 * time.Second

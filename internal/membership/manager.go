@@ -17,9 +17,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Level is the highest that this program knows; see member.SetLevel.
-const Level = 1
-
 // Broker is what the manager needs of the broker. *broker.Broker implements it.
 type Broker interface {
 	ClusterID() [16]byte
@@ -37,6 +34,13 @@ type Broker interface {
 	Connect(l broker.Links, life uint64)
 	Linked(node record.NodeID, session uint64)
 	Received(from record.NodeID, body []byte) error
+	// HandOver has another node lead a group.
+	HandOver(id record.ShardID, to record.NodeID, done func(error))
+	// EndLife deletes what ends with the process of another node.
+	EndLife(node record.NodeID, done func(error))
+	// CutOff reports that no majority has been heard of late.
+	CutOff() bool
+	Health() broker.Health
 }
 
 // Options says what a Manager stands on.
@@ -49,6 +53,10 @@ type Options struct {
 	Logger  *slog.Logger
 	// Secret lets in who knows it too; empty: invitations alone do.
 	Secret []byte
+	// Calls is connected to the other nodes.
+	Calls *Calls
+	// UpgradeAfter is how long all nodes run a newer program before its level is logged.
+	UpgradeAfter time.Duration
 	// Fatal ends the process: the node is a member no more, or must not go on.
 	Fatal func(error)
 }
@@ -80,18 +88,27 @@ type Manager struct {
 	draining atomic.Bool
 	placing  sync.Map // record.ShardID: a step is under way
 	settled  sync.Map // record.ShardID: the placement that was carried out
-	reported time.Time
+	refused  sync.Map // record.ShardID: when a hand-over failed
+	ready    atomic.Bool
+	// greet says that a connection has come or gone, which is reported without delay.
+	greet  atomic.Bool
+	absent map[record.NodeID]*absence
+	// began is when the process did, wholeAt when it last reached all living nodes,
+	// troubledAt when it last was no good as a leader.
+	began, wholeAt, troubledAt time.Time
 }
 
 // New returns a manager that is to be attached.
 func New(o Options) *Manager {
 	m := &Manager{o: o, wake: make(chan struct{}, 1), told: map[record.NodeID]string{}}
+	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
 	m.asks.waiting = map[uint64]chan answer{}
 	m.reports.of = map[record.NodeID]*report{}
 	m.Peers = cluster.New(cluster.Options{
-		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: Level, Secret: o.Secret,
-		Refused: func(err error) { o.Fatal(&TurnedAway{err}) },
+		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: Level(), Secret: o.Secret,
+		Refused: m.turnAway,
 	})
+	o.Calls.manager.Store(m)
 	return m
 }
 
@@ -129,6 +146,12 @@ func (m *Manager) members() *member.Snapshot {
 
 // Begin counts a start of a member, durably. It is to be called before Attach.
 func (m *Manager) Begin() (err error) {
+	if m.o.Folder.Outdated {
+		return &TurnedAway{replica.ErrRolledBack}
+	}
+	if m.o.Folder.Starts > 0 || len(m.o.Folder.Shards) == 0 { // a restart, not a newcomer
+		m.troubledAt = time.Now()
+	}
 	m.nonce, err = m.o.Folder.start()
 	return err
 }
@@ -149,7 +172,9 @@ func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	if !f.Member() {
 		return nil
 	}
-	if err := m.Become(f.self(m.nonce)); err != nil {
+	self := f.self(m.nonce)
+	self.Recovered = h.Recovered()
+	if err := m.Become(self); err != nil {
 		return err
 	}
 	b.Connect(m, f.Starts+1)
@@ -181,9 +206,7 @@ func (m *Manager) Run(ctx context.Context) {
 		var next <-chan time.Time
 		if m.isMember() {
 			m.step(ctx, members)
-			t := time.NewTimer(stepEvery)
-			defer t.Stop()
-			next = t.C
+			next = time.After(stepEvery)
 		}
 		select {
 		case <-changed:
@@ -208,9 +231,13 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 		m.foundAgain(ctx)
 		return
 	}
-	m.report()
+	m.report(s)
 	if m.broker.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
+		m.endLives()
+		m.raiseLevel(s)
+	} else {
+		clear(m.absent)
 	}
 	m.place(s)
 	m.lead(s)
@@ -271,7 +298,7 @@ func (m *Manager) start(ctx context.Context) {
 			case err == nil:
 				return
 			case errors.Is(err, member.ErrOldFolder), errors.Is(err, member.ErrRetired), errors.Is(err, member.ErrUnknownNode):
-				m.o.Fatal(&TurnedAway{err})
+				m.turnAway(err)
 				return
 			}
 			m.o.Logger.Debug("the log has not heard of this start yet", "reason", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // report is how a node is, as it says each second.
@@ -15,12 +16,31 @@ type report struct {
 	Version string `json:"version"`
 	// Leads are the groups that it leads.
 	Leads map[record.ShardID]led `json:"leads,omitempty"`
-	// Draining: it is to lead nothing.
-	Draining bool `json:"draining,omitempty"`
+	condition
+	// Reaches are the other nodes that it has reports of.
+	Reaches []record.NodeID `json:"reaches,omitempty"`
+	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
+	Level  uint32 `json:"level"`
+	Uptime int64  `json:"uptime"`
 	// Stalled is for how long its disk has not finished a write, in milliseconds.
 	Stalled int64 `json:"stalled,omitempty"`
 
 	at time.Time
+}
+
+// condition is what decides whether a node should lead.
+type condition struct {
+	// Draining: it is to lead nothing. Starting: it does not serve clients yet.
+	Draining bool `json:"draining,omitempty"`
+	Starting bool `json:"starting,omitempty"`
+	// Full: its disk takes no records.
+	Full bool `json:"full,omitempty"`
+	// Partial: it does not reach a node that others reach.
+	Partial bool `json:"partial,omitempty"`
+	// Loopback: Kafka's clients on other machines cannot reach it.
+	Loopback bool `json:"loopback,omitempty"`
+	// Steady: it has neither restarted nor been in trouble for steadyAfter.
+	Steady bool `json:"steady,omitempty"`
 }
 
 // led is a group as its leader sees it.
@@ -70,6 +90,18 @@ func (r *reports) get(id record.NodeID) *report {
 	return nil
 }
 
+// reached reports whether some living node says that it reaches a node.
+func (r *reports) reached(id record.NodeID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, got := range r.of {
+		if time.Since(got.at) < aliveFor && slices.Contains(got.Reaches, id) {
+			return true
+		}
+	}
+	return false
+}
+
 // holds reports whether a node has caught up in a group, as the group's leader says.
 func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 	r.mu.Lock()
@@ -83,12 +115,18 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 }
 
 // report tells all others how this node is.
-func (m *Manager) report() {
-	if time.Since(m.reported) < reportEvery {
+func (m *Manager) report(members *member.Snapshot) {
+	now, last := m.condition(members), m.reports.get(m.broker.NodeID())
+	if !m.greet.Swap(false) && last != nil && last.condition == now && time.Since(last.at) < reportEvery {
 		return
 	}
-	m.reported = time.Now()
-	r := &report{Version: m.o.Version, Leads: map[record.ShardID]led{}, Draining: m.draining.Load(), Stalled: m.host.Stalled().Milliseconds()}
+	r := &report{Version: m.o.Version, Leads: map[record.ShardID]led{}, condition: now, Stalled: m.host.Stalled().Milliseconds()}
+	r.Level, r.Uptime = Level(), time.Since(m.began).Milliseconds()
+	for id := range m.told {
+		if m.reports.get(id) != nil {
+			r.Reaches = append(r.Reaches, id)
+		}
+	}
 	for _, id := range m.groups() {
 		g := m.host.Group(id)
 		if g == nil {

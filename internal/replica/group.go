@@ -16,11 +16,12 @@ import (
 // from any goroutine and never block; functions given to them are called on
 // the group's loop.
 type Group struct {
-	id      record.ShardID
-	host    *Host
-	loop    *loop
-	sm      StateMachine
-	splicer Splicer // sm, if it is one
+	id        record.ShardID
+	host      *Host
+	loop      *loop
+	sm        StateMachine
+	splicer   Splicer  // sm, if it is one
+	recovered Position // when it was opened
 
 	// For any goroutine.
 	bytes   atomic.Int64 // of the proposals held
@@ -85,7 +86,7 @@ func newGroup(h *Host, id record.ShardID, sm StateMachine) (*Group, error) {
 	if err := g.start(); err != nil {
 		return nil, err
 	}
-	g.campaign = g.alone()
+	g.campaign, g.recovered = g.alone(), Position{g.saved.term, g.durable}
 	return g, nil
 }
 
@@ -255,6 +256,10 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		g.offered(from, m.Raft)
 	case m.Raft != nil && g.node == nil:
 		// Of who is a member no more: it has no say (alone.go).
+	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
+		// A heartbeat commits no further than this member has acknowledged.
+		g.host.fail(fmt.Errorf("group %d: %w", g.id, ErrRolledBack))
+		g.loop.stop()
 	case m.Raft != nil:
 		g.stepRaft(m.Raft)
 	case m.Snapshot != nil:

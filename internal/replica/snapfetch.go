@@ -72,6 +72,9 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	index := record.Index(m.GetSnapshot().GetMetadata().GetIndex())
 	if index <= g.Applied() {
 		// The offer is late; the log goes on from here.
+		if g.writing > 0 {
+			return // the answer promises that its term is durable (Promises); the offer is repeated
+		}
 		g.host.send(from, Message{Group: g.id, Raft: &raftpb.Message{
 			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(g.self)), To: new(m.GetFrom()),
 			Term: new(uint64(g.term)), Index: new(uint64(g.Applied())),

@@ -43,6 +43,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	}
 	s.members = membership.New(membership.Options{
 		Folder: f, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
+		Calls: &s.calls, UpgradeAfter: c.UpgradeAfter,
 	})
 	switch {
 	case f.Member():
@@ -63,7 +64,9 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 			return nil, refuseData(s.opts.Config.Data.Dir, err)
 		}
 	}
-	if err := s.members.Begin(); err != nil {
+	if err := s.members.Begin(); errors.Is(err, cluster.ErrOutdated) {
+		return nil, &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
+	} else if err != nil {
 		return nil, refuseData(s.opts.Config.Data.Dir, err)
 	}
 	if e.listener == nil && !s.members.Listening() {
@@ -239,3 +242,6 @@ func (s *Server) Members() *membership.Manager {
 	}
 	return s.members
 }
+
+// Calls reaches the other nodes. It is there from the start.
+func (s *Server) Calls() *membership.Calls { return &s.calls }

@@ -106,6 +106,7 @@ type Server struct {
 	shovels    *shovel.Shovels
 	federation *federation.Links
 	members    *membership.Manager
+	calls      membership.Calls
 	haltLinks  func(context.Context) // returns once both have stopped, or ctx is done
 
 	halt    context.CancelFunc // ends what runs in the background
@@ -193,6 +194,7 @@ func (s *Server) start(ctx context.Context) error {
 	s.serveAWS()
 	s.serveRedis()
 	s.runLinks()
+	s.members.Ready()
 	return nil
 }
 
@@ -235,7 +237,7 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if meta, ok := st.Meta(); ok {
 		node = meta.Node
 	}
-	s.host = replica.New(replica.Options{Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.fail})
+	s.host = replica.New(replica.Options{Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed})
 	b, err := broker.Open(broker.Options{
 		Node: node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
@@ -307,7 +309,7 @@ func (s *Server) serveKafka() {
 func (s *Server) serveAMQP() {
 	c := &s.opts.Config.AMQP
 	s.amqp = amqp.New(amqp.Options{
-		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
+		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
 		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
 		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit,
 	})
@@ -340,12 +342,13 @@ func (s *Server) runLinks() {
 	s.shovels = shovel.New(shovel.Options{Broker: s.Broker(), Dialer: dialer, Logger: s.log})
 	s.federation = federation.New(federation.Options{Broker: s.Broker(), Dialer: dialer, Logger: s.log})
 	ctx, halt := context.WithCancel(context.Background())
+	s.running.Go(func() { s.amqp.CloseOnLapse(ctx) })
 	ended := make(chan struct{})
 	s.running.Go(func() {
 		defer close(ended)
 		var both sync.WaitGroup
-		both.Go(func() { s.shovels.Run(ctx) })
-		both.Go(func() { s.federation.Run(ctx) })
+		both.Go(func() { s.Broker().WhileController(ctx, s.shovels.Run) })
+		both.Go(func() { s.Broker().WhileController(ctx, s.federation.Run) })
 		both.Wait()
 	})
 	s.haltLinks = func(patience context.Context) {
@@ -436,6 +439,8 @@ func (s *Server) shutdown(drain context.Context) {
 	s.haltLinks(drain)
 	if b := s.Broker(); b != nil {
 		b.EndWaits()
+		// Without a majority, requests end only when the broker gives them up.
+		defer context.AfterFunc(drain, func() { b.Drain() })()
 	}
 	var all sync.WaitGroup
 	if s.kafka != nil {

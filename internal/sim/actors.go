@@ -66,7 +66,7 @@ func (w *world) makeQueueActors() {
 		return
 	}
 	w.queues.plans = queuePlans(w.o.Seed, w.o.Queues)
-	w.actors = append(w.actors, &queueFounder{w: w})
+	w.actors = append(w.actors, &queueFounder{w: w}, &keeper{w: w})
 	for i, p := range w.queues.plans {
 		for j := range 2 {
 			name := fmt.Sprintf("%s-%d", p.name, j)

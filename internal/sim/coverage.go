@@ -26,6 +26,7 @@ type Coverage struct {
 	Compacted                     int // offsets that readers found compacted away
 	Settled                       int // bytes of settled messages that rewrites left behind
 	Replacements                  int // of members
+	RolledBack                    int // disks
 	Growths                       int // from one node to three and back
 	Delivered, Lent, Cancelled    int // messages of queues
 	Shared                        int // deliveries to the share group
@@ -92,6 +93,7 @@ func (c *Coverage) counters() []counter {
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
+		{"rolled back", &c.RolledBack, 0, 0.05},
 		{"growths", &c.Growths, 0.1, 0},
 		{"delivered", &c.Delivered, 50, 50},
 		{"lent", &c.Lent, 5, 5},

@@ -31,6 +31,8 @@ const (
 	killed
 	stopped
 	failingReads
+	rolledBack
+	drained
 	faultKinds
 )
 
@@ -38,7 +40,7 @@ func (k faultKind) String() string {
 	return [...]string{
 		"power cut", "power cut at an operation", "power cut everywhere", "pause", "one-way cut", "isolation", "lossy network",
 		"slow disk", "failing disk", "full disk", "clock jump", "leader transfer", "bit flip", "power cut after a vote",
-		"lost member", "kill", "stop", "failing reads",
+		"lost member", "kill", "stop", "failing reads", "rolled-back disk", "drain and restart",
 	}[k]
 }
 
@@ -83,6 +85,7 @@ func (w *world) schedule() {
 			if !w.calm && w.inflict(f, w.nodes[f.node]) {
 				w.note("%v", f)
 				w.cover.Faults++
+				w.disturb(f.lasts)
 			}
 		})
 	}
@@ -174,6 +177,10 @@ func (w *world) inflictMany(f *mishap, n *node, until func(func())) bool {
 	case lossy:
 		w.loss = 0.3
 		until(func() { w.loss = w.o.Loss })
+	case rolledBack:
+		return w.rollBack(n, f.lasts)
+	case drained:
+		w.drain(n, f.lasts)
 	case bitFlip:
 		return n.rot()
 	case memberLost:
@@ -295,4 +302,30 @@ func (w *world) transfer(to record.NodeID) {
 			n.touch()
 		}
 	}
+}
+
+// drain has a node hand over all that it leads, and then restarts it.
+func (w *world) drain(n *node, down time.Duration) {
+	p, left := n.process, w.o.Shards+1
+	restart := func() {
+		if !w.calm && !p.over() {
+			n.stop()
+			w.after(down, n.restart)
+		}
+	}
+	for g := range record.ShardID(left) {
+		p.run(func() {
+			p.broker.HandOver(g, 0, func(error) {
+				if left--; left == 0 {
+					w.after(wayTime, restart)
+				}
+			})
+		})
+	}
+}
+
+// disturb notes that from now on, for so long and a while after, a new leader may not hear
+// from every node in time.
+func (w *world) disturb(lasts time.Duration) {
+	w.disturbed = max(w.disturbed, w.clock.Mono()+lasts+guestTime)
 }

@@ -45,6 +45,11 @@ type node struct {
 	excused, damaged bool
 	touched          bool
 	lives            int
+	// promises are what it has told others, acknowledged is the latest term in which it took
+	// entries of the metadata group, and rolledBack says that its disk is an old copy.
+	promises     replica.Promises
+	acknowledged record.Term
+	rolledBack   bool
 }
 
 // process is what a crash ends.
@@ -242,6 +247,7 @@ func (n *node) crash(left *disk) {
 		return
 	}
 	n.w.note("node %d is down", n.id)
+	n.w.disturb(guestTime)
 	n.close()
 	n.disk = left
 	n.w.cover.Crashes++
@@ -295,6 +301,7 @@ func (n *node) restart() {
 	err := n.start()
 	switch {
 	case err == nil:
+		n.admit()
 	case n.disk.capacity > 0 && errors.Is(err, syscall.ENOSPC):
 		n.w.note("node %d needs room to start: %v", n.id, err)
 		n.w.after(time.Second, n.restart)
@@ -354,6 +361,7 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 	}
 	if m.Raft != nil {
 		w.elections.sent(n, m.Group, m.Raft)
+		n.promised(&m)
 	}
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendPages && m.Snapshot.Last {
 		w.cover.Snapshots++

@@ -87,6 +87,7 @@ func (x *pipe) broken() bool {
 
 // tell tells the speaker that there is a connection, or none.
 func (x *pipe) tell(session uint64) {
+	x.w.disturb(0)
 	if p := x.ends[0]; p != nil {
 		p.run(func() { p.broker.Linked(x.to, session) })
 	}

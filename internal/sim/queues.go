@@ -111,7 +111,7 @@ type ownership struct {
 	id    int
 	lease broker.LeaseID
 	// receive is the number of the receive that got it, 0 for a consumer, whose
-	// ownership ends with the leadership; until is when a lease ends at the
+	// ownership may end with the leadership; until is when a lease ends at the
 	// earliest.
 	receive int
 	until   time.Duration
@@ -129,7 +129,8 @@ func (o *ownership) lasts(w *world, t record.Term) bool {
 	case o.receive > 0:
 		return w.logged() < o.until
 	}
-	return o.lease.Term == t
+	// Later leaders adopt the lease, unless something keeps them from hearing of it.
+	return o.lease.Term == t || o.since > w.disturbed && w.o.Loss == 0 && w.planned == nil && !w.o.Grows
 }
 
 // queueHistory holds what the clients of queues were told against what was

@@ -6,13 +6,8 @@ import "slices"
 // id and with an empty disk. There is one replacement at a time, and nobody else may
 // be lost, or about to be.
 func (w *world) replace(old *node, why string) bool {
-	if w.planned != nil || len(w.nodes) == 1 {
+	if !w.replaceable(old) {
 		return false
-	}
-	for _, o := range w.nodes {
-		if o != old && (o.lost != "" || o.damaged) {
-			return false
-		}
 	}
 	at := slices.Index(w.nodes, old)
 	w.forget(old, why)
@@ -23,4 +18,9 @@ func (w *world) replace(old *node, why string) bool {
 		w.cover.Replacements++
 	}})
 	return true
+}
+
+func (w *world) replaceable(old *node) bool {
+	hurt := func(o *node) bool { return o != old && (o.lost != "" || o.damaged) }
+	return w.planned == nil && len(w.nodes) > 1 && !slices.ContainsFunc(w.nodes, hurt)
 }

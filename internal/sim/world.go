@@ -50,6 +50,7 @@ type world struct {
 	plan      []mishap
 	calm      bool // no fault any more
 	loss      float64
+	disturbed time.Duration // until when; see disturb
 	failure   error
 	// unrepeatable says that Pebble's files were made to fail.
 	unrepeatable bool

@@ -20,6 +20,7 @@ const (
 	// labVariable names the router's namespace to the test binary that runs in it.
 	labVariable = "CHAOS_LAB"
 	peerPort    = "25633"
+	labUser     = "lab:password-of-the-lab"
 )
 
 // run runs a tool and fails the test if the tool fails.
@@ -62,7 +63,7 @@ func runInLab(t *testing.T) {
 		ip("-n %s route add default via 198.18.%d.1", node, id)
 	}
 	cmd := exec.Command("ip", slices.Concat([]string{"netns", "exec", router}, os.Args, []string{"-test.run=^" + t.Name() + "$"})...)
-	cmd.Env = append(os.Environ(), labVariable+"="+router, "POLYLOG_BINARY="+harness.Binary(t))
+	cmd.Env = append(os.Environ(), labVariable+"="+router, "POLYLOG_FIRST_USER="+labUser, "POLYLOG_BINARY="+harness.Binary(t))
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)

@@ -47,10 +47,18 @@ type noticed struct{ closes, nacks, cancels, redeliveries int }
 
 func queueName(i int) string { return "queue-" + strconv.Itoa(i) }
 
+// urlOf returns how to log in at a node: guest cannot from another machine.
+func urlOf(s *harness.Server) string {
+	if s.Machine.Namespace != "" {
+		return "amqp://" + labUser + "@" + s.Address("amqp")
+	}
+	return s.AMQP()
+}
+
 // channelAt opens a connection with a channel, until the test ends.
 func channelAt(t *testing.T, s *harness.Server) *amqp.Channel {
 	t.Helper()
-	conn, err := amqp.Dial(s.AMQP())
+	conn, err := amqp.Dial(urlOf(s))
 	check(t, err)
 	t.Cleanup(func() { _ = conn.CloseDeadline(time.Now()) })
 	ch, err := conn.Channel()
@@ -67,7 +75,7 @@ func startQueues(t *testing.T, servers map[uint64]*harness.Server, shared bool) 
 	}
 	l := &queueLoad{t: t, shared: shared, noticed: map[uint64]*noticed{1: {}, 2: {}, 3: {}}}
 	for id, s := range servers {
-		go l.work(t.Context(), id, s.AMQP())
+		go l.work(t.Context(), id, urlOf(s))
 	}
 	l.progress(1, 2, 3)
 	return l

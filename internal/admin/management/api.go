@@ -195,8 +195,8 @@ var routes = []route{
 	{"GET /api/health/checks/alarms", needUser, (*api).checkAlarms},
 	{"GET /api/health/checks/local-alarms", needUser, (*api).checkAlarms},
 	{"GET /api/health/checks/virtual-hosts", needUser, (*api).checkFine},
-	{"GET /api/health/checks/node-is-quorum-critical", needUser, (*api).checkAlone},
-	{"GET /api/health/checks/node-is-mirror-sync-critical", needUser, (*api).checkAlone},
+	{"GET /api/health/checks/node-is-quorum-critical", needUser, (*api).checkCritical},
+	{"GET /api/health/checks/node-is-mirror-sync-critical", needUser, (*api).checkCritical},
 	{"GET /api/health/checks/quorum-queues-without-elected-leaders/all-vhosts", needUser, (*api).checkFine},
 	{"GET /api/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}", needUser, (*api).checkFine},
 	{"GET /api/health/checks/metadata-store/initialized", needUser, (*api).checkFine},
@@ -257,7 +257,7 @@ func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	route.handle(a, q)
+	a.handle(route, q)
 }
 
 // short refuses a name that AMQP would cut.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/federation"
+	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/shovel"
@@ -31,6 +32,8 @@ type Node interface {
 	AMQP() *amqp.Server
 	Shovels() *shovel.Shovels
 	Federation() *federation.Links
+	Members() *membership.Manager
+	Calls() *membership.Calls
 	// Listening returns the addresses that are bound.
 	Listening() []server.Listener
 	Version() string
@@ -53,6 +56,7 @@ type api struct {
 // New returns the handler of everything under /api/.
 func New(n Node) http.Handler {
 	a := &api{node: n, rates: sampler{node: n}}
+	n.Calls().Handle(service, a.serveForwarded)
 	return http.HandlerFunc(a.serve)
 }
 

@@ -71,10 +71,6 @@ func (q *request) unhealthy(reason string, with map[string]any) {
 // answered at all.
 func (a *api) checkFine(q *request) { q.healthy(nil) }
 
-// checkAlone answers whether queues would be lost with this node: none depends on
-// others.
-func (a *api) checkAlone(q *request) { q.healthy(map[string]any{"reason": "single node cluster"}) }
-
 func (a *api) checkService(q *request) {
 	if q.broker == nil {
 		q.unhealthy("this rabbit node is not currently available to serve", nil)
@@ -100,6 +96,8 @@ func (a *api) checkReady(q *request) {
 		q.unhealthy("the rabbit node is not currently available to serve", nil)
 	case !slices.ContainsFunc(a.node.Listening(), func(l server.Listener) bool { return l.Protocol == "amqp" }):
 		q.unhealthy("no active listeners for AMQP/AMQPS", nil)
+	case q.broker.CutOff():
+		q.unhealthy("the node has no contact with a majority of its cluster", nil)
 	case listen.Clients().Full():
 		q.unhealthy("node connection limit is reached", map[string]any{"connections": a.rates.counts().Connections})
 	default:

@@ -21,8 +21,6 @@ func processNow() process {
 	return process{int64(len(opened)), int64(runtime.NumGoroutine())}
 }
 
-func (a *api) nodes(q *request) { rows(q, []any{a.describeNode(q)}) }
-
 // isHere reports whether the path names this node, and answers if it does not.
 func (q *request) isHere() bool {
 	here := q.r.PathValue("name") == amqp.NodeName(q.broker)
@@ -115,5 +113,5 @@ func (a *api) nodeMemoryShares(q *request) {
 	q.answer(map[string]any{"memory": parts})
 }
 
-// rebalance would move the leaders of queues between nodes: there is one.
+// rebalance has nothing to do: nodes spread their leaders by themselves.
 func (a *api) rebalance(q *request) { q.done(false) }

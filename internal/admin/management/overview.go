@@ -18,7 +18,7 @@ func (a *api) open(r *http.Request) []amqp.ConnectionInfo {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), askTime)
 	defer cancel()
-	return s.Connections(ctx)
+	return s.ClusterConnections(ctx)
 }
 
 // queueTotalsOf are totals with how they change.

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -106,7 +107,7 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *broker.Queue) 
 	}
 	s := queue.Stats()
 	state := queueState{
-		queueInfo: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NodeName(b), State: "running",
+		queueInfo: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
 		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
 	}
 	if state.Type != "classic" {

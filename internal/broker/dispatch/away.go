@@ -329,6 +329,6 @@ func (q *shardQueues) Linked(node record.NodeID, up bool) {
 
 const (
 	// awayCheck is how often calls are looked at that wait, awayPatience how long they do.
-	awayCheck    = time.Second
+	awayCheck    = 250 * time.Millisecond
 	awayPatience = 30 * time.Second
 )

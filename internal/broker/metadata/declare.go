@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -97,6 +98,9 @@ func (m *machine) followRoute(now record.LogTime, cmd route.Command) (deleted []
 			deleted = append(deleted, m.dropTopic(now, id))
 		}
 	case *route.StartNode:
+		if cmd.Node == m.b.node.ID && m.b.incarnation.Load() != 0 { // by EndLife
+			m.b.contact.lapsed.Tell()
+		}
 		var ids []topic.ID
 		for owner, owns := range m.owned {
 			if owner.Node == cmd.Node {
@@ -215,8 +219,10 @@ func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created 
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
 	}
-	if !d.queue.Durable {
+	if s.Exclusive {
 		d.queue.Owner = x.owner(s.Session)
+	} else if !s.Durable {
+		d.queue.Owner = x.home()
 	}
 	err := d.queue.Check()
 	if serr := s.Settings.Check(); err == nil && serr != nil {
@@ -253,7 +259,8 @@ type declaration struct {
 	queue        route.Queue
 	settings     lease.Settings
 	notes        []byte
-	refusal      error // why it cannot be created
+	refusal      error         // why it cannot be created
+	waited       time.Duration // see awaitsOwner
 	done         func(t *shard.Topic, created bool, err error)
 }
 
@@ -285,6 +292,7 @@ func (m *machine) declare(d *declaration) {
 	switch t := m.catalog.Lookup(d.tenant, d.name); {
 	case tenant == nil:
 		m.answerDeclaration(d, false, nil, fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, d.tenant))
+	case t != nil && m.awaitsOwner(d, t):
 	case t != nil:
 		if err := d.equivalent(t, tenant); err != nil {
 			m.answerDeclaration(d, false, nil, err)

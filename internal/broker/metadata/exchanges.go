@@ -36,7 +36,7 @@ func (x *Metadata) DeclareExchange(s *ExchangeSpec, done func(created bool, err 
 	cmd := &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
 		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal,
-		Home: x.owner(0), Arguments: s.Arguments,
+		Home: x.home(), Arguments: s.Arguments,
 	}
 	x.machine.define(cmd, func(r routed, err error) { done(r.Created, err) })
 }

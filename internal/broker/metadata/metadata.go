@@ -56,6 +56,7 @@ type Metadata struct {
 	queuesCreated, queuesDeleted atomic.Int64
 	// incarnation counts the starts of this node, 0 until it is known.
 	incarnation atomic.Uint64
+	contact     contact
 }
 
 // New returns the metadata of a node, and what other packages call of it.

@@ -50,7 +50,7 @@ func (m *machine) ask() {
 	c.asking = true
 	m.Group().ReadIndex(func(err error) {
 		c.asking = false
-		late := m.b.node.Clock.Mono()-c.waiting[0].since > changePatience
+		late := m.b.node.Clock.Mono()-c.waiting[0].since > changePatience || m.b.node.Closed()
 		if err != nil && !late && !errors.Is(err, replica.ErrStopped) {
 			m.b.node.Clock.AfterFunc(changePause, func() { m.Post(m.ask) })
 			return

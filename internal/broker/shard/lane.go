@@ -43,6 +43,7 @@ type lane struct {
 // catching is who waits until all commands up to a number are decided.
 type catching struct {
 	number uint64
+	since  time.Duration
 	done   func()
 }
 
@@ -195,7 +196,7 @@ func (l *lane) catchUp(done func()) bool {
 	if len(l.items) == 0 {
 		return false
 	}
-	l.waiting = append(l.waiting, catching{l.next - 1, done})
+	l.waiting = append(l.waiting, catching{l.next - 1, l.m.node.Clock.Mono(), done})
 	return true
 }
 
@@ -261,9 +262,12 @@ func (l *lane) check() {
 // giveUp returns the answers of those whose callers have waited for too long. What was
 // never handed on keeps its number and is not carried out; the rest may be. mu is held.
 func (l *lane) giveUp() (answers []func()) {
-	now := l.m.node.Clock.Mono()
+	now, patience := l.m.node.Clock.Mono(), lanePatience
+	if l.m.node.Closed() {
+		patience = laneCheck
+	}
 	for _, p := range l.items {
-		if now-p.since < lanePatience {
+		if now-p.since < patience {
 			break
 		}
 		local := p.local
@@ -281,6 +285,9 @@ func (l *lane) giveUp() (answers []func()) {
 			p.pub = &own
 		}
 		answers = append(answers, func() { local.Done(replica.ErrUnknown) })
+	}
+	for ; len(l.waiting) > 0 && now-l.waiting[0].since >= patience; l.waiting = l.waiting[1:] {
+		answers = append(answers, l.waiting[0].done)
 	}
 	return answers
 }

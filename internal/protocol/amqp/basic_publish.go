@@ -57,11 +57,14 @@ func (ch *channel) publishMessage(body []byte) error {
 	if err != nil {
 		return err
 	}
-	if reply, ok := ch.replyTarget(); ok {
+	if ch.isReply() {
 		c.routed(0)
 		ch.tracePublish(nil, body)
-		ch.direct(reply, body)
+		ch.direct(body)
 		return nil
+	}
+	if ch.server.opts.Broker.CutOff() {
+		ch.awaitRoom() // its routes may be out of date
 	}
 	routes, err := ch.route(p)
 	if err != nil {
@@ -332,19 +335,18 @@ func (ch *channel) lose(err error) {
 	}
 }
 
-// awaitRoom returns when there is disk and memory for messages, or the connection
+// awaitRoom returns when nothing blocks publishers, or the connection
 // ends. The poller must not wait: it has looked before (roomy), and what there is no
 // room for any more the broker refuses.
 func (s *session) awaitRoom() {
 	for !s.run.Polled {
-		health := s.server.opts.Broker.Health()
-		low := health.Low()
-		if low == nil {
+		why := s.server.blockedBy()
+		if why == "" {
 			break
 		}
 		s.endQuiet()
 		if !s.told && s.can.connectionBlocked {
-			s.out.method(0, &wire.ConnectionBlocked{Reason: []byte("low on " + strings.Join(low, " & "))})
+			s.out.method(0, &wire.ConnectionBlocked{Reason: []byte(why)})
 		}
 		s.told = true
 		if !s.blocking() {
@@ -357,8 +359,17 @@ func (s *session) awaitRoom() {
 	s.told = false
 }
 
-// roomy reports whether there is disk and memory for messages.
-func (s *session) roomy() bool {
-	health := s.server.opts.Broker.Health()
-	return health.Low() == nil
+// roomy reports whether nothing blocks publishers.
+func (s *session) roomy() bool { return s.server.blockedBy() == "" }
+
+// blockedBy says why publishers have to wait, "" if they do not.
+func (s *Server) blockedBy() string {
+	health := s.opts.Broker.Health()
+	if low := health.Low(); low != nil {
+		return "low on " + strings.Join(low, " & ")
+	}
+	if s.opts.Broker.CutOff() {
+		return "no contact with a majority of the cluster"
+	}
+	return ""
 }

@@ -10,12 +10,14 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // ConnectionInfo describes an open connection.
 type ConnectionInfo struct {
 	// Name is "client -> server", as RabbitMQ names connections.
 	Name   string
+	Node   string // see NodeName
 	Client string // host:port
 	Server string
 	User   string
@@ -111,11 +113,14 @@ func sorted(all []ConnectionInfo) []ConnectionInfo {
 }
 
 // NodeName returns the name of the broker's node, as RabbitMQ names nodes.
-func NodeName(b *broker.Broker) string { return fmt.Sprintf("polylog@node-%d", b.NodeID()) }
+func NodeName(b *broker.Broker) string { return NameOfNode(b.NodeID()) }
 
-// CloseConnection closes the connection of this name with CONNECTION_FORCED. It
+// NameOfNode is NodeName of any node.
+func NameOfNode(id record.NodeID) string { return fmt.Sprintf("polylog@node-%d", id) }
+
+// closeConnection closes the connection of this name with CONNECTION_FORCED. It
 // reports whether there is one.
-func (s *Server) CloseConnection(name, reason string) bool {
+func (s *Server) closeConnection(name, reason string) bool {
 	for _, c := range s.gate.Open() {
 		if c.name() == name {
 			c.session.post(func() { c.session.force(reason) })
@@ -125,9 +130,9 @@ func (s *Server) CloseConnection(name, reason string) bool {
 	return false
 }
 
-// EndVhost closes the connections to a vhost that was deleted, with
+// endVhost closes the connections to a vhost that was deleted, with
 // CONNECTION_FORCED, and traces it no more.
-func (s *Server) EndVhost(vhost string) {
+func (s *Server) endVhost(vhost string) {
 	s.Trace(vhost, false)
 	reason := fmt.Sprintf("vhost '%s' is deleted", vhost)
 	for _, c := range s.gate.Open() {
@@ -139,9 +144,9 @@ func (s *Server) EndVhost(vhost string) {
 	}
 }
 
-// EndUser closes the connections of a user who was deleted, with CONNECTION_FORCED: what
+// endUser closes the connections of a user who was deleted, with CONNECTION_FORCED: what
 // they consume would go on coming. Those from within the process stay.
-func (s *Server) EndUser(user string) {
+func (s *Server) endUser(user string) {
 	reason := fmt.Sprintf("user '%s' was deleted", user)
 	for _, c := range s.gate.Open() {
 		c.session.post(func() {
@@ -172,7 +177,7 @@ func (c *conn) tls() *TLSInfo {
 func (c *conn) describe() ConnectionInfo {
 	s := c.session
 	info := ConnectionInfo{
-		Name: c.name(), Client: s.client, Server: c.nc.LocalAddr().String(), User: s.principal.Name, Vhost: s.tenant,
+		Name: c.name(), Node: NodeName(s.server.opts.Broker), Client: s.client, Server: c.nc.LocalAddr().String(), User: s.principal.Name, Vhost: s.tenant,
 		Since: c.since, Mechanism: s.mechanism, TLS: c.tls(), Properties: s.properties, FrameMax: s.frameMax, ChannelMax: s.channelMax, Heartbeat: s.heartbeat, Blocked: s.told,
 		Traffic: Traffic{c.received, c.reads, c.sent.Load(), c.writes.Load()},
 	}

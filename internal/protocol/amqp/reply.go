@@ -1,17 +1,22 @@
 package amqp
 
 import (
+	"context"
+	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // Direct replies: a channel that consumes replyQueue without acknowledgements
 // has an address of its own, which its publishes carry as reply-to when they
 // say replyQueue there. What is published to that address through the default
 // exchange goes straight to the channel, and nowhere if it is gone. Nothing of
-// it is stored.
+// it is stored. The address names the channel's node, to which others pass replies on.
 
 // replyQueue is the pseudo-queue for direct replies.
 const replyQueue = "amq.rabbitmq.reply-to"
@@ -58,8 +63,8 @@ func (ch *channel) consumeReplies(tag string, m *wire.BasicConsume) error {
 	case ch.replier != nil:
 		return refuse(codePreconditionFailed, "reply consumer already set")
 	}
-	ch.replier = &replier{ // two parts in base64, as in RabbitMQ
-		address: serverName(replyQueue+".") + "==" + serverName(".") + "==", tag: tag, to: &consumer{ch: ch, tag: []byte(tag), noAck: true},
+	ch.replier = &replier{
+		address: replyAddress(ch.server.opts.Broker.NodeID()), tag: tag, to: &consumer{ch: ch, tag: []byte(tag), noAck: true},
 	}
 	ch.server.replies.add(ch.replier)
 	if !m.NoWait {
@@ -71,7 +76,7 @@ func (ch *channel) consumeReplies(tag string, m *wire.BasicConsume) error {
 // declareReplies handles queue.declare of replyQueue, or of a reply address to test
 // whether it still exists.
 func (ch *channel) declareReplies(name string, noWait bool) error {
-	if name != replyQueue && ch.server.replies.find([]byte(name)) == nil {
+	if name != replyQueue && !ch.hasReplier([]byte(name)) {
 		return noQueue(name, ch.tenant)
 	}
 	if !noWait {
@@ -84,31 +89,74 @@ func (ch *channel) declareReplies(name string, noWait bool) error {
 // name of a queue, is the address of a replier.
 func isReplyAddress(name string) bool { return strings.HasPrefix(name, replyQueue+".") }
 
-// replyTarget returns whom the channel's message is a reply to; ok is false if
-// it is none. A nil replier is one that has gone.
-func (ch *channel) replyTarget() (r *replier, ok bool) {
-	c := &ch.content
-	if len(c.exchange) > 0 || len(c.key) <= len(replyQueue) || !isReplyAddress(string(c.key)) {
-		return nil, false
-	}
-	return ch.server.replies.find(c.key), true
+// nodeDigits is how many hexadecimal digits at the start of an address name its node.
+const nodeDigits = 8
+
+// replyAddress returns a new address: two parts that read as base64, as in RabbitMQ.
+func replyAddress(node record.NodeID) string {
+	return fmt.Sprintf("%s.%0*x%s==.%s==", replyQueue, nodeDigits, uint64(node), serverName("")[nodeDigits:], serverName(""))
 }
 
-// direct hands the channel's message to a replier.
-func (ch *channel) direct(r *replier, body []byte) {
-	if r == nil {
+// replyNode returns the node of an address, 0 if it names none.
+func replyNode(address []byte) record.NodeID {
+	digits := address[len(replyQueue)+1:]
+	node, err := strconv.ParseUint(string(digits[:min(len(digits), nodeDigits)]), 16, 32)
+	if err != nil {
+		return 0
+	}
+	return record.NodeID(node)
+}
+
+// hasReplier reports whether a channel of any node has an address.
+func (ch *channel) hasReplier(address []byte) (has bool) {
+	if ch.server.replies.find(address) != nil {
+		return true
+	}
+	ch.ask(func(done func()) {
+		go func() {
+			has = len(ch.server.opts.Cluster.Ask(context.Background(), replyNode(address), serviceReplier, address)) > 0
+			done()
+		}()
+	})
+	return has
+}
+
+// isReply reports whether the channel's message is a direct reply.
+func (ch *channel) isReply() bool {
+	c := &ch.content
+	return len(c.exchange) == 0 && len(c.key) > len(replyQueue) && isReplyAddress(string(c.key))
+}
+
+// direct hands the channel's message to its replier. One that is passed on to another node
+// counts as routed.
+func (ch *channel) direct(body []byte) {
+	c, s := &ch.content, ch.server
+	if r := s.replies.find(c.key); r != nil {
+		r.deliver(&message{key: c.key, properties: c.properties, body: body})
+	} else if !s.opts.Cluster.Tell(replyNode(c.key), serviceReply, codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(nil, c.key), c.properties), body)) {
 		ch.unroutable(body)
 		return
 	}
-	c := &ch.content
-	m := message{exchange: c.exchange, key: c.key, properties: c.properties, body: body}
-	to := r.to.ch
-	to.mu.Lock()
-	if !to.gone {
-		to.out.append(func(b []byte) []byte { return r.to.sendLocked(b, &m, false, to.unacked.add(delivery{})) })
-	}
-	to.mu.Unlock()
 	if ch.tx == nil {
 		ch.confirmInTurn()
+	}
+}
+
+// replyArrived delivers a reply that another node has passed on.
+func (s *Server) replyArrived(b []byte) {
+	in := codec.NewReader(b)
+	m := message{key: in.Bytes(len(b)), properties: in.Bytes(len(b)), body: in.Bytes(len(b))}
+	if r := s.replies.find(m.key); r != nil && in.Close() == nil {
+		r.deliver(&m)
+	}
+}
+
+// deliver sends a reply to the client. Any goroutine may call it.
+func (r *replier) deliver(m *message) {
+	to := r.to.ch
+	to.mu.Lock()
+	defer to.mu.Unlock()
+	if !to.gone {
+		to.out.append(func(b []byte) []byte { return r.to.sendLocked(b, m, false, to.unacked.add(delivery{})) })
 	}
 }

@@ -28,6 +28,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
+	// Cluster; default none.
+	Cluster Cluster
 	// Clock tells the time that is written into messages.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
@@ -83,6 +85,9 @@ func New(opts Options) *Server {
 	if opts.Logger == nil {
 		opts.Logger = slog.Default()
 	}
+	if opts.Cluster == nil {
+		opts.Cluster = noCluster{}
+	}
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
@@ -111,6 +116,7 @@ func New(opts Options) *Server {
 	}
 	s.census = newCensus(opts.Broker)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
+	s.serveCluster()
 	return s
 }
 

@@ -87,6 +87,12 @@ type Node struct {
 	count, nonce uint64 // of the latest start
 }
 
+// Outdates reports whether the node's latest logged start shows that a process with this
+// count and nonce runs on an older folder; see Start.
+func (n *Node) Outdates(count, nonce uint64) bool {
+	return count < n.count || count == n.count && nonce != n.nonce && count > 0 // the founder's first start has no Start
+}
+
 // Placement is where a shard is kept. It never changes.
 type Placement struct {
 	// Revision ascends over all shards; 0: the founder alone, as ever.

@@ -188,7 +188,7 @@ func (s *State) start(now record.LogTime, cmd *Start) (Result, error) {
 	switch {
 	case err != nil:
 		return Result{}, err
-	case cmd.Count < old.count || cmd.Count == old.count && cmd.Nonce != old.nonce && old.Life > 0:
+	case old.Outdates(cmd.Count, cmd.Nonce):
 		return Result{}, fmt.Errorf("%w: it counts %d starts, the log %d", ErrOldFolder, cmd.Count, old.count)
 	case cmd.Count == old.count && old.Life > 0: // the answer was lost
 		return Result{Life: old.Life}, nil

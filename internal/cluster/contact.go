@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// contact is what is known of the work connections to and from one node. The Worker
+// hears of a link only while both exist: over one alone no question gets an answer.
+type contact struct {
+	mu sync.Mutex
+	// session is that of the connection to the node, 0 if there is none; inbound is the one
+	// from it.
+	session uint64
+	inbound *visit
+	up      atomic.Bool
+	// refuses says that the node's machine refused the latest attempt to connect.
+	refuses atomic.Bool
+}
+
+// changeContact tells the Worker of a change, if change reports that it has made one.
+func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
+	n := (*p.known.Load())[id]
+	if n == nil {
+		return
+	}
+	c := &n.contact
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !change(c) {
+		return
+	}
+	up := c.session != 0 && c.inbound != nil
+	switch was := c.up.Swap(up); {
+	case up:
+		p.o.Worker.Linked(id, c.session)
+	case was:
+		p.o.Worker.Linked(id, 0)
+	}
+}
+
+// arrived notes a work connection from a node, and returns what notes its end.
+func (p *Peers) arrived(v *visit) (ended func()) {
+	id := v.hello.from
+	if n := (*p.known.Load())[id]; n != nil {
+		for _, l := range n.links {
+			select {
+			case l.hurry <- struct{}{}:
+			default:
+			}
+		}
+	}
+	p.changeContact(id, func(c *contact) bool { c.inbound = v; return true })
+	return func() {
+		p.changeContact(id, func(c *contact) bool {
+			if c.inbound != v {
+				return false
+			}
+			c.inbound = nil
+			return true
+		})
+	}
+}
+
+// Refuses reports whether a node's machine answers, but no process listens there.
+func (p *Peers) Refuses(id record.NodeID) bool {
+	n := (*p.known.Load())[id]
+	return n != nil && n.contact.refuses.Load()
+}
+
+// past is what a node has promised to this process.
+type past struct {
+	replica.Promises
+	nonce uint64 // of its latest process that was let in; guarded by Peers.mu
+}
+
+// remembers reports whether the process that dials has all that the node's earlier ones
+// have acknowledged.
+func (p *Peers) remembers(v *visit) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	h := v.hello
+	if v.past = p.pasts[h.from]; v.past == nil {
+		v.past = &past{}
+		p.pasts[h.from] = v.past
+	}
+	return v.past.nonce == h.nonce || v.past.Kept(h.recovered)
+}

@@ -1,0 +1,139 @@
+package membership
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// Each node decides from the reports where the groups that it leads belong. A data shard
+// has a preferred voter, by its id, so that all lead equally many without a plan to agree on.
+
+// candidate is a living voter of a group.
+type candidate struct {
+	id record.NodeID
+	*report
+	caughtUp bool
+}
+
+// rank says how well suited a node is to lead; 0 is not at all.
+func (r *report) rank() int {
+	switch {
+	case r.Draining || r.Full || r.Stalled >= slowDisk.Milliseconds():
+		return 0
+	case r.Starting:
+		return 1
+	case r.Partial:
+		return 2
+	case r.Loopback:
+		return 3
+	}
+	return 4
+}
+
+// successor returns the node that should lead a group instead of own, 0 if none. others
+// are the other living voters. A leader yields at once to a node of higher rank, and to
+// the preferred one of equal rank when that is steady.
+func successor(own *report, others []candidate, preferred record.NodeID) (to record.NodeID) {
+	best := 0
+	for _, c := range others {
+		urgent := c.rank() > own.rank() && (c.caughtUp || own.rank() == 0)
+		due := c.rank() == own.rank() && c.id == preferred && c.caughtUp && c.Steady
+		if c.rank() == 0 || !urgent && !due {
+			continue
+		}
+		score := 2 * c.rank()
+		if c.caughtUp {
+			score += 10
+		}
+		if c.id == preferred {
+			score++
+		}
+		if score > best {
+			to, best = c.id, score
+		}
+	}
+	return to
+}
+
+// lead hands over the groups that another node should lead.
+func (m *Manager) lead(s *member.Snapshot) {
+	self := m.broker.NodeID()
+	own := m.reports.get(self)
+	for _, id := range m.groups() {
+		g, voters := m.host.Group(id), s.Placement(id).Voters
+		if own == nil || g == nil || !g.IsLeader() {
+			continue
+		}
+		status := g.Status()
+		var others []candidate
+		for i := range voters { // beginning with another one for each group, which spreads ties
+			v := voters[(i+int(id)/len(voters))%len(voters)]
+			if r := m.reports.get(v); r != nil && v != self && slices.Contains(status.Voters, v) {
+				caughtUp := slices.ContainsFunc(status.Peers, func(p replica.Peer) bool { return p.Node == v && p.CaughtUp })
+				others = append(others, candidate{v, r, caughtUp})
+			}
+		}
+		preferred := voters[int(id)%len(voters)]
+		if id == record.MetadataShard {
+			preferred = self // shovels move with it
+		}
+		if to := successor(own, others, preferred); to != 0 {
+			m.handOver(id, to)
+		}
+	}
+}
+
+// handOver has another node lead a group that this one leads.
+func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
+	// An attempt holds up the group's clients, so one that failed is not repeated at once.
+	if at, ok := m.refused.Load(id); ok && time.Since(at.(time.Time)) < handOverRest && !m.draining.Load() {
+		return
+	}
+	if _, busy := m.placing.LoadOrStore(id, true); busy {
+		return
+	}
+	m.broker.HandOver(id, to, func(err error) {
+		if errors.Is(err, replica.ErrRefused) {
+			m.refused.Store(id, time.Now())
+			m.o.Logger.Info("a shard's leader does not change", "shard", uint32(id), "to", uint64(to), "reason", err)
+		}
+		m.placing.Delete(id)
+	})
+}
+
+// condition says how suited this node is to lead.
+func (m *Manager) condition(s *member.Snapshot) condition {
+	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
+	if n := s.Node(m.broker.NodeID()); n != nil {
+		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool {
+			at, err := netip.ParseAddrPort(a.Address)
+			return err != nil || !at.Addr().IsLoopback()
+		})
+	}
+	whole := true
+	for id := range m.told {
+		whole = whole && (m.reports.get(id) != nil || !m.reports.reached(id))
+	}
+	if whole {
+		m.wholeAt = time.Now()
+	}
+	c.Partial = time.Since(m.wholeAt) > partialAfter
+	if c.Full || c.Partial || m.host.Stalled() >= slowDisk || m.broker.CutOff() {
+		m.troubledAt = time.Now()
+	}
+	c.Steady = time.Since(m.troubledAt) > steadyAfter
+	return c
+}
+
+// Ready says that the node serves clients, and so may be given groups to lead.
+func (m *Manager) Ready() {
+	m.ready.Store(true)
+	m.again()
+}

@@ -1,0 +1,60 @@
+package membership
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// absence is a node that no other one reaches, as the leader of the metadata group sees it.
+type absence struct {
+	since time.Time
+	// ended says that the end of its life is logged, or about to be.
+	ended atomic.Bool
+}
+
+// endLives deletes the exclusive queues of nodes that are dead: silent for long, or
+// without a process.
+func (m *Manager) endLives() {
+	for id := range m.told {
+		if m.reports.get(id) != nil || m.reports.reached(id) || m.broker.CutOff() {
+			delete(m.absent, id)
+			continue
+		}
+		a := m.absent[id]
+		if a == nil {
+			a = &absence{since: time.Now()}
+			m.absent[id] = a
+		}
+		silent := time.Since(a.since)
+		if (silent > broker.LifeTime || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
+			m.o.Logger.Info("a node is taken for dead: its exclusive queues are deleted", "node", uint64(id))
+			m.broker.EndLife(id, func(err error) { a.ended.Store(err == nil) })
+		}
+	}
+}
+
+// turnAway ends the process for good reason. An old folder is marked, since with each
+// further start it would look newer.
+func (m *Manager) turnAway(why error) {
+	if errors.Is(why, replica.ErrRolledBack) || errors.Is(why, member.ErrOldFolder) {
+		m.folder.Lock()
+		m.o.Folder.Outdated = true
+		why = errors.Join(why, m.o.Folder.save())
+		m.folder.Unlock()
+	}
+	m.o.Fatal(&TurnedAway{why})
+}
+
+// HostFailed takes the error with which the node's replica.Host ends.
+func (m *Manager) HostFailed(err error) {
+	if errors.Is(err, replica.ErrRolledBack) {
+		m.turnAway(err)
+		return
+	}
+	m.o.Fatal(err)
+}

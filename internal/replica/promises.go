@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"errors"
+	"sync"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// ErrRolledBack says that a member's log lacks what the member has acknowledged: its
+// folder is an old copy.
+var ErrRolledBack = errors.New("this folder is older than what the node has told the others")
+
+// Position is how far a member's durable state goes: its term and its last entry.
+type Position struct {
+	Term  record.Term
+	Index record.Index
+}
+
+func (p Position) before(o Position) bool {
+	return p.Term < o.Term || p.Term == o.Term && p.Index < o.Index
+}
+
+// Recovered returns where each open group stood when it was opened.
+func (h *Host) Recovered() map[record.ShardID]Position {
+	h.groupsMu.RLock()
+	defer h.groupsMu.RUnlock()
+	all := make(map[record.ShardID]Position, len(h.groupsMu.byID))
+	for id, g := range h.groupsMu.byID {
+		all[id] = g.recovered
+	}
+	return all
+}
+
+// Promises remembers what another node has said to be durable, so that the node can be
+// refused if it restarts with less: it could vote twice, or elect a leader that lacks
+// committed entries. The zero value is ready, and safe for concurrent use.
+type Promises struct {
+	mu   sync.Mutex
+	made map[record.ShardID]Position
+}
+
+// Note takes in a message of that node.
+func (p *Promises) Note(m *Message) {
+	kind := m.Raft.GetType()
+	if kind != raftpb.MsgAppResp && kind != raftpb.MsgVoteResp || m.Raft.GetReject() {
+		return // other messages do not wait for the disk
+	}
+	at := Position{record.Term(m.Raft.GetTerm()), record.Index(m.Raft.GetIndex())}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.made == nil {
+		p.made = map[record.ShardID]Position{}
+	}
+	if p.made[m.Group].before(at) {
+		p.made[m.Group] = at
+	}
+}
+
+// Kept reports whether a process that has recovered these positions has all that was
+// noted before it started. A log is cut short only in a later term.
+func (p *Promises) Kept(recovered map[record.ShardID]Position) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, at := range p.made {
+		if recovered[id].before(at) {
+			return fault.On(fault.TrustOldFolder)
+		}
+	}
+	return true
+}

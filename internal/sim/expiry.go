@@ -1,0 +1,48 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// expiresAfter is how long the queue of a keeper may be unused.
+const expiresAfter = 40 * time.Second
+
+// keeper declares a queue that expires and keeps using it at its leader, of which the
+// other nodes see nothing. It must not be deleted.
+type keeper struct {
+	w *world
+	// used is when it was last used, 0 before it is declared. neglected says that there
+	// was a pause so long that it may have expired.
+	used      time.Duration
+	neglected bool
+}
+
+func (k *keeper) begin()       { k.w.every(2*time.Second, k.tick) }
+func (k *keeper) finish()      {}
+func (k *keeper) busy() string { return "" }
+
+func (k *keeper) tick() {
+	const name = "expiring"
+	w, now := k.w, k.w.clock.Mono()
+	k.neglected = k.neglected || k.used > 0 && now-k.used > expiresAfter/2
+	n := w.leader(record.MetadataShard)
+	if k.neglected || n == nil || n.paused {
+		return
+	}
+	switch q := n.broker.Queue("", name); {
+	case q != nil:
+		if at := w.leader(q.Partition().Shard()); at != nil && !at.paused && at.broker.Queue("", name) != nil {
+			at.broker.Queue("", name).Use()
+			k.used = now
+		}
+	case k.used > 0:
+		w.fail("a queue has expired %v after it was used", now-k.used)
+	case !w.calm:
+		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: broker.DefaultQueueSettings()}
+		spec.Settings.Expires = expiresAfter.Milliseconds()
+		n.run(func() { n.broker.DeclareQueue(spec, func(*broker.Queue, bool, error) {}) })
+	}
+}

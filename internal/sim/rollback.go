@@ -1,0 +1,54 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// rollBack copies the disk of a running node and later restarts the node from that copy,
+// as an operator does who restores a virtual machine. The node must be refused.
+func (w *world) rollBack(n *node, after time.Duration) bool {
+	if w.o.Grows || w.newest >= maxReplacements {
+		return false
+	}
+	p, old := n.process, n.disk.killed()
+	// Entries of a later term than any the node has seen cannot be in the copy.
+	_, term := n.host.Group(record.MetadataShard).Leader()
+	w.transfer(w.nodes[(slices.Index(w.nodes, n)+1)%len(w.nodes)].id)
+	w.after(after, func() {
+		if w.calm || p.over() || n.excused || n.damaged || n.acknowledged <= term || !w.replaceable(n) {
+			return
+		}
+		w.note("node %d is rolled back", n.id)
+		w.cover.RolledBack++
+		old.capacity, n.cutOpening, n.badOpening = 0, 0, 0
+		n.crash(old)
+		n.rolledBack = true
+		n.restart()
+	})
+	return true
+}
+
+// promised notes a message of the node, as its peers do.
+func (n *node) promised(m *replica.Message) {
+	n.promises.Note(m)
+	if m.Group == record.MetadataShard && m.Raft.GetType() == raftpb.MsgAppResp && !m.Raft.GetReject() {
+		n.acknowledged = record.Term(m.Raft.GetTerm())
+	}
+}
+
+// admit judges a node that has started, as its peers do. No crash may make it look old.
+func (n *node) admit() {
+	switch {
+	case n.dead || n.promises.Kept(n.host.Recovered()):
+	case n.rolledBack:
+		n.w.replace(n, "its folder is an old copy")
+	case !n.damaged:
+		n.w.fail("node %d has started with less than it has acknowledged", n.id)
+	}
+}
