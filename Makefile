@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -104,3 +104,10 @@ crash: build ## kill -9 under load, ROUNDS times, and SIGSTOP, PAUSES times
 
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
+
+rolling-upgrade: build ## three nodes go, one by one and under load, to a build that is one level ahead
+	$(GO) build -ldflags '$(LDFLAGS) -X github.com/polylog-mq/polylog/internal/membership.level=2' -o bin/polylog-newer ./cmd/polylog
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./cluster -run TestRollingUpgrade -newer $(CURDIR)/bin/polylog-newer
+
+bench-cluster: ## three nodes beside three brokers of Apache Kafka, and what a lost or new node costs; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)

@@ -71,7 +71,7 @@ type follower struct {
 
 // run follows until ctx ends.
 func (w *follower) run(ctx context.Context) error {
-	c, err := dial(w.flow.Produce.Addr)
+	c, err := dial(w.flow.Produce.leaderOf(int(w.partition)))
 	if err != nil {
 		return err
 	}

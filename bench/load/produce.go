@@ -39,6 +39,9 @@ type Produce struct {
 	// nanoseconds, into its first value, for Flow; uncompressed values of 64 to
 	// 8191 bytes only.
 	Stamp bool
+	// Leaders, in a cluster, has the address for each partition in place of Addr. It
+	// excludes Spread.
+	Leaders []string
 }
 
 // Result is what a load did in its counted time.
@@ -127,7 +130,7 @@ type producer struct {
 }
 
 func (w *producer) run(ctx context.Context) error {
-	c, err := dial(w.load.Addr)
+	c, err := dial(w.load.leaderOf(w.id))
 	if err != nil {
 		return err
 	}

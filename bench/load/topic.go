@@ -10,13 +10,20 @@ import (
 // CreateTopic makes a topic with the given configuration and returns when all
 // its partitions can be written.
 func CreateTopic(addr, name string, partitions int, configs map[string]string) error {
+	if err := createTopic(addr, name, partitions, 1, configs); err != nil {
+		return err
+	}
+	return awaitLeaders(addr, name, partitions)
+}
+
+func createTopic(addr, name string, partitions int, replicas int16, configs map[string]string) error {
 	c, err := dial(addr)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, int32(min(partitions, createAtOnce)), 1
+	t.Topic, t.NumPartitions, t.ReplicationFactor = name, int32(min(partitions, createAtOnce)), replicas
 	for k, v := range configs {
 		cfg := kmsg.NewCreateTopicsRequestTopicConfig()
 		cfg.Name, cfg.Value = k, new(v)
@@ -39,7 +46,7 @@ func CreateTopic(addr, name string, partitions int, configs map[string]string) e
 			return err
 		}
 	}
-	return awaitLeaders(addr, name, partitions)
+	return nil
 }
 
 // createAtOnce is how many partitions one request makes; Kafka refuses many more.

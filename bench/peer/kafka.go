@@ -24,18 +24,22 @@ func InstallKafka(cache string) (string, error) {
 // what is deleted after a second instead of a minute. Give a topic
 // flush.messages=1 to make it sync first.
 func StartKafka(lib, dir string) (*Server, error) {
-	addr, err := freePort()
+	controller, err := freePort()
 	if err != nil {
 		return nil, err
 	}
-	controller, err := freePort()
+	return startBroker(lib, dir, controller, []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}, "--standalone")
+}
+
+// startBroker formats, with more flags for that, and starts a node with more settings.
+func startBroker(lib, dir, controller string, settings []string, formatFlags ...string) (*Server, error) {
+	addr, err := freePort()
 	if err != nil {
 		return nil, err
 	}
 	properties := strings.Join([]string{
 		"process.roles=broker,controller",
-		"node.id=1",
-		"controller.quorum.bootstrap.servers=" + controller,
+		strings.Join(settings, "\n"),
 		"listeners=PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
 		"controller.listener.names=CONTROLLER",
 		"log.dirs=" + filepath.Join(dir, "data"),
@@ -56,7 +60,8 @@ func StartKafka(lib, dir string) (*Server, error) {
 	classpath := filepath.Join(lib, "*")
 	quiet := "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
 	format := exec.Command("java", "-cp", classpath, quiet, "kafka.tools.StorageTool",
-		"format", "-t", "cTpV8mHkSoWGxR0vB2uQ9A", "-c", config, "--standalone")
+		"format", "-t", "cTpV8mHkSoWGxR0vB2uQ9A", "-c", config)
+	format.Args = append(format.Args, formatFlags...)
 	if out, err := format.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
 	}

@@ -29,6 +29,7 @@ type Server struct {
 	Dir     string        // its scratch directory
 	Started time.Duration // from the start of the process until it listens
 	Began   time.Time     // when the process was started
+	Others  []*Server     // the other nodes of its cluster, which Usage and Stop include
 	env     []string      // beside that of this process
 	args    []string
 	cmd     *exec.Cmd
@@ -51,7 +52,7 @@ func start(name, dir, addr string, env []string, args ...string) (*Server, error
 	return s, s.launch()
 }
 
-// launch starts the process.
+// launch starts the process and waits until it listens.
 func (s *Server) launch() error {
 	log, err := os.OpenFile(filepath.Join(s.Dir, s.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -114,7 +115,17 @@ const lastWords = 2000
 func (s *Server) Restart() error { return s.launch() }
 
 // Stop ends the server and waits for it.
-func (s *Server) Stop() error {
+func (s *Server) Stop() (err error) {
+	if len(s.Others) == 0 {
+		return s.terminate()
+	}
+	for _, n := range s.Nodes() { // the last ones would wait for a majority
+		err = errors.Join(err, n.Kill())
+	}
+	return err
+}
+
+func (s *Server) terminate() error {
 	if err := s.signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stop %s: %w", s.Name, err)
 	}
@@ -173,6 +184,10 @@ func (s *Server) Usage() (Usage, error) {
 	}
 	cache, err := s.cache()
 	all.Resident -= cache
+	for _, o := range s.Others {
+		u, failed := o.Usage()
+		all, err = Usage{all.CPU + u.CPU, all.Resident + u.Resident, all.Written + u.Written}, errors.Join(err, failed)
+	}
 	return all, err
 }
 

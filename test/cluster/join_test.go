@@ -13,6 +13,7 @@ import (
 
 // TestALostNodeIsReplaced: its disk is gone, and a new node takes its place.
 func TestALostNodeIsReplaced(t *testing.T) {
+	t.Parallel()
 	servers := three(t)
 	l := produce(t, servers[1].Kafka(), servers[3].Kafka())
 	l.progress(300)
@@ -22,23 +23,23 @@ func TestALostNodeIsReplaced(t *testing.T) {
 		t.Errorf("a node that runs can be replaced: %s", refused)
 	}
 	servers[2].Kill()
-	until(t, servers[1], "degraded", func(s *status) bool { return s.Health == "degraded" })
+	until(t, servers[1], "degraded", func(s *status) bool { return !s.Nodes[1].Alive })
 	fourth := harness.Start(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0", "--cluster-replace", "2")
 	st := until(t, fourth, "healthy with another node", func(s *status) bool {
 		return healthy(s) && s.Nodes[0].ID == 1 && s.Nodes[1].ID == 3 && s.Nodes[2].ID == 4
 	})
 	t.Logf("%+v; the longest pause was %s", st, l.progress(300))
+	safe(t, fourth, 1)
 	servers[1].Kill() // the new one counts
 	l.progress(300)
 	l.end(fourth.Kafka())
 
-	if err := servers[2].TryRestart(); err == nil || !strings.Contains(err.Error(), "retired") {
-		t.Errorf("the node that was replaced starts: %v", err)
-	}
+	refusedWith(t, servers[2], "retired")
 }
 
 // TestSeeds: three empty nodes with the same list find each other, and one begins.
 func TestSeeds(t *testing.T) {
+	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret that nobody guesses\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -67,10 +68,13 @@ func TestSeeds(t *testing.T) {
 
 // TestTheMajorityIsLost: the node that is left goes on alone, and the cluster grows again.
 func TestTheMajorityIsLost(t *testing.T) {
+	t.Parallel()
 	servers := three(t)
 	l := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	l.progress(500)
 	l.end(servers[2].Kafka())
+	servers[2].Stop()
+	servers[2].Restart() // it is ready when it has all that was committed
 	for id := uint64(1); id <= 3; id++ {
 		servers[id].Kill()
 	}

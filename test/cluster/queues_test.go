@@ -181,15 +181,18 @@ func (l *queueLoad) consume(deliveries <-chan amqp.Delivery, node uint64) {
 }
 
 // progress waits until a new message from each of these nodes to each queue has been
-// confirmed and delivered.
+// confirmed and, if one of them consumes that queue, delivered.
 func (l *queueLoad) progress(nodes ...uint64) {
 	l.t.Helper()
 	var from int
 	l.locked(func() { from = len(l.all) })
 	for _, node := range nodes {
 		for queue := range 3 * queuesPerNode {
+			consumed := l.shared || slices.Contains(nodes, uint64(queue/queuesPerNode+1))
 			eventually(l.t, fmt.Sprintf("a message from node %d passes %s", node, queueName(queue)), func() bool {
-				return l.find(from, func(f fate) bool { return f.via == node && f.queue == queue && f.confirmed && f.delivered > 0 }) >= 0
+				return l.find(from, func(f fate) bool {
+					return f.via == node && f.queue == queue && f.confirmed && (f.delivered > 0 || !consumed)
+				}) >= 0
 			})
 		}
 	}

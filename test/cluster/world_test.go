@@ -19,6 +19,7 @@ type status struct {
 	Health string
 	Why    string
 	Leader uint64
+	Level  int
 	Nodes  []struct {
 		ID           uint64
 		Alive        bool
@@ -59,14 +60,14 @@ func until(t *testing.T, s *harness.Server, what string, ok func(*status) bool) 
 
 func healthy(s *status) bool { return s.Health == "ok" && len(s.Nodes) == 3 }
 
-// gathered reports whether one node leads everything, as it is to be.
-func gathered(s *status) bool {
+// spread reports whether each node leads its third of the groups.
+func spread(s *status) bool {
 	for _, n := range s.Nodes {
-		if n.ID == s.Leader && n.Leads == n.Keeps && n.Leads > 0 {
-			return true
+		if n.Leads < n.Keeps/3 {
+			return false
 		}
 	}
-	return false
+	return healthy(s)
 }
 
 // invite returns an invitation to the cluster of a node.
@@ -80,9 +81,9 @@ func invite(t *testing.T, s *harness.Server, flags ...string) string {
 }
 
 // join starts a node with an empty folder that joins by an invitation.
-func join(t *testing.T, token string) *harness.Server {
+func join(t *testing.T, token string, flags ...string) *harness.Server {
 	t.Helper()
-	return harness.Start(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
+	return harness.Start(t, append([]string{"--cluster-join", token, "--cluster-listen", "127.0.0.1:0"}, flags...)...)
 }
 
 // leader returns the server that leads the metadata group.
@@ -93,11 +94,11 @@ func leader(t *testing.T, servers map[uint64]*harness.Server, ask *harness.Serve
 }
 
 // three starts a cluster of three nodes.
-func three(t *testing.T) map[uint64]*harness.Server {
+func three(t *testing.T, flags ...string) map[uint64]*harness.Server {
 	t.Helper()
-	first := harness.Start(t)
-	second := join(t, invite(t, first, "--listen", "127.0.0.1:0"))
-	third := join(t, invite(t, first))
+	first := harness.Start(t, flags...)
+	second := join(t, invite(t, first, "--listen", "127.0.0.1:0"), flags...)
+	third := join(t, invite(t, first), flags...)
 	until(t, first, "healthy", healthy)
 	return map[uint64]*harness.Server{1: first, 2: second, 3: third}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,13 +22,14 @@ const (
 
 // server is a running Polylog with a data folder of its own.
 type server struct {
-	cmd   *exec.Cmd
-	kafka string
-	amqp  string
-	http  string
-	aws   string
-	proxy net.Listener // of the recorder
-	ended chan error
+	cmd    *exec.Cmd
+	kafka  string
+	amqp   string
+	http   string
+	aws    string
+	proxy  net.Listener // of the recorder
+	ended  chan error
+	others []*server // the rest of its cluster
 }
 
 // start starts a server on free ports, with flags beside those, and waits
@@ -87,6 +89,17 @@ func (e *env) start(flags ...string) (*server, error) {
 
 // stop ends the server. That it does not end well is a failure of its own.
 func (s *server) stop() error {
+	defer func() {
+		for _, o := range s.others {
+			_ = o.cmd.Process.Kill() // it may have ended
+			<-o.ended
+		}
+	}()
+	for _, o := range s.others {
+		if len(o.ended) > 0 {
+			return errors.Join(errors.New("another node of the cluster has ended"), s.cmd.Process.Kill())
+		}
+	}
 	if s.proxy != nil {
 		_ = s.proxy.Close() // it has nothing to lose
 	}
@@ -107,7 +120,11 @@ func (s *server) stop() error {
 
 // serving runs f against a fresh server, and stops that.
 func (e *env) serving(f func(s *server) (results, error), flags ...string) (results, error) {
-	s, err := e.start(flags...)
+	start := e.start
+	if *follower {
+		start = e.startFollower
+	}
+	s, err := start(flags...)
 	if err != nil {
 		return nil, err
 	}

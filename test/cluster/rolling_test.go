@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+var newer = flag.String("newer", "", "a build that is one level ahead, for TestRollingUpgrade")
+
+// roll restarts each node from a binary, as soon as that is said to be safe, under Kafka
+// and AMQP load. It returns how many consumers were cancelled, and messages flagged as
+// redelivered, at nodes that were not the one restarted.
+func roll(t *testing.T, servers map[uint64]*harness.Server, binary string) (disturbed int) {
+	t.Helper()
+	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
+	messages := startQueues(t, servers, false)
+	for id := uint64(1); id <= 3; id++ {
+		b, c := id%3+1, (id+1)%3+1
+		safe(t, servers[b], id)
+		took := servers[id].Stop()
+		messages.progress(b, c)
+		t.Logf("node %d took %s to stop; the longest pause was %s", id, took, records.progress(100))
+		if _, _, code := servers[b].CLI("", "cluster", "safe-to-stop", strconv.FormatUint(b, 10)); code == 0 {
+			t.Errorf("with node %d down, node %d is said to be safe to stop", id, b)
+		}
+		servers[id].Machine.Binary = binary
+		servers[id].Restart()
+		messages.progress(1, 2, 3)
+		if n := messages.takeNoticed(id); n.closes != 1 {
+			t.Errorf("the client of restarted node %d noticed %+v", id, n)
+		}
+		for _, other := range []uint64{b, c} {
+			n := messages.takeNoticed(other)
+			if n.closes > n.cancels || n.nacks > 0 { // a client reconnects when it is cancelled
+				t.Errorf("while node %d restarted, the client of node %d noticed %+v", id, other, n)
+			}
+			disturbed += n.cancels + n.redeliveries
+		}
+	}
+	records.end(servers[1].Kafka())
+	messages.end()
+	return disturbed
+}
+
+// TestRollingRestart leaves redeliveries to TestRollingUpgrade: on a starved machine they
+// also come from elections that nobody has planned.
+func TestRollingRestart(t *testing.T) {
+	t.Parallel()
+	roll(t, three(t), "")
+}
+
+// TestRollingUpgrade: clients of other nodes notice nothing, the level rises when all nodes
+// are new, and the old build is refused from then on.
+func TestRollingUpgrade(t *testing.T) {
+	if *newer == "" {
+		t.Skip("run by make rolling-upgrade")
+	}
+	servers := three(t, "--cluster-upgrade-after", "1s")
+	old := until(t, servers[1], "led by all nodes", spread).Level
+	if n := roll(t, servers, *newer); n > 0 {
+		t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
+	}
+	for _, s := range servers {
+		until(t, s, "upgraded", func(s *status) bool { return s.Level > old })
+	}
+	servers[3].Stop()
+	servers[3].Machine.Binary = ""
+	refusedWith(t, servers[3], "needs a newer version")
+}
+
+// refusedWith starts a node that must end with a reason, before it is ready or after.
+func refusedWith(t *testing.T, s *harness.Server, reason string) {
+	t.Helper()
+	before := strings.Count(s.Log(), reason)
+	if s.TryRestart() == nil {
+		eventually(t, "the node exits", s.Exited)
+	}
+	if strings.Count(s.Log(), reason) <= before {
+		t.Errorf("the node has ended without saying %q", reason)
+	}
+}
+
+// TestBackup: a copy of a node's folder is refused as a member once the node has gone on,
+// and can be recovered as a cluster of its own.
+func TestBackup(t *testing.T) {
+	t.Parallel()
+	servers := three(t)
+	l := produce(t, servers[1].Kafka())
+	l.progress(100)
+	l.end(servers[1].Kafka())
+	s, backup := servers[2], filepath.Join(t.TempDir(), "backup")
+	s.Stop()
+	s.Restart() // it is ready when it has all that was committed
+	s.Stop()
+	check(t, os.CopyFS(backup, os.DirFS(s.Data())))
+	s.Restart()
+	safe(t, servers[1], 3)
+	s.Kill()
+	check(t, errors.Join(os.RemoveAll(s.Data()), os.Rename(backup, s.Data())))
+	refusedWith(t, s, "--cluster-replace")
+	servers[1].Kill()
+	servers[3].Kill()
+	refusedWith(t, s, "--cluster-replace") // it remembers
+	if out, errs, code := s.CLI("", "cluster", "recover", "--data-dir", s.Data(), "--lose-the-others"); code != 0 {
+		t.Fatalf("recover: %s%s", out, errs)
+	}
+	s.Restart()
+	l.check(s.Kafka())
+}

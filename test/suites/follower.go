@@ -1,0 +1,71 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+var follower = flag.Bool("follower", false, "test a node that leads nothing, in a cluster of three")
+
+// startFollower starts three nodes and returns the first, drained: it leads nothing.
+func (e *env) startFollower(flags ...string) (_ *server, err error) {
+	s, err := e.start(flags...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.stop())
+		}
+	}()
+	for _, name := range []string{"node-2", "node-3"} {
+		token, err := e.cluster(s, "invite", "--listen", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		beside := *e
+		beside.dir, beside.recorder = filepath.Join(e.dir, name), nil
+		other, err := beside.start(append(withoutAddresses(flags), "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")...)
+		if err != nil {
+			return nil, err
+		}
+		s.others = append(s.others, other)
+	}
+	for began := time.Now(); time.Since(began) < startTime; <-time.After(100 * time.Millisecond) {
+		if _, err = e.cluster(s, "safe-to-stop", "1"); err == nil {
+			_, err = e.cluster(s, "drain", "1")
+			break
+		}
+	}
+	return s, err
+}
+
+// withoutAddresses returns flags without those for listeners, which two nodes cannot share.
+func withoutAddresses(flags []string) (rest []string) {
+	for i := 0; i < len(flags); i++ {
+		name, _, joined := strings.Cut(flags[i], "=")
+		if !strings.HasSuffix(name, "-listen") && !strings.HasSuffix(name, "-advertise") {
+			rest = append(rest, flags[i])
+		} else if !joined {
+			i++
+		}
+	}
+	return rest
+}
+
+// cluster runs "polylog cluster" against a node and returns what it prints.
+func (e *env) cluster(s *server, args ...string) (string, error) {
+	cmd := exec.Command(e.binary, append([]string{"cluster"}, args...)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "POLYLOG_HTTP=http://"+s.http), e.log
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("polylog cluster %s: %w", args[0], err)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
