@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"slices"
+	"reflect"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -88,7 +89,7 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 		if h, err := parseHello(b); err == nil {
-			if again, err := parseHello(h.appendTo(nil)); err != nil || *again != *h {
+			if again, err := parseHello(h.appendTo(nil)); err != nil || !reflect.DeepEqual(again, h) {
 				t.Fatalf("%+v is read back as %+v: %v", h, again, err)
 			}
 		}

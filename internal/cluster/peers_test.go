@@ -295,3 +295,30 @@ func TestJoin(t *testing.T) {
 		t.Errorf("another cluster at that address: %v", err)
 	}
 }
+
+func TestARolledBackNodeIsRefused(t *testing.T) {
+	w := newTown(t, "town")
+	a, b := w.start(1, 1), w.start(2, 1)
+	b.Know(map[record.NodeID]string{1: a.address})
+	b.until(a, replica.Message{Group: 1, Raft: &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Term: new(uint64(3)), Index: new(uint64(10))}})
+	b.Close()
+	restart := func(last record.Index) *node {
+		n := w.start(2, uint64(last))
+		n.self.Recovered = map[record.ShardID]replica.Position{1: {Term: 3, Index: last}}
+		if err := n.Become(n.self); err != nil {
+			t.Fatal(err)
+		}
+		n.Know(map[record.NodeID]string{1: a.address})
+		return n
+	}
+	old := restart(9)
+	if err := <-old.refused; !errors.Is(err, ErrOutdated) {
+		t.Errorf("a node that lacks an entry is told: %v", err)
+	}
+	old.Close()
+	select {
+	case <-restart(10).linked:
+	case <-time.After(time.Minute):
+		t.Error("a node that has everything is not let in")
+	}
+}

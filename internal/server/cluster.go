@@ -103,10 +103,17 @@ func (s *Server) awaitShards(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, shardTime)
 	defer cancel()
-	if err := s.members.CatchUp(ctx); err != nil {
-		s.log.Warn("the node serves before it has caught up", "reason", err)
+	caughtUp := make(chan error, 1)
+	go func() { caughtUp <- s.members.CatchUp(ctx) }()
+	select {
+	case err := <-s.failure:
+		return err
+	case err := <-caughtUp:
+		if err != nil {
+			s.log.Warn("the node serves before it has caught up", "reason", err)
+		}
+		return nil
 	}
-	return nil
 }
 
 // refuseJoin refuses a node that has data of its own: two clusters cannot become one.

@@ -391,7 +391,7 @@ func (s *Server) Stop() {
 
 // close takes down whatever start has built.
 func (s *Server) close() {
-	if s.members != nil {
+	if s.members != nil && s.State() != Failed {
 		s.members.Leave()
 	}
 	end := time.Now().Add(drainTime)

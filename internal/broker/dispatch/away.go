@@ -277,6 +277,7 @@ func (a *away) delivered(number uint64, shown time.Duration, ds []Delivery) {
 		for i := range ds {
 			ids[i] = ds[i].Lease
 		}
+		a.showClock() // the queue may have become strict since the consumer began
 		a.say(askReturn, number, appendLeases(nil, ids))
 		return
 	}

@@ -42,6 +42,9 @@ func (q *Queue) lastConsumerGone() {
 // watch sets a timer for a queue that expires when it is not used.
 func (x *Queues) watch(q *Queue, encoded []byte) {
 	settings, err := lease.DecodeSettings(encoded)
+	if err == nil && q.settings.Load() == nil {
+		q.announced.Store(settings)
+	}
 	if err != nil || settings.Expires <= 0 {
 		q.idle.after.Store(0)
 		return

@@ -51,7 +51,7 @@ func (g *guest) shows(shown time.Duration) {
 func (c *Consumer) strict() bool { return c.queue.strict() }
 
 func (q *Queue) strict() bool {
-	s := q.settings.Load()
+	s := q.Settings()
 	return s != nil && (s.Grouped || s.SingleActive)
 }
 

@@ -91,7 +91,7 @@ func (x *Queues) publish(p *Publish, quiet bool) {
 	p.targets = p.targets[:0]
 	for _, q := range p.Targets {
 		switch {
-		case p.Facts.Delay > 0 && q.settings.Load() == nil:
+		case p.Facts.Delay > 0 && q.Settings() == nil:
 			(*publisher)(p).Fail(shard.ErrNotQueue) // a log without a lease set cannot hold a record back
 		case first == nil || q.of == first.of:
 			if first == nil {
@@ -116,7 +116,7 @@ func (p *Publish) others(first *shardQueues) {
 	byShard := map[record.ShardID][]shard.Target{}
 	queues := map[record.ShardID]*Queue{}
 	for _, q := range p.Targets {
-		if q.of != first && (p.Facts.Delay == 0 || q.settings.Load() != nil) {
+		if q.of != first && (p.Facts.Delay == 0 || q.Settings() != nil) {
 			id := q.part.Shard()
 			byShard[id] = append(byShard[id], q.target(p.Facts.Level))
 			queues[id] = q
@@ -131,7 +131,7 @@ func (p *Publish) others(first *shardQueues) {
 
 // target returns the queue as the target of an append at a level.
 func (q *Queue) target(level uint8) shard.Target {
-	if s := q.settings.Load(); s != nil {
+	if s := q.Settings(); s != nil {
 		return shard.Target{Partition: q.part.ID(), Level: min(level, s.MaxPriority)}
 	}
 	return shard.Target{Partition: q.part.ID()}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -52,6 +53,9 @@ type Queue struct {
 	part     *shard.Partition
 	of       *shardQueues
 	settings atomic.Pointer[QueueSettings]
+	// announced stands in for settings while this node's replica of the shard lags behind the
+	// metadata and has yet to define the queue.
+	announced atomic.Pointer[QueueSettings]
 
 	stats queueStats
 	// behind is what Behind returns.
@@ -86,7 +90,10 @@ func (q *Queue) ID() record.PartitionID { return q.part.ID() }
 
 // Settings returns the queue's settings. They never change; a later call may
 // return others.
-func (q *Queue) Settings() *QueueSettings { return q.settings.Load() }
+func (q *Queue) Settings() *QueueSettings {
+	announced := q.announced.Load() // first: it is cleared after settings is set
+	return cmp.Or(q.settings.Load(), announced)
+}
 
 // OwnSettings returns what the queue itself asks of the engine, without policies: of a
 // topic that was not declared as a queue, Settings or the defaults.
@@ -105,7 +112,7 @@ func (q *Queue) OwnSettings() QueueSettings {
 // Refuses reports whether the queue refuses records when it is full: all of a batch,
 // or none.
 func (q *Queue) Refuses() bool {
-	s := q.settings.Load()
+	s := q.Settings()
 	return s != nil && s.Refuses()
 }
 

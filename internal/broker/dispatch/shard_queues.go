@@ -269,6 +269,7 @@ func (q *shardQueues) Named(p *shard.Partition) {
 // opened makes a lease set's settings visible, and on the leader its dispatcher.
 func (q *shardQueues) opened(x *Queue) {
 	x.settings.Store(x.set.Settings())
+	x.announced.Store(nil)
 	q.keepSettled(x)
 	switch {
 	case x.dispatcher != nil:

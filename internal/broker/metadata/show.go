@@ -15,10 +15,10 @@ func (x *Metadata) show(t *topic.Topic) {
 			view.Spelled = x.view(t, name)
 		}
 	}
-	x.node.Show(view)
 	if t.Lease != nil {
 		x.queues.Shown(view, t.Lease)
 	}
+	x.node.Show(view)
 }
 
 // view returns what protocols see of a topic, under a name that it has.

@@ -157,6 +157,9 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 		if fresh && from.node == m.node.ID && from.life == m.node.life.Load() {
 			l.arrived(m.lane.applied(from.number), from.refusal)
 		}
+		if from.refusal != accepted || !fresh {
+			l.carried, l.local = false, nil // the next command that is applied is not this one
+		}
 		if from.refusal == accepted && !fresh {
 			if _, _, err := b.Next(); err != nil {
 				return k, nil, false, err

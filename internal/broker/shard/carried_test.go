@@ -1,0 +1,25 @@
+package shard
+
+import "testing"
+
+// A lane's command that is left out must not take the place of the command behind it.
+func TestCommandBehindOneThatIsLeftOut(t *testing.T) {
+	for name, first := range map[string]*carried{
+		"refused":     {from: 2, life: 1, number: 1, refusal: refusedDisk},
+		"out of turn": {from: 2, life: 1, number: 5, kind: KindTopic},
+	} {
+		var m Member
+		var locals Locals
+		m.init(&Node{NodeOptions: NodeOptions{ID: 1}}, 1)
+		own := &Command{kind: KindLease}
+		batch := []replica.Proposal{first, own}
+		body, err := OpenBody(AppendCommands([]byte{BodyVersion}, batch))
+		if err != nil {
+			t.Fatal(err)
+		}
+		locals.Begin(batch)
+		if kind, _, _, err := m.NextCommand(&body, &locals); err != nil || kind != KindLease || locals.Command() != own {
+			t.Errorf("%s: the next command, of kind %d, does not find its caller: %v", name, kind, err)
+		}
+	}
+}
