@@ -30,6 +30,7 @@ func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	c := &n.contact
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	heard := c.inbound != nil
 	if !change(c) {
 		return
 	}
@@ -37,7 +38,7 @@ func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	switch was := c.up.Swap(up); {
 	case up:
 		p.o.Worker.Linked(id, c.session)
-	case was:
+	case was, heard && c.inbound == nil: // also behind the last message that was received
 		p.o.Worker.Linked(id, 0)
 	}
 }

@@ -224,7 +224,10 @@ func TestWhoIsRefused(t *testing.T) {
 	stranger := newTown(t, "elsewhere").start(1, 1)
 	stranger.Know(map[record.NodeID]string{2: a.address})
 	for range 2 { // tries
-		if session := <-stranger.linked; session != 0 {
+		stranger.Send(2, vote(3))
+		select {
+		case <-stranger.unreachable:
+		case <-stranger.linked:
 			t.Error("a stranger is let in")
 		}
 	}

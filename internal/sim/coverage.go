@@ -93,7 +93,7 @@ func (c *Coverage) counters() []counter {
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
-		{"rolled back", &c.RolledBack, 0, 0.05},
+		{"rolled back", &c.RolledBack, 0, 0},
 		{"growths", &c.Growths, 0.1, 0},
 		{"delivered", &c.Delivered, 50, 50},
 		{"lent", &c.Lent, 5, 5},

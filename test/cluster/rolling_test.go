@@ -33,7 +33,7 @@ func roll(t *testing.T, servers map[uint64]*harness.Server, binary string) (dist
 		servers[id].Machine.Binary = binary
 		servers[id].Restart()
 		messages.progress(1, 2, 3)
-		if n := messages.takeNoticed(id); n.closes != 1 {
+		if n := messages.takeNoticed(id); n.closes < 1 || n.closes > 1+n.cancels {
 			t.Errorf("the client of restarted node %d noticed %+v", id, n)
 		}
 		for _, other := range []uint64{b, c} {

@@ -132,8 +132,8 @@ type QueueStats struct {
 	Bytes int64
 	// Consumers is how many there are.
 	Consumers int64
-	// Published, Delivered, Redelivered and Settled count records that the present
-	// leader's node has seen.
+	// Published, Delivered, Redelivered and Settled count records since the node,
+	// or the whole cluster, was started.
 	Published, Delivered, Redelivered, Settled int64
 	// Letters is how many records have left for where dead letters go, or for where the
 	// queue is drained to, ever.

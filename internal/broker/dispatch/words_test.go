@@ -60,11 +60,13 @@ func TestAnswersOnTheirWay(t *testing.T) {
 	if got := readLent(&r); !reflect.DeepEqual(got, list) || r.Close() != nil {
 		t.Errorf("%+v became %+v", list, got)
 	}
-	s := QueueStats{Ready: 1, Unacked: 2, Scheduled: 3, Dying: 4, Bytes: 5, Consumers: 6, Published: 7, Delivered: 8, Redelivered: 9, Settled: 10}
-	var q queueStats
-	r = codec.NewReader(appendStats(nil, &s))
-	q.read(&r)
-	if r.Close() != nil || q.ready.Load() != 1 || q.consumers.Load() != 6 || q.settled.Load() != 10 {
+	var leader, follower Queue
+	for i, n := range leader.stats.counters() {
+		n.Store(int64(i + 1))
+	}
+	r = codec.NewReader(leader.appendCounts(nil))
+	follower.readCounts(&r)
+	if q := &follower.stats; r.Close() != nil || q.ready.Load() != 1 || q.consumers.Load() != 6 || q.letters.Load() != 11 {
 		t.Error("the counts have changed on the way")
 	}
 }
@@ -76,6 +78,7 @@ func FuzzWords(f *testing.F) {
 		for _, read := range []func(*codec.Reader){
 			func(r *codec.Reader) { readDeliveries(r) }, func(r *codec.Reader) { readLeases(r) },
 			func(r *codec.Reader) { readEach(r) }, func(r *codec.Reader) { readLent(r) },
+			func(r *codec.Reader) { readOffers(r, func(uint64) *Session { return nil }) }, new(shardQueues).readCounts,
 		} {
 			_, _, _, _, r := heading(b)
 			read(&r)

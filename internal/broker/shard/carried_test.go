@@ -1,6 +1,10 @@
 package shard
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/replica"
+)
 
 // A lane's command that is left out must not take the place of the command behind it.
 func TestCommandBehindOneThatIsLeftOut(t *testing.T) {

@@ -203,3 +203,9 @@ func (l *lane) item(p *carried) *laneMessage {
 	}
 	return x
 }
+
+// Offline reports whether this node has no connection to another that keeps the partition.
+func (p *Partition) Offline(node record.NodeID) bool {
+	n := p.shard.node
+	return node != n.ID && n.links.Load() != nil && !n.Reaches(node)
+}

@@ -116,7 +116,7 @@ func (d *topicPages) describe(t *broker.Topic, parts []*broker.Partition) kmsg.D
 		if one.LeaderID < 0 {
 			one.ErrorCode = errLeaderNotAvailable
 		}
-		one.Replicas, one.ISR = replicas(p), replicas(p)
+		one.Replicas, one.ISR = replicas(p), inSync(p)
 		one.EligibleLeaderReplicas, one.LastKnownELR = []int32{}, []int32{}
 		answer.Partitions = append(answer.Partitions, one)
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -178,8 +179,13 @@ func describePartition(p *broker.Partition) kmsg.MetadataResponseTopicPartition 
 		answer.ErrorCode = errLeaderNotAvailable
 		return answer
 	}
-	answer.Replicas, answer.ISR = replicas(p), replicas(p)
+	answer.Replicas, answer.ISR = replicas(p), inSync(p)
 	return answer
+}
+
+// inSync returns a partition's leader and the replicas that this node is connected to.
+func inSync(p *broker.Partition) []int32 {
+	return slices.DeleteFunc(replicas(p), func(n int32) bool { return n != nodeID(p.Leader()) && p.Offline(record.NodeID(n)) })
 }
 
 // nodeID returns a node's id as clients see it, -1 for none.
