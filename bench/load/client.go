@@ -82,7 +82,7 @@ func (c Client) consume(ctx context.Context, onCount, onEnd func()) (Result, err
 	time.AfterFunc(c.Warmup+c.Duration, func() { to = read.Load(); onEnd(); cancel() })
 	var ends int64
 	for p := range int32(6) {
-		end, err := EndOffset(c.Addr, c.Topic, p)
+		end, err := endOffset(Security{}, c.Addr, c.Topic, p)
 		if err != nil {
 			return Result{}, err
 		}

@@ -18,6 +18,7 @@ import (
 // counts, in the time that it takes.
 type Fetch struct {
 	Addr        string
+	Security    Security
 	Topic       string
 	Partitions  int
 	Connections int
@@ -72,14 +73,14 @@ type fetcher struct {
 }
 
 func (w *fetcher) run(ctx context.Context) error {
-	last, err := EndOffset(w.load.Addr, w.load.Topic, w.partition)
+	last, err := endOffset(w.load.Security, w.load.Addr, w.load.Topic, w.partition)
 	if err != nil {
 		return err
 	}
 	if last == 0 {
 		return errors.New("the partition is empty: produce into it first")
 	}
-	c, err := dial(w.load.Addr)
+	c, err := w.load.Security.dial(w.load.Addr)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 // one first and then to one after the other.
 type Produce struct {
 	Addr        string
+	Security    Security
 	Topic       string
 	Partitions  int
 	Connections int
@@ -127,7 +128,7 @@ type producer struct {
 }
 
 func (w *producer) run(ctx context.Context) error {
-	c, err := dial(w.load.Addr)
+	c, err := w.load.Security.dial(w.load.Addr)
 	if err != nil {
 		return err
 	}

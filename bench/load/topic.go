@@ -90,9 +90,9 @@ func awaitLeaders(addr, topic string, partitions int) error {
 	return nil
 }
 
-// EndOffset returns the partition's high watermark.
-func EndOffset(addr, topic string, partition int32) (int64, error) {
-	c, err := dial(addr)
+// endOffset returns the partition's high watermark.
+func endOffset(s Security, addr, topic string, partition int32) (int64, error) {
+	c, err := s.dial(addr)
 	if err != nil {
 		return 0, err
 	}

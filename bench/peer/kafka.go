@@ -23,7 +23,11 @@ func InstallKafka(cache string) (string, error) {
 // seconds instead of minutes whether retention deletes something, and for freeing
 // what is deleted after a second instead of a minute. Give a topic
 // flush.messages=1 to make it sync first.
-func StartKafka(lib, dir string) (*Server, error) {
+func StartKafka(lib, dir string) (*Server, error) { return StartKafkaTLS(lib, dir, nil) }
+
+// StartKafkaTLS is StartKafka with one more listener, unless secured is nil. Its cipher is the
+// one that Go chooses; Java would take the slower AES-256.
+func StartKafkaTLS(lib, dir string, secured *TLS) (*Server, error) {
 	addr, err := freePort()
 	if err != nil {
 		return nil, err
@@ -49,6 +53,10 @@ func StartKafka(lib, dir string) (*Server, error) {
 		"log.segment.delete.delay.ms=1000",
 		"",
 	}, "\n")
+	if secured != nil {
+		properties = strings.Replace(properties, "listeners=", "listeners=SSL://"+secured.Addr+",", 1) +
+			"ssl.cipher.suites=TLS_AES_128_GCM_SHA256\nssl.keystore.type=PEM\nssl.keystore.location=" + secured.File + "\n"
+	}
 	config := filepath.Join(dir, "server.properties")
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
 		return nil, fmt.Errorf("configure Kafka: %w", err)

@@ -57,7 +57,7 @@ var floors = []floor{
 	{folders: []string{"internal/cli", "internal/admin"}},
 	{folders: []string{"polylogtest"}, outside: true}, // for tests of other modules
 	{folders: []string{"internal/sim"}, outside: true},
-	{folders: []string{"internal/upgrade"}, outside: true},
+	{folders: []string{"internal/upgrade", "internal/guardtest"}, outside: true},
 	{folders: []string{"internal/tidy"}, outside: true},
 	{folders: []string{"cmd"}, outside: true},
 	{folders: []string{"test", "bench"}, outside: true},
@@ -65,7 +65,7 @@ var floors = []floor{
 
 // testOnly are the folders that serve tests and the simulator: what is shipped
 // never imports them.
-var testOnly = []string{"polylogtest", "internal/crashfs", "internal/script", "internal/promise", "internal/brokertest", "internal/sim", "internal/upgrade", "internal/tidy", "test", "bench"}
+var testOnly = []string{"polylogtest", "internal/crashfs", "internal/script", "internal/promise", "internal/brokertest", "internal/sim", "internal/upgrade", "internal/guardtest", "internal/tidy", "test", "bench"}
 
 // shipped reports whether files of the package that are no tests become part of
 // the server.

@@ -2,7 +2,10 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,6 +29,10 @@ func kgo() suite {
 				// skips keeps its place, and soon all wait. These skip themselves.
 				skipped = slices.DeleteFunc(skipped, func(name string) bool { return strings.Contains(name, "/") })
 				environ := []string{"KGO_SEEDS=" + s.kafka, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=50000"}
+				if err := e.user(s, "scram", "secret"); err != nil {
+					return nil, err
+				}
+				environ = append(environ, "KGO_TEST_SCRAM_SEEDS="+s.kafka, "KGO_TEST_SCRAM=scram:secret")
 				return e.goTest(filepath.Join(dir, "pkg", "kgo"), environ, skipped)
 			})
 		},
@@ -45,11 +52,12 @@ func librdkafka() suite {
 			dir = filepath.Join(dir, "kafka")
 			return e.serving(func(s *server) (results, error) {
 				const topic = "test"
-				if err := e.topic(s, topic, 3); err != nil {
+				if err := errors.Join(e.topic(s, topic, 3), e.user(s, "testuser", "secret")); err != nil {
 					return nil, err
 				}
 				config, err := json.Marshal(map[string]any{
 					"Brokers": s.kafka, "TopicName": topic, "GroupID": "testgroup", "PerfMsgCount": 100,
+					"BrokersSasl": s.kafka, "SaslMechanism": "PLAIN", "SaslUsername": "testuser", "SaslPassword": "secret",
 				})
 				if err != nil {
 					return nil, fmt.Errorf("write testconf.json: %w", err)
@@ -59,27 +67,60 @@ func librdkafka() suite {
 				}
 				// cgo finds librdkafka beside the Go files.
 				return e.goTest(dir, []string{"CGO_ENABLED=1"}, skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
-			})
+			}, "--kafka-allow-without-rules") // as the suite's own brokers have it
 		},
 	}
 }
 
-// kafkago is the tests of segmentio's client. They have the address
-// localhost:9092 in them, so no other server may be there.
+// kafkago is the tests of segmentio's client.
 func kafkago() suite {
 	return suite{
-		name: "kafkago", about: "segmentio/kafka-go v0.4.51, on port 9092", needs: []tool{toolGo},
+		name: "kafkago", about: "segmentio/kafka-go v0.4.51", needs: []tool{toolGo},
 		run: func(e *env, skipped []string) (results, error) {
 			dir, err := e.goModule("github.com/segmentio/kafka-go@v0.4.51")
 			if err != nil {
 				return nil, err
 			}
-			return e.serving(func(*server) (results, error) {
+			port, err := freePorts(1)
+			if err := errors.Join(err, moveKafkaGo(dir, fmt.Sprint(port))); err != nil {
+				return nil, err
+			}
+			return e.serving(func(s *server) (results, error) {
+				err := errors.Join(e.user(s, "adminplain", "admin-secret"), e.user(s, "adminscram256", "admin-secret-256"), e.user(s, "adminscram512", "admin-secret-512"))
+				if err != nil {
+					return nil, err
+				}
 				// Its go.sum does not name all that its tests need.
-				return e.goTest(dir, []string{"GOFLAGS=-mod=mod", "KAFKA_VERSION=" + kafkaVersion}, skipped)
-			}, "--kafka-listen", "127.0.0.1:9092", "--kafka-advertise", "localhost:9092")
+				environ := []string{"GOFLAGS=-mod=mod " + os.Getenv("GOFLAGS"), "KAFKA_VERSION=" + kafkaVersion}
+				r, err := e.goTest(dir, environ, skipped)
+				if err != nil {
+					return nil, err
+				}
+				logins, err := e.goTest(filepath.Join(dir, "sasl"), environ, skipped)
+				maps.Copy(r, logins)
+				return r, err
+			}, "--kafka-listen", local(port), "--kafka-advertise", fmt.Sprint("localhost:", port), "--kafka-allow-without-rules")
 		},
 	}
+}
+
+// moveKafkaGo replaces the ports that are fixed in the copy of the suite: 9092, and 9093 for
+// SASL. The reader's tests keep 9093, where they expect to fail.
+func moveKafkaGo(dir, port string) error {
+	return filepath.WalkDir(dir, func(file string, d fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(file) != ".go" {
+			return err
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		ports := `\b909[23]\b`
+		if d.Name() == "reader_test.go" {
+			ports = `\b9092\b`
+		}
+		return os.WriteFile(file, regexp.MustCompile(ports).ReplaceAll(text, []byte(port)), 0o644)
+	})
 }
 
 // amqp091 is the integration tests of the Go client that RabbitMQ's makers keep.

@@ -38,7 +38,7 @@ type suite struct {
 // all returns every suite, in the order in which they run.
 func all() []suite {
 	return []suite{
-		kgo(), librdkafka(), sarama(), kafkago(), java(), streams(), python(), kafkajs(), confluentjs(), exporter(),
+		kgo(), librdkafka(), sarama(), kafkago(), java(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), kombusqs(), sigv4(),
 	}

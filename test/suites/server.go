@@ -28,6 +28,8 @@ type server struct {
 	aws   string
 	proxy net.Listener // of the recorder
 	ended chan error
+
+	kafkaTLS string
 }
 
 // start starts a server on free ports, with flags beside those, and waits
@@ -72,6 +74,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	select {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
+		s.kafkaTLS = bound["kafkas"]
 		if s.proxy != nil {
 			go e.recorder.between(e.suite, s.proxy, s.kafka)
 			s.kafka = s.proxy.Addr().String()
@@ -120,10 +123,20 @@ func (e *env) serving(f func(s *server) (results, error), flags ...string) (resu
 
 // topic makes a topic with the server's own command.
 func (e *env) topic(s *server, name string, partitions int) error {
-	cmd := e.command(e.dir, e.binary, "topic", "create", name, "--partitions", fmt.Sprint(partitions))
-	cmd.Env = append(os.Environ(), "POLYLOG_BROKERS="+s.kafka)
+	return e.cli(s, "", "topic", "create", name, "--partitions", fmt.Sprint(partitions))
+}
+
+// user makes a user without any rights.
+func (e *env) user(s *server, name, password string) error {
+	return e.cli(s, password+"\n", "user", "create", name)
+}
+
+// cli runs one of the server's own commands against it.
+func (e *env) cli(s *server, stdin string, args ...string) error {
+	cmd := e.command(e.dir, e.binary, args...)
+	cmd.Env, cmd.Stdin = append(os.Environ(), "POLYLOG_BROKERS="+s.kafka, "POLYLOG_HTTP="+s.http), strings.NewReader(stdin)
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("make the topic %s: %w", name, err)
+		return fmt.Errorf("polylog %s: %w", strings.Join(args, " "), err)
 	}
 	return nil
 }

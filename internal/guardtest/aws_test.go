@@ -1,0 +1,116 @@
+package guardtest
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+)
+
+var awsProtocol = protocol{
+	name: "aws", operations: awsOperations, answer: httpAnswer,
+	refusal: regexp.MustCompile(`^40[03] .*AccessDenied`),
+	open:    regexp.MustCompile(`^sqs:ListQueues$`),
+}
+
+const queueARN = "arn:aws:sqs:us-east-1:" + aws.DefaultAccount + ":" + queue
+
+// awsTexts are the values of fields for which the topic's name will not do.
+var awsTexts = map[string]string{
+	"QueueUrl": queue, "QueueName": queue, "SourceArn": queueARN, "DestinationArn": queueARN, "QueueOwnerAWSAccountId": aws.DefaultAccount,
+	"TaskHandle": base64.StdEncoding.EncodeToString([]byte(`{"taskId":"1","sourceArn":"` + queueARN + `"}`)),
+	"NextToken":  "", "QueueNamePrefix": "",
+}
+
+// awsRequest returns a request signed with Signature Version 4.
+func awsRequest(service *aws.Service, operation, body, key, secret string) []byte {
+	now := time.Now().UTC().Format("20060102T150405Z")
+	scope := now[:8] + "/us-east-1/" + service.Name + "/aws4_request"
+	const signed = "host;x-amz-date;x-amz-target"
+	target := service.Target + "." + operation
+	canonical := fmt.Sprintf("POST\n/\n\nhost:localhost\nx-amz-date:%s\nx-amz-target:%s\n\n%s\n%x", now, target, signed, sha256.Sum256([]byte(body)))
+	sum := []byte("AWS4" + secret)
+	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sha256.Sum256([]byte(canonical)))) {
+		mac := hmac.New(sha256.New, sum)
+		mac.Write([]byte(part))
+		sum = mac.Sum(nil)
+	}
+	return httpRequest("POST /", fmt.Sprintf("X-Amz-Date: %s\r\nX-Amz-Target: %s\r\nContent-Type: application/x-amz-json-1.0\r\n"+
+		"Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x\r\n", now, target, key, scope, signed, sum), body)
+}
+
+func awsOperations(_ *node, user string) (all []operation) {
+	for _, service := range []aws.Service{sqs.New(sqs.Options{})} {
+		for _, o := range service.Operations {
+			f := awsFiller{structures: map[string][]string{}, fields: map[string]bool{}}
+			o.Input.Describe(func(name string, members []string) { f.structures[name] = members })
+			build := func(oversize string) []byte {
+				f.oversize = oversize
+				return awsRequest(&service, o.Name, f.json("", o.Input.Name), user, password)
+			}
+			op := operation{
+				name: service.Name + ":" + o.Name, plain: build("nothing"), oversized: map[string][]byte{},
+				unfinished: unfinished(awsRequest(&service, o.Name, "{", user, password)),
+			}
+			for field := range f.fields {
+				op.oversized[field] = build(field)
+			}
+			all = append(all, op)
+		}
+	}
+	return all
+}
+
+// awsFiller writes a request that has every field of its shape.
+type awsFiller struct {
+	structures map[string][]string // their members, as "Name type"
+	oversize   string              // the path of the one field that is made large
+	fields     map[string]bool     // collects the paths of all
+}
+
+func (f *awsFiller) json(path, kind string) string {
+	f.fields[path] = true
+	name := path[strings.LastIndex(path, ".")+1:]
+	text, special := awsTexts[name]
+	if !special {
+		text = topic
+	}
+	count, number := 1, "1"
+	if path == f.oversize {
+		count, number, text = longList, "2000000000", strings.Repeat("x", longText)
+	} else if strings.HasPrefix(name, "Wait") {
+		number = "0"
+	}
+	var parts []string
+	switch container, element, _ := strings.Cut(kind, " of "); container {
+	case "string":
+		return strconv.Quote(text)
+	case "blob":
+		return strconv.Quote(base64.StdEncoding.EncodeToString([]byte(text)))
+	case "integer":
+		return number
+	case "boolean":
+		return "false"
+	case "list":
+		return "[" + strings.Join(slices.Repeat([]string{f.json(path+"[]", element)}, count), ",") + "]"
+	case "map":
+		value := f.json(path+"[]", element)
+		for i := range count {
+			parts = append(parts, fmt.Sprintf(`"key%d":%s`, i, value))
+		}
+	default:
+		for _, member := range f.structures[kind] {
+			name, kind, _ := strings.Cut(member, " ")
+			parts = append(parts, strconv.Quote(name)+":"+f.json(path+"."+name, kind))
+		}
+	}
+	return "{" + strings.Join(parts, ",") + "}"
+}

@@ -1,0 +1,8 @@
+// Package guardtest walks every operation of every protocol against a whole server (test-only):
+// once as a user without rights, and once with oversized and unfinished requests.
+//
+// Operations come from the protocols' own tables, directly or through the lists in
+// internal/promise, and requests are generated from their shapes. A new operation is therefore
+// covered without a change here. If it needs no permission, it must be named in its
+// protocol's list of open operations.
+package guardtest

@@ -1,0 +1,71 @@
+package guardtest
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+var httpProtocol = protocol{
+	name: "http", operations: httpOperations, answer: httpAnswer,
+	refusal: regexp.MustCompile(`^40[13] `),
+	open:    regexp.MustCompile(`^GET /(|livez|readyz|api/auth|api/health/checks/(is-in-service|below-node-connection-limit|ready-to-serve-clients))$`),
+}
+
+// httpRequest returns a request; each of the headers ends with CRLF.
+func httpRequest(route, headers, body string) []byte {
+	return fmt.Appendf(nil, "%s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s", route, headers, len(body), body)
+}
+
+// unfinished makes a request with the body "{" announce ten million bytes.
+func unfinished(request []byte) []byte {
+	return bytes.Replace(request, []byte("Content-Length: 1\r"), []byte("Content-Length: 10000000\r"), 1)
+}
+
+func basic(user, password string) string {
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password)) + "\r\n"
+}
+
+func httpAnswer(c net.Conn, _ []byte) string {
+	answer, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		return ""
+	}
+	defer answer.Body.Close()
+	body, _ := io.ReadAll(answer.Body)
+	return answer.Status + " " + string(body)
+}
+
+var wildcard = regexp.MustCompile(`\{\w+\}`)
+
+func httpOperations(n *node, user string) (all []operation) {
+	login := basic(user, password)
+	for _, pattern := range append(n.promised("http"), n.promised("management")...) {
+		if user == powerless && (strings.HasPrefix(pattern, "GET /metrics") || pattern == "GET /v1/node") {
+			continue // loopback is never asked to log in here; package admin tests other addresses
+		}
+		pattern = strings.NewReplacer("{$}", "", "{vhost}", "%2F", "{kind}", "q").Replace(pattern)
+		route := wildcard.ReplaceAllString(pattern, queue)
+		const large = "2000000000"
+		op := operation{name: route, plain: httpRequest(route, login, "{}"), oversized: map[string][]byte{
+			"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),
+			"numbers": httpRequest(route+"?page=1&page_size="+large+"&count="+large+"&limit="+large+"&lengths_incr=1&lengths_age="+large, login,
+				`{"count":`+large+`,"ackmode":"ack_requeue_true","encoding":"auto"}`),
+		}}
+		// A GET would be answered in full before its body is looked at, so it stalls in its headers.
+		op.unfinished = []byte(route + " HTTP/1.1\r\n" + login)
+		if strings.HasPrefix(route, "P") { // PUT and POST
+			op.unfinished = unfinished(httpRequest(route, login, "{"))
+			op.oversized["a list"] = httpRequest(route, login, "["+strings.Repeat("{},", longList)+"{}]")
+			op.oversized["nesting"] = httpRequest(route, login, strings.Repeat(`{"arguments":`, longList)+"1"+strings.Repeat("}", longList))
+		}
+		all = append(all, op)
+	}
+	return all
+}

@@ -1,0 +1,123 @@
+package guardtest
+
+import (
+	"io"
+	"net"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// protocol is how the walks speak to one listener.
+type protocol struct {
+	name string
+	// operations returns all that are served, with requests made as user.
+	operations func(n *node, user string) []operation
+	// logIn prepares a new connection; nil if each request carries its credentials.
+	logIn func(n *node, c net.Conn, user string)
+	// answer reads the answer to a request, as text; "" if the server hangs up instead.
+	answer func(c net.Conn, request []byte) string
+	// refusal matches the protocol's own answer to a missing permission.
+	refusal *regexp.Regexp
+	// open matches the operations that need no permission, or show less without one.
+	open *regexp.Regexp
+}
+
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol}
+
+// operation is one row of a protocol's table.
+type operation struct {
+	name string // as in the audit log
+	// plain is an ordinary request.
+	plain []byte
+	// oversized are requests with long texts, large numbers or long lists, by description.
+	oversized map[string][]byte
+	// unfinished announces a large request and stops after its first bytes.
+	unfinished []byte
+}
+
+func TestUserWithoutRights(t *testing.T) {
+	n := start(t)
+	before := n.state()
+	var refused []string
+	for _, p := range protocols {
+		all := p.operations(n, powerless)
+		for _, op := range all {
+			answer := n.ask(p, n.connect(p, powerless), op.plain)
+			switch {
+			case strings.Contains(answer, hidden):
+				t.Errorf("%s %s shows what the user may not see: %.300q", p.name, op.name, answer)
+			case p.open.MatchString(op.name):
+			case !p.refusal.MatchString(answer):
+				t.Errorf("%s %s is neither refused nor listed as open: %.300q", p.name, op.name, answer)
+			default:
+				refused = append(refused, `"event":"denied","protocol":"`+p.name+`","client":"127.0.0.1","user":"`+powerless+`","operation":"`+op.name+`"`)
+			}
+		}
+		t.Logf("%s: %d operations", p.name, len(all))
+	}
+	if after := n.state(); after != before {
+		t.Errorf("something has changed:\nbefore %s\nafter  %s", before, after)
+	}
+	log := n.auditLog()
+	for _, line := range refused {
+		if !strings.Contains(log, line) {
+			t.Errorf("the audit log lacks %s", line)
+		}
+	}
+}
+
+const (
+	// Oversized requests have lists of longList elements, or texts of longText bytes.
+	longList = 4000
+	longText = 30_000
+	// A request may make the process allocate fixedCost bytes, and byteCost for each byte sent.
+	// That includes garbage, and this test's copy of the answer.
+	fixedCost = 8 << 20
+	byteCost  = 32
+	// stalledCost is what an unfinished request may cost, whatever it announces.
+	stalledCost = 256 << 10
+)
+
+// TestOversizedRequests runs as an administrator, so that requests reach the handlers.
+func TestOversizedRequests(t *testing.T) {
+	for _, p := range protocols {
+		t.Run(p.name, func(t *testing.T) {
+			n, requests := start(t), 0
+			for _, op := range p.operations(n, root) {
+				// This one stays open: a slow writer must not hold up the rest of the walk.
+				_, _ = n.connect(p, root).Write(op.unfinished)
+				n.bounded(p, op.name+", unfinished", stalledCost, func(c *net.TCPConn) {
+					_, _ = c.Write(op.unfinished)
+					_ = c.CloseWrite() // once the server hangs up too, it has read everything
+					_, _ = io.Copy(io.Discard, c)
+					_ = c.Close()
+				})
+				for what, request := range op.oversized {
+					n.bounded(p, op.name+", "+what, fixedCost+byteCost*len(request), func(c *net.TCPConn) { n.ask(p, c, request) })
+				}
+				requests += 1 + len(op.oversized)
+			}
+			t.Logf("%d requests", requests)
+		})
+	}
+}
+
+// bounded fails if what send does on a new connection allocates more than limit bytes. It
+// takes the best of several tries, because the store also allocates now and then.
+func (n *node) bounded(p *protocol, what string, limit int, send func(*net.TCPConn)) {
+	n.t.Helper()
+	var before, after runtime.MemStats
+	for range 8 {
+		n.restore()
+		c := n.connect(p, root)
+		runtime.ReadMemStats(&before)
+		send(c)
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc <= uint64(limit) {
+			return
+		}
+	}
+	n.t.Errorf("%s: %d KiB allocated, want at most %d", what, (after.TotalAlloc-before.TotalAlloc)>>10, limit>>10)
+}
