@@ -13,7 +13,9 @@ import (
 )
 
 // encode returns arguments as a field table, sorted by name.
-func encode(args map[string]any) (broker.Table, error) {
+func encode(args map[string]any) (broker.Table, error) { return encodeTable(args, 0) }
+
+func encodeTable(args map[string]any, depth int) (broker.Table, error) {
 	var t []byte
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		if len(name) > math.MaxUint8 {
@@ -21,14 +23,17 @@ func encode(args map[string]any) (broker.Table, error) {
 		}
 		t = append(append(t, byte(len(name))), name...)
 		var err error
-		if t, err = encodeValue(t, args[name]); err != nil {
+		if t, err = encodeValue(t, args[name], depth); err != nil {
 			return nil, err
 		}
 	}
 	return t, nil
 }
 
-func encodeValue(t []byte, v any) ([]byte, error) {
+func encodeValue(t []byte, v any, depth int) ([]byte, error) {
+	if depth > route.MaxDepth { // checked here too, because each level copies all below it
+		return nil, wrong("the arguments are nested deeper than %d", route.MaxDepth)
+	}
 	switch v := v.(type) {
 	case nil:
 		return append(t, route.TypeVoid), nil
@@ -47,13 +52,13 @@ func encodeValue(t []byte, v any) ([]byte, error) {
 		var list []byte
 		for _, e := range v {
 			var err error
-			if list, err = encodeValue(list, e); err != nil {
+			if list, err = encodeValue(list, e, depth+1); err != nil {
 				return nil, err
 			}
 		}
 		return appendLong(append(t, route.TypeArray), list), nil
 	case map[string]any:
-		fields, err := encode(v)
+		fields, err := encodeTable(v, depth+1)
 		return appendLong(append(t, route.TypeTable), fields), err
 	}
 	return nil, wrong("an argument of type %T", v)

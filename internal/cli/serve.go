@@ -73,14 +73,11 @@ func tellSystemd(log *slog.Logger, state string) {
 	}
 }
 
-// firstUserEnv names the administrator of a new server, as name:password.
-const firstUserEnv = "POLYLOG_FIRST_USER"
-
 // prepare makes what the server is told to begin with.
 func (a *App) prepare(s *server.Server, definitions string) error {
-	if user := a.env(firstUserEnv, ""); user != "" && a.FirstUser != nil {
+	if user := a.env(config.EnvFirstUser, ""); user != "" && a.FirstUser != nil {
 		if err := a.FirstUser(s, user); err != nil {
-			return hinted{err, firstUserEnv + " takes name:password", exitUsage}
+			return hinted{err, config.EnvFirstUser + " takes name:password", exitUsage}
 		}
 	}
 	if definitions == "" || a.Import == nil {

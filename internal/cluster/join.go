@@ -40,6 +40,8 @@ type Admission struct {
 	// Nodes are the addresses of all, Shards the data shards that there are.
 	Nodes  map[record.NodeID]string `json:"nodes"`
 	Shards []record.ShardID         `json:"shards"`
+	// SecretsKey encrypts the secrets of access keys; nil if the operator distributes it.
+	SecretsKey []byte `json:"secretsKey,omitempty"`
 	// Proof is that of the node that answers, for who asked with one.
 	Proof []byte `json:"proof,omitempty"`
 	// Empty: the node that was asked is in no cluster. Key is its public key.

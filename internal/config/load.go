@@ -86,7 +86,7 @@ func (l *Loaded) fromEnv(environ []string) error {
 	values := map[string]given{} // by key: of two values the later one counts
 	for _, kv := range environ {
 		name, value, _ := strings.Cut(kv, "=")
-		if !strings.HasPrefix(name, envPrefix) || name == envFile {
+		if !strings.HasPrefix(name, envPrefix) || name == envFile || name == EnvFirstUser {
 			continue
 		}
 		key := keyBy(envName, name)

@@ -335,6 +335,9 @@ const (
 	// envFile names the configuration file, like the flag --config.
 	envFile  = envPrefix + "CONFIG"
 	flagFile = "config"
+	// EnvFirstUser gives the first user as name:password. It is no setting, so that it is never
+	// printed with them.
+	EnvFirstUser = envPrefix + "FIRST_USER"
 )
 
 func find(key string) *setting {

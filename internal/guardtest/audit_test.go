@@ -26,7 +26,7 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 		{&kafkaProtocol, "PLAIN", "ErrorCode:58 ", kafkaLogIn},
 		{&amqpProtocol, "PLAIN", "ACCESS_REFUSED", amqpLogIn},
 		{&redisProtocol, "AUTH", "-WRONGPASS", redisLogIn},
-		{&awsProtocol, "signature", "SignatureDoesNotMatch", asking(awsRequest(&service, "ListQueues", "{}", root, guess))},
+		{&awsProtocol, "signature", "InvalidSignature", asking(awsRequest(&service, "ListQueues", "{}", root, guess))},
 		{&httpProtocol, "Basic", "401", asking(httpRequest("GET /v1/users", basic(root, guess), ""))},
 		{&httpProtocol, "Basic", "401", asking(httpRequest("GET /api/users", basic(root, guess), ""))},
 		{&httpProtocol, "form", "401", asking(httpRequest("POST /login", "Content-Type: application/x-www-form-urlencoded\r\n", "user=root&password="+guess))},

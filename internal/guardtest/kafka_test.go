@@ -79,7 +79,7 @@ func kafkaOperations(n *node, _ string) (all []operation) {
 		fields := map[string]bool{}
 		build := func(oversize string) []byte {
 			req := kmsg.RequestForKey(key)
-			(&kafkaFiller{n.Broker().Topic(topic).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
+			(&kafkaFiller{n.Broker().Topic(wide).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
 			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok { // by name, and not the topic whose id the others use
 				for i := range d.Topics {
 					d.Topics[i] = kmsg.DeleteTopicsRequestTopic{Topic: new(queue)}
@@ -135,7 +135,7 @@ func (f *kafkaFiller) fill(path string, v reflect.Value) {
 	case v.Kind() == reflect.String && large:
 		v.SetString(strings.Repeat("x", longText))
 	case v.Kind() == reflect.String:
-		v.SetString(topic)
+		v.SetString(wide)
 	case v.CanInt() && large:
 		v.SetInt(1<<(v.Type().Bits()-1) - 1)
 	}

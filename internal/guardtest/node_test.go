@@ -22,8 +22,9 @@ const (
 	root      = "root"
 	powerless = "powerless"
 	password  = "open-sesame"
-	// Requests name topic and queue. No request names hidden, so no answer to powerless may.
+	// Requests name topic, wide and queue. No request names hidden, so no answer to powerless may.
 	topic  = "orders"
+	wide   = "clicks" // has many partitions, so that describing it takes memory
 	queue  = "jobs"
 	hidden = "unmentionable"
 
@@ -73,15 +74,15 @@ func (n *node) restore() {
 	n.t.Helper()
 	for _, name := range []string{queue, hidden + "-queue"} {
 		if n.Broker().Topic(name) == nil {
-			n.define("PUT /v1/queues/"+name, "{}")
+			n.define("PUT /v1/queues/"+name, `{"durable":true}`)
 		}
 	}
-	for _, name := range []string{topic, hidden} {
+	for name, partitions := range map[string]int32{topic: 1, wide: 32, hidden: 1} {
 		if n.Broker().Topic(name) != nil {
 			continue
 		}
 		done := make(chan error, 1)
-		n.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { done <- r[0].Err })
+		n.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done <- r[0].Err })
 		if err := <-done; err != nil {
 			n.t.Fatal(err)
 		}
@@ -91,7 +92,7 @@ func (n *node) restore() {
 // state shows what no refused request may change.
 func (n *node) state() string {
 	shown := map[string]string{"users": fmt.Sprintf("%p", n.Broker().UserSnapshot())}
-	for _, name := range []string{topic, queue} {
+	for _, name := range []string{topic, wide, queue} {
 		if t := n.Broker().Topic(name); t != nil {
 			shown[name] = fmt.Sprint(t.UUID, t.Config, len(t.Partitions), t.Partitions[0].HighWatermark())
 		}

@@ -148,6 +148,9 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
 		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{},
 	}
+	if m.o.SecretsKey != nil {
+		a.SecretsKey = m.o.SecretsKey()
+	}
 	for _, n := range s.Nodes() {
 		a.Nodes[n.ID] = n.Peers
 	}

@@ -24,6 +24,9 @@ type Joining struct {
 	Replaces record.NodeID
 	Info     func(peers string) member.Info
 	Logger   *slog.Logger
+	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
+	// as a member.
+	KeepSecretsKey func(key []byte) error
 }
 
 // ErrNobody is returned when no node that can let others in has answered.
@@ -57,7 +60,11 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 
 func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*cluster.Admission, error) {
 	x := cluster.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: cluster.Request{Info: f.info(j.Info), Replaces: j.Replaces}}
-	return x.Join(ctx, address)
+	a, err := x.Join(ctx, address)
+	if err == nil && a.SecretsKey != nil {
+		err = j.KeepSecretsKey(a.SecretsKey)
+	}
+	return a, err
 }
 
 func wait(ctx context.Context, d time.Duration) {

@@ -49,6 +49,9 @@ type Options struct {
 	Logger  *slog.Logger
 	// Secret lets in who knows it too; empty: invitations alone do.
 	Secret []byte
+	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
+	// called only after Attach, and may itself be nil.
+	SecretsKey func() []byte
 	// Fatal ends the process: the node is a member no more, or must not go on.
 	Fatal func(error)
 }

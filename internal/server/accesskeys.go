@@ -36,6 +36,7 @@ const vaultKey = 32
 // goroutine.
 type AccessKeys struct {
 	broker *broker.Broker
+	key    []byte // of seal
 	seal   cipher.AEAD
 	opened sync.Map // *secret by the id of its key
 }
@@ -54,7 +55,9 @@ func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*AccessKeys, erro
 	}
 	key, err := readVaultKey(fs, path)
 	if errors.Is(err, os.ErrNotExist) && file == "" {
-		key, err = makeVaultKey(fs, dir, path)
+		key = make([]byte, vaultKey)
+		_, _ = rand.Read(key) // it never fails
+		err = writeVaultKey(fs, dir, key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the key for the secrets of access keys, %s: %w", path, err)
@@ -67,7 +70,7 @@ func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*AccessKeys, erro
 	if err != nil {
 		return nil, fmt.Errorf("the key for the secrets of access keys: %w", err)
 	}
-	return &AccessKeys{broker: b, seal: seal}, nil
+	return &AccessKeys{broker: b, key: key, seal: seal}, nil
 }
 
 func readVaultKey(fs vfs.FS, path string) ([]byte, error) {
@@ -86,13 +89,29 @@ func readVaultKey(fs vfs.FS, path string) ([]byte, error) {
 	return key, nil
 }
 
-// makeVaultKey writes a new key, which is on the disk before anything is encrypted by it.
-func makeVaultKey(fs vfs.FS, dir, path string) ([]byte, error) {
-	key := make([]byte, vaultKey)
-	_, _ = rand.Read(key) // it never fails
+// sharedVaultKey returns the key for a node that joins. One that the operator keeps outside the
+// data folder is not shared, since it would end up in the other node's.
+func (s *Server) sharedVaultKey() []byte {
+	if s.opts.Config.AWS.SecretsKey != "" {
+		return nil
+	}
+	return s.keys.key
+}
+
+// keepVaultKey stores the key of the cluster that this node joins, unless a setting names a file.
+func (s *Server) keepVaultKey(key []byte) error {
+	if s.opts.Config.AWS.SecretsKey != "" {
+		return nil
+	}
+	return writeVaultKey(s.opts.FS, s.opts.Config.Data.Dir, key)
+}
+
+// writeVaultKey durably writes the key into the data folder.
+func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
+	path := fs.PathJoin(dir, vaultFile)
 	f, err := fs.Create(path+".new", vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if own, ok := f.(interface{ Chmod(mode os.FileMode) error }); ok { // one in memory has no mode
 		err = own.Chmod(0o600)
@@ -101,16 +120,16 @@ func makeVaultKey(fs vfs.FS, dir, path string) ([]byte, error) {
 		_, err = f.Write([]byte(hex.EncodeToString(key) + "\n"))
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return nil, err
+		return err
 	}
 	if err := fs.Rename(path+".new", path); err != nil {
-		return nil, err
+		return err
 	}
 	folder, err := fs.OpenDir(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return key, errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(folder.Sync(), folder.Close())
 }
 
 // Any implements aws.Keys.

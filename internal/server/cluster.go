@@ -43,6 +43,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	}
 	s.members = membership.New(membership.Options{
 		Folder: f, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
+		SecretsKey: s.sharedVaultKey,
 	})
 	switch {
 	case f.Member():
@@ -129,6 +130,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	}
 	err = e.folder.Join(ctx, &membership.Joining{
 		Token: token, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
+		KeepSecretsKey: s.keepVaultKey,
 	})
 	if err == nil {
 		s.log.Info("joined a cluster", "node", uint64(e.folder.Node))
@@ -155,6 +157,7 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	s.log.Info("looking for a cluster", "seeds", c.Seeds)
 	e.founds, err = e.folder.Gather(ctx, &membership.Joining{
 		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
+		KeepSecretsKey: s.keepVaultKey,
 	})
 	if _, refused := errors.AsType[*cluster.Refusal](err); refused {
 		return &Refusal{Setting: "cluster.seeds", Err: err, Way: "all nodes need the same --cluster-seeds and --cluster-secret-file"}

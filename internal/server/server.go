@@ -243,11 +243,11 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)
 	}
-	if err := s.members.Attach(s.host, b, e.listener); err != nil {
-		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
-	}
 	if s.keys, err = openVault(s.opts.FS, c.Data.Dir, c.AWS.SecretsKey, b); err != nil {
 		return nil, &Refusal{Setting: "aws.secrets-key", Err: err, Way: "name a file with 64 hexadecimal digits, or none"}
+	}
+	if err := s.members.Attach(s.host, b, e.listener); err != nil {
+		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
 	}
 	s.broker.Store(b)
 	ctx, halt := context.WithCancel(context.Background())

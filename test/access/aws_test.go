@@ -75,3 +75,17 @@ func TestAccessKeys(t *testing.T) {
 		t.Errorf("after the last key is gone: %s", code)
 	}
 }
+
+func TestAccessKeysWorkAtANodeThatJoins(t *testing.T) {
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	const peers = "--cluster-listen=127.0.0.1:0"
+	first := harness.Start(t, peers, "--data-shards=1")
+	run(t, first, "pw\n", "user", "create", "app")
+	run(t, first, "s3cret\n", "access-key", "create", "app", "--id", "key", "--secret")
+	second := harness.Start(t, peers, "--cluster-join", strings.TrimSpace(run(t, first, "", "cluster", "invite")))
+	for secret, accepted := range map[string]bool{"s3cret": true, "guess": false} {
+		if _, err := signing(second, "key", secret).ListQueues(within(t), &sqs.ListQueuesInput{}); (err == nil) != accepted {
+			t.Errorf("with the secret %q: %v", secret, err)
+		}
+	}
+}

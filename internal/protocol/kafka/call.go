@@ -61,6 +61,7 @@ func on[T any, R interface {
 			c.fail(fmt.Errorf("%w: %w", wire.ErrMalformed, err))
 			return
 		}
+		dropRepeats(req)
 		c.request = req
 		fn(c, req)
 	}

@@ -20,7 +20,7 @@ const (
 	firstBuffer = 16 << 10
 	keptBuffer  = 64 << 10
 	// trustedRead is how much is taken of a command's word about its length.
-	trustedRead = 1 << 20
+	trustedRead = 128 << 10
 
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10

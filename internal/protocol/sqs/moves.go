@@ -37,6 +37,12 @@ func (r *request) source(text string) error {
 	if text == "" {
 		return missing("SourceArn")
 	}
+	if tenant, name, ok := parseARN(text); ok { // before telling whether the queue exists
+		r.tenant = tenant
+		if err := r.allowed(access.Consume, name); err != nil {
+			return err
+		}
+	}
 	q, err := r.byARN(text)
 	if err != nil {
 		return err
@@ -45,7 +51,7 @@ func (r *request) source(text string) error {
 		return errNoResource.Say("The resource that you specified for the SourceArn parameter doesn't exist.")
 	}
 	r.queue, r.tenant = q, q.Tenant()
-	return r.allowed(access.Consume, q.Name())
+	return nil
 }
 
 func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {

@@ -1,6 +1,9 @@
 package wire
 
 const (
+	// maxElements bounds the elements of all arrays in a request together. One can take two
+	// bytes on the wire and a few hundred once it is decoded and answered.
+	maxElements = 1 << 19
 	// MaxTags is the number of tagged fields that one structure may carry. The
 	// protocol defines a handful; what it does not define is skipped.
 	MaxTags = 64

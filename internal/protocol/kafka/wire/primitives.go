@@ -14,6 +14,8 @@ var ErrMalformed = errors.New("malformed request")
 type reader struct {
 	b   []byte
 	bad bool
+	// elements counts those of all arrays so far.
+	elements int
 }
 
 func (r *reader) fail() { r.b, r.bad = nil, true }
@@ -113,7 +115,8 @@ func (r *reader) str(compact bool) []byte {
 // least one byte.
 func (r *reader) count(compact bool) int {
 	n := r.length(compact, false)
-	if n < -1 || n > len(r.b) {
+	r.elements += max(n, 0)
+	if n < -1 || n > len(r.b) || r.elements > maxElements {
 		r.fail()
 		return 0
 	}

@@ -49,6 +49,9 @@ func Check(key, version int16, body []byte) error {
 	if w.flexible {
 		w.tags()
 	}
+	if w.elements > maxElements {
+		return fmt.Errorf("%w: key %d has more than %d array elements", ErrMalformed, key, maxElements)
+	}
 	if w.bad {
 		return fmt.Errorf("%w: the body of key %d version %d, %d bytes", ErrMalformed, key, version, len(body))
 	}
