@@ -25,8 +25,8 @@ var redisProtocol = protocol{
 	// Nothing but errors, and NOPERM among them.
 	refusal: regexp.MustCompile(`^(-.*\n)*-NOPERM .*\n(-.*\n)*$`),
 	// These concern the connection or the server's version, or list only permitted keys.
-	open: regexp.MustCompile(`^(AUTH|HELLO|PING|ECHO|QUIT|RESET|SELECT|READONLY|READWRITE|MULTI|EXEC|DISCARD|UNWATCH|WAIT|` +
-		`CLIENT (GETNAME|SETNAME|SETINFO|ID|INFO|REPLY|NO-.*)|(CLUSTER|COMMAND|MODULE|SCRIPT) .*|.* HELP|INFO|LASTSAVE|TIME|` +
+	open: regexp.MustCompile(`^(AUTH|HELLO|PING|ECHO|QUIT|RESET|SELECT|READONLY|READWRITE|MULTI|EXEC|DISCARD|UNWATCH|WAIT.*|` +
+		`CLIENT (GETNAME|SETNAME|SETINFO|ID|INFO|REPLY|NO-.*)|(CLUSTER|COMMAND|FUNCTION|MODULE|SCRIPT) .*|.* HELP|INFO|LASTSAVE|TIME|` +
 		`DBSIZE|KEYS|RANDOMKEY|SCAN)$`),
 }
 

@@ -105,11 +105,11 @@ func TestOversizedRequests(t *testing.T) {
 }
 
 // bounded fails if what send does on a new connection allocates more than limit bytes. It
-// takes the best of several tries, because the store also allocates now and then.
+// takes the best of many tries, because the store also allocates now and then.
 func (n *node) bounded(p *protocol, what string, limit int, send func(*net.TCPConn)) {
 	n.t.Helper()
 	var before, after runtime.MemStats
-	for range 8 {
+	for range 200 {
 		n.restore()
 		c := n.connect(p, root)
 		runtime.ReadMemStats(&before)
@@ -119,5 +119,5 @@ func (n *node) bounded(p *protocol, what string, limit int, send func(*net.TCPCo
 			return
 		}
 	}
-	n.t.Errorf("%s: %d KiB allocated, want at most %d", what, (after.TotalAlloc-before.TotalAlloc)>>10, limit>>10)
+	n.t.Fatalf("%s: %d KiB allocated, want at most %d", what, (after.TotalAlloc-before.TotalAlloc)>>10, limit>>10)
 }

@@ -82,7 +82,7 @@ func TestAccessKeysWorkAtANodeThatJoins(t *testing.T) {
 	first := harness.Start(t, peers, "--data-shards=1")
 	run(t, first, "pw\n", "user", "create", "app")
 	run(t, first, "s3cret\n", "access-key", "create", "app", "--id", "key", "--secret")
-	second := harness.Start(t, peers, "--cluster-join", strings.TrimSpace(run(t, first, "", "cluster", "invite")))
+	second := harness.Start(t, peers, "--cluster-join", strings.TrimSpace(run(t, first, "", "cluster", "invite", "--listen=127.0.0.1:0")))
 	for secret, accepted := range map[string]bool{"s3cret": true, "guess": false} {
 		if _, err := signing(second, "key", secret).ListQueues(within(t), &sqs.ListQueuesInput{}); (err == nil) != accepted {
 			t.Errorf("with the secret %q: %v", secret, err)

@@ -52,7 +52,8 @@ func librdkafka() suite {
 			dir = filepath.Join(dir, "kafka")
 			return e.serving(func(s *server) (results, error) {
 				const topic = "test"
-				if err := errors.Join(e.topic(s, topic, 3), e.user(s, "testuser", "secret")); err != nil {
+				// The suite expects no ACLs at first, and guest's permission would be listed as some.
+				if err := errors.Join(e.topic(s, topic, 3), e.user(s, "testuser", "secret"), e.cli(s, "", "permission", "clear", "guest")); err != nil {
 					return nil, err
 				}
 				config, err := json.Marshal(map[string]any{

@@ -3,16 +3,24 @@ package kafka
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/base64"
+	"strings"
 
 	"github.com/xdg-go/scram"
 
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// scramming is a dialogue of SCRAM (RFC 5802).
+// scramming is a dialogue of SCRAM (RFC 5802). The library answers the client's first message;
+// finish checks the second, because the library would refuse that of older librdkafka.
 type scramming struct {
 	*scram.ServerConversation
-	known bool // the user can log in so
+	hash     scram.HashGeneratorFcn
+	verifier *access.Verifier
+	known    bool // the verifier is the user's, not a decoy
+
+	clientFirst, serverFirst string
 }
 
 func beginScram256(s *Server, c *session) dialogue {
@@ -24,12 +32,13 @@ func beginScram512(s *Server, c *session) dialogue {
 }
 
 func (s *Server) beginScram(c *session, m access.Mechanism, hash scram.HashGeneratorFcn) dialogue {
-	d := &scramming{}
+	d := &scramming{hash: hash}
 	server, err := hash.NewServer(func(name string) (scram.StoredCredentials, error) {
 		v := s.verifier(c, name, m)
 		if d.known = v != nil; !d.known {
 			v = s.decoy(name, m)
 		}
+		d.verifier = v
 		return scram.StoredCredentials{
 			KeyFactors: scram.KeyFactors{Salt: string(v.Salt), Iters: v.Iterations},
 			StoredKey:  v.StoredKey, ServerKey: v.ServerKey,
@@ -75,12 +84,47 @@ func (s *Server) decoy(name string, m access.Mechanism) *access.Verifier {
 func (d *scramming) claimed() string { return d.Username() }
 
 func (d *scramming) step(token []byte) (answer []byte, who *identity, err error) {
-	text, err := d.Step(string(token))
-	switch {
-	case err != nil, d.Done() && !(d.Valid() && d.known), d.AuthzID() != "" && d.AuthzID() != d.Username():
-		return nil, nil, errCredentials
-	case d.Done():
-		who = &identity{name: d.Username()}
+	if d.serverFirst != "" {
+		signature, ok := d.finish(string(token))
+		if !ok || !d.known {
+			return nil, nil, errCredentials
+		}
+		return base64.StdEncoding.AppendEncode([]byte("v="), signature), &identity{name: d.Username()}, nil
 	}
-	return []byte(text), who, nil
+	text, err := d.Step(string(token))
+	if err != nil || d.AuthzID() != "" && d.AuthzID() != d.Username() {
+		return nil, nil, errCredentials
+	}
+	d.clientFirst, d.serverFirst = string(token), text
+	return []byte(text), nil, nil
+}
+
+// finish checks the client's final message, "c=HEADER,r=NONCE[,EXTENSIONS],p=PROOF", and returns
+// the server's signature (RFC 5802 §3).
+//
+// librdkafka before 2.6.1, and so kcat of most distributions, puts its own nonce once more in
+// front of the combined one. That allows no replay: the server's part must still be there.
+func (d *scramming) finish(final string) (signature []byte, ok bool) {
+	first := strings.Split(d.clientFirst, ",") // flag, role, n=USER, r=NONCE: the library has checked that
+	header := first[0] + "," + first[1] + ","
+	nonce, _, _ := strings.Cut(strings.TrimPrefix(d.serverFirst, "r="), ",")
+	signed, encoded, _ := strings.Cut(final, ",p=")
+	fields := strings.SplitN(signed, ",", 3)
+	proof, err := base64.StdEncoding.DecodeString(encoded)
+	switch {
+	case err != nil, len(proof) != len(d.verifier.StoredKey), len(fields) < 2,
+		fields[0] != "c="+base64.StdEncoding.EncodeToString([]byte(header)),
+		fields[1] != "r="+nonce && fields[1] != first[3]+nonce:
+		return nil, false
+	}
+	sign := func(key []byte) []byte {
+		mac := hmac.New(d.hash, key)
+		mac.Write([]byte(d.clientFirst[len(header):] + "," + d.serverFirst + "," + signed))
+		return mac.Sum(nil)
+	}
+	clientKey := sign(d.verifier.StoredKey)
+	subtle.XORBytes(clientKey, clientKey, proof)
+	stored := d.hash()
+	stored.Write(clientKey)
+	return sign(d.verifier.ServerKey), hmac.Equal(stored.Sum(nil), d.verifier.StoredKey)
 }

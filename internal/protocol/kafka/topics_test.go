@@ -105,8 +105,8 @@ func TestMetadataMakesTopics(t *testing.T) {
 	if got[1].ErrorCode != errInvalidTopic || *got[1].Topic != "bad name!" {
 		t.Errorf("bad name: %+v", got[1])
 	}
-	if got[2].ErrorCode != errNone {
-		t.Errorf("a again: %+v", got[2])
+	if len(got) != 2 {
+		t.Errorf("a topic that is named twice is described twice: %+v", got)
 	}
 	if got := r.ask(metadataRequest(3, "old")).(*kmsg.MetadataResponse).Topics[0]; got.ErrorCode != errNone {
 		t.Errorf("before version 4: %+v", got)
