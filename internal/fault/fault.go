@@ -68,6 +68,13 @@ const (
 	// CompactIgnoresDirtyPoint compacts up to the end of the log, open
 	// transactions and what is not durable included (store).
 	CompactIgnoresDirtyPoint
+	// SkipRevocation gives a member of a consumer group a partition that another one has
+	// not been asked to give up (state/group).
+	SkipRevocation
+	// ForgetClaims converts a classic group without what its members read (state/group).
+	ForgetClaims
+	// KeepOwner does not free the partitions of a member that has gone (state/group).
+	KeepOwner
 	// LoseSettle answers now and then a settle that it forgets (state/lease).
 	LoseSettle
 	// ForgetRedelivered delivers after a change of leadership as if nothing had
@@ -148,6 +155,7 @@ var names = [...]string{
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",
 	"compact-drops-latest", "compact-ignores-dirty-point",
+	"skip-revocation", "forget-claims", "keep-owner",
 	"lose-settle", "forget-redelivered", "lose-returned", "give-twice", "lose-letter", "repeat-letter",
 	"drop-unsettled",
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",

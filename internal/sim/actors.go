@@ -40,6 +40,9 @@ func (w *world) makeActors() {
 	if w.o.Members > 0 {
 		w.actors = append(w.actors, &watcher{w: w, topic: plans[0]})
 	}
+	if w.o.Migrants > 0 {
+		w.actors = append(w.actors, newMigrants(w, plans[0]))
+	}
 	for i := range w.o.Admins {
 		a := &admin{w: w, name: fmt.Sprintf("admin-%d", i), short: plans[1]}
 		a.own = &stream{w: w, name: a.name, plain: true}

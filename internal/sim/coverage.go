@@ -13,6 +13,7 @@ type Coverage struct {
 	Acked, Unknown, Refused, Read int // records
 	Resent                        int // batches
 	Commits, Rebalances           int
+	Handovers                     int // of partitions, in the group that changes its protocol
 	Changes                       int // of topics
 	TxnsCommitted, TxnsAborted    int
 	Zombies, Fenced               int // incarnations of transactional producers
@@ -73,6 +74,7 @@ func (c *Coverage) counters() []counter {
 		{"resent", &c.Resent, 10, 10},
 		{"commits", &c.Commits, 50, 50},
 		{"rebalances", &c.Rebalances, 2, 2},
+		{"handovers", &c.Handovers, 5, 5},
 		{"topic changes", &c.Changes, 2, 2},
 		{"transactions committed", &c.TxnsCommitted, 10, 10},
 		{"aborted", &c.TxnsAborted, 5, 5},

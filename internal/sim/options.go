@@ -37,6 +37,7 @@ type Options struct {
 	Readers         int
 	Members         int // of consumer groups
 	Sharers         int // workers of the share group
+	Migrants        int // members of a group that changes its protocol
 	Admins          int
 	Careless        int
 	Transactors     int
@@ -73,17 +74,18 @@ func Derive(seed uint64, nodes int) Options {
 		// Elections take seconds: with faults all the time nobody gets anywhere.
 		FaultEvery:  one(4*time.Second, 8*time.Second, 16*time.Second),
 		Transactors: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
-		Grows:   nodes == 1 && rng.IntN(3) == 0,
-		Sharers: []int{0, 0, 3}[seed%3],
+		Grows:    nodes == 1 && rng.IntN(3) == 0,
+		Sharers:  []int{0, 0, 3}[seed%3],
+		Migrants: []int{0, 2, 3}[rng.IntN(3)],
 	}
 }
 
 // String lists what decides the run.
 func (o Options) String() string {
 	return fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d checkpoint=%d keep=%d "+
-		"producers=%d plain=%d readers=%d members=%d sharers=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
+		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Checkpoint, o.KeepLog,
-		o.Producers, o.Plain, o.Readers, o.Members, o.Sharers, o.Admins, o.Careless, o.Transactors, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
+		o.Producers, o.Plain, o.Readers, o.Members, o.Migrants, o.Sharers, o.Admins, o.Careless, o.Transactors, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows)
 }
 

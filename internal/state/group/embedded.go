@@ -88,16 +88,19 @@ func readSubscription(b []byte) (s classicSubscription, ok bool) {
 	return s, !e.bad
 }
 
-// readAssignment fails on user data: that is a custom assignor's, which the server
-// cannot stand in for.
-func readAssignment(b []byte) (all []TopicPartitions, ok bool) {
+// stockAssignors come with clients. Some put user data into assignments, and do without.
+var stockAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
+
+// readAssignment fails on the user data of a custom assignor, which the server cannot
+// stand in for.
+func readAssignment(assignor string, b []byte) (all []TopicPartitions, ok bool) {
 	if len(b) == 0 {
 		return nil, true
 	}
 	e := embedded{b: b}
 	e.int16()
 	all = e.partitions()
-	return all, len(e.userData()) == 0 && !e.bad
+	return all, (len(e.userData()) == 0 || slices.Contains(stockAssignors, assignor)) && !e.bad
 }
 
 // encodeSubscription writes version 0, which every client reads.

@@ -37,6 +37,17 @@ func samples() []Command {
 			Topics: []CommitTopic{{Topic: 1, Name: "t", Partitions: []CommitPartition{{3, 1 << 50, 9, "text"}}}},
 		}},
 		&Resolve{Group: "g", Producer: 7, Epoch: 2, Number: 1 << 50, Commit: true},
+		&Heartbeat{
+			Type: Consumer, Group: "h", Member: "m", Instance: "i", Rack: "r", ClientID: "c", ClientHost: "h", RebalanceTimeout: 9,
+			Topics: []string{"t"}, Pattern: new("t.*"), Assignor: "range", Owned: Partitions{}, Resend: true, Known: []Topic{{1, [16]byte{1}, "t", 3}},
+		},
+		&Assign{
+			Group: "h", Began: 1_000_000, After: 1, Epoch: 2, Assignor: "range", Topics: []Topic{{1, [16]byte{1}, "t", 3}},
+			Targets: []MemberTarget{{1, Partitions{{[16]byte{1}, 0}, {[16]byte{1}, 2}, {[16]byte{2}, 0}}}},
+		},
+		&Heartbeat{Type: Consumer, Group: "h", Member: "m", Epoch: 1, Known: []Topic{}},
+		&Expire{Group: "h", Member: "m", Overdue: true},
+		&EnsureShare{Group: "s"},
 		&Configure{Settings{InitialDelay: 3000, MaxSize: 5, Retention: 86_400_000}},
 	}
 }
@@ -117,6 +128,7 @@ func FuzzPages(f *testing.F) {
 	for _, script := range [][]string{
 		{"join g a new", "join g b new instance=B", "join g a", "sync g a 2 give=b:x", "commit g member=a generation=2 t1/0=5:x"},
 		{"commit g t1/0=5", "enlist g 7 1", "pend g 7 t1/0=6", "enlist g 8 1", "resolve g 8 1 commit"},
+		{"beat h m 0", "assign h", "beat h m 1", "join h b new", "assign h", "beat h m 2", "beat s a 0 share"},
 		{"join g a new require", "commit h t1/0=5", "configure delay=3s"},
 	} {
 		h := newHarness(&testing.T{})
@@ -166,6 +178,20 @@ func FuzzSubscription(f *testing.F) {
 		s := subscription{topics: map[string]struct{}{}}
 		if s.add(b) && 2*len(s.topics) > len(b) {
 			t.Errorf("%d topics in %d bytes", len(s.topics), len(b))
+		}
+	})
+}
+
+// FuzzEmbedded reads what classic members send to a Consumer group.
+func FuzzEmbedded(f *testing.F) {
+	f.Add(encodeAssignment(ofT1("012")))
+	f.Add(parseMetadata("@t1,t2"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		readSubscription(b)
+		if all, ok := readAssignment("", b); ok {
+			if again, ok := readAssignment("", encodeAssignment(all)); !ok || !reflect.DeepEqual(all, again) {
+				t.Errorf("%v became %v", all, again)
+			}
 		}
 	})
 }

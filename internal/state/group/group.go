@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -220,7 +221,7 @@ func (g *group) index(m *member) {
 }
 
 func (g *group) remove(m *member) {
-	if g.kind == Consumer {
+	if g.kind == Consumer && !fault.On(fault.KeepOwner) {
 		g.take(m, &step{})
 	}
 	g.members = slices.DeleteFunc(g.members, func(o *member) bool { return o == m })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -38,11 +39,11 @@ func (g *group) claims() ([]claim, error) {
 	all := make([]claim, len(g.members))
 	for i, m := range g.members {
 		sub, ok := readSubscription(m.protocols[0].Metadata)
-		given, plain := readAssignment(m.assignment)
+		given, plain := readAssignment(g.protocol, m.assignment)
 		if !ok || !plain || g.protocolType != consumerType {
 			return nil, fmt.Errorf("%w: %.100q is a classic group with a protocol or an assignor of its own, and can be converted only when it is empty", ErrWrongType, g.id)
 		}
-		if all[i] = (claim{member: m, classicSubscription: sub}); !m.joined {
+		if all[i] = (claim{member: m, classicSubscription: sub}); !m.joined && !fault.On(fault.ForgetClaims) {
 			all[i].given = given
 		}
 	}

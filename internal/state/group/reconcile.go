@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -111,7 +112,7 @@ func (g *group) nextStep(m *member, owned Partitions) *step {
 	}
 	free, _ := m.target.split(func(p Partition) bool {
 		o := g.target.owners[p].member
-		return o == nil || o == m
+		return o == nil || o == m || fault.On(fault.SkipRevocation)
 	})
 	return &step{epoch: g.target.epoch, assigned: free}
 }

@@ -50,11 +50,14 @@ type harness struct {
 	disk  map[string][]byte // the checkpoint
 	shown map[string]string // what was last printed of each group
 	out   strings.Builder
+
+	catalog fixedCatalog
+	planned *Assign
 }
 
 func newHarness(t *testing.T) *harness {
 	t.Helper()
-	return &harness{t: t, s: New(), now: 1_000_000, term: 1, disk: map[string][]byte{}, shown: map[string]string{}}
+	return &harness{t: t, s: New(), now: 1_000_000, term: 1, disk: map[string][]byte{}, shown: map[string]string{}, catalog: fixedCatalog{"t1": 4}}
 }
 
 // run carries out one line and returns what it answers.
@@ -84,8 +87,14 @@ func (h *harness) apply(c Command) {
 	}
 	var fx Effects
 	h.s.Begin(h.now, h.term)
-	r := h.s.Apply(h.now, decoded, &fx)
+	var r Reply
+	if beat, ok := decoded.(*Heartbeat); ok {
+		h.applyBeat(beat, &fx)
+	} else {
+		r = h.s.Apply(h.now, decoded, &fx)
+	}
 	switch c.(type) {
+	case *Heartbeat, *Assign:
 	case *Join:
 		if !r.Waiting {
 			h.printf("%s", showJoin(r.Join))
@@ -253,6 +262,9 @@ func showJoin(r JoinReply) string {
 }
 
 func showSync(r SyncReply) string {
+	if all, ok := readAssignment("", r.Assignment); ok && len(r.Assignment) > 0 {
+		return "reads" + showAssignment(all)
+	}
 	return showErr(r.Err, fmt.Sprintf("%s/%s %q", r.ProtocolType, r.Protocol, r.Assignment))
 }
 

@@ -10,8 +10,10 @@ import (
 
 // commands are the verbs of the scripts that are logged.
 var commands = map[string]func(*harness, *args) Command{
+	"beat":   beatVerb,
+	"assign": assignVerb,
 	// join GROUP MEMBER [new] [require] [skip] [instance=I] [session=D]
-	// [rebalance=D] [type=T] [p=NAME:METADATA]... [partitions=N]
+	// [rebalance=D] [type=T] [p=NAME:METADATA]... [partitions=N] [owns=PARTITIONS]
 	"join": func(_ *harness, a *args) Command {
 		c := &Join{
 			Group: a.word(0), Member: a.word(1), New: a.flag("new"), RequireID: a.flag("require"),
@@ -31,6 +33,10 @@ var commands = map[string]func(*harness, *args) Command{
 				c.Protocols = append(c.Protocols, Protocol{Name: name, Metadata: parseMetadata(metadata)})
 			}
 		}
+		if owns := a.keys["owns"]; owns != nil {
+			b := encodeAssignment(ofT1(owns[0])) // the same array, between version and user data
+			c.Protocols[0].Metadata = append(c.Protocols[0].Metadata, b[2:len(b)-4]...)
+		}
 		return c
 	},
 	// sync GROUP MEMBER GENERATION [instance=I] [type=T] [protocol=P] [give=MEMBER:DATA]...
@@ -41,6 +47,9 @@ var commands = map[string]func(*harness, *args) Command{
 		}
 		for _, g := range a.keys["give"] {
 			member, data, _ := strings.Cut(g, ":")
+			if digits, ok := strings.CutPrefix(data, "#"); ok {
+				data = string(encodeAssignment(ofT1(digits)))
+			}
 			c.Assignments = append(c.Assignments, Assignment{Member: member, Data: []byte(data)})
 		}
 		return c
@@ -137,6 +146,8 @@ var commands = map[string]func(*harness, *args) Command{
 
 // questions are the verbs that are not logged.
 var questions = map[string]func(*harness, *args){
+	"plan":  planVerb,
+	"cause": func(h *harness, a *args) { h.printf("%v", h.s.groups[a.word(0)].cause) },
 	// tick [hold] [DURATION]: let time pass, then tick
 	"tick": func(h *harness, a *args) {
 		if d := a.word(len(a.words) - 1); d != "hold" && d != "" {
