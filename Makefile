@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash
+.PHONY: run build test race lint cover bench bench-kafka bench-groups bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -58,6 +58,9 @@ bench: ## Go benchmarks; BENCH=regexp chooses
 
 bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-kafka $(ARGS)
+
+bench-groups: ## a member joins a consumer group of 1,000, on Polylog and on Apache Kafka
+	cd bench && $(GO) run ./cmd/bench-groups $(ARGS)
 
 bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)
