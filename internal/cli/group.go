@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +18,8 @@ import (
 )
 
 func (a *App) groupCommand() *cobra.Command {
-	return noun("group", "List, describe, seek and delete consumer groups",
-		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupDelete())
+	return noun("group", "List, describe, alter, seek and delete consumer groups",
+		a.groupList(), a.groupDescribe(), a.groupAlter(), a.groupSeek(), a.groupDelete())
 }
 
 // groupLine is a group in a list.
@@ -25,6 +28,7 @@ type groupLine struct {
 	State       string `json:"state" yaml:"state"`
 	Protocol    string `json:"protocolType" yaml:"protocolType"`
 	Coordinator int32  `json:"coordinator" yaml:"coordinator"`
+	Type        string `json:"type" yaml:"type"`
 }
 
 func (a *App) groupList() *cobra.Command {
@@ -38,7 +42,7 @@ func (a *App) groupList() *cobra.Command {
 				}
 				groups := []groupLine{}
 				for _, g := range found {
-					groups = append(groups, groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator})
+					groups = append(groups, groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type})
 				}
 				return a.show(groups, func(w io.Writer, wide bool) error { return writeGroups(w, groups, wide) })
 			})
@@ -50,13 +54,13 @@ func (a *App) groupList() *cobra.Command {
 func writeGroups(w io.Writer, groups []groupLine, wide bool) error {
 	columns := []string{"NAME", "STATE"}
 	if wide {
-		columns = append(columns, "PROTOCOL", "COORDINATOR")
+		columns = append(columns, "PROTOCOL", "COORDINATOR", "TYPE")
 	}
 	t := newTable(w, columns...)
 	for _, g := range groups {
 		cells := []any{g.Name, g.State}
 		if wide {
-			cells = append(cells, g.Protocol, g.Coordinator)
+			cells = append(cells, g.Protocol, g.Coordinator, g.Type)
 		}
 		t.row(cells...)
 	}
@@ -71,6 +75,18 @@ type groupDetail struct {
 	Lag        int64        `json:"lag" yaml:"lag"`
 	LagSeconds *float64     `json:"lagSeconds" yaml:"lagSeconds"`
 	Partitions []lagLine    `json:"partitions" yaml:"partitions"`
+	// Epoch is the generation of a classic group.
+	Epoch     int32          `json:"epoch" yaml:"epoch"`
+	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
+	// Settings are the group's own.
+	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
+}
+
+// rebalanceLine says when and why the last rebalance began.
+type rebalanceLine struct {
+	At     time.Time `json:"at" yaml:"at"`
+	Reason string    `json:"reason" yaml:"reason"`
+	Cause  string    `json:"cause" yaml:"cause"`
 }
 
 type memberLine struct {
@@ -126,8 +142,17 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 		return nil, kafkaclient.GroupIDNotFound.Err()
 	}
 	d := &groupDetail{
-		groupLine: groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator}, Assignor: g.Protocol,
-		Members: []memberLine{}, Partitions: []lagLine{},
+		groupLine: groupLine{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type}, Assignor: g.Protocol,
+		Members: []memberLine{}, Partitions: []lagLine{}, Epoch: g.Epoch, Settings: map[string]string{},
+	}
+	if g.Cause != "" {
+		d.Rebalance = &rebalanceLine{time.UnixMilli(g.At).UTC(), g.Reason, g.Cause}
+	}
+	settings, _ := c.GroupSettings(ctx, name) // they take a permission of their own; the rest is shown without
+	for _, s := range settings {
+		if !s.Default {
+			d.Settings[s.Name] = s.Value
+		}
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{m.ID, m.Instance, m.Client, m.Host})
@@ -277,8 +302,15 @@ func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
 func (d *groupDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "name         %s\nstate        %s\nmembers      %d\nlag          %d offsets, %s\n",
 		d.Name, d.State, len(d.Members), d.Lag, ago(d.LagSeconds))
+	fmt.Fprintf(w, "type         %s\n", d.Type)
+	if r := d.Rebalance; r != nil {
+		fmt.Fprintf(w, "rebalanced   %s ago: %s\n", ago(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
+		fmt.Fprintf(w, "setting      %s=%s\n", name, d.Settings[name])
+	}
 	if wide {
-		fmt.Fprintf(w, "assignor     %s\ncoordinator  %d\n", d.Assignor, d.Coordinator)
+		fmt.Fprintf(w, "assignor     %s\ncoordinator  %d\nepoch        %d\n", d.Assignor, d.Coordinator, d.Epoch)
 	}
 	fmt.Fprintln(w)
 	columns := []string{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "BEHIND", "CLIENT"}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -46,35 +47,16 @@ func topics(q *request) (*view, error) {
 
 // keeps says in a few words how long a topic keeps its records.
 func keeps(t *broker.Topic) string {
-	get := func(name string) string {
-		for _, c := range t.Config {
-			if c.Name == name {
-				return c.Value
-			}
-		}
-		if d := topic.LookupConfig(name); d != nil {
-			return d.Default
-		}
-		return ""
-	}
 	var all []string
-	policy := get("cleanup.policy")
-	if strings.Contains(policy, "compact") {
+	s := t.Settings
+	if s.Compact {
 		all = append(all, "the last of each key")
 	}
-	if strings.Contains(policy, "delete") {
-		if ms := get("retention.ms"); ms != "-1" {
-			var n int64
-			if _, err := fmt.Sscan(ms, &n); err == nil {
-				all = append(all, millis(n))
-			}
-		}
-		if limit := get("retention.bytes"); !strings.HasPrefix(limit, "-") {
-			var n int64
-			if _, err := fmt.Sscan(limit, &n); err == nil {
-				all = append(all, size(n)+" a partition")
-			}
-		}
+	if s.Delete && s.RetentionMs >= 0 {
+		all = append(all, millis(s.RetentionMs))
+	}
+	if s.Delete && s.RetentionBytes >= 0 {
+		all = append(all, size(s.RetentionBytes)+" a partition")
 	}
 	if len(all) == 0 {
 		return "all"
@@ -129,14 +111,17 @@ func topicView(q *request) (*view, error) {
 			part.Number(), int64(part.Floor()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
 		})
 	}
-	p.settings(t)
+	p.settings(t, q.b.DynamicSettings())
 	return &view{page: "topic", Title: name, Data: p}, nil
 }
 
 // settings lists all of a topic's settings.
-func (p *topicPage) settings(t *broker.Topic) {
+func (p *topicPage) settings(t *broker.Topic, brokers *dynamic.Snapshot) {
 	for d := range topic.ConfigDefs() {
 		row := configRow{Name: d.Name, Value: d.Default, Default: d.Default, Doc: d.Doc}
+		if t.InheritsDefaults() {
+			row.Value, row.Default = brokers.Default(d), brokers.Default(d)
+		}
 		i := slices.IndexFunc(t.Config, func(c broker.Config) bool { return c.Name == d.Name })
 		if i >= 0 {
 			row.Value = t.Config[i].Value

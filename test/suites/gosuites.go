@@ -33,10 +33,10 @@ func kgo() suite {
 }
 
 // librdkafka is the integration tests of confluent-kafka-go, which is
-// librdkafka in Go's clothes.
-func librdkafka() suite {
+// librdkafka in Go's clothes, with one of the two protocols for groups.
+func librdkafka(name, groupProtocol string) suite {
 	return suite{
-		name: "librdkafka", about: "confluent-kafka-go v2.11.1, with librdkafka inside", needs: []tool{toolGo, toolGCC},
+		name: name, about: "confluent-kafka-go v2.11.1, with librdkafka inside, group.protocol=" + groupProtocol, needs: []tool{toolGo, toolGCC},
 		run: func(e *env, skipped []string) (results, error) {
 			dir, err := e.goModule("github.com/confluentinc/confluent-kafka-go/v2@v2.11.1")
 			if err != nil {
@@ -58,7 +58,7 @@ func librdkafka() suite {
 					return nil, fmt.Errorf("write testconf.json: %w", err)
 				}
 				// cgo finds librdkafka beside the Go files.
-				return e.goTest(dir, []string{"CGO_ENABLED=1"}, skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
+				return e.goTest(dir, []string{"CGO_ENABLED=1", "TEST_CONSUMER_GROUP_PROTOCOL=" + groupProtocol}, skipped, e.only("^(TestIntegration|TestTransactional.*)$")...)
 			})
 		},
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -127,7 +128,7 @@ func javaCases(addr string) []javaCase {
 			want: []string{"a\tone\n", "b\ttwo\n"},
 		},
 	}
-	return append(cases, javaToolCases(at)...)
+	return slices.Concat(cases, javaGroupCases(at), javaToolCases(at))
 }
 
 // javaToolCases are those of the tools for operators, behind the first ones, whose

@@ -38,7 +38,8 @@ type suite struct {
 // all returns every suite, in the order in which they run.
 func all() []suite {
 	return []suite{
-		kgo(), librdkafka(), sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(),
+		kgo(), librdkafka("librdkafka", "classic"), librdkafka("librdkafka848", "consumer"),
+		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), kombusqs(), sigv4(),
 	}

@@ -13,10 +13,19 @@ import (
 // to their defaults; the rest stays. With dryRun the server only says whether
 // it would.
 func (c *Client) AlterTopic(ctx context.Context, name string, set []Setting, reset []string, dryRun bool) error {
+	return c.alter(ctx, kmsg.ConfigResourceTypeTopic, name, set, reset, dryRun)
+}
+
+// AlterGroup is AlterTopic for a group.
+func (c *Client) AlterGroup(ctx context.Context, name string, set []Setting, reset []string) error {
+	return c.alter(ctx, kmsg.ConfigResourceTypeGroupConfig, name, set, reset, false)
+}
+
+func (c *Client) alter(ctx context.Context, kind kmsg.ConfigResourceType, name string, set []Setting, reset []string, dryRun bool) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, name
+	r.ResourceType, r.ResourceName = kind, name
 	change := func(name string, value *string, op kmsg.IncrementalAlterConfigOp) {
 		f := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		f.Name, f.Value, f.Op = name, value, op

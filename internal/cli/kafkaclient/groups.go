@@ -6,12 +6,14 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
 // GroupListing is one line of a list of groups.
 type GroupListing struct {
-	Name, State, ProtocolType string
-	Coordinator               int32
+	Name, State, ProtocolType, Type string
+	Coordinator                     int32
 }
 
 // Groups lists the groups of all servers, by name.
@@ -35,7 +37,7 @@ func (c *Client) Groups(ctx context.Context) ([]GroupListing, error) {
 			return nil, err
 		}
 		for _, g := range groups {
-			all = append(all, GroupListing{g.Group, g.GroupState, g.ProtocolType, n.ID})
+			all = append(all, GroupListing{g.Group, g.GroupState, g.ProtocolType, g.GroupType, n.ID})
 		}
 	}
 	slices.SortFunc(all, func(a, b GroupListing) int { return cmp.Compare(a.Name, b.Name) })
@@ -47,6 +49,7 @@ type Group struct {
 	Name, State, ProtocolType, Protocol string
 	Coordinator                         int32
 	Members                             []Member
+	wire.GroupDetails
 }
 
 // Member is a member of a group, the topics it subscribes to and the partitions
@@ -63,7 +66,9 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 	var g Group
 	err := c.onCoordinator(ctx, name, func(coordinator int32) error {
 		req := kmsg.NewPtrDescribeGroupsRequest()
+		req.Version = 5 // the last that describes groups of every type
 		req.Groups = []string{name}
+		new(wire.GroupDetails).AddTo(&req.UnknownTags)
 		resp, err := req.RequestWith(ctx, c.node(coordinator))
 		if err != nil {
 			return err
@@ -72,7 +77,8 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 			if err := codeError(d.ErrorCode, d.ErrorMessage); err != nil {
 				return err
 			}
-			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator, nil}
+			details, _ := wire.GroupDetailsIn(&d.UnknownTags)
+			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator, nil, details}
 			for _, m := range d.Members {
 				g.Members = append(g.Members, memberFrom(m))
 			}

@@ -83,9 +83,18 @@ func (c *Client) onController(ctx context.Context, op func(kmsg.Requestor) error
 
 // TopicSettings returns the settings of a topic, sorted by the server.
 func (c *Client) TopicSettings(ctx context.Context, name string) ([]Setting, error) {
+	return c.settings(ctx, kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig)
+}
+
+// GroupSettings is TopicSettings for a group.
+func (c *Client) GroupSettings(ctx context.Context, name string) ([]Setting, error) {
+	return c.settings(ctx, kmsg.ConfigResourceTypeGroupConfig, name, kmsg.ConfigSourceGroupConfig)
+}
+
+func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, name string, own kmsg.ConfigSource) ([]Setting, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, name
+	r.ResourceType, r.ResourceName = kind, name
 	req.Resources = append(req.Resources, r)
 	resp, err := req.RequestWith(ctx, c.anyServer())
 	if err != nil {
@@ -99,7 +108,7 @@ func (c *Client) TopicSettings(ctx context.Context, name string) ([]Setting, err
 	}
 	var settings []Setting
 	for _, f := range resp.Resources[0].Configs {
-		s := Setting{Name: f.Name, Default: f.IsDefault || f.Source != kmsg.ConfigSourceDynamicTopicConfig}
+		s := Setting{Name: f.Name, Default: f.IsDefault || f.Source != own}
 		if f.Value != nil {
 			s.Value = *f.Value
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -19,6 +20,7 @@ import (
 func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
+	_, detailed := wire.GroupDetailsIn(&req.UnknownTags)
 	var left countdown
 	left.begin(len(req.Groups), func() { c.reply(resp) })
 	for i, id := range req.Groups {
@@ -36,6 +38,10 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 		c.server.opts.Broker.DescribeGroup(id, func(d group.Description, err error) {
 			if answer.ErrorCode = coordinatorCode(err); err == nil {
 				describeGroup(answer, &d, req.Version)
+			}
+			if detailed {
+				details := wire.GroupDetails{Type: d.Type.String(), Epoch: d.Generation, Reason: d.Cause.Reason.String(), Cause: d.Cause.String(), At: int64(d.Cause.At)}
+				details.AddTo(&answer.UnknownTags)
 			}
 			left.down()
 		})

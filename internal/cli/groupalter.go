@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+)
+
+func (a *App) groupAlter() *cobra.Command {
+	var settings, reset []string
+	cmd := &cobra.Command{
+		Use: "alter NAME", Short: "Change settings of a group, which need not exist yet", Args: arguments(1, 1),
+		Example: "  polylog group alter billing --config consumer.heartbeat.interval.ms=1000\n" +
+			"  polylog group alter billing --reset consumer.heartbeat.interval.ms",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			set, err := parseSettings(settings)
+			if err == nil && len(set)+len(reset) == 0 {
+				err = errors.New("nothing to change: give --config or --reset")
+			}
+			if err != nil {
+				return usageError{err, cmd.CommandPath()}
+			}
+			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
+				if err := c.AlterGroup(cmd.Context(), args[0], set, reset); err != nil {
+					return about("group", args[0], err)
+				}
+				_, err := fmt.Fprintf(a.Out, "group %s changed\n", args[0])
+				return err
+			})
+		},
+	}
+	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "a setting, name=value; can be given several times")
+	cmd.Flags().StringArrayVar(&reset, "reset", nil, "a setting to put back to its default; can be given several times")
+	cmd.ValidArgsFunction = a.completeGroups
+	return a.clientFlags(cmd)
+}
