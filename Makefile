@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-security bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash
+.PHONY: run build test race lint cover bench bench-kafka bench-groups bench-security bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -59,6 +59,9 @@ bench: ## Go benchmarks; BENCH=regexp chooses
 bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-kafka $(ARGS)
 
+bench-groups: ## a member joins a consumer group of 1,000, on Polylog and on Apache Kafka
+	cd bench && $(GO) run ./cmd/bench-groups $(ARGS)
+
 bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
@@ -67,6 +70,10 @@ bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only
 
 bench-aws: ## Amazon's services on Polylog and on other servers of them, side by side; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
+
+.PHONY: bench-monitoring
+bench-monitoring: build ## what console and metrics cost with 10,000 topics and queues; takes two minutes
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover

@@ -19,7 +19,8 @@ const (
 	// groupTicks is after how many ticks consumer groups are looked at.
 	groupTicks = 3
 	// maxTraced bounds the queues and topics whose history is kept, maxGroups the
-	// groups, maxParts the partitions of one group, maxEvents the list of changes.
+	// groups, maxParts the partitions of one group that are drawn and listed,
+	// maxEvents the list of changes.
 	maxTraced = 20_000
 	maxGroups = 2000
 	maxParts  = 500
@@ -29,6 +30,8 @@ const (
 	// search finds.
 	pageRows = 100
 	maxFound = 50
+	// maxNeeds is how many problems the overview lists.
+	maxNeeds = 12
 
 	// maxScan and maxScanBytes bound the records that one look at dead letters or at a
 	// topic reads.
@@ -38,6 +41,10 @@ const (
 	maxPayload = 1 << 20
 	// maxPreview is how many bytes of it a list shows.
 	maxPreview = 300
+	// maxIndent is the depth beyond which JSON is indented no further.
+	maxIndent = 20
+	// maxSchemas bounds the compiled schemas that are cached.
+	maxSchemas = 64
 	// maxJobs bounds the redrives that are remembered.
 	maxJobs = 20
 )

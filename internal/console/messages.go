@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/schema"
 )
 
 // logRow is a topic, a queue or a stream as the list of those has it.
@@ -30,19 +32,21 @@ type placesPage struct{ table[*logRow] }
 // messagesPage shows the messages of one of them.
 type messagesPage struct {
 	logRow
-	Headline, Rest string
-	From, At, Part string
-	Find           string
-	Numbers        []int32
-	Rows           []*message
-	One            *message
-	Groups         []string
-	Written        *chart
-	Older          string // the cursor of the next page
-	Looked         int
-	Follow         bool
-	Shell          string
-	MayWrite       bool
+	Headline, Rest         string
+	From, At, Part         string
+	Find                   string
+	Numbers                []int32
+	Rows                   []*message
+	One                    *message
+	Readers                []*groupTrack
+	Groups                 []string
+	Written                *chart
+	Older                  string // the cursor of the next page
+	Looked                 int
+	Follow                 bool
+	Shell                  string
+	MayWrite, MaySetSchema bool
+	Schema                 schema.Definition
 }
 
 func messages(q *request) (*view, error) {
@@ -60,6 +64,10 @@ func messages(q *request) (*view, error) {
 	p := &messagesPage{
 		logRow: *q.logRow(parts), From: q.FormValue("from"), At: q.FormValue("at"), Part: q.FormValue("partition"), Find: strings.TrimSpace(q.FormValue("find")),
 		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
+		MaySetSchema: q.all,
+	}
+	if s := q.c.schemaOf(q.vhost, name); s != nil {
+		p.Schema = s.Definition
 	}
 	p.describe(q, parts)
 	if q.live {
@@ -156,11 +164,14 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 	facts = append(facts, count(p.Records, word), size(p.Size))
 	p.Rest = strings.Join(facts, ", ") + "."
 	for _, g := range q.c.history.groupsOf(q) {
-		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Topic == p.Name }) {
-			p.Groups = append(p.Groups, g.Name)
+		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.Topic().ID }) {
+			p.Readers = append(p.Readers, g)
 		}
 	}
-	slices.SortFunc(p.Groups, compareNames)
+	slices.SortFunc(p.Readers, func(a, b *groupTrack) int { return compareNames(a.String(), b.String()) })
+	for _, g := range p.Readers {
+		p.Groups = append(p.Groups, g.Name)
+	}
 	draw := func(t *trace, names ...string) {
 		if p.Written = t.chart("/s", names...); p.Written != nil {
 			p.Written.bars(96)
@@ -177,7 +188,7 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 func newestOf(parts []*broker.Queue) (newest int64) {
 	for _, x := range parts {
 		if o, err := x.Last(); err == nil && o < x.Partition().HighWatermark() {
-			newest = max(newest, stampAt(x, o))
+			newest = max(newest, monitor.AppendTime(x, o))
 		}
 	}
 	return newest
@@ -185,11 +196,12 @@ func newestOf(parts []*broker.Queue) (newest int64) {
 
 // browsing reads where to look, and for what.
 func (q *request) browsing(parts []*broker.Queue) (*browsing, error) {
-	match, err := parseFilter(q.FormValue("find"))
+	d := q.c.decoder(parts[0])
+	match, err := d.parseFilter(q.FormValue("find"))
 	if err != nil {
 		return nil, wrong("%w", err)
 	}
-	b := &browsing{parts: parts, match: match, from: cursor{}}
+	b := &browsing{parts: parts, match: match, decoder: d, from: cursor{}}
 	if text := q.FormValue("partition"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n >= len(parts) {
@@ -249,7 +261,7 @@ func (p *messagesPage) choose(q *request, parts []*broker.Queue) error {
 	if err != nil || rec == nil {
 		return err
 	}
-	p.One = newMessage(parts[number], rec, true)
+	p.One = q.c.decoder(parts[number]).apply(newMessage(parts[number], rec, true), rec)
 	if p.Kind == "queue" {
 		p.Shell = "polylog queue peek " + quoted(p.Name)
 	} else {

@@ -25,11 +25,13 @@ type message struct {
 	// Size is that of the value, in bytes. Null says that there is none.
 	Size int
 	Null bool
-	// As is how the value is shown: JSON, text or hex; Cut that it is longer than that.
+	// As is how the value is shown: JSON, text, hex or by a schema; Cut that it is longer than that.
 	As     string
 	Tokens []token
 	Raw    string
 	Cut    bool
+	// Misfit says why the schema could not decode the value.
+	Misfit string
 	// Headers are those that the sender gave, Properties what a protocol has added.
 	Headers, Properties []pair
 	Protocol            string
@@ -42,6 +44,9 @@ type pair struct{ Name, Value string }
 
 // ID names the record in addresses.
 func (m *message) ID() string { return fmt.Sprintf("%d/%d", m.Partition, m.Offset) }
+
+// Binary reports whether the value is other bytes than the text that is shown.
+func (m *message) Binary() bool { return m.As != "JSON" && m.As != "text" }
 
 // token is a piece of a payload: its kind is that of console.css.
 type token struct{ Kind, Text string }
@@ -79,10 +84,16 @@ func shown(b []byte, most int) string {
 			cut = cut[:len(cut)-1]
 		}
 	}
-	if !utf8.Valid(cut) || bytes.IndexByte(cut, 0) >= 0 {
+	if !isText(cut) {
 		return hex.EncodeToString(b[:min(len(b), most/2)])
 	}
 	return string(cut)
+}
+
+// isText reports whether b is UTF-8 without control characters, but for white space and
+// the escape of coloured logs.
+func isText(b []byte) bool {
+	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && strings.IndexByte("\t\n\r\x1b", c) < 0 })
 }
 
 // decode shows the value as what it is.
@@ -94,7 +105,7 @@ func (m *message) decode(value []byte) {
 	switch {
 	case len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text):
 		m.As, m.Raw, m.Tokens = "JSON", string(value), pretty(text)
-	case utf8.Valid(value) && bytes.IndexByte(value, 0) < 0:
+	case isText(value):
 		m.As, m.Raw, m.Tokens = "text", string(value), []token{{"", string(value)}}
 	default:
 		m.As, m.Tokens, m.hex = "hex", []token{{"", hex.Dump(value)}}, hex.EncodeToString(value)
@@ -105,14 +116,14 @@ func (m *message) decode(value []byte) {
 // exact.
 func pretty(text []byte) (out []token) {
 	add := func(kind, s string) {
-		if n := len(out); n > 0 && out[n-1].Kind == kind {
+		if n := len(out); n > 0 && out[n-1].Kind == kind && len(out[n-1].Text) < maxPreview { // joining copies
 			out[n-1].Text += s
 			return
 		}
 		out = append(out, token{kind, s})
 	}
 	deep := 0
-	line := func() { add("", "\n"+strings.Repeat("  ", deep)) }
+	line := func() { add("", "\n"+strings.Repeat("  ", min(deep, maxIndent))) }
 	for len(text) > 0 {
 		t, rest := nextToken(text)
 		rest = bytes.TrimLeft(rest, " \t\r\n")
@@ -176,7 +187,7 @@ func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
 	encoded, ofAMQP := rec.Headers.Get(broker.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
-	m.Protocol = "Kafka"
+	m.Protocol = "Kafka, Kinesis or the console" // none of them adds a header
 	if ofAMQP {
 		m.Protocol = "AMQP"
 	}
@@ -185,6 +196,8 @@ func (m *message) describe(rec *record.Record) {
 		case strings.HasPrefix(key, "sqs."):
 			m.Protocol = "SQS"
 			m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "sqs."), shown(value, maxPayload)})
+		case strings.HasPrefix(key, "redis."):
+			m.Protocol = "Redis"
 		case slices.Contains(ownHeaders, key):
 			if key == broker.HeaderExchange || key == broker.HeaderRoutingKey {
 				m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "amqp."), shown(value, maxPayload)})
@@ -220,7 +233,7 @@ func (m *message) again() map[string]string {
 	switch {
 	case m.Null:
 		f["as"] = "null"
-	case m.As == "hex":
+	case m.Binary():
 		f["as"], f["value"] = "hex", m.hex
 	}
 	for _, h := range m.Headers {

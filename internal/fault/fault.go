@@ -68,6 +68,13 @@ const (
 	// CompactIgnoresDirtyPoint compacts up to the end of the log, open
 	// transactions and what is not durable included (store).
 	CompactIgnoresDirtyPoint
+	// SkipRevocation gives a member of a consumer group a partition that another one has
+	// not been asked to give up (state/group).
+	SkipRevocation
+	// ForgetClaims converts a classic group without what its members read (state/group).
+	ForgetClaims
+	// KeepOwner does not free the partitions of a member that has gone (state/group).
+	KeepOwner
 	// LoseSettle answers now and then a settle that it forgets (state/lease).
 	LoseSettle
 	// ForgetRedelivered delivers after a change of leadership as if nothing had
@@ -101,6 +108,15 @@ const (
 	ForgetReturn
 	// KeepCancelled delivers scheduled records that were cancelled (broker).
 	KeepCancelled
+	// LoseAck answers some acknowledgements of share groups that it forgets (state/lease).
+	LoseAck
+	// ForeignAck takes acknowledgements of records that another member has acquired
+	// (state/lease).
+	ForeignAck
+	// ShortLock ends the locks of share groups long before their time (state/lease).
+	ShortLock
+	// SettleAbandoned settles a record of every lock that ends unacknowledged (state/lease).
+	SettleAbandoned
 	// ForgetLast does not tell Raft, when it leads again, of the last entry that was
 	// written without it (replica).
 	ForgetLast
@@ -139,9 +155,11 @@ var names = [...]string{
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",
 	"compact-drops-latest", "compact-ignores-dirty-point",
+	"skip-revocation", "forget-claims", "keep-owner",
 	"lose-settle", "forget-redelivered", "lose-returned", "give-twice", "lose-letter", "repeat-letter",
 	"drop-unsettled",
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",
+	"lose-ack", "foreign-ack", "short-lock", "settle-abandoned",
 	"forget-last", "two-voters", "early-vote", "forget-lane", "accept-gap",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",

@@ -42,12 +42,15 @@ func httpAnswer(c net.Conn, _ []byte) string {
 	return answer.Status + " " + string(body)
 }
 
-var wildcard = regexp.MustCompile(`\{\w+\}`)
+var (
+	wildcard   = regexp.MustCompile(`\{\w+\}`)
+	monitoring = regexp.MustCompile(`^GET /(metrics.*|healthz|v1/health|v1/node)$`)
+)
 
 func httpOperations(n *node, user string) (all []operation) {
 	login := basic(user, password)
 	for _, pattern := range append(n.promised("http"), n.promised("management")...) {
-		if user == powerless && (strings.HasPrefix(pattern, "GET /metrics") || pattern == "GET /v1/node") {
+		if user == powerless && monitoring.MatchString(pattern) {
 			continue // loopback is never asked to log in here; package admin tests other addresses
 		}
 		pattern = strings.NewReplacer("{$}", "", "{vhost}", "%2F", "{kind}", "q").Replace(pattern)

@@ -13,6 +13,7 @@ type Coverage struct {
 	Acked, Unknown, Refused, Read int // records
 	Resent                        int // batches
 	Commits, Rebalances           int
+	Handovers                     int // of partitions, in the group that changes its protocol
 	Changes                       int // of topics
 	TxnsCommitted, TxnsAborted    int
 	Zombies, Fenced               int // incarnations of transactional producers
@@ -28,6 +29,7 @@ type Coverage struct {
 	Replacements                  int // of members
 	Growths                       int // from one node to three and back
 	Delivered, Lent, Cancelled    int // messages of queues
+	Shared                        int // deliveries to the share group
 	Messages, Lost                int
 	Words                         int // between brokers
 
@@ -72,6 +74,7 @@ func (c *Coverage) counters() []counter {
 		{"resent", &c.Resent, 10, 10},
 		{"commits", &c.Commits, 50, 50},
 		{"rebalances", &c.Rebalances, 2, 2},
+		{"handovers", &c.Handovers, 5, 5},
 		{"topic changes", &c.Changes, 2, 2},
 		{"transactions committed", &c.TxnsCommitted, 10, 10},
 		{"aborted", &c.TxnsAborted, 5, 5},
@@ -94,6 +97,7 @@ func (c *Coverage) counters() []counter {
 		{"growths", &c.Growths, 0.1, 0},
 		{"delivered", &c.Delivered, 50, 50},
 		{"lent", &c.Lent, 5, 5},
+		{"shared", &c.Shared, 20, 20},
 		{"cancelled", &c.Cancelled, 0.1, 0.1},
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},

@@ -42,7 +42,7 @@ var floors = []floor{
 	{folders: []string{"internal/state"}, family: true, pure: []string{"internal/record", "internal/page", "internal/codec", "internal/due", "internal/fault", "internal/immutable", "internal/regex", "internal/setting"}},
 	{folders: []string{"internal/cluster"}}, // what nodes say to each other
 	{folders: []string{"internal/broker/deadletter", "internal/broker/shard"}},
-	{folders: []string{"internal/broker/coordinator", "internal/broker/cursors", "internal/broker/dispatch", "internal/broker/items", "internal/broker/metadata"}},
+	{folders: []string{"internal/broker/coordinator", "internal/broker/cursors", "internal/broker/dispatch", "internal/broker/items", "internal/broker/metadata", "internal/broker/shares"}},
 	{folders: []string{"internal/broker"}},
 	{folders: []string{"internal/membership"}},
 	{folders: []string{"internal/brokertest"}},
@@ -51,8 +51,9 @@ var floors = []floor{
 	{folders: []string{"internal/protocol"}, family: true},
 	{folders: []string{"internal/link"}}, // an AMQP client of this server and of others
 	{folders: []string{"internal/shovel", "internal/federation"}},
-	{folders: []string{"internal/config", "internal/adminapi", "internal/recordfmt"}},
+	{folders: []string{"internal/config", "internal/adminapi", "internal/recordfmt", "internal/dashboards", "internal/schema", "internal/tracing"}},
 	{folders: []string{"internal/server"}},
+	{folders: []string{"internal/monitor"}}, // lag, dead letters and health, for the console and the metrics
 	{folders: []string{"internal/console"}}, // what people see of the server in a browser
 	{folders: []string{"internal/cli", "internal/admin"}},
 	{folders: []string{"polylogtest"}, outside: true}, // for tests of other modules

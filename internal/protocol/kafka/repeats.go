@@ -29,6 +29,10 @@ func dropRepeats(req kmsg.Request) {
 		r.Groups = distinct(r.Groups, func(g kmsg.OffsetFetchRequestGroup) string {
 			return fmt.Sprintf("%q %t %v", g.Group, g.Topics == nil, g.Topics)
 		})
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		r.Groups = distinct(r.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
+			return fmt.Sprintf("%q %t %v", g.GroupID, g.Topics == nil, g.Topics)
+		})
 	case *kmsg.DescribeGroupsRequest:
 		r.Groups = distinct(r.Groups, itself)
 	case *kmsg.ConsumerGroupDescribeRequest:

@@ -58,7 +58,7 @@ func (refusing) claimed() string { return "" }
 
 func (r refusing) step([]byte) (answer []byte, who *identity, err error) { return nil, nil, r.err }
 
-// verifier returns what a user's password is checked with, nil if it cannot be.
+// verifier returns a user's SCRAM verifier, or nil if none may be used.
 func (s *Server) verifier(c *session, name string, m access.Mechanism) *access.Verifier {
 	u := s.opts.Broker.User(name)
 	if u == nil || name == access.GuestName && !c.principal.Loopback {
@@ -71,8 +71,8 @@ func (s *Server) verifier(c *session, name string, m access.Mechanism) *access.V
 	return v
 }
 
-// decoy returns a verifier that no password fits. It is always the same for a name, so
-// that nobody learns from it which users there are.
+// decoy returns a verifier that matches no password. It is stable per name, to prevent
+// user enumeration.
 func (s *Server) decoy(name string, m access.Mechanism) *access.Verifier {
 	h := hmac.New(sha256.New, s.secret[:])
 	h.Write([]byte(name))
