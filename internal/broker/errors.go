@@ -125,6 +125,11 @@ var (
 	// ErrNoMoreIDs: the last possible entry id is taken, by a client that chose it.
 	ErrNoMoreIDs = shard.ErrNoMoreIDs
 
+	// ErrResharded: the stretch is not the open one of its partition; nothing happened.
+	ErrResharded = shard.ErrResharded
+	// ErrResting: the partition has no open stretch. Kafka: POLICY_VIOLATION.
+	ErrResting = shard.ErrResting
+
 	// ErrOffsetOutOfRange: below the floor or above the high watermark. Kafka:
 	// OFFSET_OUT_OF_RANGE.
 	ErrOffsetOutOfRange = topic.ErrOffsetOutOfRange

@@ -40,6 +40,12 @@ type (
 	ShareSession = shares.Session
 )
 
+// The protocols that keep notes on topics.
+const (
+	NotesOfSQS     = shard.NotesOfSQS
+	NotesOfKinesis = shard.NotesOfKinesis
+)
+
 // The names of package dispatch.
 
 type (

@@ -53,3 +53,8 @@ func (b *Broker) DeleteStream(t *Topic, done func(error)) { b.definitions.Delete
 
 // NewBundle returns an empty bundle of changes to one shard.
 func (b *Broker) NewBundle(id record.ShardID) *Bundle { return b.node.Shard(id).NewBundle() }
+
+// AnnotateTopic is AlterQueue for the notes of any topic.
+func (b *Broker) AnnotateTopic(t *Topic, c *QueueChange, done func(error)) {
+	b.definitions.AlterQueue(t, c, done)
+}

@@ -130,6 +130,8 @@ const (
 	// AcceptGap applies commands of lanes although earlier ones are missing
 	// (state/dedup).
 	AcceptGap
+	// SkipFence appends batches for a stretch that is closed (broker).
+	SkipFence
 	// SkipOnce appends batches again whose key the partition has taken (broker).
 	SkipOnce
 	// ForgetOnce restores shards without the keys that were taken (broker).
@@ -161,6 +163,7 @@ var names = [...]string{
 	"eager-owner", "short-lease", "break-group", "fire-early", "forget-return", "keep-cancelled",
 	"lose-ack", "foreign-ack", "short-lock", "settle-abandoned",
 	"forget-last", "two-voters", "early-vote", "forget-lane", "accept-gap",
+	"skip-fence",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
 }

@@ -16,6 +16,7 @@ var answered = []struct {
 	excepted []exception
 }{
 	{"internal/protocol/kafka", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/state/topic", "ErrStale", "only the metadata group and the shards hear it"},
@@ -33,6 +34,7 @@ var answered = []struct {
 		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrRejected ErrSettled ErrTooLong", "nor is taking messages from a queue"},
 	}},
 	{"internal/protocol/amqp", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/record", "ErrCorrupt ErrInvalid ErrTimestamp ErrTruncated ErrUnsupportedCodec ErrUnsupportedMagic", "the server makes the batches itself: a bad one is an internal error"},
@@ -55,6 +57,7 @@ var answered = []struct {
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
 	}},
 	{"internal/admin", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
 		{"internal/record", "", "requests bring no batches"},

@@ -65,7 +65,9 @@ func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, x.shards[p.Sh
 func (x *Queues) ofTopic(t *shard.Topic, key []byte) *Queue {
 	p := t.Partitions[0]
 	if n := len(t.Partitions); n > 1 {
-		p = t.Partitions[int(topic.SlotOf("", string(key)))%n]
+		if i := int(topic.SlotOf("", string(key))) % n; !t.Resting(int32(i)) { // partition 0 never rests
+			p = t.Partitions[i]
+		}
 	}
 	return x.of(p)
 }

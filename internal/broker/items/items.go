@@ -74,11 +74,11 @@ func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item
 		var list []named
 		c := x.component(id)
 		c.mu.RLock()
-		for k, i := range c.state.All {
-			if k.Tenant == tenant && k.Table == table && i.Live(now) {
-				list = append(list, named{k.Name, i})
+		c.state.Each(tenant, table, func(name string, i *item.Item) {
+			if i.Live(now) {
+				list = append(list, named{name, i})
 			}
-		}
+		})
 		c.mu.RUnlock()
 		for _, n := range list {
 			if !yield(n.name, n.item) {

@@ -25,7 +25,7 @@ func (x *Metadata) show(t *topic.Topic) {
 func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 	view := &shard.Topic{
 		Tenant: route.TenantName(t.Tenant), Name: name, ID: t.ID, UUID: t.UUID,
-		Created: int64(t.Created), Notes: t.Notes,
+		Created: int64(t.Created), Notes: t.Notes, Resharded: t.Lineage,
 		Config: t.Config, Settings: t.Settings, Partitions: make([]*shard.Partition, len(t.Partitions)), Attributes: t.Attributes,
 		Hidden: t.Tenant != "",
 	}

@@ -77,6 +77,10 @@ func (x *Metadata) Topics() iter.Seq[*shard.Topic] {
 // NewTopic describes a topic to create.
 type NewTopic struct {
 	Name string
+	// Tenant must exist; "" is the default.
+	Tenant string
+	// Notes are what one protocol alone must know of the topic.
+	Notes []byte
 	// Partitions is the count, -1 for the default.
 	Partitions int32
 	// Replication is the wanted number of replicas, -1 for the default.
@@ -119,7 +123,7 @@ func (x *Metadata) CreateTopics(topics []NewTopic, validateOnly bool, done func(
 			continue
 		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			if s := x.node.Topics.BySpelling(t.Name); s != nil {
+			if s := x.node.Topics.BySpelling(t.Name); s != nil && cmd.Tenant == "" {
 				return nil, fmt.Errorf("%w: it is how Kafka's clients see a stream", topic.ErrTopicExists)
 			}
 			return cmd, c.CheckDistinct(cmd)
@@ -131,7 +135,7 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 	if n := x.opts.Nodes(); int(t.Replication) > n || t.Replication == 0 || t.Replication < -1 {
 		return nil, fmt.Errorf("%w: %d replicas on %d nodes", ErrInvalidReplication, t.Replication, n)
 	}
-	cmd := &topic.CreateTopic{Name: t.Name, Partitions: t.Partitions, Config: t.Config}
+	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, Notes: t.Notes}
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions
 	}
@@ -220,6 +224,8 @@ func (x *Metadata) CreatePartitions(topics []GrowTopic, validateOnly bool, done 
 // AlterTopic changes settings of a topic.
 type AlterTopic struct {
 	Name string
+	// UUID names the topic, of any tenant, if Name is empty.
+	UUID [16]byte
 	// Replace drops every setting that Changes does not set (Kafka's old
 	// AlterConfigs).
 	Replace bool
@@ -233,7 +239,7 @@ func (x *Metadata) AlterTopics(topics []AlterTopic, validateOnly bool, done func
 	for i, a := range topics {
 		r.results[i].Name = a.Name
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			t, err := x.lookup(c, TopicRef{Name: a.Name})
+			t, err := x.lookup(c, TopicRef{Name: a.Name, UUID: a.UUID})
 			if err == nil {
 				err = alterable(t, &a)
 			}

@@ -157,6 +157,9 @@ func (a *appending) one(h *record.Header, batch []byte) {
 func (a *appending) take(h *record.Header, n int, local *appendProposal) (v topic.Verdict, ok bool) {
 	p := a.part
 	id, err := a.term.id(p.state.LastID(), h.LastOffsetDelta+1)
+	if err == nil {
+		err = a.fence()
+	}
 	if err != nil {
 		a.flush()
 		if local != nil {
@@ -165,7 +168,7 @@ func (a *appending) take(h *record.Header, n int, local *appendProposal) (v topi
 		return v, false
 	}
 	v = a.s.topics.Append(a.e.Now, a.e.Term, p.state, topic.Batch{
-		Offsets: h.LastOffsetDelta + 1, Size: int32(n), MaxTimestamp: h.MaxTimestamp, ID: id,
+		Offsets: h.LastOffsetDelta + 1, Size: int32(n), MaxTimestamp: h.MaxTimestamp, ID: id, Fenced: a.term.Fenced,
 	})
 	if a.term.Once != (dedup.OnceKey{}) {
 		a.s.once.Add(a.e.Now, p.id, a.term.Once, v.Base)

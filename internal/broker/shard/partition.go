@@ -37,6 +37,8 @@ type Partition struct {
 	topic atomic.Pointer[Topic]
 	// queue is the partition as a queue, nil before it is used as one.
 	queue atomic.Pointer[Follower]
+	// boundaries say where its stretches begin.
+	boundaries atomic.Pointer[topic.Boundaries]
 	// aborted are the transactions that readers of committed data leave out.
 	aborted atomic.Pointer[[]topic.Aborted]
 	// holes are the records that were deleted by themselves, nil if none ever was.
@@ -277,6 +279,9 @@ func (p *Partition) SetGate(g Gate) { p.gate = g }
 func (p *Partition) publish() {
 	s := p.state
 	p.publishAborted()
+	if b := s.Boundaries(); b != p.boundaries.Load() {
+		p.boundaries.Store(b)
+	}
 	p.floor.Store(int64(s.LogStart()))
 	p.size.Store(s.Bytes())
 	p.highWatermark.Store(int64(plantWatermark(s)))

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Terms are under which conditions a batch is appended. Apply judges them, so they hold
@@ -25,6 +26,9 @@ type Terms struct {
 	AnySeq bool
 	// Trim says what goes from the beginning of the log once the batch is there.
 	Trim cursor.Trim
+	// Fenced keeps the batch out, with ErrResharded, unless the partition is in Generation.
+	Fenced     bool
+	Generation topic.Generation
 	// Message, if not zero, keeps the batch out if the partition remembers this message of
 	// an idempotent producer: it is answered with the entry id that it got then.
 	// cursor.ErrTooMany.
@@ -49,11 +53,11 @@ var ErrNoMoreIDs = errors.New("the last possible entry id is taken")
 
 // The bits that say which terms a batch has. They are logged.
 const (
-	termOnce = 1 << iota // 16 bytes
-	termID               // time, sequence, whether any will do
-	termTrim             // see cursor.Trim
-	_
-	termMessage // see cursor.Message
+	termOnce    = 1 << iota // 16 bytes
+	termID                  // time, sequence, whether any will do
+	termTrim                // see cursor.Trim
+	termFence               // the generation
+	termMessage             // see cursor.Message
 	termFlags   = 1<<iota - 1
 )
 
@@ -86,6 +90,10 @@ func (t *Terms) appendTo(dst []byte, bytes int64) []byte {
 		dst[start] |= termTrim
 		dst = t.Trim.AppendTo(dst)
 	}
+	if t.Fenced {
+		dst[start] |= termFence
+		dst = codec.AppendUvarint(dst, t.Generation)
+	}
 	if t.Message != (cursor.Message{}) {
 		dst[start] |= termMessage
 		dst = t.Message.AppendTo(dst)
@@ -111,6 +119,9 @@ func readTerms(r *codec.Reader) (t Terms, bytes int64) {
 	}
 	if which&termTrim != 0 {
 		t.Trim = cursor.ReadTrim(r)
+	}
+	if which&termFence != 0 {
+		t.Fenced, t.Generation = true, topic.Generation(r.Uvarint(math.MaxUint32))
 	}
 	if which&termMessage != 0 {
 		t.Message = cursor.ReadMessage(r)

@@ -41,21 +41,37 @@ type Topic struct {
 	// cannot have one; see topic.Spelling.
 	Spelled *Topic
 
-	read atomic.Value // what ReadNotes keeps
+	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.
+	Resharded *topic.Lineage
+
+	even    atomic.Pointer[topic.Lineage] // what Lineage has made otherwise
+	applied atomic.Bool                   // see Writable
+	read    [notesReaders]atomic.Value    // what ReadNotes keeps
 }
 
 // InheritsDefaults reports whether the defaults that were set for the brokers hold for the
 // topic. They do not for queues and streams.
 func (t *Topic) InheritsDefaults() bool { return t.Settings.Lease == "" && t.Attributes == nil }
 
-// ReadNotes returns what parse makes of the notes. It is called once, or a few times at
-// first; one protocol alone may use it, always with the same function.
-func (t *Topic) ReadNotes(parse func(*Topic) any) any {
-	if v := t.read.Load(); v != nil {
+// NotesReader is a protocol that keeps notes on topics.
+type NotesReader int
+
+// The protocols that keep notes.
+const (
+	NotesOfSQS NotesReader = iota
+	NotesOfKinesis
+	notesReaders
+)
+
+// ReadNotes returns what parse makes of the notes, and keeps it with the view: parse is
+// called once, or a few times at first. A reader always passes the same function.
+func (t *Topic) ReadNotes(by NotesReader, parse func(*Topic) any) any {
+	kept := &t.read[by]
+	if v := kept.Load(); v != nil {
 		return v
 	}
-	t.read.CompareAndSwap(nil, parse(t))
-	return t.read.Load()
+	kept.CompareAndSwap(nil, parse(t))
+	return kept.Load()
 }
 
 // Show makes the topic known to its partitions, and visible to all that look for it.

@@ -169,6 +169,7 @@ var codes = []struct {
 	{broker.ErrInvalidReplication, errInvalidReplicationFactor},
 	{broker.ErrInvalidConfig, errInvalidConfig},
 	{broker.ErrPolicy, errPolicyViolation},
+	{broker.ErrResting, errPolicyViolation},
 	{topic.ErrNotDeletable, errPolicyViolation},
 	{topic.ErrNotReady, errNotController},
 

@@ -120,7 +120,7 @@ func (q *queue) Tenant() string {
 func (q *queue) ID() record.PartitionID { return q.q.ID() }
 
 func (q *queue) Config() *Config {
-	c, _ := q.q.Topic().ReadNotes(readConfig).(*Config)
+	c, _ := q.q.Topic().ReadNotes(broker.NotesOfSQS, readConfig).(*Config)
 	return c
 }
 
@@ -140,7 +140,7 @@ func readConfig(t *broker.Topic) any {
 func (q *queue) Change(fn func(*Config) error) error {
 	for {
 		t := q.q.Topic()
-		was := t.ReadNotes(readConfig).(*Config)
+		was := t.ReadNotes(broker.NotesOfSQS, readConfig).(*Config)
 		change := &broker.QueueChange{Was: t.Notes}
 		c := was.Clone()
 		if err := fn(c); err != nil {

@@ -26,6 +26,8 @@ type Config struct {
 	Tags       map[string]string `json:"tags,omitempty"`
 	// Moves are the last moves out of the queue, the latest first.
 	Moves []Move `json:"moves,omitempty"`
+	// Kinesis is what that protocol notes of the same topic. It is kept as it is.
+	Kinesis json.RawMessage `json:"kinesis,omitempty"`
 }
 
 // Move is a task that moves dead letters out of a queue.

@@ -61,35 +61,41 @@ func (e *entry) Before(o *entry) bool {
 	return e.Version < o.Version
 }
 
+// table names a table.
+type table struct{ tenant, name string }
+
+func (k Key) table() table { return table{k.Tenant, k.Table} }
+
 // State is the items of a shard. It belongs to the shard's loop.
 type State struct {
-	items map[Key]*entry
-	due   due.Queue[*entry]
-	last  uint64 // version that was given last
-	pages *page.Set[Key]
+	tables map[table]map[string]*entry // none is empty
+	count  int                         // of all tables
+	due    due.Queue[*entry]
+	last   uint64 // version that was given last
+	pages  *page.Set[Key]
 }
 
 // New returns a state without items.
 func New() *State {
-	s := &State{items: map[Key]*entry{}}
+	s := &State{tables: map[table]map[string]*entry{}}
 	s.pages = page.New(s.encodePage)
 	return s
 }
 
+func (s *State) find(k Key) *entry { return s.tables[k.table()][k.Name] }
+
 // Get returns an item, nil if there is none; it may have ended.
 func (s *State) Get(k Key) *Item {
-	if e := s.items[k]; e != nil {
+	if e := s.find(k); e != nil {
 		return e.Item
 	}
 	return nil
 }
 
-// All calls yield for the items, in no order.
-func (s *State) All(yield func(Key, *Item) bool) {
-	for k, e := range s.items {
-		if !yield(k, e.Item) {
-			return
-		}
+// Each calls visit for the items of a table, in no order; they may have ended.
+func (s *State) Each(tenant, name string, visit func(name string, i *Item)) {
+	for k, e := range s.tables[table{tenant, name}] {
+		visit(k, e.Item)
 	}
 }
 
@@ -138,7 +144,7 @@ func readKey(r *codec.Reader) Key {
 // Apply carries out a command, and returns the item as it is then, nil if it was deleted.
 // ErrChanged, ErrTooMany.
 func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
-	e := s.items[c.Key]
+	e := s.find(c.Key)
 	was := uint64(0)
 	if e != nil && e.Live(now) {
 		was = e.Version
@@ -149,7 +155,7 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	case c.Delete:
 		s.remove(e)
 		return nil, nil
-	case e == nil && len(s.items) == MaxItems:
+	case e == nil && s.count == MaxItems:
 		return nil, ErrTooMany
 	}
 	s.remove(e)
@@ -162,7 +168,12 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 }
 
 func (s *State) add(e *entry) {
-	s.items[e.key] = e
+	t := e.key.table()
+	if s.tables[t] == nil {
+		s.tables[t] = map[string]*entry{}
+	}
+	s.tables[t][e.key.Name] = e
+	s.count++
 	if e.Ends > 0 {
 		s.due.Set(e)
 	}
@@ -174,7 +185,11 @@ func (s *State) remove(e *entry) {
 	}
 	s.pages.Touch(e.key)
 	s.due.Remove(e)
-	delete(s.items, e.key)
+	t := e.key.table()
+	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
+		delete(s.tables, t)
+	}
+	s.count--
 }
 
 // NextDeadline returns the log time at which Tick has work to do, and false if no item
@@ -215,7 +230,7 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 	if k == (Key{}) {
 		return codec.AppendUvarint(dst, s.last), true
 	}
-	e := s.items[k]
+	e := s.find(k)
 	if e == nil {
 		return dst, false
 	}

@@ -50,6 +50,8 @@ type Topic struct {
 	// Notes are what one protocol alone must know of the topic, opaque; nil for none. It
 	// may change them, see Annotate.
 	Notes []byte
+	// Lineage is nil until the first Reshard; see EvenLineage.
+	Lineage *Lineage
 	// Deleted marks a tombstone: the topic is gone, but shards may hold data
 	// of it yet.
 	Deleted bool

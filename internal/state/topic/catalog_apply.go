@@ -25,6 +25,9 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return c.checkAlterQueue(cmd)
 	case *Annotate:
 		return c.checkAnnotate(cmd)
+	case *Reshard:
+		_, err := c.resharded(0, cmd)
+		return err
 	case *CreatePartitions:
 		return c.checkCreatePartitions(cmd)
 	case *AllocateProducerIDs:
@@ -59,6 +62,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.alterQueue(cmd)
 	case *Annotate:
 		res.Topic = c.annotate(cmd)
+	case *Reshard:
+		res.Topic = c.reshard(now, cmd)
 	case *CreatePartitions:
 		res.Topic = c.createPartitions(cmd)
 	case *AllocateProducerIDs:
@@ -309,6 +314,8 @@ func (c *Catalog) checkCreatePartitions(cmd *CreatePartitions) error {
 	switch {
 	case t.Lease != nil || t.Attributes != nil:
 		return fmt.Errorf("%w: a queue has one", ErrInvalidPartitions)
+	case t.Lineage != nil:
+		return fmt.Errorf("%w: %q was resharded through Kinesis: split a shard instead", ErrInvalidPartitions, t.Name)
 	case int(cmd.Count) <= have:
 		return fmt.Errorf("%w: %q has %d, and %d is not more", ErrInvalidPartitions, t.Name, have, cmd.Count)
 	case cmd.Count > MaxPartitionsPerTopic:

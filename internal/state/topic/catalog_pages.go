@@ -29,6 +29,7 @@ const (
 	pageTopic      = 't' // a topic without its partitions
 	pagePlacements = 'p' // up to partitionsPerPage partitions of a topic
 	pageNotes      = 'n' // the notes of a topic that has some
+	pageLineage    = 'h' // the lineage of a topic that was resharded
 )
 
 var (
@@ -79,6 +80,9 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 	if k.kind == pageTopic {
 		return encodeTopic(dst, t), true
 	}
+	if k.kind == pageLineage {
+		return t.Lineage.encode(dst)
+	}
 	if k.kind == pageNotes {
 		return codec.AppendBytes(dst, t.Notes), len(t.Notes) > 0
 	}
@@ -127,10 +131,11 @@ type restoring struct {
 	partitions map[ID]int // how many each topic has
 	placements map[catalogPage][]Placement
 	notes      map[ID][]byte
+	lineages   map[ID]*Lineage
 }
 
 func newRestoring() restoring {
-	return restoring{partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, notes: map[ID][]byte{}}
+	return restoring{partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, notes: map[ID][]byte{}, lineages: map[ID]*Lineage{}}
 }
 
 // RestorePage takes one page of a checkpoint into an empty catalog, in any
@@ -152,6 +157,8 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.restoreTopic(k.topic, &r)
 	case pagePlacements:
 		c.restorePlacements(k, &r)
+	case pageLineage:
+		c.restoring.lineages[k.topic] = readLineage(&r)
 	case pageNotes:
 		c.restoring.notes[k.topic] = readBlob(&r)
 	}
@@ -171,7 +178,7 @@ func openPage(value []byte) codec.Reader {
 }
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
-	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageNotes: 9}
+	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageNotes: 9, pageLineage: 9}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is no page of the catalog", codec.ErrMalformed, key)
 	}
@@ -257,8 +264,8 @@ func (c *Catalog) Restored() error {
 			return fmt.Errorf("restoring the catalog: %w", err)
 		}
 	}
-	if n := len(c.restoring.placements) + len(c.restoring.notes); n > 0 {
-		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions or notes without a topic", codec.ErrMalformed, n)
+	if n := len(c.restoring.placements) + len(c.restoring.notes) + len(c.restoring.lineages); n > 0 {
+		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, notes or lineages without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
 	slices.SortFunc(ids, func(a, b ID) int { return cmp.Compare(c.topics[a].Revision, c.topics[b].Revision) })
@@ -278,6 +285,11 @@ func (c *Catalog) assemble(t *Topic) error {
 	}
 	t.Notes = c.restoring.notes[t.ID]
 	delete(c.restoring.notes, t.ID)
+	t.Lineage = c.restoring.lineages[t.ID]
+	delete(c.restoring.lineages, t.ID)
+	if t.Lineage != nil && len(t.Lineage.Generations) != want {
+		return fmt.Errorf("%w: the lineage of topic %d is not of %d partitions", codec.ErrMalformed, t.ID, want)
+	}
 	if len(t.Partitions) != want || t.ID > c.lastTopic || t.Revision > c.revision {
 		return fmt.Errorf("%w: topic %d at revision %d has %d of %d partitions", codec.ErrMalformed, t.ID, t.Revision, len(t.Partitions), want)
 	}

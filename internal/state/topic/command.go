@@ -3,7 +3,7 @@ package topic
 import "github.com/polylog-mq/polylog/internal/record"
 
 // CatalogCommand is a command of the metadata group: *Bootstrap, *CreateTopic,
-// *DeleteTopic, *AlterConfigs, *AlterQueue, *Annotate, *CreatePartitions,
+// *DeleteTopic, *AlterConfigs, *AlterQueue, *Annotate, *CreatePartitions, *Reshard,
 // *AllocateProducerIDs or *Confirm.
 type CatalogCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeCatalogCommand.
@@ -121,6 +121,8 @@ type PartitionDefinition struct {
 	ID record.PartitionID
 	// FirstEpoch is the lowest leader epoch that it may have from here on.
 	FirstEpoch record.Epoch
+	// Generation begins at the end of its log, unless it has begun before.
+	Generation Generation
 }
 
 // DeleteRecords raises the log start of a partition to Before, -1 for its high

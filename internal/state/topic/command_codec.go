@@ -24,12 +24,14 @@ const (
 	kindCreateStream        = 10 // CreateTopic with attributes alone
 	kindCreateNoted         = 11 // CreateTopic with notes, then one of the three others
 	kindAnnotate            = 12
+	kindReshard             = 14
 	kindCreatePlaced        = 20 // an affinity, then any other CreateTopic
 
-	kindDefineOld     = 1 // Define with TermIsEpoch
-	kindDeleteRecords = 2
-	kindDefine        = 3
-	kindSetID         = 5
+	kindDefineOld       = 1 // Define with TermIsEpoch
+	kindDeleteRecords   = 2
+	kindDefine          = 3
+	kindSetID           = 5
+	kindDefineResharded = 14 // Define with generations
 )
 
 // AppendTo implements CatalogCommand.
@@ -123,6 +125,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), Notes: readSome(&r)}
 		c.Lease, c.Attributes = readSome(&r), readSome(&r)
 		cmd = c
+	case kindReshard:
+		cmd = readReshard(&r)
 	case kindAlterQueue:
 		cmd = &AlterQueue{UUID: readUUID(&r), Lease: readBlob(&r)}
 	case kindDeleteTopic:
@@ -194,6 +198,8 @@ func (c *Define) AppendTo(dst []byte) []byte {
 	kind := byte(kindDefine)
 	if c.TermIsEpoch {
 		kind = kindDefineOld
+	} else if c.resharded() {
+		kind = kindDefineResharded
 	}
 	dst = codec.AppendUvarint(append(dst, kind), c.After)
 	dst = codec.AppendUvarint(dst, c.Revision)
@@ -210,6 +216,9 @@ func (c *Define) AppendTo(dst []byte) []byte {
 		for _, p := range d.Partitions {
 			dst = codec.AppendUvarint(dst, p.ID)
 			dst = codec.AppendVarint(dst, p.FirstEpoch)
+			if kind == kindDefineResharded {
+				dst = codec.AppendUvarint(dst, p.Generation)
+			}
 		}
 	}
 	return dst
@@ -241,7 +250,7 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 	r := codec.NewReader(b)
 	var cmd ShardCommand
 	switch kind := r.Byte(); kind {
-	case kindDefine, kindDefineOld:
+	case kindDefine, kindDefineOld, kindDefineResharded:
 		c := &Define{
 			TermIsEpoch: kind == kindDefineOld,
 			After:       Revision(r.Uvarint(math.MaxUint64)), Revision: Revision(r.Uvarint(math.MaxUint64)),
@@ -249,7 +258,7 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 		// The smallest definition is a dropped topic: id, revision, flag, count.
 		c.Topics = make([]Definition, r.Count(definesPerCommand, 4))
 		for i := range c.Topics {
-			c.Topics[i] = readDefinition(&r)
+			c.Topics[i] = readDefinition(&r, kind)
 		}
 		cmd = c
 	case kindDeleteRecords:
@@ -270,7 +279,7 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 	return cmd, nil
 }
 
-func readDefinition(r *codec.Reader) Definition {
+func readDefinition(r *codec.Reader, kind byte) Definition {
 	d := Definition{
 		Topic: ID(r.Uvarint(math.MaxUint64)), Revision: Revision(r.Uvarint(math.MaxUint64)), Dropped: r.Bool(),
 	}
@@ -281,6 +290,9 @@ func readDefinition(r *codec.Reader) Definition {
 	for i := range d.Partitions {
 		d.Partitions[i] = PartitionDefinition{
 			ID: record.PartitionID(r.Uvarint(math.MaxUint64)), FirstEpoch: record.Epoch(r.Varint(0, math.MaxInt32)),
+		}
+		if kind == kindDefineResharded {
+			d.Partitions[i].Generation = readGeneration(r)
 		}
 	}
 	return d

@@ -112,10 +112,15 @@ func definition(t *Topic, s record.ShardID) Definition {
 	if !t.Deleted {
 		d.Settings = t.Settings
 	}
-	for _, p := range t.Partitions {
-		if p.Shard == s {
-			d.Partitions = append(d.Partitions, PartitionDefinition{p.ID, p.FirstEpoch})
+	for i, p := range t.Partitions {
+		if p.Shard != s {
+			continue
 		}
+		pd := PartitionDefinition{ID: p.ID, FirstEpoch: p.FirstEpoch}
+		if t.Lineage != nil {
+			pd.Generation = t.Lineage.Generations[i]
+		}
+		d.Partitions = append(d.Partitions, pd)
 	}
 	return d
 }
@@ -202,6 +207,7 @@ func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 func (c *Catalog) forget(t *Topic) {
 	c.touchTopic(t.ID, 0, len(t.Partitions))
 	c.touchNotes(t)
+	c.touchLineage(t)
 	delete(c.topics, t.ID)
 	c.partitions -= len(t.Partitions)
 	for _, p := range t.Partitions {

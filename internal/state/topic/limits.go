@@ -20,6 +20,10 @@ const (
 	MaxPartitionsPerTopic = 100_000
 	// MaxPartitions bounds the partitions of a cluster.
 	MaxPartitions = 1 << 20
+	// MaxStretches bounds the open and closed stretches of a resharded topic, and
+	// maxStretchNumber their numbers.
+	MaxStretches     = 1 << 14
+	maxStretchNumber = 1 << 30
 	// MaxShards bounds the data shards of a cluster.
 	MaxShards = 4096
 	// MaxProducerIDBlock bounds one allocation of producer ids.

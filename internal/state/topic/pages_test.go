@@ -87,7 +87,7 @@ func dumpCatalog(c *Catalog) dump {
 	d := dump{}
 	keys := []catalogPage{rootPage, slotsPage}
 	for id, t := range c.topics {
-		keys = append(keys, catalogPage{kind: pageTopic, topic: id})
+		keys = append(keys, catalogPage{kind: pageTopic, topic: id}, catalogPage{kind: pageLineage, topic: id})
 		if len(t.Notes) > 0 {
 			keys = append(keys, catalogPage{kind: pageNotes, topic: id})
 		}
@@ -115,7 +115,7 @@ func dumpShard(s *Partitions) dump {
 		for n := p.firstSealed / segmentsPerPage * segmentsPerPage; n < p.firstSealed+uint64(len(p.sealed)); n += segmentsPerPage {
 			keys = append(keys, shardPage{pageSegments, uint64(id), n / segmentsPerPage})
 		}
-		keys = append(keys, shardPage{kind: pageOpen, id: uint64(id)})
+		keys = append(keys, shardPage{kind: pageOpen, id: uint64(id)}, shardPage{kind: pageFencing, id: uint64(id)})
 		x := &p.txns
 		for n := x.firstAborted / abortedPerPage * abortedPerPage; n < x.firstAborted+uint64(len(x.aborted)); n += abortedPerPage {
 			keys = append(keys, shardPage{pageAborted, uint64(id), n / abortedPerPage})

@@ -27,6 +27,8 @@ type Partition struct {
 	sealed      []segment // oldest first
 	firstSealed uint64    // number of sealed[0]; segments are numbered as they are sealed
 
+	fencing *fencing // nil if it needs none
+
 	compaction Compaction
 	holes      *Holes // nil if no record was ever deleted by itself
 	marks      Marks
@@ -63,6 +65,8 @@ type Batch struct {
 	MaxTimestamp int64
 	// ID, if not zero, is the entry id of the first record. It must be above LastID.
 	ID record.EntryID
+	// Fenced says that the producer named the partition's generation.
+	Fenced bool
 }
 
 // Verdict is what a batch gets.
@@ -77,6 +81,7 @@ type Verdict struct {
 // can be refused is refused before (Settings.Check, dedup).
 func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, b Batch) Verdict {
 	s.touch(p)
+	s.noteProducer(now, p, b.Fenced)
 	ts := b.MaxTimestamp
 	if ts < 0 {
 		ts = int64(now)

@@ -25,6 +25,7 @@ type Partitions struct {
 
 	// Between RestorePage and Restored.
 	restoring        map[shardPage]restoredSegments
+	restoringFencing map[shardPage]*fencing
 	restoringOpen    map[record.PartitionID]restoredOpen
 	restoringAborted map[shardPage]restoredAborted
 	restoringHoles   map[shardPage]*holeChunk
@@ -46,6 +47,7 @@ func NewPartitions() *Partitions {
 		partitions: map[record.PartitionID]*Partition{},
 		restoring:  map[shardPage]restoredSegments{},
 
+		restoringFencing: map[shardPage]*fencing{},
 		restoringOpen:    map[record.PartitionID]restoredOpen{},
 		restoringAborted: map[shardPage]restoredAborted{},
 		restoringHoles:   map[shardPage]*holeChunk{},
@@ -157,6 +159,7 @@ func (s *Partitions) defineTopic(now record.LogTime, base record.Epoch, d *Defin
 			s.touch(p)
 			p.epochBase = first
 		}
+		s.advance(p, pd.Generation)
 		s.schedule(now, p)
 		fx.Defined = append(fx.Defined, p)
 	}
@@ -178,6 +181,9 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 			}
 		}
 		s.touchAborted(p, p.txns.firstAborted, p.txns.firstAborted+uint64(len(p.txns.aborted)))
+		if p.fencing != nil {
+			s.changeFencing(p)
+		}
 		s.unschedule(p)
 		delete(s.partitions, p.id)
 		p.dropped = true

@@ -27,6 +27,7 @@ const (
 	pageShardTopic = 't' // a topic's settings
 	pagePartition  = 'p' // a partition without its sealed segments
 	pageSegments   = 's' // up to segmentsPerPage sealed segments of a partition
+	pageFencing    = 'g' // where the generations of a partition begin
 	pageOpen       = 'o' // the transactions under way in a partition
 	pageAborted    = 'a' // up to abortedPerPage aborted transactions of a partition
 	pageHoles      = 'h' // the deleted ones of holesPerChunk records of a partition
@@ -80,6 +81,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 	switch k.kind {
 	case pagePartition:
 		return p.encode(dst), true
+	case pageFencing:
+		return p.fencing.encode(dst)
 	case pageOpen:
 		return p.encodeOpen(dst)
 	case pageAborted:
@@ -168,6 +171,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		s.partitions[p.id] = p
 	case pageSegments:
 		s.restoreSegments(k, &r)
+	case pageFencing:
+		s.restoringFencing[k] = readFencing(&r)
 	case pageOpen:
 		s.restoringOpen[record.PartitionID(k.id)] = readOpen(&r)
 	case pageAborted:
@@ -184,7 +189,7 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 }
 
 func parseShardPage(key []byte) (k shardPage, err error) {
-	length := map[byte]int{pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageOpen: 9, pageAborted: 17, pageHoles: 17, pageMarks: 9}
+	length := map[byte]int{pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17, pageHoles: 17, pageMarks: 9}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is no page of a shard's partitions", codec.ErrMalformed, key)
 	}
@@ -259,6 +264,9 @@ func (s *Partitions) Restored() error {
 		}
 	}
 	clear(s.restoring)
+	if err := s.adoptFencing(); err != nil {
+		return fmt.Errorf("restoring partitions: %w", err)
+	}
 	if err := s.restoredTransactions(); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}

@@ -1,0 +1,46 @@
+package metadata
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Reshard splits and merges stretches of a topic, and answers with its new view when all
+// its partitions obey. ErrUnknownTopic, ErrChanged if it was resharded since the caller
+// looked, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
+func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
+	r := x.begin(1, false, func(results []TopicResult) {
+		err := results[0].Err
+		if errors.Is(err, topic.ErrStale) {
+			err = ErrChanged
+		}
+		done(results[0].Topic, err)
+	})
+	r.change(0, func(*topic.Catalog) (topic.CatalogCommand, error) { return cmd, nil })
+}
+
+// NextStretch hands done topic.Lineage.Next of a topic with every reshard that is logged,
+// also one that this node does not show yet. ErrUnknownTopic, ErrNotLeader, ErrClosed.
+func (x *Metadata) NextStretch(view *shard.Topic, done func(int32, error)) {
+	if err := x.node.Admit(shard.ProposalOverhead); err != nil {
+		done(0, err)
+		return
+	}
+	x.machine.current(func(err error) {
+		x.node.Release(shard.ProposalOverhead)
+		if err != nil {
+			done(0, err)
+			return
+		}
+		switch t := x.machine.catalog.ByUUID(view.UUID); {
+		case t == nil:
+			done(0, topic.ErrUnknownTopic)
+		case t.Lineage == nil:
+			done(int32(len(t.Partitions)), nil)
+		default:
+			done(t.Lineage.Next(), nil)
+		}
+	})
+}

@@ -1,0 +1,113 @@
+package shard
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// This file is for protocols whose clients write and read stretches (topic.Stretch).
+
+var (
+	// ErrResharded refuses a batch for a stretch that is not the open one of its partition.
+	// Nothing happened: send it again by a later view of the topic.
+	ErrResharded = errors.New("the stream is being resharded")
+	// ErrResting refuses a batch for a partition that has no open stretch.
+	ErrResting = errors.New("the partition takes no records since its Kinesis shard was merged into another")
+)
+
+// Lineage returns the stretches of the topic.
+func (t *Topic) Lineage() *topic.Lineage {
+	if t.Resharded != nil {
+		return t.Resharded
+	}
+	if t.even.Load() == nil {
+		t.even.CompareAndSwap(nil, topic.EvenLineage(len(t.Partitions), record.LogTime(t.Created)))
+	}
+	return t.even.Load()
+}
+
+// Resting reports whether the partition of this number takes no records.
+func (t *Topic) Resting(partition int32) bool {
+	return t.Resharded != nil && t.Resharded.Generations[partition].Resting()
+}
+
+// AppendTo is Partition.AppendAnywhere for an open stretch of the topic's lineage. It sets
+// the terms of a. ErrResharded.
+func (t *Topic) AppendTo(s *topic.Stretch, a *Append) {
+	if !t.Writable() {
+		a.Base, a.Err = -1, ErrResharded
+		a.Done(a)
+		return
+	}
+	a.Terms = Terms{Fenced: true, Generation: s.Generation()}
+	t.Partitions[s.Partition].AppendAnywhere(a)
+}
+
+// Writable reports whether all partitions have applied the lineage. After a restart or
+// an election a view may be shown earlier; if a child took records then, a writer with an
+// older view could still add later ones of the same key to the parent. Once true, it
+// stays so.
+func (t *Topic) Writable() bool {
+	if t.Resharded == nil || t.applied.Load() {
+		return true
+	}
+	for i, g := range t.Resharded.Generations {
+		if t.Partitions[i].boundaries.Load().Generation() < g {
+			return false
+		}
+	}
+	t.applied.Store(true)
+	return true
+}
+
+// Extent is the part of a stretch that can be read at one moment.
+type Extent struct {
+	// From and To bound the offsets, [From, To). Both are 0 if this node's replica has not
+	// come to the stretch yet.
+	From, To record.Offset
+	// Final says that no record will be added, and that the lineage has the children.
+	Final bool
+	// Stable is the LastStable that the extent was taken at, to wait with.
+	Stable record.Offset
+}
+
+// Extent returns what can be read of a stretch of the topic's lineage on this node.
+func (t *Topic) Extent(s *topic.Stretch) Extent {
+	if s.Partition == topic.NoPartition {
+		return Extent{Final: true}
+	}
+	p := t.Partitions[s.Partition]
+	stable := p.LastStable() // first: a boundary is published before the records behind it
+	from, end := p.boundaries.Load().Span(s.Generation())
+	if from == topic.Unbounded {
+		return Extent{Stable: stable}
+	}
+	from = min(max(from, p.Floor()), end)
+	return Extent{From: from, To: max(from, min(stable, end)), Final: s.Closed != 0 && end <= stable, Stable: stable}
+}
+
+// LastUnfenced hands done topic.Partition.LastUnfenced, on the shard's loop.
+// ErrUnknownPartition, ErrClosed.
+func (p *Partition) LastUnfenced(done func(record.LogTime, error)) {
+	p.Ends(func(_ Ends, err error) {
+		if err != nil {
+			done(0, err)
+			return
+		}
+		done(p.state.LastUnfenced(), nil)
+	})
+}
+
+// fence returns why the partition's generation keeps out the batch at hand, or nil.
+func (a *appending) fence() error {
+	switch g := a.part.state.Boundaries().Generation(); {
+	case a.term.Fenced && a.term.Generation != g && !fault.On(fault.SkipFence):
+		return ErrResharded
+	case !a.term.Fenced && g.Resting() && a.answer: // a batch whose sender would not be told must not be lost
+		return ErrResting
+	}
+	return nil
+}

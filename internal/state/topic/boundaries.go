@@ -1,0 +1,118 @@
+package topic
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Generation says which stretch a partition serves. It only rises: 0 for the stretch that
+// the topic was created with, twice the number of a later one, and one more once that is
+// closed and no other has taken its place.
+type Generation uint32
+
+// Resting reports whether the partition has no open stretch. It then takes no records.
+func (g Generation) Resting() bool { return g%2 == 1 }
+
+// Boundaries says at which offsets the generations of a partition begin. It never changes,
+// and may be handed to any goroutine. nil is a partition in generation 0.
+type Boundaries struct {
+	// list ascends. Generations without records may be missing.
+	list []boundary
+}
+
+type boundary struct {
+	generation Generation
+	offset     record.Offset
+}
+
+// Unbounded is the offset of a boundary that the partition has not come to.
+const Unbounded record.Offset = math.MaxInt64
+
+// Generation returns the present one.
+func (b *Boundaries) Generation() Generation {
+	if b == nil {
+		return 0
+	}
+	return b.list[len(b.list)-1].generation
+}
+
+// Span returns the offsets [from, to) of a generation's records. Below the log start they
+// are not exact.
+func (b *Boundaries) Span(g Generation) (from, to record.Offset) { return b.start(g), b.start(g + 1) }
+
+func (b *Boundaries) start(g Generation) record.Offset {
+	switch {
+	case g == 0:
+		return 0
+	case g > b.Generation():
+		return Unbounded
+	}
+	return b.list[sort.Search(len(b.list), func(i int) bool { return b.list[i].generation >= g })].offset
+}
+
+// fencing is what a partition keeps once it has been resharded or has taken a batch that
+// named its generation. Other partitions have none, and no page for it.
+type fencing struct {
+	boundaries *Boundaries
+	// unfenced is when the last batch came that named no generation, 0 if none did.
+	unfenced record.LogTime
+}
+
+// Boundaries returns where the partition's generations begin.
+func (p *Partition) Boundaries() *Boundaries {
+	if p.fencing == nil {
+		return nil
+	}
+	return p.fencing.boundaries
+}
+
+// LastUnfenced returns the log time of the last batch that named no generation, 0 if there
+// was none. Its producer knows nothing of stretches, and would fail if the partition rested.
+func (p *Partition) LastUnfenced() record.LogTime {
+	if p.fencing == nil {
+		return p.lastID.Time
+	}
+	return p.fencing.unfenced
+}
+
+// changeFencing returns the fencing of p, marked as changed.
+func (s *Partitions) changeFencing(p *Partition) *fencing {
+	s.pages.Touch(shardPage{kind: pageFencing, id: uint64(p.id)})
+	if p.fencing == nil {
+		p.fencing = &fencing{unfenced: p.lastID.Time}
+	}
+	return p.fencing
+}
+
+// noteProducer keeps LastUnfenced up to date. It is called before the batch is appended.
+func (s *Partitions) noteProducer(now record.LogTime, p *Partition, fenced bool) {
+	switch {
+	case fenced && p.fencing == nil:
+		s.changeFencing(p)
+	case !fenced && p.fencing != nil:
+		s.changeFencing(p).unfenced = now
+	}
+}
+
+// advance begins a later generation at the end of the log, and forgets the boundaries that
+// no longer tell records apart.
+func (s *Partitions) advance(p *Partition, g Generation) {
+	old := p.Boundaries()
+	if g <= old.Generation() {
+		return
+	}
+	var list []boundary
+	if old != nil {
+		list = old.list
+	}
+	for len(list) > 1 && list[1].offset <= p.start {
+		list = list[1:]
+	}
+	if n := len(list); n > 0 && list[n-1].offset == p.next {
+		list = list[:n-1]
+	}
+	s.changeFencing(p).boundaries = &Boundaries{append(slices.Clip(list), boundary{g, p.next})}
+}
