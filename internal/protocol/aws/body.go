@@ -18,8 +18,9 @@ type buffer struct {
 // memory is that of all requests under way. All methods may be called from any
 // goroutine.
 type memory struct {
-	pool sync.Pool // of *buffer
-	left atomic.Int64
+	pool  sync.Pool // of *buffer
+	large sync.Pool // of *[]byte, above keptBuffer
+	left  atomic.Int64
 }
 
 func newMemory(budget int64) *memory {
@@ -32,25 +33,59 @@ func (m *memory) get() *buffer { return m.pool.Get().(*buffer) }
 
 // put takes a buffer back.
 func (m *memory) put(x *buffer) {
+	m.empty(x)
+	m.pool.Put(x)
+}
+
+// empty empties a buffer, and takes from it what it has beyond a small one.
+func (m *memory) empty(x *buffer) {
 	m.left.Add(x.charged)
 	x.charged = 0
 	if cap(x.b) > keptBuffer {
+		b := x.b[:0]
+		m.large.Put(&b)
 		x.b = nil
 	}
 	x.b = x.b[:0]
-	m.pool.Put(x)
+}
+
+// charge charges the budget for a buffer of a size, and reports whether it could.
+func (m *memory) charge(x *buffer, size int) bool {
+	if more := int64(size) - freeBody - x.charged; more > 0 {
+		if m.left.Add(-more) < 0 {
+			m.left.Add(more)
+			return false
+		}
+		x.charged += more
+	}
+	return true
+}
+
+// reserve makes room for n more bytes of an answer, and reports whether the budget has it.
+func (m *memory) reserve(x *buffer, n int) bool {
+	size := len(x.b) + n
+	if size <= cap(x.b) {
+		return true
+	}
+	if size > keptBuffer {
+		if b, ok := m.large.Get().(*[]byte); ok && cap(*b) >= size && m.charge(x, cap(*b)) {
+			x.b = append(*b, x.b...)
+			return true
+		}
+	}
+	if size = max(size, 2*cap(x.b)); !m.charge(x, size) {
+		return false
+	}
+	x.b = append(make([]byte, 0, size), x.b...)
+	return true
 }
 
 // grow makes room for another piece. A request is given memory as its bytes come, not
 // as it says that they will.
 func (m *memory) grow(x *buffer) error {
 	size := max(4<<10, 2*cap(x.b))
-	if more := int64(size) - freeBody - x.charged; more > 0 {
-		if m.left.Add(-more) < 0 {
-			m.left.Add(more)
-			return ErrUnavailable.Say("Too many large requests are under way.")
-		}
-		x.charged += more
+	if !m.charge(x, size) {
+		return ErrUnavailable.Say("Too many large requests are under way.")
 	}
 	b := make([]byte, len(x.b), size)
 	copy(b, x.b)

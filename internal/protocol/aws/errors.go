@@ -20,6 +20,9 @@ type Error struct {
 	Message  string
 	// InQuery, if there is one, stands in place of the message in Query.
 	InQuery string
+	// Item, if not nil, is a member of that name in JSON, encoded: DynamoDB tells with it
+	// what a condition has failed on.
+	Item []byte
 }
 
 func (e *Error) Error() string { return e.QueryCode() + ": " + e.Message }

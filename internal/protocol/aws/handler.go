@@ -22,6 +22,8 @@ type exchange struct {
 	operation  *Operation
 	parameters []parameter // of a request in Query
 	version    string      // of JSON: "1.0" or "1.1"
+	cbor       bool        // it is in CBOR instead
+	streaming  bool        // the answer is an event stream, and has begun
 }
 
 // ServeHTTP implements http.Handler.
@@ -56,7 +58,9 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	target := x.r.Header.Get("X-Amz-Target")
 	x.call.Query = target == ""
 	x.version = "1.0"
-	if strings.HasSuffix(x.r.Header.Get("Content-Type"), "json-1.1") {
+	content, _, _ := strings.Cut(x.r.Header.Get("Content-Type"), ";")
+	x.cbor = content == contentCBOR && target != ""
+	if strings.HasSuffix(content, "-1.1") {
 		x.version = "1.1"
 	}
 	setReadDeadline(x.w, patience(x.r.ContentLength))
@@ -80,21 +84,33 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	case x.call.Caller.Name != "" && sig.service != x.service.Name: // the signature was verified
 		return result, ErrBadSignature.Say("Credential should be scoped to correct service: '%s'.", x.service.Name)
 	}
-	return x.operation.run(&x.call, func(shape *Shape, v reflect.Value) error {
-		if x.call.Query {
-			return shape.readQuery(x.parameters, v)
-		}
-		return shape.readJSON(x.in.b, v)
-	})
+	if x.operation.direct != nil {
+		return result, x.operation.direct(x)
+	}
+	return x.operation.run(&x.call, x.read)
+}
+
+// read decodes the request into the struct that v is.
+func (x *exchange) read(shape *Shape, v reflect.Value) error {
+	switch {
+	case x.call.Query:
+		return shape.readQuery(x.parameters, v)
+	case x.cbor:
+		return shape.readCBOR(x.in.b, v)
+	}
+	return shape.readJSON(x.in.b, v)
 }
 
 // byTarget finds the operation that X-Amz-Target names.
 func (x *exchange) byTarget(target string) error {
 	prefix, name, _ := strings.Cut(target, ".")
 	for _, s := range x.s.services {
-		if s.Target == prefix {
+		if s.Target == prefix && (s.CBOR || !x.cbor) {
 			x.service, x.operation = s, s.operation(name)
 		}
+	}
+	if x.operation == nil && x.service != nil && x.service.Subset != "" {
+		return ErrUnknownOperation.Say("The operation %s is not supported. %s", name, x.service.Subset)
 	}
 	if x.operation == nil {
 		return ErrUnknownOperation.Say("The operation %s does not exist.", target)
@@ -146,7 +162,15 @@ func (s *Service) operation(name string) *Operation {
 func (x *exchange) answer(v reflect.Value) {
 	op, b := x.operation, x.out.b
 	if !x.call.Query {
-		x.out.b = op.Output.appendJSON(b, v)
+		switch {
+		case x.streaming:
+			return
+		case op.direct != nil: // it is written
+		case x.cbor:
+			x.out.b = op.Output.appendCBOR(b, v)
+		default:
+			x.out.b = op.Output.appendJSON(b, v)
+		}
 		x.write(http.StatusOK)
 		return
 	}
@@ -168,7 +192,13 @@ func (x *exchange) refuse(err error) {
 		x.s.log.Error("a request failed", "operation", x.operation.Name, "request", x.call.RequestID, "error", err)
 	}
 	e := AsError(err)
-	x.w.Header().Set("X-Amzn-Query-Error", e.QueryCode()+";"+e.Fault())
+	if x.out.b = x.out.b[:0]; x.streaming {
+		x.writer().sendException(e)
+		return
+	}
+	if x.service == nil || x.service.XMLNamespace != "" { // clients prefer it to the type
+		x.w.Header().Set("X-Amzn-Query-Error", e.QueryCode()+";"+e.Fault())
+	}
 	if x.call.Query {
 		b := append(x.out.b, xmlHeader+"<ErrorResponse"...)
 		if x.service != nil {
@@ -185,8 +215,7 @@ func (x *exchange) refuse(err error) {
 	if x.version == "1.0" && x.service != nil {
 		name = x.service.Namespace + "#" + name
 	}
-	b := append(append(append(x.out.b, `{"__type":"`...), name...), `","message":`...)
-	x.out.b = append(appendQuoted(b, e.message(false)), '}')
+	x.writer().refusal(name, e)
 	x.write(e.status())
 }
 
@@ -195,12 +224,23 @@ func (x *exchange) write(status int) {
 	h := x.w.Header()
 	h.Set("X-Amzn-Requestid", x.call.RequestID)
 	h.Set("Content-Length", strconv.Itoa(len(x.out.b)))
-	if x.call.Query {
-		h.Set("Content-Type", "text/xml")
-	} else {
-		h.Set("Content-Type", "application/x-amz-json-"+x.version)
-	}
+	h.Set("Content-Type", x.contentType())
 	setWriteDeadline(x.w, patience(int64(len(x.out.b))))
 	x.w.WriteHeader(status)
 	_, _ = x.w.Write(x.out.b) // whoever is gone cannot be told
+}
+
+const contentCBOR = "application/x-amz-cbor-1.1"
+
+// contentType returns that of the answer.
+func (x *exchange) contentType() string {
+	switch {
+	case x.call.Query:
+		return "text/xml"
+	case x.cbor:
+		return contentCBOR
+	case x.version == "1.1":
+		return "application/x-amz-json-1.1"
+	}
+	return "application/x-amz-json-1.0"
 }

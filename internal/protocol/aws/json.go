@@ -134,17 +134,14 @@ func (r *jsonReader) value(t *valueType, v reflect.Value, depth int) {
 		v.SetBytes(r.blob())
 	case anInteger:
 		v.SetInt(r.integer())
+	case aTimestamp:
+		v.SetInt(r.timestamp())
 	case aBoolean:
 		v.SetBool(r.boolean())
 	case aStructure:
 		r.structure(t.shape, v, depth)
 	case aList:
-		r.each('[', ']', func(i int) {
-			v.Grow(1)
-			v.SetLen(i + 1)
-			v.Index(i).SetZero()
-			r.value(t.item, v.Index(i), depth+1)
-		})
+		r.each('[', ']', func(i int) { r.value(t.item, addItem(v, i), depth+1) })
 	case aMap:
 		r.dictionary(t.shape, v, depth)
 	}
@@ -173,12 +170,18 @@ func entryOf(v reflect.Value, key string) reflect.Value {
 			return e
 		}
 	}
-	n := v.Len()
-	v.Grow(1)
-	v.SetLen(n + 1)
-	v.Index(n).SetZero()
-	v.Index(n).Field(0).SetString(key)
-	return v.Index(n)
+	e := addItem(v, v.Len())
+	e.Field(0).SetString(key)
+	return e
+}
+
+// addItem makes item i the last one of a list that has at least i, and returns it, empty.
+func addItem(list reflect.Value, i int) reflect.Value {
+	list.Grow(1)
+	list.SetLen(i + 1)
+	item := list.Index(i)
+	item.SetZero()
+	return item
 }
 
 // text reads a string and returns it unescaped, not nil, in the place where it lies.
@@ -277,8 +280,26 @@ func (r *jsonReader) hex() rune {
 	return rune(n)
 }
 
+// unescaped takes a string if it has no escapes, without a look at each byte: the caller
+// has to check them.
+func (r *jsonReader) unescaped() (b []byte, ok bool) {
+	if r.peek() != '"' {
+		return nil, false
+	}
+	b = r.b[r.at+1:]
+	n := bytes.IndexByte(b, '"')
+	if n < 0 || bytes.IndexByte(b[:n], '\\') >= 0 {
+		return nil, false
+	}
+	r.at += n + 2
+	return b[:n], true
+}
+
 func (r *jsonReader) blob() []byte {
-	b := r.text()
+	b, ok := r.unescaped()
+	if !ok {
+		b = r.text()
+	}
 	n, err := base64.StdEncoding.Decode(b, b) // it is shorter
 	if err != nil {
 		r.fail("a blob is not in base64")

@@ -54,6 +54,8 @@ func (t *valueType) appendJSON(dst []byte, v reflect.Value) []byte {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), v.Bytes()), '"')
 	case anInteger:
 		return strconv.AppendInt(dst, v.Int(), 10)
+	case aTimestamp:
+		return appendSeconds(dst, v.Int())
 	case aBoolean:
 		return strconv.AppendBool(dst, v.Bool())
 	case aStructure:

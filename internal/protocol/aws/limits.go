@@ -6,11 +6,14 @@ const (
 	// maxBody is the largest request in bytes: ten MiB of records in base64, and
 	// room for the rest.
 	maxBody = 16 << 20
+	// maxDocument is the largest request that no Shape bounds; see OnJSON.
+	maxDocument = 1 << 20
 	// freeBody is how many bytes of a request are taken without asking the budget,
 	// and bodyBudget how many more all requests together may have in memory.
 	freeBody   = 32 << 10
 	bodyBudget = 256 << 20
-	// keptBuffer is the largest buffer that is kept for the next request.
+	// keptBuffer is the largest buffer that is kept for any next request. Larger ones
+	// are kept for answers that reserve as much.
 	keptBuffer = 256 << 10
 
 	// maxDepth bounds the nesting of a request, maxItems the items of a list and

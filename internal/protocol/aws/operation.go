@@ -17,15 +17,22 @@ type Service struct {
 	Namespace string
 	// XMLNamespace is that of answers in XML; "" if the service does not speak Query.
 	XMLNamespace string
-	Operations   []Operation
+	// Subset is a sentence for clients that says which part of the service there is, "" if
+	// it is whole.
+	Subset string
+	// CBOR says that it speaks that beside JSON.
+	CBOR       bool
+	Operations []Operation
 }
 
-// Operation is one of a service. On makes it.
+// Operation is one of a service. On, Direct or OnJSON makes it.
 type Operation struct {
 	Name string
-	// Input and Output describe the request and the answer.
+	// Input and Output describe the request and the answer; nil with OnJSON.
 	Input, Output *Shape
 	run           func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error)
+	// direct stands in place of run if the operation writes its answer itself.
+	direct func(*exchange) error
 }
 
 // On returns the operation of a name that do carries out. It may be called from any

@@ -22,8 +22,8 @@ type Text []byte
 // list also if it is empty, "map" says that a list of structures with two fields, the
 // first one a string, is an object in JSON: its keys are unique.
 //
-// A field is a string, Text, []byte (base64), int64, bool, a pointer to one of the
-// latter two (which may be absent), a structure, or a list. Strings that are empty
+// A field is a string, Text, []byte (base64), int64, bool, Timestamp, a structure, a pointer
+// to one of the last four (which may be absent), or a list. Strings that are empty
 // are not written, numbers and booleans are. The fields of an embedded struct count as
 // the structure's own.
 type Shape struct {
@@ -50,9 +50,10 @@ const (
 	aStructure
 	aList
 	aMap
+	aTimestamp
 )
 
-var kindNames = [...]string{"", "string", "string", "blob", "integer", "boolean", "structure", "list", "map"}
+var kindNames = [...]string{"", "string", "string", "blob", "integer", "boolean", "structure", "list", "map", "timestamp"}
 
 // valueType describes the values of a field, or the items of a list.
 type valueType struct {
@@ -93,6 +94,8 @@ func valueOf(t reflect.Type, isMap bool) *valueType {
 	switch {
 	case t == textType:
 		return &valueType{kind: aText}
+	case t == reflect.TypeFor[Timestamp]():
+		return &valueType{kind: aTimestamp}
 	case t.Kind() == reflect.String:
 		return &valueType{kind: aString}
 	case t.Kind() == reflect.Int64:
@@ -107,7 +110,7 @@ func valueOf(t reflect.Type, isMap bool) *valueType {
 		return &valueType{kind: aMap, shape: shapeOf(t.Elem())}
 	case t.Kind() == reflect.Slice:
 		return &valueType{kind: aList, item: valueOf(t.Elem(), false)}
-	case t.Kind() == reflect.Pointer && (t.Elem().Kind() == reflect.Int64 || t.Elem().Kind() == reflect.Bool):
+	case t.Kind() == reflect.Pointer && (t.Elem().Kind() == reflect.Int64 || t.Elem().Kind() == reflect.Bool || t.Elem().Kind() == reflect.Struct):
 		v := valueOf(t.Elem(), false)
 		v.optional = true
 		return v
