@@ -26,7 +26,7 @@ func run() (err error) {
 	service := flag.String("service", "", "compare this service alone, such as sqs")
 	filling := flag.Duration("filling", 10*time.Minute, "time that a server has to take a backlog; a slower one is left out of that line")
 	flag.Parse()
-	all := []*compare.Comparison{sqsLoads{o, *filling}.comparison()}
+	all := []*compare.Comparison{sqsLoads{o, *filling}.comparison(), kinesisComparison(o)}
 	all = slices.DeleteFunc(all, func(c *compare.Comparison) bool { return *service != "" && c.Name != *service })
 	if len(all) == 0 {
 		return fmt.Errorf("-service: there is no comparison for %q", *service)
