@@ -1,5 +1,5 @@
 // Package polylogtest runs a Polylog server inside a Go test, for programs that use
-// Kafka, RabbitMQ or Amazon SQS: no container, no port to choose, no folder.
+// Kafka, RabbitMQ, SQS or Kinesis: no container, no port to choose, no folder.
 //
 //	func TestOrders(t *testing.T) {
 //		s := polylogtest.Start(t)

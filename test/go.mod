@@ -3,6 +3,7 @@ module github.com/polylog-mq/polylog/test
 go 1.26.0
 
 require (
+	github.com/aws/aws-sdk-go-v2/service/kinesis v1.59.1
 	github.com/chromedp/cdproto v0.161.6
 	github.com/chromedp/chromedp v0.24.8
 	github.com/redis/go-redis/v9 v9.24.1
@@ -15,6 +16,7 @@ require (
 require github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 
 require (
+	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.7.30 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect

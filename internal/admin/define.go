@@ -170,6 +170,7 @@ var statuses = []struct {
 	{broker.ErrInvalidRule, http.StatusBadRequest},
 	{broker.ErrInvalidConfig, http.StatusBadRequest},
 	{broker.ErrPolicy, http.StatusBadRequest},
+	{broker.ErrResting, http.StatusConflict},
 	{broker.ErrProtected, http.StatusConflict},
 	{broker.ErrNotEquivalent, http.StatusConflict},
 	{broker.ErrInUse, http.StatusConflict},

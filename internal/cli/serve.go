@@ -128,7 +128,7 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 		fmt.Fprintf(&text, "  amqp   %s   guest, guest\n", amqp)
 	}
 	if aws := s.Address("aws", false); aws != "" {
-		fmt.Fprintf(&text, "  aws    %s   SQS\n", aws)
+		fmt.Fprintf(&text, "  aws    %s   SQS, Kinesis\n", aws)
 	}
 	if redis := s.Address("redis", false); redis != "" {
 		fmt.Fprintf(&text, "  redis  %s   streams\n", redis)

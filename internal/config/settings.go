@@ -150,7 +150,7 @@ var settings = []setting{
 	},
 
 	{
-		"aws.listen", "address of Amazon's services (SQS); empty switches them off, port 0 takes a free one; where another program has the default one they are off",
+		"aws.listen", "address of Amazon's services (SQS, Kinesis); empty switches them off, port 0 takes a free one; where another program has the default one they are off",
 		func(c *Config) any { return &c.AWS.Listen }, listenAddress,
 	},
 	{

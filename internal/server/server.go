@@ -29,7 +29,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/osfs"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
@@ -318,9 +320,11 @@ func (s *Server) serveAWS() {
 	if len(s.of(protocolAWS)) == 0 {
 		return
 	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{sqs.New(sqs.Options{
-		Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses,
-	})}})
+	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{
+		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
+		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+	}})
 	s.accept(protocolAWS, s.aws.Serve)
 }
 

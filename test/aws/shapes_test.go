@@ -7,14 +7,21 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+	kinesistypes "github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 )
 
 // refused are the members that the service does not know, with the reason.
 var refused = map[string]string{
-	"StringListValues": "Amazon has only the name: no release implements it",
-	"BinaryListValues": "as StringListValues",
+	"StringListValues":  "Amazon has only the name: no release implements it",
+	"BinaryListValues":  "as StringListValues",
+	"StreamId":          "Amazon reserves it for later",
+	"ChannelCount":      "there are no channels",
+	"ChannelCountLimit": "as ChannelCount",
+	"QueueCount":        "nor has Kinesis its queues",
 }
 
 // shapes are the structures of testdata/shapes.txt: of each its members with their
@@ -51,12 +58,21 @@ func readShapes(t *testing.T, path string) shapes {
 // TestShapes compares what the service knows with what the newest client library can
 // say: an operation or a member that is missing is found here first.
 func TestShapes(t *testing.T) {
-	s := readShapes(t, "../../internal/protocol/sqs/testdata/shapes.txt")
-	client := reflect.TypeFor[*sqs.Client]()
+	readShapes(t, "../../internal/protocol/sqs/testdata/shapes.txt").compareClient(t, reflect.TypeFor[*sqs.Client]())
+	s := readShapes(t, "../../internal/protocol/kinesis/testdata/shapes.txt")
+	s.compareClient(t, reflect.TypeFor[*kinesis.Client](), "Channel", "Queue")
+	s.compare(t, "SubscribeToShard event", s.operations["SubscribeToShard"][1], reflect.TypeFor[kinesistypes.SubscribeToShardEvent]())
+}
+
+// compareClient compares all operations but those with one of the absent words in their names.
+func (s shapes) compareClient(t *testing.T, client reflect.Type, absent ...string) {
 	found := 0
 	for m := range client.Methods() {
 		if m.Type.NumIn() != 4 || m.Type.NumOut() != 2 || !strings.HasSuffix(m.Type.In(2).String(), "Input") {
 			continue // Options
+		}
+		if slices.ContainsFunc(absent, func(word string) bool { return strings.Contains(m.Name, word) }) {
+			continue
 		}
 		found++
 		types, ok := s.operations[m.Name]
@@ -107,6 +123,9 @@ func kindOf(t reflect.Type) (kind string, inner reflect.Type) {
 	}
 	switch t.Kind() {
 	case reflect.Struct:
+		if t == reflect.TypeFor[time.Time]() {
+			return "timestamp", nil
+		}
 		return "", t
 	case reflect.Map:
 		kind, inner = kindOf(t.Elem())

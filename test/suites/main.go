@@ -41,7 +41,7 @@ func all() []suite {
 		kgo(), librdkafka("librdkafka", "classic"), librdkafka("librdkafka848", "consumer"),
 		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
-		moto(), kombusqs(), sigv4(),
+		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), sigv4(),
 	}
 }
 

@@ -119,7 +119,10 @@ func readJUnit(path string) (results, error) {
 	}
 	r := results{}
 	for _, c := range report.Cases {
-		name := strings.TrimPrefix(strings.TrimPrefix(c.Class, "t.integration."), "tests.test_sqs.") + "." + c.Name
+		name := c.Class + "." + c.Name
+		for _, folder := range []string{"t.integration.", "tests.test_sqs.", "tests.test_kinesis."} {
+			name = strings.TrimPrefix(name, folder)
+		}
 		switch {
 		case c.Failure != nil, c.Error != nil:
 			r[name] = fail

@@ -13,16 +13,21 @@ func moto() suite {
 	return suite{
 		name: "moto", about: "moto 5.2.7, its tests of SQS", needs: []tool{toolPython},
 		run: func(e *env, skipped []string) (results, error) {
-			python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7", "freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
-			if err != nil {
-				return nil, err
-			}
-			if err := os.WriteFile(filepath.Join(source, "conftest.py"), []byte(motoSetup), 0o600); err != nil {
-				return nil, fmt.Errorf("prepare the tests: %w", err)
-			}
-			return e.pytestSQS(python, source, "tests/test_sqs", []string{"test_sqs.py", "test_sqs_message_attributes.py"}, skipped)
+			return e.moto(noQueues, "tests/test_sqs", []string{"test_sqs.py", "test_sqs_message_attributes.py"}, skipped)
 		},
 	}
+}
+
+// moto runs some of moto's tests; forget is the body of the function that motoSetup ends with.
+func (e *env) moto(forget, folder string, files, skipped []string) (results, error) {
+	python, source, err := e.pythonSource("moto==5.2.7", "moto[sqs]==5.2.7", "freezegun==1.5.5", "flask==3.1.2", "flask_cors==6.0.1", "setuptools")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(filepath.Join(source, "conftest.py"), []byte(motoSetup+forget), 0o600); err != nil {
+		return nil, fmt.Errorf("prepare the tests: %w", err)
+	}
+	return e.pytestAWS(python, source, folder, files, skipped)
 }
 
 // motoSetup keeps the account that the tests know, and does before each of them what
@@ -37,7 +42,9 @@ default_user_config["core"]["mock_credentials"] = False
 
 
 @pytest.fixture(autouse=True)
-def no_queues():
+def forget():`
+
+const noQueues = `
     client = boto3.client("sqs", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
     for url in client.list_queues().get("QueueUrls", []):
         client.delete_queue(QueueUrl=url)
@@ -52,14 +59,14 @@ func kombusqs() suite {
 			if err != nil {
 				return nil, err
 			}
-			return e.pytestSQS(python, source, "t/integration", []string{"test_sqs.py"}, skipped)
+			return e.pytestAWS(python, source, "t/integration", []string{"test_sqs.py"}, skipped)
 		},
 	}
 }
 
-// pytestSQS runs some files of tests against a fresh server. Nothing in their
+// pytestAWS runs some files of tests against a fresh server. Nothing in their
 // environment leads to Amazon.
-func (e *env) pytestSQS(python, source, folder string, files, skipped []string) (results, error) {
+func (e *env) pytestAWS(python, source, folder string, files, skipped []string) (results, error) {
 	return e.serving(func(s *server) (results, error) {
 		host, port, err := net.SplitHostPort(s.aws)
 		if err != nil {

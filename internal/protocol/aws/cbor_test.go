@@ -22,12 +22,12 @@ func readTimed(b string) (v timed, err error) {
 // The values are examples of RFC 8949, appendix A.
 func TestReadCBOR(t *testing.T) {
 	for in, want := range map[string]timed{
-		"\xa1\x66Number\x1b\x00\x00\x00\xe8\xd4\xa5\x10\x00":            {everything: everything{Number: 1000000000000}},
-		"\xbf\x66Number\x39\x03\xe7\x64Flag\xf5\x65Unset\xf6\xff":       {everything: everything{Number: -1000, Flag: true}},
-		"\xa1\x64Body\x7f\x65strea\x64ming\xff":                         {everything: everything{Text: Text("streaming")}},
-		"\xa1\x65Inner\xa1\x6bBinaryValue\x5f\x42\x01\x02\x41\x03\xff":  {Inner: &value{Blob: []byte{1, 2, 3}}},
-		"\xa1\x62At\xc1\x1a\x51\x4b\x67\xb0":                            {At: new(Timestamp(1363896240))},
-		"\xa1\x62At\xc1\xfb\x41\xd4\x52\xd9\xec\x20\x00\x00":            {At: new(Timestamp(1363896240500))},
+		"\xa1\x66Number\x1b\x00\x00\x00\xe8\xd4\xa5\x10\x00":             {everything: everything{Number: 1000000000000}},
+		"\xbf\x66Number\x39\x03\xe7\x64Flag\xf5\x65Unset\xf6\xff":        {everything: everything{Number: -1000, Flag: true}},
+		"\xa1\x64Body\x7f\x65strea\x64ming\xff":                          {everything: everything{Text: Text("streaming")}},
+		"\xa1\x65Inner\xa1\x6bBinaryValue\x5f\x42\x01\x02\x41\x03\xff":   {Inner: &value{Blob: []byte{1, 2, 3}}},
+		"\xa1\x62At\xc1\x1a\x51\x4b\x67\xb0":                             {At: new(Timestamp(1363896240))},
+		"\xa1\x62At\xc1\xfb\x41\xd4\x52\xd9\xec\x20\x00\x00":             {At: new(Timestamp(1363896240500))},
 		"\xa1\x61x\x9f\x01\x82\xf9\x3c\x00\xc1\x03\xa1\x61a\x41\x00\xff": {},
 	} {
 		if got, err := readTimed(in); err != nil || !reflect.DeepEqual(got, want) {

@@ -170,3 +170,19 @@ func (t *valueType) String() string {
 		return kindNames[t.kind]
 	}
 }
+
+// Shapes lists the operations and structures of a service that has shapes, one a line, to
+// be compared with an SDK.
+func (s *Service) Shapes() string {
+	var lines []string
+	for _, op := range s.Operations {
+		lines = append(lines, op.Name+": "+op.Input.Name+" "+op.Output.Name)
+		for _, shape := range []*Shape{op.Input, op.Output} {
+			shape.Describe(func(name string, members []string) {
+				lines = append(lines, name+" {"+strings.Join(members, ", ")+"}")
+			})
+		}
+	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "\n") + "\n"
+}

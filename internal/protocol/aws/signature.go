@@ -84,7 +84,7 @@ func (s *signature) parse(credential, headers string) error {
 	if headers == "" || s.sum == "" || s.at == "" || len(s.headers) > maxSigned {
 		return ErrIncomplete.Say("A signature needs a date, SignedHeaders and Signature.")
 	}
-	if !slices.Contains(s.headers, "host") {
+	if !slices.Contains(s.headers, "host") && !slices.Contains(s.headers, ":authority") { // its name in HTTP/2
 		return ErrIncomplete.Say("'Host' must be one of the SignedHeaders.")
 	}
 	return nil
@@ -231,7 +231,7 @@ func appendEncoded(dst []byte, s string) []byte {
 // appendHeader appends the values of a header, without needless spaces.
 func appendHeader(dst []byte, r *http.Request, name string) []byte {
 	switch name {
-	case "host":
+	case "host", ":authority":
 		return append(dst, r.Host...)
 	case "content-length":
 		return strconv.AppendInt(dst, max(0, r.ContentLength), 10)

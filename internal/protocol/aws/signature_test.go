@@ -15,7 +15,7 @@ const testSecret = "not/a+secret"
 // signedAt is when the requests below were signed.
 var signedAt = time.Date(2026, 12, 21, 10, 20, 30, 0, time.UTC)
 
-// signedRequests were signed by botocore.
+// signedRequests were signed by botocore, and that of HTTP/2 by the JavaScript SDK.
 var signedRequests = map[string]string{
 	"JSON": `POST / HTTP/1.1
 Host: localhost:4566
@@ -35,6 +35,13 @@ Authorization: AWS4-HMAC-SHA256 Credential=AKIAPOLYLOGTEST00001/20261221/eu-west
 Content-Length: 17
 
 Action=ListQueues`,
+	"HTTP/2": `POST / HTTP/1.1
+Host: localhost:4566
+X-Amz-Date: 20261221T102030Z
+Authorization: AWS4-HMAC-SHA256 Credential=AKIAPOLYLOGTEST00001/20261221/eu-west-1/kinesis/aws4_request, SignedHeaders=:authority;x-amz-date, Signature=e4fcafa5d8fbfbe0483e82317a50db8ce2f28779ad688d8fe073d1de38e96dfc
+Content-Length: 2
+
+{}`,
 	"presigned": `GET /000000000000/jobs?Action=ReceiveMessage&WaitTimeSeconds=1&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIAPOLYLOGTEST00001%2F20261221%2Feu-west-1%2Fsqs%2Faws4_request&X-Amz-Date=20261221T102030Z&X-Amz-Expires=60&X-Amz-SignedHeaders=host&X-Amz-Signature=da2cf21b9a73f3bf2a29654478b8b69616b408cd9e2db3d310081e3f57ad4596 HTTP/1.1
 Host: localhost:4566
 

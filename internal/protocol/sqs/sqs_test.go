@@ -311,17 +311,8 @@ func TestEveryActionAsks(t *testing.T) {
 // TestShapes holds the file of shapes against the code. The module of tests compares it
 // with an SDK.
 func TestShapes(t *testing.T) {
-	var lines []string
-	for _, op := range New(Options{Engine: newMemoryEngine()}).Operations {
-		lines = append(lines, op.Name+": "+op.Input.Name+" "+op.Output.Name)
-		for _, shape := range []*aws.Shape{op.Input, op.Output} {
-			shape.Describe(func(name string, members []string) {
-				lines = append(lines, name+" {"+strings.Join(members, ", ")+"}")
-			})
-		}
-	}
-	slices.Sort(lines)
-	text := strings.Join(slices.Compact(lines), "\n") + "\n"
+	service := New(Options{Engine: newMemoryEngine()})
+	text := service.Shapes()
 	const path = "testdata/shapes.txt"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -21,6 +21,15 @@ func (k HashKey) Previous() HashKey {
 	return HashKey{k.High - borrow, low}
 }
 
+// near reports whether two keys differ by no more than the rounding of evenRange can make them.
+func (k HashKey) near(o HashKey) bool {
+	if k.Compare(o) < 0 {
+		k, o = o, k
+	}
+	low, borrow := bits.Sub64(k.Low, o.Low, 0)
+	return k.High-borrow == o.High && low <= MaxPartitionsPerTopic
+}
+
 // evenRange returns the first and last key of range i of n equal ones. The last range
 // takes the remainder.
 func evenRange(i, n int) (first, last HashKey) {

@@ -109,7 +109,10 @@ func (l *Lineage) Scale(n int) (steps []Step) {
 		whole := int32(-1) // the pieces of range i so far
 		for order := -1; order < 0; {
 			taken := piece
-			if order = l.Open[at].Last.Compare(last); order > 0 {
+			if order = l.Open[at].Last.Compare(last); i < n-1 && l.Open[at].Last.near(last) {
+				order = 0 // no stretch is made for a few keys
+			}
+			if order > 0 {
 				first, _ := evenRange(i+1, n)
 				steps = append(steps, Step{Stretch: piece, At: first})
 				taken, piece, next = next, next+1, next+2

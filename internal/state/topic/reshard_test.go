@@ -81,6 +81,9 @@ func TestEvenRanges(t *testing.T) {
 				t.Fatalf("range %d of %d begins at %v", i, n, got)
 			}
 		}
+		if steps := l.Scale(2 * n); len(steps) != n {
+			t.Errorf("%d ranges are doubled in %d steps", n, len(steps))
+		}
 		if !l.covers() {
 			t.Errorf("%d ranges leave a gap", n)
 		}
@@ -136,7 +139,7 @@ func TestStretchesKeepTheirRecords(t *testing.T) {
 			case what == 2:
 				even := EvenLineage(rapid.IntRange(1, 7).Draw(t, "count"), 0).Open
 				err = w.reshard(l.Scale(len(even))...)
-				if !slices.EqualFunc(w.lineage().Open, even, func(a, b *Stretch) bool { return a.First == b.First }) {
+				if !slices.EqualFunc(w.lineage().Open, even, func(a, b *Stretch) bool { return a.First.near(b.First) }) {
 					t.Fatalf("not %d equal ranges: %v", len(even), err)
 				}
 			case what == 3:

@@ -1,0 +1,120 @@
+package dynamodb
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// placeholders are what #name and :value stand for in the expressions of a request.
+type placeholders struct {
+	ExpressionAttributeNames  map[string]string
+	ExpressionAttributeValues row
+}
+
+// parser reads one expression. The first error sticks and ends the input, so a rule reads
+// straight through; what it returns then is never called.
+type parser struct {
+	*placeholders
+	tokens []string
+	err    error
+}
+
+var (
+	tokenPattern = regexp.MustCompile(`[#:]?\w+|<=|>=|<>|\S`)
+	plainName    = regexp.MustCompile(`^[a-zA-Z]\w*$`)
+)
+
+// parse reads the whole of text by a rule.
+func parse[T any](ph *placeholders, text string, rule func(*parser) T) (result T, err error) {
+	if len(text) > maxExpression {
+		return result, errValidation.Say("An expression has at most %d bytes.", maxExpression)
+	}
+	if err := ph.ExpressionAttributeValues.normalize(0); err != nil {
+		return result, err
+	}
+	p := &parser{placeholders: ph, tokens: tokenPattern.FindAllString(text, -1)}
+	if result = rule(p); len(p.tokens) > 0 {
+		p.unexpected()
+	}
+	return result, p.err
+}
+
+func (p *parser) fail(format string, args ...any) {
+	if p.err == nil {
+		p.err = errValidation.Say("Invalid expression: %s", fmt.Sprintf(format, args...))
+	}
+	p.tokens = nil
+}
+
+func (p *parser) unexpected() {
+	if len(p.tokens) == 0 {
+		p.fail("it ends too early.")
+		return
+	}
+	p.fail("%q is wrong or not supported here. %s", p.tokens[0], subset)
+}
+
+// peek returns the next token, "" at the end.
+func (p *parser) peek() string {
+	if len(p.tokens) == 0 {
+		return ""
+	}
+	return p.tokens[0]
+}
+
+// take takes the next token if it is this one, in any case.
+func (p *parser) take(token string) bool {
+	if len(p.tokens) == 0 || !strings.EqualFold(p.tokens[0], token) {
+		return false
+	}
+	p.tokens = p.tokens[1:]
+	return true
+}
+
+func (p *parser) expect(token string) {
+	if !p.take(token) {
+		p.unexpected()
+	}
+}
+
+// attribute reads the name of an attribute. Paths into maps and lists are not supported.
+func (p *parser) attribute() string {
+	token := p.peek()
+	name, defined := p.ExpressionAttributeNames[token]
+	switch {
+	case plainName.MatchString(token):
+		name = token
+	case !strings.HasPrefix(token, "#"):
+		p.unexpected()
+	case !defined:
+		p.fail("the attribute name %s is not defined.", token)
+	}
+	p.take(token)
+	return name
+}
+
+// operand is a value of the request or of a row, nil if the row has none.
+type operand func(row) *value
+
+func (p *parser) operand() operand {
+	if token := p.peek(); strings.HasPrefix(token, ":") {
+		v := p.ExpressionAttributeValues[token]
+		if p.take(token); v == nil {
+			p.fail("the attribute value %s is not defined.", token)
+		}
+		return func(row) *value { return v }
+	}
+	name := p.attribute()
+	return func(r row) *value { return r[name] }
+}
+
+// arguments reads "(" attribute "," operand ")".
+func (p *parser) arguments() (string, operand) {
+	p.expect("(")
+	name := p.attribute()
+	p.expect(",")
+	second := p.operand()
+	p.expect(")")
+	return name, second
+}

@@ -1,0 +1,138 @@
+package dynamodb
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// ignored is a parameter that is accepted because it changes nothing here: capacity and
+// billing, tags, and the wish for a consistent read.
+type ignored = json.RawMessage
+
+// The states of tables and indexes.
+const (
+	active   = "ACTIVE"
+	deleting = "DELETING"
+)
+
+// schema is what a table is created with.
+type schema struct {
+	tableRef
+	KeySchema                 keySchema
+	AttributeDefinitions      []attributeDefinition
+	GlobalSecondaryIndexes    []index `json:",omitempty"`
+	DeletionProtectionEnabled bool
+}
+
+// table is the definition of a table, as it is stored and described.
+type table struct {
+	schema
+	// TableID is new for every creation, so that no row outlives its table into the next.
+	TableID          string `json:"TableId"`
+	TableStatus      string
+	CreationDateTime int64 // s since the Unix epoch
+}
+
+type attributeDefinition struct{ AttributeName, AttributeType string }
+
+// keySchema is a partition key, and perhaps a sort key.
+type keySchema []struct{ AttributeName, KeyType string }
+
+func (k keySchema) names() (names []string) {
+	for _, part := range k {
+		names = append(names, part.AttributeName)
+	}
+	return names
+}
+
+// index is a global secondary index. Nothing is stored for it: a query reads the table.
+type index struct {
+	IndexName  string
+	KeySchema  keySchema
+	Projection struct {
+		ProjectionType   string
+		NonKeyAttributes []string `json:",omitempty"`
+	}
+	IndexStatus           string
+	ProvisionedThroughput ignored `json:",omitempty"`
+}
+
+// project returns what the index has of a row.
+func (x *index) project(r row, keys []string) row {
+	if t := x.Projection.ProjectionType; t != "KEYS_ONLY" && t != "INCLUDE" {
+		return r
+	}
+	return r.only(slices.Concat(keys, x.Projection.NonKeyAttributes))
+}
+
+// index returns the index of a name; that of "" is the table itself.
+func (s *schema) index(name string) (*index, error) {
+	if name == "" {
+		return &index{KeySchema: s.KeySchema}, nil
+	}
+	for i := range s.GlobalSecondaryIndexes {
+		if x := &s.GlobalSecondaryIndexes[i]; x.IndexName == name {
+			return x, nil
+		}
+	}
+	return nil, errValidation.Say("The table does not have the specified index: %.255s", name)
+}
+
+// addIndex checks an index and adds it.
+func (s *schema) addIndex(x index) error {
+	switch _, err := s.index(x.IndexName); {
+	case !validName.MatchString(x.IndexName):
+		return errValidation.Say("IndexName must match %s.", validName)
+	case err == nil:
+		return errInUse.Say("Attempting to create an index which already exists: %s", x.IndexName)
+	case len(s.GlobalSecondaryIndexes) == maxIndexes:
+		return errLimit.Say("A table has at most %d indexes.", maxIndexes)
+	}
+	x.IndexStatus = active
+	s.GlobalSecondaryIndexes = append(s.GlobalSecondaryIndexes, x)
+	return s.checkKey(x.KeySchema)
+}
+
+// typeOf returns the type that an attribute is defined with, "" if it is not.
+func (s *schema) typeOf(name string) string {
+	for _, d := range s.AttributeDefinitions {
+		if d.AttributeName == name {
+			return d.AttributeType
+		}
+	}
+	return ""
+}
+
+func (s *schema) checkKey(k keySchema) error {
+	if len(k) == 0 || len(k) > 2 || k[0].KeyType != "HASH" || len(k) == 2 && (k[1].KeyType != "RANGE" || k[1].AttributeName == k[0].AttributeName) {
+		return errValidation.Say("A KeySchema has one HASH key, which may be followed by one RANGE key.")
+	}
+	for _, part := range k {
+		if !slices.Contains([]string{"S", "N", "B"}, s.typeOf(part.AttributeName)) {
+			return errValidation.Say("The key attribute %.255s must be in AttributeDefinitions, with type S, N or B.", part.AttributeName)
+		}
+	}
+	return nil
+}
+
+// hasKey reports whether a row has the attributes of a key, with their types.
+func (s *schema) hasKey(r row, k keySchema) bool {
+	for _, part := range k {
+		if r[part.AttributeName].kind() != s.typeOf(part.AttributeName) {
+			return false
+		}
+	}
+	return true
+}
+
+// nameOf checks the key of a request, and returns the name of its row's item.
+func (s *schema) nameOf(key row) (string, error) {
+	if len(key) != len(s.KeySchema) || !s.hasKey(key, s.KeySchema) {
+		return "", errValidation.Say("The provided key element does not match the schema")
+	}
+	if err := key.normalize(0); err != nil {
+		return "", err
+	}
+	name, err := encode(key, maxKey)
+	return string(name), err
+}

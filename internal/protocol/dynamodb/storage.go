@@ -1,0 +1,125 @@
+package dynamodb
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// definitions is the table of items that has the definition of each table, by its name. The
+// rows of each are in a table of their own (docs/format/kinesis.md).
+const definitions = "dynamodb"
+
+func (t *table) rows() string { return definitions + "/" + t.TableID }
+
+func (r *request) key(table, name string) item.Key {
+	return item.Key{Tenant: r.Caller.Tenant, Table: table, Name: name}
+}
+
+// fresh waits until this node has every acknowledged write to a table of items.
+func (r *request) fresh(table string) error {
+	return aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.ItemShard(r.key(table, ""), false), done) })
+}
+
+func decode[T any](i *item.Item) (v T, err error) {
+	if i == nil {
+		return v, nil
+	}
+	if err := json.Unmarshal(i.Value, &v); err != nil {
+		return v, fmt.Errorf("decoding an item: %w", err)
+	}
+	return v, nil
+}
+
+// load returns the value of an item, nil if there is none.
+func load[T *table | row](r *request, table, name string) (T, error) {
+	if err := r.fresh(table); err != nil {
+		return nil, err
+	}
+	return decode[T](r.Broker.Item(r.key(table, name), false))
+}
+
+// modify replaces the value of an item with what change makes of it; nil is no item. If
+// somebody else writes it in between, change is called again. The result is durable.
+func modify[T *table | row](r *request, table, name string, change func(old T) (T, error)) (T, error) {
+	if err := r.fresh(table); err != nil {
+		return nil, err
+	}
+	for range maxAttempts {
+		put := &item.Put{Key: r.key(table, name)}
+		was := r.Broker.Item(put.Key, false)
+		if was != nil {
+			put.Was = was.Version
+		}
+		v, err := decode[T](was)
+		if err == nil {
+			v, err = change(v)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if put.Delete = v == nil; !put.Delete {
+			if put.Value, err = encode(v, maxRow); err != nil {
+				return nil, err
+			}
+		}
+		_, err = aws.AwaitValue(func(done func(*item.Item, error)) { r.Broker.PutItem(put, false, done) })
+		if !errors.Is(err, item.ErrChanged) {
+			return v, err
+		}
+	}
+	return nil, item.ErrChanged
+}
+
+func encode(v any, most int) ([]byte, error) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return nil, fmt.Errorf("encoding an item: %w", err)
+	}
+	if len(b) > most {
+		return nil, errValidation.Say("An item or its key has exceeded the maximum allowed size: %d and %d bytes of JSON.", maxRow, maxKey)
+	}
+	return b, nil
+}
+
+// stored is an item with its name.
+type stored struct {
+	name string
+	*item.Item
+}
+
+// list returns a table of items as it is at one moment, by name.
+func (r *request) list(table string) (all []stored, err error) {
+	if err := r.fresh(table); err != nil {
+		return nil, err
+	}
+	r.Broker.Items(r.Caller.Tenant, table, func(name string, i *item.Item) bool {
+		all = append(all, stored{name, i})
+		return true
+	})
+	slices.SortFunc(all, func(a, b stored) int { return cmp.Compare(a.name, b.name) })
+	return all, nil
+}
+
+// empty deletes all items of a table.
+func (r *request) empty(table string) error {
+	all, err := r.list(table)
+	answers := make(chan error, deletesAtOnce)
+	for some := range slices.Chunk(all, deletesAtOnce) {
+		for _, s := range some {
+			r.Broker.PutItem(&item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
+		}
+		for range some {
+			err = cmp.Or(err, <-answers)
+		}
+		if err != nil {
+			break
+		}
+	}
+	return err
+}

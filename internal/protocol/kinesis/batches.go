@@ -1,0 +1,147 @@
+package kinesis
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// put is the records of one request on their way into the log. It is pooled.
+type put struct {
+	// outcomes are in the order of the request.
+	outcomes []outcome
+	// batches[:used] are those of the present attempt; filling has the last one of each shard.
+	batches []*batch
+	used    int
+	filling map[int32]*batch
+	pending sync.WaitGroup
+}
+
+// outcome is what became of a record.
+type outcome struct {
+	sequence sequence
+	err      error
+	decided  bool
+}
+
+// batch is records of one request for one shard.
+type batch struct {
+	broker.Append
+	builder record.Builder
+	shard   *topic.Stretch
+	entries []int // their places in the request
+}
+
+// batchLimit returns the size of the largest batch that the topic takes.
+func (s *stream) batchLimit() int {
+	return int(min(s.Settings.MaxMessageBytes, s.Settings.SegmentBytes))
+}
+
+// put appends records, and returns when each is durable or has failed. Those that meet a
+// reshard go to the new shards, in their order. The result must be released.
+func (r *request) put(entries []entry) *put {
+	p := r.puts.Get().(*put)
+	p.outcomes = append(p.outcomes[:0], make([]outcome, len(entries))...)
+	for {
+		if r.stream.Writable() { // asked first, or it might become so between two batches of a shard
+			r.pack(p, entries)
+			r.send(p)
+			if p.collect() {
+				return p
+			}
+		}
+		if err := r.retry(broker.ErrResharded); err != nil {
+			for i := range p.outcomes {
+				if o := &p.outcomes[i]; !o.decided {
+					o.err = err
+				}
+			}
+			return p
+		}
+	}
+}
+
+func (s *service) release(p *put) { s.puts.Put(p) }
+
+// pack sorts the records that are not decided into batches.
+func (r *request) pack(p *put, entries []entry) {
+	p.used = 0
+	clear(p.filling)
+	now, limit, throttle := r.now(), r.stream.batchLimit(), r.stream.throttle
+	for i := range entries {
+		if p.outcomes[i].decided {
+			continue
+		}
+		e := &entries[i]
+		s := r.shardFor(e)
+		if throttle != nil && !throttle.put(r.Clock.Mono(), s.Number, e.size()) {
+			p.outcomes[i] = outcome{err: r.rateExceeded(s.Number), decided: true}
+			continue
+		}
+		b := p.filling[s.Number]
+		if b == nil || b.builder.Size()+e.size()+batchSlack > limit {
+			b = p.begin(s)
+		}
+		b.builder.Add(record.Record{Timestamp: now, Key: e.Key, Value: e.Data})
+		b.entries = append(b.entries, i)
+	}
+}
+
+func (r *request) shardFor(e *entry) *topic.Stretch {
+	switch l := r.stream.Lineage(); {
+	case len(l.Open) == 1:
+		return l.Open[0]
+	case r.stream.notes.Auto:
+		return l.Open[r.stream.turn.Add(1)%uint64(len(l.Open))]
+	case e.HashKey != nil:
+		k, _ := parseHashKey(e.HashKey) // admitted
+		return l.Owner(k)
+	default:
+		return l.Owner(hashOf(e.Key))
+	}
+}
+
+// begin returns an empty batch for a shard.
+func (p *put) begin(s *topic.Stretch) *batch {
+	if p.used == len(p.batches) {
+		p.batches = append(p.batches, &batch{Append: broker.Append{Done: func(*broker.Append) { p.pending.Done() }}})
+	}
+	b := p.batches[p.used]
+	p.used++
+	b.shard, b.entries, p.filling[s.Number] = s, b.entries[:0], b
+	b.builder.Reset(record.Template(record.None))
+	return b
+}
+
+// send appends the batches, and waits for their answers.
+func (r *request) send(p *put) {
+	for _, b := range p.batches[:p.used] {
+		if b.Batch, b.Err = b.builder.Batch(); b.Err == nil {
+			p.pending.Add(1)
+			r.stream.AppendTo(b.shard, &b.Append)
+		}
+	}
+	r.Broker.Help() // this goroutine waits anyway
+	p.pending.Wait()
+}
+
+// collect takes the answers of the batches, and reports whether all records are decided.
+func (p *put) collect() (all bool) {
+	all = true
+	for _, b := range p.batches[:p.used] {
+		if errors.Is(b.Err, broker.ErrResharded) || errors.Is(b.Err, broker.ErrUnknownPartition) {
+			all = false
+			continue
+		}
+		for n, i := range b.entries {
+			p.outcomes[i] = outcome{sequenceAt(b.shard, b.Base+record.Offset(n)+1, b.ID.Time), b.Err, true}
+		}
+		if b.Err != nil || len(b.Batch) > keptBatch { // one of unknown fate may yet be written from its memory
+			b.builder, b.Batch = record.Builder{}, nil
+		}
+	}
+	return all
+}

@@ -1,0 +1,158 @@
+package kinesis
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// notesVersion is that of the JSON object which the notes of a topic are.
+const notesVersion = 1
+
+// notes is what Kinesis alone must know of a stream (docs/format/kinesis.md). The zero
+// value is that of a topic which another protocol has made.
+type notes struct {
+	labels
+	OnDemand bool `json:"on-demand,omitempty"`
+	// Auto says that records are distributed without regard to their keys.
+	Auto      bool       `json:"auto,omitempty"`
+	RecordKiB int64      `json:"record-kib,omitempty"`
+	WarmMiBps *int64     `json:"warm-mibps,omitempty"`
+	KeyID     string     `json:"key-id,omitempty"`
+	Metrics   []string   `json:"metrics,omitempty"`
+	Consumers []consumer `json:"consumers,omitempty"` // by name
+}
+
+// labels is what both streams and consumers have.
+type labels struct {
+	Tags   map[string]string `json:"tags,omitempty"`
+	Policy string            `json:"policy,omitempty"`
+}
+
+// consumer is a reader that is registered for enhanced fan-out.
+type consumer struct {
+	labels
+	Name    string `json:"name"`
+	Created int64  `json:"created"` // s since the Unix epoch
+}
+
+// consumer returns a consumer, nil if there is none.
+func (n *notes) consumer(id consumerID) *consumer {
+	for i := range n.Consumers {
+		if c := &n.Consumers[i]; c.Name == id.name && (id.created == 0 || id.created == c.Created) {
+			return c
+		}
+	}
+	return nil
+}
+
+// labelsOf returns those of a consumer, or if id names none, of the stream.
+func (n *notes) labelsOf(id consumerID) *labels {
+	if c := n.consumer(id); c != nil {
+		return &c.labels
+	}
+	return &n.labels
+}
+
+func (n *notes) recordKiB() int64 { return cmp.Or(n.RecordKiB, defaultRecordKiB) }
+
+// decodeNotes reads our part of the notes of a topic.
+func decodeNotes(b []byte) (notes, error) {
+	var all struct {
+		Version int   `json:"version"`
+		Kinesis notes `json:"kinesis"`
+	}
+	if len(b) == 0 {
+		return notes{}, nil
+	}
+	if err := json.Unmarshal(b, &all); err != nil {
+		return notes{}, fmt.Errorf("decoding the notes of a stream: %w", err)
+	}
+	if all.Version != notesVersion {
+		return notes{}, fmt.Errorf("the notes of a stream have version %d, which this program does not know", all.Version)
+	}
+	return all.Kinesis, nil
+}
+
+// encode returns the notes of a topic with n as our part. What SQS has in them stays.
+func (n *notes) encode(old []byte) ([]byte, error) {
+	var others map[string]json.RawMessage
+	if len(old) > 0 {
+		if err := json.Unmarshal(old, &others); err != nil {
+			return nil, fmt.Errorf("decoding the notes of a stream: %w", err)
+		}
+	}
+	all := map[string]any{"version": notesVersion}
+	for name, member := range others {
+		all[name] = member
+	}
+	all["kinesis"] = n
+	b, err := json.Marshal(all)
+	if err != nil {
+		return nil, fmt.Errorf("encoding the notes of a stream: %w", err)
+	}
+	if len(b) > topic.MaxNotesLen {
+		return nil, errLimit.Say("The tags and policies of a stream and its consumers have at most %d bytes together.", topic.MaxNotesLen)
+	}
+	return b, nil
+}
+
+// stream is a view of a topic with its notes decoded. All requests share it, so the notes
+// must not be written.
+type stream struct {
+	*broker.Topic
+	notes    notes
+	throttle *throttle     // nil unless the stream asks for Amazon's limits
+	turn     atomic.Uint64 // chooses the next shard under notes.Auto
+}
+
+func streamOf(t *broker.Topic) *stream {
+	return t.ReadNotes(broker.NotesOfKinesis, func(t *broker.Topic) any {
+		s := &stream{Topic: t}
+		s.notes, _ = decodeNotes(t.Notes) // those of a later release count as none, and change refuses them
+		if s.notes.Tags[throttleTag] == "on" {
+			s.throttle = &throttle{shards: map[int32]*allowance{}}
+		}
+		return s
+	}).(*stream)
+}
+
+// change has edit change a copy of the stream's notes, and stores them. If somebody else
+// was faster, edit is called again with theirs.
+func (r *request) change(edit func(*notes) error) error {
+	for {
+		t := r.stream.Topic
+		n, err := decodeNotes(t.Notes)
+		if err != nil {
+			return err
+		}
+		if err := edit(&n); err != nil {
+			return err
+		}
+		c := &broker.QueueChange{Was: t.Notes}
+		if c.Notes, err = n.encode(t.Notes); err != nil {
+			return err
+		}
+		err = aws.Await(func(done func(error)) { r.Broker.AnnotateTopic(t, c, done) })
+		if !errors.Is(err, broker.ErrChanged) {
+			return err
+		}
+		if err := r.retry(err); err != nil {
+			return err
+		}
+	}
+}
+
+// set is change for an edit that cannot fail, and an operation that answers nothing.
+func (r *request) set(edit func(*notes)) (*nothing, error) {
+	return &nothing{}, r.change(func(n *notes) error {
+		edit(n)
+		return nil
+	})
+}

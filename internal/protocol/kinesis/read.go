@@ -1,0 +1,165 @@
+package kinesis
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// cursor is a reader's place in a shard.
+type cursor struct {
+	shard *topic.Stretch
+	// next is the offset to read from. It may lie below the shard's first.
+	next record.Offset
+}
+
+// recordList is the records of an answer or an event, as page.add writes them.
+type recordList struct {
+	Records []deliveredRecord `aws:"Records"`
+}
+
+type deliveredRecord struct {
+	Sequence   string        `aws:"SequenceNumber"`
+	Arrival    aws.Timestamp `aws:"ApproximateArrivalTimestamp"`
+	Data       []byte        `aws:"Data"`
+	Key        string        `aws:"PartitionKey"`
+	Encryption string        `aws:"EncryptionType"`
+}
+
+// progress is what follows the records.
+type progress struct {
+	Behind int64 `aws:"MillisBehindLatest"`
+	// Children are there when the shard has been read to its end.
+	Children []childShard `aws:"ChildShards"`
+}
+
+// page writes the records of one answer or event straight from the log.
+type page struct {
+	*cursor
+	w                  *aws.Writer
+	maxCount, maxBytes int
+	encryption         aws.Text
+
+	count, bytes int
+	// full says that the record at next was left out, which arrived at unread.
+	full   bool
+	unread int64
+}
+
+// recordRoom is about what a record takes in an answer beside its key and data.
+const recordRoom = 256
+
+func (p *page) add(id record.EntryID, r *record.Record) error {
+	arrival, size := r.Timestamp, len(r.Key)+len(r.Value)
+	if arrival < 0 {
+		arrival = int64(id.Time)
+	}
+	if p.count > 0 && (p.count == p.maxCount || p.bytes+size > p.maxBytes || !p.w.Reserve(size/3*4+recordRoom)) {
+		p.next, p.full, p.unread = r.Offset, true, arrival
+		return record.SkipRest
+	}
+	p.count, p.bytes = p.count+1, p.bytes+size
+	var room [64]byte
+	p.w.Begin()
+	p.w.Word("SequenceNumber", sequenceAt(p.shard, r.Offset+1, id.Time).wide().appendTo(room[:0]))
+	p.w.Timestamp("ApproximateArrivalTimestamp", aws.Timestamp(arrival))
+	p.w.Blob("Data", r.Value)
+	if r.Key != nil {
+		p.w.Text("PartitionKey", r.Key)
+	}
+	if p.encryption != nil {
+		p.w.Word("EncryptionType", p.encryption)
+	}
+	p.w.End()
+	return nil
+}
+
+// read begins a structure with the records that a page has room for, and moves its cursor.
+func (r *request) read(p *page) (progress, error) {
+	res := r.reads.Get().(*broker.Result)
+	defer r.reads.Put(res)
+	p.encryption = r.stream.notes.reportedEncryption()
+	p.w.Begin()
+	p.w.BeginList("Records")
+	x := r.stream.Extent(p.shard)
+	for p.next = max(p.next, x.From); p.next < x.To && !p.full; {
+		part := r.stream.Partitions[p.shard.Partition]
+		next, err := part.Entries(res, p.next, x.To, min(readStep, (p.maxCount-p.count+1)<<10), p.add)
+		res.Release()
+		switch {
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.Floor() > p.next: // retention was faster
+			p.next = part.Floor()
+		case err != nil:
+			return progress{}, err
+		case !p.full:
+			p.next = max(next, p.next+1)
+		}
+	}
+	p.w.EndList()
+	switch {
+	case p.full:
+		return progress{Behind: max(r.now()-p.unread, 1)}, nil // 0 would say that all is read
+	case x.Final:
+		return progress{Children: r.stream.childrenOf(p.shard)}, nil
+	}
+	return progress{}, nil
+}
+
+type getRecordsInput struct {
+	Iterator  aws.Text `aws:"ShardIterator"`
+	Limit     *int64   `aws:"Limit"`
+	StreamARN string   `aws:"StreamARN"`
+	DryRun    bool     `aws:"DryRun"`
+}
+
+type getRecordsOutput struct {
+	recordList
+	getRecordsEnd
+}
+
+type getRecordsEnd struct {
+	progress
+	Next string `aws:"NextShardIterator"`
+}
+
+var getRecordsEndShape = aws.ShapeOf[getRecordsEnd]()
+
+func (in *getRecordsInput) check(v *violations) {
+	v.number("limit", in.Limit, 1, maxGetRecords)
+	v.required("shardIterator", in.Iterator != nil)
+	v.length("shardIterator", in.Iterator, 1, maxTokenLen)
+	v.arn("streamARN", in.StreamARN)
+}
+
+func (in *getRecordsInput) locate(r *request) error {
+	return r.resume(iteratorToken, in.Iterator, in.StreamARN)
+}
+
+func (r *request) getRecords(in *getRecordsInput, w *aws.Writer) error {
+	s, err := r.shard(r.token.shard)
+	if err != nil {
+		return err
+	}
+	if in.DryRun {
+		return errDryRun
+	}
+	if err := r.fresh(s); err != nil {
+		return err
+	}
+	p := page{cursor: &cursor{s, record.Offset(r.token.at)}, w: w, maxCount: limitOf(in.Limit, maxGetRecords), maxBytes: maxGetBytes}
+	var end getRecordsEnd
+	if end.progress, err = r.read(&p); err != nil {
+		return err
+	}
+	if t := r.stream.throttle; t != nil && !t.get(r.Clock.Mono(), s.Number, p.bytes) {
+		return r.rateExceeded(s.Number)
+	}
+	if end.Children == nil {
+		end.Next = r.iteratorOf(p.cursor)
+	}
+	w.EndWith(getRecordsEndShape, &end)
+	return nil
+}

@@ -1,0 +1,93 @@
+package kinesis
+
+import (
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Options says what the service stands on.
+type Options struct {
+	Broker *broker.Broker
+	Access aws.Authorizer
+	// Clock ends iterators and subscriptions; default the machine's.
+	Clock clock.Clock
+}
+
+// service carries out the operations.
+type service struct {
+	Options
+	subscriptions subscriptions
+	// puts and reads keep the memory of a *put and a *broker.Result.
+	puts, reads sync.Pool
+}
+
+// New returns the service.
+func New(opts Options) aws.Service {
+	if opts.Clock == nil {
+		opts.Clock = clock.System()
+	}
+	s := &service{Options: opts}
+	s.puts.New = func() any { return &put{filling: map[int32]*batch{}} }
+	s.reads.New = func() any { return new(broker.Result) }
+	s.subscriptions.current = map[subscriptionKey]*subscription{}
+	return aws.Service{
+		Name: "kinesis", Target: "Kinesis_20131202", Namespace: "com.amazonaws.kinesis", CBOR: true,
+		Subset: subset, Operations: s.operations(),
+	}
+}
+
+// now returns the time in ms since the Unix epoch.
+func (s *service) now() int64 { return s.Clock.Now().UnixMilli() }
+
+// request is a request that is being carried out.
+type request struct {
+	*aws.Call
+	*service
+	needs access.Action
+
+	// What locate has found: the stream with its tenant and, if the request names them, a
+	// consumer and a token.
+	tenant   string
+	stream   *stream
+	consumer consumerID
+	token    token
+
+	giveUp time.Duration // on the monotonic clock; 0 before the first retry
+}
+
+// allowed returns nil if the caller has the permission that the operation needs.
+func (r *request) allowed(t access.Type, name string) error {
+	if err := r.Authorize(r.Access, r.needs, access.Resource{Tenant: r.tenant, Type: t, Name: name}); err != nil {
+		return aws.ErrAccessDenied.Say("%v", err)
+	}
+	return nil
+}
+
+// retry waits a moment for a change of the stream that is under way, and takes the latest
+// view of it. It returns cause if the request has waited long enough.
+func (r *request) retry(cause error) error {
+	now := r.Clock.Mono()
+	if r.giveUp == 0 {
+		r.giveUp = now + retryPatience
+	}
+	if now > r.giveUp || r.Context.Err() != nil {
+		return cause
+	}
+	changed, was := r.Broker.WatchRoutes(), r.stream
+	if err := r.refresh(); err != nil || r.stream != was {
+		return err
+	}
+	paused := make(chan struct{})
+	timer := r.Clock.AfterFunc(retryPause, func() { close(paused) })
+	defer timer.Stop()
+	select {
+	case <-changed:
+	case <-paused:
+	}
+	return r.refresh()
+}

@@ -1,0 +1,170 @@
+package kinesis
+
+import (
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// subscriptions knows who subscribed last to each shard as each consumer, at this node.
+type subscriptions struct {
+	mu      sync.Mutex
+	current map[subscriptionKey]*subscription
+}
+
+type subscriptionKey struct {
+	topic    record.TopicID
+	shard    int32
+	consumer string
+}
+
+// subscription pushes the records of a shard to a client, from the goroutine of its request.
+type subscription struct {
+	*cursor
+	// since is when it began and due when it sends an event even without records, on the
+	// monotonic clock.
+	since, due time.Duration
+	waiter     *broker.Waiter
+	woken      chan struct{}
+	replaced   chan struct{} // closed when another one takes over
+}
+
+// add makes a subscription the current one, and reports false if that is too young to be
+// replaced.
+func (all *subscriptions) add(k subscriptionKey, s *subscription) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if old := all.current[k]; old != nil {
+		if s.since-old.since < takeoverPause {
+			return false
+		}
+		close(old.replaced)
+	}
+	all.current[k] = s
+	return true
+}
+
+func (all *subscriptions) remove(k subscriptionKey, s *subscription) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.current[k] == s {
+		delete(all.current, k)
+	}
+}
+
+type subscribeInput struct {
+	consumerRef
+	ShardID  aws.Text `aws:"ShardId"`
+	Position position `aws:"StartingPosition"`
+	DryRun   bool     `aws:"DryRun"`
+}
+
+type shardEvent struct {
+	recordList
+	shardEventEnd
+}
+
+type shardEventEnd struct {
+	progress
+	Continuation string `aws:"ContinuationSequenceNumber"`
+}
+
+var shardEventEndShape = aws.ShapeOf[shardEventEnd]()
+
+func (in *subscribeInput) check(v *violations) {
+	in.consumerRef.check(v)
+	v.requiredName("shardId", in.ShardID)
+	v.oneOf("startingPosition.type", in.Position.Type, iteratorTypes...)
+	v.decimal("startingPosition.sequenceNumber", in.Position.Sequence, sequenceDigits)
+}
+
+func (r *request) subscribe(in *subscribeInput, w *aws.Writer) error {
+	c, err := r.seek(in.ShardID, &in.Position)
+	if err != nil {
+		return err
+	}
+	if in.DryRun {
+		return errDryRun
+	}
+	s := &subscription{cursor: c, since: r.Clock.Mono(), woken: make(chan struct{}, 1), replaced: make(chan struct{})}
+	k := subscriptionKey{r.stream.ID, c.shard.Number, r.consumer.name}
+	if !r.subscriptions.add(k, s) {
+		return r.subscribedTwice(s)
+	}
+	defer r.subscriptions.remove(k, s)
+	s.waiter = r.Broker.NewWaiter(func() {
+		select {
+		case s.woken <- struct{}{}:
+		default:
+		}
+	})
+	for more := w.BeginEvents(); more && r.Context.Err() == nil && r.Clock.Mono()-s.since < subscriptionLife; {
+		if more, err = r.serve(s, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *request) subscribedTwice(s *subscription) error {
+	return errInUse.Say("Another active subscription exists for consumer %s and shard %s.", r.consumer.name, shardID(s.shard.Number))
+}
+
+// serve sends an event if one is due, or else waits for a reason to. It reports whether the
+// subscription goes on.
+func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
+	select {
+	case <-s.replaced:
+		return false, r.subscribedTwice(s)
+	default:
+	}
+	changed := r.Broker.WatchRoutes()
+	if err := r.refresh(); err != nil {
+		return false, err
+	}
+	if s.shard, err = r.shard(s.shard.Number); err != nil {
+		return false, err
+	}
+	x, patience := r.stream.Extent(s.shard), s.due-r.Clock.Mono()
+	switch {
+	case x.Final || max(s.next, x.From) < x.To:
+		return r.sendEvent(s, w)
+	case patience <= 0:
+		// A node that is cut off from the others must not say that there is nothing to read.
+		if err := r.fresh(s.shard); err != nil {
+			return false, err
+		}
+		return r.sendEvent(s, w)
+	case s.shard.Closed != 0: // this node's replica is about to hear of it, which wakes nobody
+		patience = retryPause
+	}
+	s.waiter.Wait([]broker.Interest{{Partition: r.stream.Partitions[s.shard.Partition], Seen: x.Stable, Stable: true}}, 1, patience)
+	defer s.waiter.Cancel()
+	select {
+	case <-s.woken:
+	case <-changed:
+	case <-s.replaced:
+	case <-r.Context.Done():
+	}
+	return true, nil
+}
+
+func (r *request) sendEvent(s *subscription, w *aws.Writer) (more bool, err error) {
+	w.BeginEvent("SubscribeToShardEvent")
+	var end shardEventEnd
+	if end.progress, err = r.read(&page{cursor: s.cursor, w: w, maxCount: maxGetRecords, maxBytes: eventBytes}); err != nil {
+		return false, err
+	}
+	if end.Children == nil {
+		// Clients go on both AT and AFTER this number, so it lies between two records.
+		q := sequenceAt(s.shard, s.next, record.LogTime(r.now()))
+		q.behind = true
+		end.Continuation = q.String()
+	}
+	w.EndWith(shardEventEndShape, &end)
+	s.due = r.Clock.Mono() + heartbeat
+	return w.SendEvent() && end.Children == nil, nil
+}

@@ -1,0 +1,113 @@
+package kinesis
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// token is a shard iterator, or where a list goes on. The client holds all of it, so it is
+// good at any node and after a restart. It grants nothing: every request is authorized.
+// Its checksum keeps one from before the data folder was emptied from being taken for new.
+type token struct {
+	issued int64 // ms since the Unix epoch
+	topic  record.TopicID
+	stream string
+	shard  int32
+	// at is the offset of an iterator, or the time of a filter of shards.
+	at int64
+	// word is the type of that filter, or the last name of a page.
+	word string
+}
+
+// tokenKind says which operation a token is for. It is part of the token.
+type tokenKind uint64
+
+const (
+	iteratorToken tokenKind = iota + 1
+	shardsToken
+	consumersToken
+	streamsToken
+)
+
+// A token looks like Amazon's: 8 bytes that say its kind, then blocks of 16.
+const (
+	tokenHead  = 8
+	tokenBlock = 16
+	tokenSum   = 8
+)
+
+func (s *service) checksum(b []byte) []byte {
+	cluster := s.Broker.ClusterID()
+	sum := sha256.Sum256(append(cluster[:], b...))
+	return sum[:tokenSum]
+}
+
+// issue returns a token about the request's stream, if it has one.
+func (r *request) issue(kind tokenKind, t token) string {
+	if r.stream != nil {
+		t.topic, t.stream = r.stream.ID, r.stream.Name
+	}
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 96), uint64(kind))
+	b = codec.AppendBytes(codec.AppendUvarint(codec.AppendVarint(b, r.now()), t.topic), t.stream)
+	b = codec.AppendBytes(codec.AppendVarint(codec.AppendVarint(b, t.shard), t.at), t.word)
+	for len(b)%tokenBlock != 0 {
+		b = append(b, 0)
+	}
+	return base64.StdEncoding.EncodeToString(append(b, r.checksum(b)...))
+}
+
+func (s *service) parseToken(kind tokenKind, text aws.Text) (t token, ok bool) {
+	b, err := base64.StdEncoding.AppendDecode(nil, bytes.Trim(text, `"`)) // shell scripts leave the quotes on
+	end := len(b) - tokenSum
+	if err != nil || end < tokenHead || binary.BigEndian.Uint64(b) != uint64(kind) || !bytes.Equal(b[end:], s.checksum(b[:end])) {
+		return t, false
+	}
+	in := codec.NewReader(b[tokenHead:end])
+	t = token{
+		issued: in.Varint(0, math.MaxInt64), topic: record.TopicID(in.Uvarint(math.MaxUint64)), stream: in.String(maxNameLen),
+		shard: int32(in.Varint(0, math.MaxInt32)), at: in.Varint(math.MinInt64, math.MaxInt64), word: in.String(maxNameLen),
+	}
+	return t, in.Err() == nil
+}
+
+// redeem makes a token that of the request.
+func (r *request) redeem(kind tokenKind, text aws.Text) error {
+	t, ok := r.parseToken(kind, text)
+	expired := r.now()-t.issued > tokenLife.Milliseconds()
+	switch {
+	case !ok && kind == iteratorToken:
+		return errArgument.Say("Invalid ShardIterator.")
+	case !ok:
+		return errArgument.Say("Invalid NextToken.")
+	case expired && kind == iteratorToken:
+		return errExpiredIterator.Say("Iterator expired. The iterator was created at time %s while right now it is %s "+
+			"which is further in the future than the tolerated delay of %d milliseconds.",
+			time.UnixMilli(t.issued).UTC().Format(time.UnixDate), r.Clock.Now().UTC().Format(time.UnixDate), tokenLife.Milliseconds())
+	case expired:
+		return errExpiredToken.Say("The NextToken has expired: it is good for %v.", tokenLife)
+	}
+	r.token = t
+	return nil
+}
+
+// resume locates the stream of a token. streamARN is needed for one of another account.
+func (r *request) resume(kind tokenKind, text aws.Text, streamARN string) error {
+	if err := r.redeem(kind, text); err != nil {
+		return err
+	}
+	if err := (&streamRef{aws.Text(r.token.stream), streamARN}).locate(r); err != nil {
+		return err
+	}
+	if r.stream.ID != r.token.topic { // it was deleted, and created again
+		return r.noStream(r.token.stream)
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+)
+
+const (
+	kinesisJSPackage = "@aws-sdk/client-kinesis@3.1186.0"
+	kclVersion       = "3.5.1"
+)
+
+//go:embed clients/kinesis.js
+var kinesisJS string
+
+//go:embed frameworks/Kcl.java
+var kclApplication string
+
+// motokinesis is moto's tests of Kinesis, which use boto3.
+func motokinesis() suite {
+	return suite{
+		name: "motokinesis", about: "moto 5.2.7, its tests of Kinesis", needs: []tool{toolPython},
+		run: func(e *env, skipped []string) (results, error) {
+			return e.moto(noStreams, "tests/test_kinesis", []string{
+				"test_kinesis.py", "test_kinesis_boto3.py", "test_kinesis_encryption.py", "test_kinesis_monitoring.py",
+				"test_kinesis_resource_policy.py", "test_kinesis_stream_consumers.py", "test_kinesis_stream_limits.py",
+			}, skipped)
+		},
+	}
+}
+
+const noStreams = `
+    client = boto3.client("kinesis", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
+    for name in client.list_streams()["StreamNames"]:
+        client.delete_stream(StreamName=name, EnforceConsumerDeletion=True)
+`
+
+// kinesisjs is round trips through the JavaScript SDK, which speaks HTTP/2 alone.
+func kinesisjs() suite {
+	return suite{
+		name: "kinesisjs", about: "round trips of Amazon's JavaScript SDK for Kinesis", needs: []tool{toolNode, toolNPM},
+		run: func(e *env, skipped []string) (results, error) {
+			dir := filepath.Join(e.cache, "kinesisjs")
+			if err := once(dir+".done", e.command(e.dir, "npm", "install", "--silent", "--prefix", dir, kinesisJSPackage).Run); err != nil {
+				return nil, fmt.Errorf("install %s: %w", kinesisJSPackage, err)
+			}
+			return e.roundTripsAt(func(s *server) string { return s.aws }, dir, "node", "kinesis.js", kinesisJS, skipped)
+		},
+	}
+}
+
+// kcl is an application of the Kinesis Client Library, with the Java SDK in CBOR.
+func kcl() suite {
+	return suite{
+		name: "kcl", about: "the Kinesis Client Library " + kclVersion + ", with a split and a killed worker",
+		needs: []tool{toolJava, toolJavac, toolMaven},
+		run: func(e *env, _ []string) (results, error) {
+			dir := filepath.Join(e.cache, "kcl-"+kclVersion)
+			err := once(dir+".done", func() error {
+				return e.fetchJars(dir, pom("kcl", []string{"software.amazon.kinesis:amazon-kinesis-client:" + kclVersion, "org.slf4j:slf4j-api:1.7.36"}))
+			})
+			if err := errors.Join(err, os.WriteFile(filepath.Join(e.dir, "Kcl.java"), []byte(kclApplication), 0o644)); err != nil {
+				return nil, err
+			}
+			classes := filepath.Join(dir, "lib", "*") + string(os.PathListSeparator) + "."
+			if err := e.command(e.dir, "javac", "-proc:none", "-cp", classes, "Kcl.java").Run(); err != nil {
+				return nil, fmt.Errorf("compile the application: %w", err)
+			}
+			return e.serving(func(s *server) (results, error) {
+				cmd := e.command(e.dir, "java", "-cp", classes, "Kcl", "http://"+s.aws)
+				cmd.Env = append(os.Environ(), "AWS_EC2_METADATA_DISABLED=true")
+				out, err := e.output(cmd)
+				r := results{"sdk": fail, "fanout": fail, "polling": fail} // unless it says otherwise
+				maps.Copy(r, parseLines(out))
+				return r, err
+			})
+		},
+	}
+}
