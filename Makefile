@@ -17,7 +17,7 @@ COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 500 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
-RACED := $(addprefix ./internal/,store/... replica membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/amqp/client protocol/kafka protocol/listen link shovel federation server)
+RACED := $(addprefix ./internal/,store/... replica membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/amqp/client protocol/kafka protocol/listen link shovel federation server)
 # The file system in memory is not what is tested: to have the detector follow
 # every byte in it takes longer than all the rest. The linker may then take that package's
 # copy of sync.Map for all, which hides from the detector what TLS synchronizes by it: so
@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-security
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -58,6 +58,12 @@ bench: ## Go benchmarks; BENCH=regexp chooses
 
 bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-kafka $(ARGS)
+
+bench-groups: ## a member joins a consumer group of 1,000, on Polylog and on Apache Kafka
+	cd bench && $(GO) run ./cmd/bench-groups $(ARGS)
+
+bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
+	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
 bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)

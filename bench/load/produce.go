@@ -18,6 +18,7 @@ import (
 // one first and then to one after the other.
 type Produce struct {
 	Addr        string
+	Security    Security
 	Topic       string
 	Partitions  int
 	Connections int
@@ -130,7 +131,7 @@ type producer struct {
 }
 
 func (w *producer) run(ctx context.Context) error {
-	c, err := dial(w.load.leaderOf(w.id))
+	c, err := w.load.Security.dial(w.load.leaderOf(w.id))
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func StartKafkaCluster(lib, dir string) (_ *Server, err error) {
 	var all sync.WaitGroup
 	for i := range nodes { // together: none listens without a quorum
 		all.Go(func() {
-			nodes[i], errs[i] = startBroker(lib, folders[i], controllers[i], []string{
+			nodes[i], errs[i] = startBroker(lib, folders[i], controllers[i], nil, []string{
 				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters[:], ","), "min.insync.replicas=2",
 			})
 		})

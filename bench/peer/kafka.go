@@ -23,16 +23,20 @@ func InstallKafka(cache string) (string, error) {
 // seconds instead of minutes whether retention deletes something, and for freeing
 // what is deleted after a second instead of a minute. Give a topic
 // flush.messages=1 to make it sync first.
-func StartKafka(lib, dir string) (*Server, error) {
+func StartKafka(lib, dir string) (*Server, error) { return StartKafkaTLS(lib, dir, nil) }
+
+// StartKafkaTLS is StartKafka with one more listener, unless secured is nil. Its cipher is the
+// one that Go chooses; Java would take the slower AES-256.
+func StartKafkaTLS(lib, dir string, secured *TLS) (*Server, error) {
 	controller, err := freePort()
 	if err != nil {
 		return nil, err
 	}
-	return startBroker(lib, dir, controller, []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}, "--standalone")
+	return startBroker(lib, dir, controller, secured, []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}, "--standalone")
 }
 
 // startBroker formats, with more flags for that, and starts a node with more settings.
-func startBroker(lib, dir, controller string, settings []string, formatFlags ...string) (*Server, error) {
+func startBroker(lib, dir, controller string, secured *TLS, settings []string, formatFlags ...string) (*Server, error) {
 	addr, err := freePort()
 	if err != nil {
 		return nil, err
@@ -53,6 +57,10 @@ func startBroker(lib, dir, controller string, settings []string, formatFlags ...
 		"log.segment.delete.delay.ms=1000",
 		"",
 	}, "\n")
+	if secured != nil {
+		properties = strings.Replace(properties, "listeners=", "listeners=SSL://"+secured.Addr+",", 1) +
+			"ssl.cipher.suites=TLS_AES_128_GCM_SHA256\nssl.keystore.type=PEM\nssl.keystore.location=" + secured.File + "\n"
+	}
 	config := filepath.Join(dir, "server.properties")
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
 		return nil, fmt.Errorf("configure Kafka: %w", err)

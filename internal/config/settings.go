@@ -150,7 +150,7 @@ var settings = []setting{
 	},
 
 	{
-		"aws.listen", "address of Amazon's services (SQS); empty switches them off, port 0 takes a free one; where another program has the default one they are off",
+		"aws.listen", "address of Amazon's services (SQS, Kinesis); empty switches them off, port 0 takes a free one; where another program has the default one they are off",
 		func(c *Config) any { return &c.AWS.Listen }, listenAddress,
 	},
 	{
@@ -343,6 +343,9 @@ const (
 	// envFile names the configuration file, like the flag --config.
 	envFile  = envPrefix + "CONFIG"
 	flagFile = "config"
+	// EnvFirstUser gives the first user as name:password. It is no setting, so that it is never
+	// printed with them.
+	EnvFirstUser = envPrefix + "FIRST_USER"
 )
 
 func find(key string) *setting {

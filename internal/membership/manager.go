@@ -57,6 +57,9 @@ type Options struct {
 	Calls *Calls
 	// UpgradeAfter is how long all nodes run a newer program before its level is logged.
 	UpgradeAfter time.Duration
+	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
+	// called only after Attach, and may itself be nil.
+	SecretsKey func() []byte
 	// Fatal ends the process: the node is a member no more, or must not go on.
 	Fatal func(error)
 }

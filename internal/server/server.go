@@ -29,7 +29,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/osfs"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
@@ -247,11 +249,11 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)
 	}
-	if err := s.members.Attach(s.host, b, e.listener); err != nil {
-		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
-	}
 	if s.keys, err = openVault(s.opts.FS, c.Data.Dir, c.AWS.SecretsKey, b); err != nil {
 		return nil, &Refusal{Setting: "aws.secrets-key", Err: err, Way: "name a file with 64 hexadecimal digits, or none"}
+	}
+	if err := s.members.Attach(s.host, b, e.listener); err != nil {
+		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
 	}
 	s.broker.Store(b)
 	ctx, halt := context.WithCancel(context.Background())
@@ -320,9 +322,11 @@ func (s *Server) serveAWS() {
 	if len(s.of(protocolAWS)) == 0 {
 		return
 	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{sqs.New(sqs.Options{
-		Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses,
-	})}})
+	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{
+		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
+		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+	}})
 	s.accept(protocolAWS, s.aws.Serve)
 }
 

@@ -22,14 +22,16 @@ const (
 
 // server is a running Polylog with a data folder of its own.
 type server struct {
-	cmd    *exec.Cmd
-	kafka  string
-	amqp   string
-	http   string
-	aws    string
-	proxy  net.Listener // of the recorder
-	ended  chan error
-	others []*server // the rest of its cluster
+	cmd   *exec.Cmd
+	kafka string
+	amqp  string
+	http  string
+	aws   string
+	proxy net.Listener // of the recorder
+	ended chan error
+
+	kafkaTLS string
+	others   []*server // the rest of its cluster
 }
 
 // start starts a server on free ports, with flags beside those, and waits
@@ -74,6 +76,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	select {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
+		s.kafkaTLS = bound["kafkas"]
 		if s.proxy != nil {
 			go e.recorder.between(e.suite, s.proxy, s.kafka)
 			s.kafka = s.proxy.Addr().String()
@@ -137,10 +140,20 @@ func (e *env) serving(f func(s *server) (results, error), flags ...string) (resu
 
 // topic makes a topic with the server's own command.
 func (e *env) topic(s *server, name string, partitions int) error {
-	cmd := e.command(e.dir, e.binary, "topic", "create", name, "--partitions", fmt.Sprint(partitions))
-	cmd.Env = append(os.Environ(), "POLYLOG_BROKERS="+s.kafka)
+	return e.cli(s, "", "topic", "create", name, "--partitions", fmt.Sprint(partitions))
+}
+
+// user makes a user without any rights.
+func (e *env) user(s *server, name, password string) error {
+	return e.cli(s, password+"\n", "user", "create", name)
+}
+
+// cli runs one of the server's own commands against it.
+func (e *env) cli(s *server, stdin string, args ...string) error {
+	cmd := e.command(e.dir, e.binary, args...)
+	cmd.Env, cmd.Stdin = append(os.Environ(), "POLYLOG_BROKERS="+s.kafka, "POLYLOG_HTTP="+s.http), strings.NewReader(stdin)
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("make the topic %s: %w", name, err)
+		return fmt.Errorf("polylog %s: %w", strings.Join(args, " "), err)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (c *call) allShareOffsets(found []broker.ShareOffset) (topics []sharedTopic
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, shareOffset(&o))
 	}
-	return slices.DeleteFunc(topics, func(t sharedTopic) bool { return !c.allows(access.Describe, access.Topic, t.Topic) })
+	return slices.DeleteFunc(topics, func(t sharedTopic) bool { return !c.may(access.Describe, access.Topic, t.Topic) })
 }
 
 func (c *call) namedShareOffsets(found []broker.ShareOffset, name string, numbers []int32) sharedTopic {
