@@ -162,7 +162,7 @@ var transactionCommands = []command{
 }
 
 var connectionCommands = []command{
-	{name: "auth", arity: -2, run: auth, flags: anybody | prompt | fast, group: "connection", since: "1.0.0", summary: "Logs in."},
+	{name: "auth", arity: -2, run: auth, flags: anybody | fast, group: "connection", since: "1.0.0", summary: "Logs in."},
 	{name: "client", arity: -2, group: "connection", since: "2.4.0", summary: "Asks about connections.", subs: clientCommands},
 	{name: "echo", arity: 2, run: echo, flags: prompt | fast, group: "connection", since: "1.0.0", summary: "Returns what it is given."},
 	{name: "hello", arity: -1, run: hello, flags: anybody | fast, group: "connection", since: "6.0.0", summary: "Chooses the version of the protocol, and says who the client is."},

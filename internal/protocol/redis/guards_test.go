@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"strings"
@@ -103,6 +104,24 @@ func TestStatistics(t *testing.T) {
 	for _, want := range []string{`cmdstat_xadd:calls=2,.*,rejected_calls=1,failed_calls=1\r`, `errorstat_ERR:count=2\r`, `total_error_replies:3\r`} {
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("no %s in %s", want, got)
+		}
+	}
+}
+
+// TestPipelineCreatesStreams: each creation waits while an append is under way.
+func TestPipelineCreatesStreams(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	var all []byte
+	for i := range 10 {
+		all = append(all, encode("XADD", fmt.Sprint("s", i), "1", "a", "b")...)
+	}
+	if _, err := c.nc.Write(all); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		if got := c.answer(); got[len(got)-1] != "1-0" {
+			t.Error(got)
 		}
 	}
 }

@@ -144,5 +144,8 @@ func (s *session) make(key []byte) (*stream, bool) {
 func (s *session) await(do func(done func(error))) error {
 	answer := make(chan error, 1)
 	do(func(err error) { answer <- err })
+	if len(s.flying) > 0 {
+		s.help() // a loop sleeps on behind a quiet append, whatever else it is handed
+	}
 	return <-answer
 }
