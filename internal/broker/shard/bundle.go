@@ -6,13 +6,15 @@ import (
 )
 
 // Bundle is appends and commands for one shard that are logged as one command: a crash
-// keeps all or none of them, and nothing else is applied between them. Each is judged by
-// itself, so one that is refused does not undo the others. A bundle belongs to one goroutine
+// keeps all or none of them, and nothing else is applied between them. Apply judges each by
+// itself, so one that it refuses does not undo the others. A bundle belongs to one goroutine
 // until Commit, and is not used afterwards.
 type Bundle struct {
 	shard *Shard
 	body  []byte
 	done  []func(result any, err error) // of each part
+	// refused is why an append was not admitted to the log.
+	refused error
 }
 
 // bundled is what apply made of a part of a bundle.
@@ -34,9 +36,12 @@ func (b *Bundle) Propose(kind Kind, body []byte, done func(result any, err error
 }
 
 // Append adds a copy of a batch for a partition of the shard. It is answered as by
-// Partition.AppendAnywhere.
+// Partition.AppendAnywhere, except that the caller keeps a until Append has returned. If it
+// is not admitted, as to a full disk, nothing of the bundle is: an acknowledgement must not be
+// logged without the append that it stands for.
 func (b *Bundle) Append(p *Partition, a *Append) {
 	if !p.prepareFor(a, true) {
+		b.refused = a.Err
 		return
 	}
 	start, batch := len(b.body), a.proposal.batch
@@ -57,6 +62,11 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 // Commit hands the bundle to whoever leads the shard. After its parts are answered, done is
 // told whether it was applied, as by Seat.Propose.
 func (b *Bundle) Commit(done func(error)) {
+	if b.refused != nil {
+		b.Abandon(b.refused)
+		done(b.refused)
+		return
+	}
 	b.shard.Member.Seat().Propose(KindBundle, b.body, func(result any, err error) {
 		if err != nil {
 			b.Abandon(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
@@ -124,4 +125,25 @@ func TestPipelineCreatesStreams(t *testing.T) {
 			t.Error(got)
 		}
 	}
+}
+
+// TestRefusedAppendKeepsTheAck: a transaction does not acknowledge what it could not pass on.
+func TestRefusedAppendKeepsTheAck(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	made := make(chan error, 1)
+	b.CreateTopics([]broker.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { made <- r[0].Err })
+	if err := <-made; err != nil {
+		t.Fatal(err)
+	}
+	address, _ := serveOver(t, b, b)
+	c := dial(t, address)
+	for _, line := range []string{
+		"XGROUP CREATE in g 0 MKSTREAM", "XADD in 1 a b", "XREADGROUP GROUP g c STREAMS in >",
+		"MULTI", "XADD out * a " + strings.Repeat("x", 2<<20), "XACK in g 1",
+	} {
+		c.do(strings.Fields(line)...)
+	}
+	c.expect("*2"+strings.Repeat(" -ERR Elements are too large to be stored", 2), "EXEC")
+	c.expect(":1", "XACK", "in", "g", "1")
 }
