@@ -11,6 +11,7 @@ import (
 // but ended belongs to the connection's goroutine.
 type answers struct {
 	resp.Writer
+	ids idWriter
 
 	// answering is the command whose answer is being written, nil if none was run.
 	answering *command

@@ -26,7 +26,7 @@ func (a *adding) fill(w *resp.Writer, n int) {
 	}
 	i := a.ID
 	i.Seq += uint64(n)
-	writeID(w, i)
+	a.answers.ids.write(w, i)
 }
 
 // newAdding returns an empty batch, perhaps one that was used before.

@@ -101,8 +101,14 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 	if s.waiter == nil {
 		s.waiter = s.server.opts.Broker.NewWaiter(s.rouse)
 	}
+	// Watching the socket takes two system calls. A reader without a group takes nothing from
+	// others, so on a busy stream it is answered before anybody looks whether it has hung up.
+	watch := w.woken || len(w.groups) > 0
+	if !watch {
+		left = min(left, leastPause)
+	}
 	s.waiter.Wait(w.parts, 1, left)
-	alive := s.peer.rest(routes)
+	alive := s.peer.rest(routes, watch)
 	s.waiter.Cancel()
 	switch {
 	case !alive:

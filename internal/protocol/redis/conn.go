@@ -117,9 +117,10 @@ func (c *conn) serve() error {
 func (c *conn) pipeline() error {
 	s := c.session
 	for !s.over {
-		c.parser.Limits = resp.Limits{Args: maxArgs, Bulk: maxBulk}
-		if !s.known() {
-			c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
+		if last := s.streak.command; last == nil || last.has(anybody) { // others log nobody in or out
+			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
+				c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
+			}
 		}
 		args, n, err := c.parser.Next(c.in[c.start:c.end])
 		if err != nil {
@@ -240,7 +241,7 @@ func (c *conn) flush() bool {
 
 // rest implements peer. What the client says meanwhile is kept for later; the command that
 // blocks has its arguments in the buffer, so that this must not be moved.
-func (c *conn) rest(over <-chan struct{}) bool {
+func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 	s := c.session
 	for !c.drained.Load() {
 		if s.roused.Swap(false) || isClosed(over) {
@@ -248,7 +249,7 @@ func (c *conn) rest(over <-chan struct{}) bool {
 		}
 		c.run.Rest()
 		switch {
-		case c.end-c.start >= keptBuffer: // enough is kept: the client is not watched any more
+		case !watch, c.end-c.start >= keptBuffer: // or enough is kept
 			select {
 			case <-s.wake:
 			case <-over:

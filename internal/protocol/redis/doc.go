@@ -18,6 +18,9 @@
 // waits once for all of them, and the gaps are filled: one commit serves the whole
 // pipeline, and those of other connections.
 //
+// Within MULTI the writes to one shard are gathered into one proposal (multi.go). In a
+// cluster a read first waits until this node has caught up (fresh.go).
+//
 // A command that blocks is tried, waits until one of its streams has changed, and is tried
 // again (block.go).
 //

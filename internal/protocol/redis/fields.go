@@ -29,6 +29,9 @@ const (
 // first of them that an entry has becomes the value of its record.
 var payloads = [...]string{"value", "payload", "body", "data"}
 
+// The names of a record's key and value as fields; read only.
+var keyField, valueField = []byte("key"), []byte(payloads[0])
+
 // packer makes records of fields. Its memory is used again for the next.
 type packer struct {
 	headers record.Headers
@@ -57,7 +60,8 @@ func (p *packer) pack(fields [][]byte) record.Record {
 		p.layout = append(p.layout[:0], layoutPlaces)
 		p.layout = binary.AppendUvarint(p.layout, uint64(payload))
 		p.layout = binary.AppendUvarint(p.layout, uint64(key+1))
-		p.headers.Add(headerFields, append(p.layout, fields[2*payload]...))
+		p.layout = append(p.layout, fields[2*payload]...)
+		p.headers.Add(headerFields, p.layout)
 	}
 	for i := 0; i < len(fields); i += 2 {
 		if i != 2*payload && i != 2*key {
@@ -244,10 +248,10 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 		dst = dst[:start] // somebody else has written the header
 	}
 	if r.Key != nil {
-		dst = append(dst, []byte("key"), r.Key)
+		dst = append(dst, keyField, r.Key)
 	}
 	if r.Value != nil || r.Key == nil && r.Headers.Len() == 0 {
-		dst = append(dst, []byte(payloads[0]), r.Value)
+		dst = append(dst, valueField, r.Value)
 	}
 	return appendHeaders(dst, r)
 }
@@ -275,6 +279,9 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 		return dst, false
 	}
 	name, start := layout[n+m:], len(dst)
+	if payload == 0 && key == 0 && r.Headers.Len() == 1 { // the only field
+		return append(dst, name, r.Value), true
+	}
 	dst = appendHeaders(dst, r)
 	put := func(place uint64, name, value []byte) bool {
 		at := 2 * place
@@ -290,11 +297,11 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 	// The first of the two first: the other's place counts it.
 	ok := true
 	if key > 0 && key-1 < payload {
-		ok = put(key-1, []byte("key"), r.Key)
+		ok = put(key-1, keyField, r.Key)
 	}
 	ok = ok && put(payload, name, r.Value)
 	if ok && key > payload {
-		ok = put(key-1, []byte("key"), r.Key)
+		ok = put(key-1, keyField, r.Key)
 	}
 	return dst, ok
 }

@@ -21,15 +21,24 @@ var (
 // maxID is how many characters an id has at most.
 const maxID = 127
 
-func appendID(dst []byte, i id) []byte {
-	dst = strconv.AppendUint(dst, uint64(i.Time), 10)
-	return strconv.AppendUint(append(dst, '-'), i.Seq, 10)
-}
-
 // writeID writes an id as Redis does, as bytes.
 func writeID(w *resp.Writer, i id) {
-	var b [41]byte
-	w.Bulk(appendID(b[:0], i))
+	var x idWriter
+	x.write(w, i)
+}
+
+// idWriter is writeID for the ids of consecutive entries, which mostly share their time.
+type idWriter struct {
+	time   record.LogTime
+	prefix int // bytes of text that are the time and its dash
+	text   [41]byte
+}
+
+func (x *idWriter) write(w *resp.Writer, i id) {
+	if x.prefix == 0 || x.time != i.Time {
+		x.time, x.prefix = i.Time, len(append(strconv.AppendUint(x.text[:0], uint64(i.Time), 10), '-'))
+	}
+	w.Bulk(strconv.AppendUint(x.text[:x.prefix], i.Seq, 10))
 }
 
 // previous returns the id before i; ok is false if there is none.

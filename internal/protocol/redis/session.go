@@ -51,8 +51,8 @@ type peer interface {
 	// flush writes the answers so far, and reports whether the client has got them.
 	flush() bool
 	// rest returns when the session is roused or over is closed, perhaps before. It
-	// reports false if the client is gone, or the connection has to end.
-	rest(over <-chan struct{}) bool
+	// reports false if the connection has to end or, with watch, the client is gone.
+	rest(over <-chan struct{}, watch bool) bool
 }
 
 // about is what other clients are told of a session.

@@ -64,7 +64,7 @@ func (s *session) writeEntry(i id, r *record.Record) {
 // writeContent writes the id and the fields of an entry; null for those of a record that is
 // nil because it was deleted.
 func (s *session) writeContent(i id, r *record.Record) {
-	if writeID(&s.Writer, i); r == nil {
+	if s.ids.write(&s.Writer, i); r == nil {
 		s.NullArray()
 		return
 	}

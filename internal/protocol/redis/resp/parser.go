@@ -105,6 +105,10 @@ func (p *Parser) argument(b []byte) (ok bool, err error) {
 // length reads a line that is a length. ok is false while its end has not come.
 func (p *Parser) length(b []byte, most int, endless, invalid string) (n int, ok bool, err error) {
 	line := b[p.pos:]
+	if len(line) > 3 && line[2] == '\r' && int(line[1]-'0') <= min(9, most) { // most have one digit
+		p.pos += 4
+		return int(line[1] - '0'), true, nil
+	}
 	end := bytes.IndexByte(line, '\r')
 	if end < 0 || end+1 == len(line) {
 		if len(line) > maxLine {
