@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
@@ -105,4 +107,43 @@ func TestStatistics(t *testing.T) {
 			t.Errorf("no %s in %s", want, got)
 		}
 	}
+}
+
+// TestPipelineCreatesStreams: each creation waits while an append is under way.
+func TestPipelineCreatesStreams(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	var all []byte
+	for i := range 10 {
+		all = append(all, encode("XADD", fmt.Sprint("s", i), "1", "a", "b")...)
+	}
+	if _, err := c.nc.Write(all); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		if got := c.answer(); got[len(got)-1] != "1-0" {
+			t.Error(got)
+		}
+	}
+}
+
+// TestRefusedAppendKeepsTheAck: a transaction does not acknowledge what it could not pass on.
+func TestRefusedAppendKeepsTheAck(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	made := make(chan error, 1)
+	b.CreateTopics([]broker.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { made <- r[0].Err })
+	if err := <-made; err != nil {
+		t.Fatal(err)
+	}
+	address, _ := serveOver(t, b, b)
+	c := dial(t, address)
+	for _, line := range []string{
+		"XGROUP CREATE in g 0 MKSTREAM", "XADD in 1 a b", "XREADGROUP GROUP g c STREAMS in >",
+		"MULTI", "XADD out * a " + strings.Repeat("x", 2<<20), "XACK in g 1",
+	} {
+		c.do(strings.Fields(line)...)
+	}
+	c.expect("*2"+strings.Repeat(" -ERR Elements are too large to be stored", 2), "EXEC")
+	c.expect(":1", "XACK", "in", "g", "1")
 }
