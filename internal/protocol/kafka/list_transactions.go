@@ -23,7 +23,7 @@ func listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	for _, name := range req.StateFilters {
 		if p, ok := phaseOf(name); ok {
 			f.phases = append(f.phases, p)
-		} else {
+		} else if name != "PrepareEpochFence" { // a state of Kafka's that no transaction has here
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}
@@ -85,5 +85,5 @@ func phaseOf(name string) (txn.Phase, bool) {
 			return p, true
 		}
 	}
-	return 0, name == "PrepareEpochFence"
+	return 0, false
 }
