@@ -31,7 +31,7 @@ func CreateReplicated(addr, name string, partitions int) (leaders []string, err 
 		partition := int32(len(leaders))
 		leader, err := findLeader(addr, name, partition)
 		if err == nil {
-			_, err = EndOffset(leader, name, partition)
+			_, err = endOffset(Security{}, leader, name, partition)
 		}
 		switch {
 		case err == nil:
