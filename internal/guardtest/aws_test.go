@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,22 +13,35 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
 
 var awsProtocol = protocol{
 	name: "aws", operations: awsOperations, answer: httpAnswer,
 	refusal: regexp.MustCompile(`^40[03] .*AccessDenied`),
-	open:    regexp.MustCompile(`^sqs:ListQueues$`),
+	open:    regexp.MustCompile(`^(sqs:ListQueues|kinesis:(ListStreams|DescribeLimits)|dynamodb:ListTables)$`),
 }
 
-const queueARN = "arn:aws:sqs:us-east-1:" + aws.DefaultAccount + ":" + queue
+const (
+	queueARN  = "arn:aws:sqs:us-east-1:" + aws.DefaultAccount + ":" + queue
+	streamARN = "arn:aws:kinesis:us-east-1:" + aws.DefaultAccount + ":stream/" + topic
+	shardID   = "shardId-000000000000"
+)
 
-// awsTexts are the values of fields for which the topic's name will not do.
-var awsTexts = map[string]string{
+// awsValues are valid values of the fields for which neither the topic's name nor 1 is, since
+// services validate a request before they authorize it. An empty one is left out.
+var awsValues = map[string]string{
 	"QueueUrl": queue, "QueueName": queue, "SourceArn": queueARN, "DestinationArn": queueARN, "QueueOwnerAWSAccountId": aws.DefaultAccount,
 	"TaskHandle": base64.StdEncoding.EncodeToString([]byte(`{"taskId":"1","sourceArn":"` + queueARN + `"}`)),
-	"NextToken":  "", "QueueNamePrefix": "",
+	"NextToken":  "", "QueueNamePrefix": "", "WaitTimeSeconds": "0",
+
+	"StreamARN": streamARN, "ResourceARN": streamARN, "ConsumerARN": streamARN + "/consumer/c:1", "ShardId": shardID,
+	"ExplicitHashKey": "1", "NewStartingHashKey": "1", "SequenceNumber": "1", "SequenceNumberForOrdering": "", "StartingSequenceNumber": "",
+	"ShardIteratorType": "LATEST", "Type": "AT_TIMESTAMP", "StreamMode": "PROVISIONED", "EncryptionType": "KMS", "Status": "ENABLED",
+	"ScalingType": "UNIFORM_SCALING", "RecordDistributionStrategy": "USER_PARTITION_KEY", "ShardLevelMetrics[]": "ALL",
+	"MaxRecordSizeInKiB": "1024", "ExclusiveStartStreamName": "",
 }
 
 // awsRequest returns a request signed with Signature Version 4.
@@ -47,14 +61,26 @@ func awsRequest(service *aws.Service, operation, body, key, secret string) []byt
 		"Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x\r\n", now, target, key, scope, signed, sum), body)
 }
 
-func awsOperations(_ *node, user string) (all []operation) {
-	for _, service := range []aws.Service{sqs.New(sqs.Options{})} {
+func awsOperations(n *node, user string) (all []operation) {
+	streams := kinesis.New(kinesis.Options{})
+	// GetRecords names its stream by an iterator, which another user may have passed on.
+	request := awsRequest(&streams, "GetShardIterator", `{"StreamName":"`+wide+`","ShardId":"`+shardID+`","ShardIteratorType":"LATEST"}`, root, password)
+	_, iterator, _ := strings.Cut(n.ask(&httpProtocol, n.connect(&protocol{name: "aws"}, ""), request), `"ShardIterator":`)
+	for _, service := range []aws.Service{sqs.New(sqs.Options{}), streams, dynamodb.New(dynamodb.Options{})} {
 		for _, o := range service.Operations {
-			f := awsFiller{structures: map[string][]string{}, fields: map[string]bool{}}
-			o.Input.Describe(func(name string, members []string) { f.structures[name] = members })
+			f := awsFiller{values: maps.Clone(awsValues), structures: map[string][]string{}, fields: map[string]bool{}}
+			if o.Name == "GetRecords" {
+				f.values["ShardIterator"], f.values["StreamARN"] = strings.Trim(iterator, `"}`), ""
+			}
+			input := "table" // DynamoDB's requests have no shapes
+			f.structures[input] = []string{"TableName string"}
+			if o.Input != nil {
+				input = o.Input.Name
+				o.Input.Describe(func(name string, members []string) { f.structures[name] = members })
+			}
 			build := func(oversize string) []byte {
 				f.oversize = oversize
-				return awsRequest(&service, o.Name, f.json("", o.Input.Name), user, password)
+				return awsRequest(&service, o.Name, f.json("", input), user, password)
 			}
 			op := operation{
 				name: service.Name + ":" + o.Name, plain: build("nothing"), oversized: map[string][]byte{},
@@ -71,6 +97,7 @@ func awsOperations(_ *node, user string) (all []operation) {
 
 // awsFiller writes a request that has every field of its shape.
 type awsFiller struct {
+	values     map[string]string   // see awsValues
 	structures map[string][]string // their members, as "Name type"
 	oversize   string              // the path of the one field that is made large
 	fields     map[string]bool     // collects the paths of all
@@ -79,15 +106,14 @@ type awsFiller struct {
 func (f *awsFiller) json(path, kind string) string {
 	f.fields[path] = true
 	name := path[strings.LastIndex(path, ".")+1:]
-	text, special := awsTexts[name]
-	if !special {
-		text = topic
-	}
-	count, number := 1, "1"
-	if path == f.oversize {
+	count, number, text := 1, "1", topic
+	switch value, special := f.values[name]; {
+	case path == f.oversize:
 		count, number, text = longList, "2000000000", strings.Repeat("x", longText)
-	} else if strings.HasPrefix(name, "Wait") {
-		number = "0"
+	case special && value == "":
+		return "null"
+	case special:
+		number, text = value, value
 	}
 	var parts []string
 	switch container, element, _ := strings.Cut(kind, " of "); container {
@@ -95,7 +121,7 @@ func (f *awsFiller) json(path, kind string) string {
 		return strconv.Quote(text)
 	case "blob":
 		return strconv.Quote(base64.StdEncoding.EncodeToString([]byte(text)))
-	case "integer":
+	case "integer", "timestamp":
 		return number
 	case "boolean":
 		return "false"
