@@ -22,6 +22,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/config"
 	"github.com/polylog-mq/polylog/internal/federation"
 	"github.com/polylog-mq/polylog/internal/link"
@@ -366,7 +367,9 @@ func (s *Server) runLinks() {
 
 // fail takes down the server: nothing more is acknowledged.
 func (s *Server) fail(err error) {
-	if _, ok := errors.AsType[*membership.TurnedAway](err); ok {
+	if errors.Is(err, cluster.ErrLevel) {
+		err = &Refusal{Setting: "data.dir", Err: err, Way: "start this node with the version that the others run"}
+	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
 	}
 	s.state.Store(int32(Failed))

@@ -199,7 +199,11 @@ func (d *dispatcher) workNow() {
 
 // work gives away what can be given, and reports what was decided.
 func (d *dispatcher) work() {
-	if d.closed || d.q.takeover != nil {
+	if d.closed {
+		return
+	}
+	if d.q.takeover != nil {
+		d.q.report(d) // verdicts on loans, which are in the log, need not wait
 		return
 	}
 	more := !d.q.paused && d.pump() // first, so that a consumer which waits gets what lives no time at all
