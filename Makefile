@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-security
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -61,6 +61,9 @@ bench-kafka: ## Kafka's work on Polylog and on Apache Kafka, side by side; ARGS=
 
 bench-groups: ## a member joins a consumer group of 1,000, on Polylog and on Apache Kafka
 	cd bench && $(GO) run ./cmd/bench-groups $(ARGS)
+
+bench-share: ## share groups on Polylog and on Apache Kafka, side by side; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-share $(ARGS)
 
 bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)

@@ -1,0 +1,125 @@
+package load
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// shareMember is one consumer of a share group. It sends no heartbeats once the group has
+// formed: a load is shorter than a session.
+type shareMember struct {
+	*conn
+	beat kmsg.ShareGroupHeartbeatRequest
+	next kmsg.ShareFetchRequest
+}
+
+// newID returns a random id in the form that Kafka wants of members.
+func newID() string { return base64.RawURLEncoding.EncodeToString([]byte(rand.Text()[:16])) }
+
+// join forms a new group, and returns its members when all have their partitions. Their
+// connections end with ctx.
+func (s Share) join(ctx context.Context) (members []*shareMember, err error) {
+	group := "share-" + newID()
+	for range s.Consumers {
+		m := &shareMember{beat: kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: newID(), SubscribedTopicNames: []string{s.Topic}}}
+		m.next = kmsg.ShareFetchRequest{
+			GroupID: &group, MemberID: &m.beat.MemberID, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20,
+			MaxRecords: int32(s.MaxRecords), BatchSize: int32(s.MaxRecords),
+		}
+		if s.Exact {
+			m.next.ShareAcquireMode = 1
+		}
+		if m.conn, err = dial(s.Addr); err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = m.Close() })
+		members = append(members, m)
+	}
+	if err := members[0].configure(); err != nil {
+		return nil, err
+	}
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		formed := true
+		for _, m := range members {
+			if err := m.heartbeat(); err != nil && !kerr.IsRetriable(err) {
+				return nil, fmt.Errorf("join a share group: %w", err)
+			}
+			formed = formed && len(m.next.Topics) > 0 && m.beat.MemberEpoch == members[0].beat.MemberEpoch
+		}
+		if formed {
+			return members, nil
+		}
+	}
+	return nil, errors.New("the share group has not formed in a minute")
+}
+
+// configure has the group begin at the earliest offsets, and Kafka start its coordinator.
+func (m *shareMember) configure() error {
+	var resp kmsg.IncrementalAlterConfigsResponse
+	err := m.ask(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: m.beat.GroupID,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+	}}}, 1, &resp)
+	if err != nil {
+		return err
+	}
+	return errors.Join(kerr.ErrorForCode(resp.Resources[0].ErrorCode),
+		m.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: m.beat.GroupID}, 3, &kmsg.FindCoordinatorResponse{}))
+}
+
+func (m *shareMember) heartbeat() error {
+	var resp kmsg.ShareGroupHeartbeatResponse
+	if err := m.ask(&m.beat, 1, &resp); err != nil || resp.ErrorCode != 0 {
+		return errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
+	}
+	if m.beat.MemberEpoch = resp.MemberEpoch; resp.Assignment == nil {
+		return nil
+	}
+	m.next.Topics = nil
+	for _, t := range resp.Assignment.TopicPartitions {
+		wanted := kmsg.ShareFetchRequestTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			wanted.Partitions = append(wanted.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+		}
+		m.next.Topics = append(m.next.Topics, wanted)
+	}
+	return nil
+}
+
+// fetch accepts what the last call has acquired, and returns how many records this one has,
+// and their batches by partition, which are valid until the next.
+func (m *shareMember) fetch() (records int64, batches [][]byte, err error) {
+	var resp kmsg.ShareFetchResponse
+	if err := m.ask(&m.next, 2, &resp); err != nil || resp.ErrorCode != 0 {
+		return 0, nil, errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
+	}
+	m.next.ShareSessionEpoch++
+	m.next.Topics = nil
+	for _, t := range resp.Topics {
+		acks := kmsg.ShareFetchRequestTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
+				return 0, nil, fmt.Errorf("share fetch: error code %d, of acknowledgements %d", p.ErrorCode, p.AcknowledgeErrorCode)
+			}
+			part := kmsg.ShareFetchRequestTopicPartition{Partition: p.Partition}
+			for _, a := range p.AcquiredRecords {
+				records += a.LastOffset - a.FirstOffset + 1
+				part.AcknowledgementBatches = append(part.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+					FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: []int8{1},
+				})
+			}
+			if len(p.AcquiredRecords) > 0 {
+				acks.Partitions, batches = append(acks.Partitions, part), append(batches, p.Records)
+			}
+		}
+		m.next.Topics = append(m.next.Topics, acks)
+	}
+	return records, batches, nil
+}
