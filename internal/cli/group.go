@@ -18,8 +18,8 @@ import (
 )
 
 func (a *App) groupCommand() *cobra.Command {
-	return noun("group", "List, describe, alter, seek and delete consumer groups",
-		a.groupList(), a.groupDescribe(), a.groupAlter(), a.groupSeek(), a.groupDelete())
+	return noun("group", "List, describe, alter, seek, redrive and delete groups",
+		a.groupList(), a.groupDescribe(), a.groupAlter(), a.groupSeek(), a.groupRedrive(), a.groupDelete())
 }
 
 // groupLine is a group in a list.
@@ -134,7 +134,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	if err != nil {
 		return nil, err
 	}
-	commits, err := c.Commits(ctx, name)
+	commits, err := c.OffsetsOf(&g).Commits(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -165,6 +165,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 type read struct {
 	topic     string
 	committed map[int32]int64
+	lag       map[int32]*int64 // where the server tells it
 	owner     map[int32]*kafkaclient.Member
 }
 
@@ -177,12 +178,13 @@ func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
 				return r
 			}
 		}
-		r := &read{topic, map[int32]int64{}, map[int32]*kafkaclient.Member{}}
+		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}}
 		reads = append(reads, r)
 		return r
 	}
 	for _, c := range commits {
-		of(c.Topic).committed[c.Partition] = c.Offset
+		r := of(c.Topic)
+		r.committed[c.Partition], r.lag[c.Partition] = c.Offset, c.Lag
 	}
 	for i := range members {
 		for topic, numbers := range members[i].Assigned {
@@ -293,6 +295,9 @@ func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
 		l.Committed = committed
 	}
 	l.Lag = max(0, end-max(start, l.Committed))
+	if told := r.lag[partition]; told != nil {
+		l.Lag = *told
+	}
 	if m != nil {
 		l.Member, l.Client, l.Host = m.ID, m.Client, m.Host
 	}

@@ -68,7 +68,11 @@ type seekLine struct {
 }
 
 func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *seekOptions, at place) error {
-	commits, err := c.Commits(ctx, group)
+	g, err := c.DescribeGroup(ctx, group)
+	if err != nil {
+		return err
+	}
+	commits, err := c.OffsetsOf(&g).Commits(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -76,7 +80,7 @@ func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 		return hinted{kafkaclient.GroupIDNotFound.Err(), "to prepare a group that has read nothing yet, name topics with --topic", exitNotFound}
 	}
 	// Also for a dry run, which must not promise what will be refused.
-	if g, err := c.DescribeGroup(ctx, group); err == nil && len(g.Members) > 0 {
+	if len(g.Members) > 0 {
 		return kafkaclient.NonEmptyGroup.Err()
 	}
 	lines := []seekLine{}
@@ -103,7 +107,7 @@ func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 			}
 			to[l.Topic][l.Partition] = l.To
 		}
-		if err := c.SeekGroup(ctx, group, to); err != nil {
+		if err := c.OffsetsOf(&g).SeekGroup(ctx, group, to); err != nil {
 			return err
 		}
 	}
@@ -208,10 +212,14 @@ func unused(ctx context.Context, c *kafkaclient.Client, name string, topics []st
 }
 
 func (a *App) deleteGroup(ctx context.Context, c *kafkaclient.Client, name string, topics []string) error {
+	g, err := c.DescribeGroup(ctx, name)
+	if err != nil {
+		return err
+	}
 	for _, t := range topics {
 		topic, err := c.Topic(ctx, t, false)
 		if err == nil {
-			err = c.DeleteOffsets(ctx, name, topic)
+			err = c.OffsetsOf(&g).DeleteOffsets(ctx, name, topic)
 		}
 		if err != nil {
 			return about("topic", t, err)
@@ -224,6 +232,6 @@ func (a *App) deleteGroup(ctx context.Context, c *kafkaclient.Client, name strin
 	if err := c.DeleteGroup(ctx, name); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(a.Out, "group %s deleted\n", name)
+	_, err = fmt.Fprintf(a.Out, "group %s deleted\n", name)
 	return err
 }

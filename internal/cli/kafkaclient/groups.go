@@ -114,6 +114,8 @@ type Commit struct {
 	Partition int32
 	Offset    int64
 	Metadata  string
+	// Lag is set for a share group, which is done with some records beyond its Offset.
+	Lag *int64
 }
 
 // Commits returns everything that a group has committed, by topic and

@@ -106,13 +106,14 @@ func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 	return true
 }
 
-// fetched is outcome with the records.
+// fetched is outcome with the records, which it counts as sent.
 func (p *sharePart) fetched() wire.SharedPartition {
 	a := p.outcome()
 	if p.part == nil || len(p.part.Acquired) == 0 {
 		return a
 	}
 	a.Records, a.Size = p.part.Records.Buffers, p.part.Records.Size
+	p.part.Partition.NoteFetched(p.part.Records, p.part.Acquired[0].First)
 	for _, r := range p.part.Acquired {
 		a.Acquired = append(a.Acquired, wire.AcquiredRecords{
 			First: int64(r.First), Last: int64(r.Last), DeliveryCount: int16(min(r.Delivery, math.MaxInt16)),

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/adminapi"
+)
+
+func (a *App) groupRedrive() *cobra.Command {
+	var c adminClient
+	cmd := &cobra.Command{
+		Use: "redrive NAME", Short: "Deliver again what a share group has given up", Args: arguments(1, 1),
+		Long: "Deliver the records again that a share group has rejected or failed too often,\n" +
+			"as far as their topics still have them. No other reader gets them twice, and\nthe dead-letter topic stays as it is.",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			var n adminapi.Count
+			if err := c.ask(cmd.Context(), "POST", c.path("groups", names[0], "redrive"), nil, &n); err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Out, "group %s gets %s again\n", names[0], plural(int(n.Messages), "record"))
+			return nil
+		},
+	}
+	return a.adminFlags(cmd, &c)
+}
