@@ -79,7 +79,11 @@ func (s Share) Run(parent context.Context, onCount, onEnd func()) (Result, error
 		wg.Go(func() { cancel(s.consume(m, tally)) })
 	}
 	var fed error
-	if s.Feed != nil {
+	// A server sets a partition up at the group's first fetch, which is not to be measured.
+	if s.Feed == nil {
+		tally.phase(ctx, 30*time.Second, 1)
+	} else {
+		tally.phase(ctx, 500*time.Millisecond, 0)
 		wg.Go(func() { _, fed = s.Feed.Run(parent, func() {}, func() {}) })
 	}
 	tally.phase(ctx, s.Warmup, s.Backlog/10)
