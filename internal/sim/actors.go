@@ -56,6 +56,10 @@ func (w *world) makeActors() {
 	}
 	w.makeQueueActors()
 	w.makeShareActors(plans[0])
+	if w.o.Putters > 0 {
+		w.reshards = &resharding{w: w}
+		w.actors = append(w.actors, w.reshards)
+	}
 	for range w.o.Careless {
 		w.actors = append(w.actors, &careless{w: w})
 	}

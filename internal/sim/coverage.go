@@ -18,6 +18,7 @@ type Coverage struct {
 	TxnsCommitted, TxnsAborted    int
 	Zombies, Fenced               int // incarnations of transactional producers
 	LeftOut                       int // records of aborted transactions, by readers of committed data
+	Reshards, Rerouted            int // and the puts that met one
 	Nonsense                      int // commands of careless clients
 	Faults, Crashes               int
 	Elections                     int // terms that were led or tried
@@ -81,6 +82,8 @@ func (c *Coverage) counters() []counter {
 		{"zombies", &c.Zombies, 1, 1},
 		{"fenced", &c.Fenced, 1, 1},
 		{"records left out", &c.LeftOut, 50, 50},
+		{"reshards", &c.Reshards, 1, 1},
+		{"puts rerouted", &c.Rerouted, 1, 1},
 		{"nonsense", &c.Nonsense, 10, 10},
 		{"faults", &c.Faults, 4, 6},
 		{"crashes", &c.Crashes, 2, 6},

@@ -17,6 +17,9 @@ func (w *world) judge() {
 			return
 		}
 	}
+	if w.reshards != nil {
+		w.reshards.judge()
+	}
 	w.judgeTransactions()
 	w.judgeQueues()
 	w.shares.judge()

@@ -40,6 +40,7 @@ type Options struct {
 	Migrants        int // members of a group that changes its protocol
 	Admins          int
 	Careless        int
+	Putters         int // writers of a topic that is resharded meanwhile
 	Transactors     int
 	Keyed           int           // producers of a compacted topic
 	Queues          int           // kinds of queues beside the usual one; 0 for no queue at all
@@ -75,6 +76,7 @@ func Derive(seed uint64, nodes int) Options {
 		FaultEvery:  one(4*time.Second, 8*time.Second, 16*time.Second),
 		Transactors: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
 		Grows:    nodes == 1 && rng.IntN(3) == 0,
+		Putters:  []int{0, 0, 0, 3}[seed%4],
 		Sharers:  []int{0, 0, 3}[seed%3],
 		Migrants: []int{0, 2, 3}[rng.IntN(3)],
 	}
@@ -83,9 +85,9 @@ func Derive(seed uint64, nodes int) Options {
 // String lists what decides the run.
 func (o Options) String() string {
 	return fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d checkpoint=%d keep=%d "+
-		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
+		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
 		o.Seed, o.Nodes, o.Safety, o.Shards, o.WALFile, o.Tail, o.Checkpoint, o.KeepLog,
-		o.Producers, o.Plain, o.Readers, o.Members, o.Migrants, o.Sharers, o.Admins, o.Careless, o.Transactors, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
+		o.Producers, o.Plain, o.Readers, o.Members, o.Migrants, o.Sharers, o.Putters, o.Admins, o.Careless, o.Transactors, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows)
 }
 

@@ -57,6 +57,9 @@ func (w *world) topicPlans() []*topicPlan {
 			{Name: "errors.deadletterqueue.group.enable", Value: "true"}, {Name: "retention.ms", Value: "-1"},
 		}})
 	}
+	if w.o.Putters > 0 {
+		plans = append(plans, &topicPlan{name: reshardedTopic, partitions: 2, config: []broker.Config{{Name: "retention.ms", Value: "-1"}}})
+	}
 	if w.o.Transactors > 0 {
 		plans = append(plans,
 			&topicPlan{name: "ledger", partitions: 3, config: []broker.Config{{Name: "retention.ms", Value: "-1"}}},

@@ -37,6 +37,7 @@ type world struct {
 	elections elections
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
+	reshards  *resharding   // nil without putters
 	cover     Coverage
 	actors    []actor
 	pipes     pipes

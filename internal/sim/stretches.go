@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"encoding/binary"
+	"reflect"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+const (
+	reshardedTopic = "resharded"
+	keysPerPutter  = 4
+)
+
+// resharding does to a topic what Kinesis' clients do: it splits and merges stretches while
+// its putters write to them at any node. It knows what they were told.
+type resharding struct {
+	w      *world
+	ending bool
+	asking int
+	puts   []put
+	// next is the highest Lineage.Next that a reshard was answered with.
+	next int32
+	// ends has the offsets at which some node has said that a stretch ends for good.
+	ends map[int32]record.Offset
+}
+
+// put is a record, whose value is its place among the puts.
+type put struct {
+	key            topic.HashKey
+	acked, refused bool
+	stretch        int32
+	offset         record.Offset
+}
+
+// putter writes one record at a time under keys of its own.
+type putter struct {
+	keys [keysPerPutter]topic.HashKey
+	// views are kept until a put is refused, like that of a request which is slow.
+	views map[*broker.Broker]*broker.Topic
+}
+
+func (r *resharding) begin() {
+	r.ends = map[int32]record.Offset{}
+	r.repeat(4*time.Second, r.reshard)
+	for range r.w.o.Putters {
+		p := &putter{views: map[*broker.Broker]*broker.Topic{}}
+		for i := range p.keys {
+			p.keys[i].High = r.w.clients.Uint64()
+		}
+		r.repeat(r.w.o.Pace, func(b *broker.Broker, reply func(func())) { r.put(p, b, reply) })
+	}
+}
+
+func (r *resharding) finish() { r.ending = true }
+
+func (r *resharding) busy() string {
+	if r.asking > 0 {
+		return "a put or a reshard is under way"
+	}
+	why, next := "", int32(0)
+	r.w.alive(func(n *node) {
+		t := n.broker.Topic(reshardedTopic)
+		if t == nil {
+			return
+		}
+		if !t.Writable() || next != 0 && next != t.Lineage().Next() { // one whose client gave up may come late
+			why = "a reshard has not reached all partitions and nodes"
+		}
+		next = t.Lineage().Next()
+	})
+	return why
+}
+
+// repeat asks any node again and again, each time after the answer and a pause. What do
+// replies runs at the client.
+func (r *resharding) repeat(pause time.Duration, do func(b *broker.Broker, reply func(func()))) {
+	again := func() {
+		r.asking--
+		r.repeat(pause, do)
+	}
+	r.w.after(around(r.w.clients, pause), func() {
+		if r.ending {
+			return
+		}
+		r.asking++
+		r.w.ask(r.w.anyone(), 0, func(b *broker.Broker, reply func(func())) {
+			do(b, func(then func()) { reply(func() { then(); again() }) })
+		}, again)
+	})
+}
+
+func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
+	t := b.Topic(reshardedTopic)
+	if t == nil {
+		reply(func() {})
+		return
+	}
+	r.sawEnds(t)
+	l := t.Lineage()
+	b.Reshard(&topic.Reshard{UUID: t.UUID, Next: l.Next(), Steps: l.Scale(1 + r.w.clients.IntN(4))}, func(t *broker.Topic, err error) {
+		reply(func() {
+			r.w.note("reshard from stretch %d on: %v", l.Next(), err)
+			if err == nil {
+				r.next = max(r.next, t.Lineage().Next())
+				r.w.cover.Reshards++
+			} else if !isTransient(err) && !is(err, broker.ErrChanged) {
+				r.w.fail("a reshard fails: %v", err)
+			}
+		})
+	})
+}
+
+// sawEnds checks that a stretch which has ended does so at one offset, always and everywhere.
+func (r *resharding) sawEnds(t *broker.Topic) {
+	for _, s := range t.Lineage().Stretches {
+		x := t.Extent(&s)
+		if !x.Final {
+			continue
+		}
+		if end, ok := r.ends[s.Number]; ok && end != x.To {
+			r.w.fail("stretch %d has ended at offset %d, and now ends at %d", s.Number, end, x.To)
+		}
+		r.ends[s.Number] = x.To
+	}
+}
+
+func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
+	if len(p.views) > len(r.w.nodes) { // some are of processes that have ended
+		clear(p.views)
+	}
+	if p.views[b] == nil {
+		p.views[b] = b.Topic(reshardedTopic)
+	}
+	t, id, key := p.views[b], len(r.puts), p.keys[r.w.clients.IntN(keysPerPutter)]
+	var builder record.Builder
+	builder.Add(record.Record{Timestamp: record.NoTimestamp, Value: binary.LittleEndian.AppendUint64(nil, uint64(id))})
+	batch, err := builder.Batch()
+	if t == nil || err != nil {
+		reply(func() {})
+		return
+	}
+	s := t.Lineage().Owner(key)
+	r.puts = append(r.puts, put{key: key, stretch: s.Number})
+	t.AppendTo(s, &broker.Append{Batch: batch, Done: func(a *broker.Append) {
+		reply(func() {
+			r.w.note("put %d to stretch %d: offset %d, %v", id, s.Number, a.Base, a.Err)
+			switch x := &r.puts[id]; {
+			case a.Err == nil:
+				x.acked, x.offset = true, a.Base
+			case is(a.Err, broker.ErrResharded, broker.ErrUnknownPartition):
+				x.refused = true
+				delete(p.views, b)
+				r.w.cover.Rerouted++
+			case !isTransient(a.Err):
+				r.w.fail("put %d fails: %v", id, a.Err)
+			}
+		})
+	}})
+	b.Help()
+}
+
+// judge reads the topic from every node.
+func (r *resharding) judge() {
+	var agreed *topic.Lineage
+	r.w.alive(func(n *node) {
+		t := n.broker.Topic(reshardedTopic)
+		switch {
+		case t == nil || t.Lineage().Next() < r.next:
+			r.w.fail("node %d has lost a reshard that was answered", n.id)
+		case agreed != nil && !reflect.DeepEqual(agreed, t.Lineage()):
+			r.w.fail("node %d has another lineage than the others", n.id)
+		case !n.damaged:
+			agreed = t.Lineage()
+			r.sawEnds(t)
+			r.judgeRecords(n, t)
+		}
+	})
+}
+
+// judgeRecords reads parents before their children. Each record must be in the stretch that
+// it was put to, and those of a key that were acknowledged in order.
+func (r *resharding) judgeRecords(n *node, t *broker.Topic) {
+	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
+	for _, s := range t.Lineage().Stretches {
+		x := t.Extent(&s)
+		if x.Final != (s.Closed != 0) {
+			r.w.fail("node %d: stretch %d is closed and does not end", n.id, s.Number)
+		}
+		for o := x.From; o < x.To; o++ {
+			id, err := messageAt(t.Partitions[s.Partition], o)
+			if err != nil || id >= len(r.puts) {
+				r.w.fail("node %d: stretch %d has put %d at offset %d: %v", n.id, s.Number, id, o, err)
+				return
+			}
+			switch p := r.puts[id]; {
+			case found[id] || p.refused || p.stretch != s.Number || p.acked && p.offset != o:
+				r.w.fail("node %d: put %d (%+v) is at offset %d of stretch %d", n.id, id, p, o, s.Number)
+			case p.acked && id < last[p.key]:
+				r.w.fail("node %d: put %d follows put %d of the same key, in stretch %d", n.id, id, last[p.key], s.Number)
+			case p.acked:
+				last[p.key] = id
+			}
+			found[id] = true
+		}
+	}
+	for id, p := range r.puts {
+		if p.acked && !found[id] {
+			r.w.fail("node %d: put %d was acknowledged by stretch %d and is lost", n.id, id, p.stretch)
+		}
+	}
+}
