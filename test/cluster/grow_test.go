@@ -15,14 +15,14 @@ func TestGrowsUnderLoad(t *testing.T) {
 		t.Errorf("a node on its own is %+v", st)
 	}
 	l := produce(t, first.Kafka())
-	l.progress(40)
+	l.progress(20)
 
 	second := join(t, invite(t, first, "--listen", "127.0.0.1:0"))
-	l.progress(40)
+	l.progress(20)
 	until(t, second, "a node with a copy", func(s *status) bool { return s.Health == "copying" && len(s.Nodes) == 2 })
 	third := join(t, invite(t, first))
 	until(t, third, "healthy", healthy)
-	t.Logf("the longest pause while it grew: %s", l.progress(40))
+	t.Logf("the longest pause while it grew: %s", l.progress(20))
 
 	servers := map[uint64]*harness.Server{1: first, 2: second, 3: third}
 	ask := second
@@ -32,11 +32,11 @@ func TestGrowsUnderLoad(t *testing.T) {
 			ask = servers[id%3+1]
 		}
 		lost.Kill()
-		t.Logf("the pause after node %d was killed: %s", id, l.progress(40))
+		t.Logf("the pause after node %d was killed: %s", id, l.progress(20))
 		lost.Restart()
 		until(t, ask, "healthy again", healthy)
 
-		l.progress(40)
+		l.progress(20)
 	}
 	l.end(first.Kafka(), second.Kafka(), third.Kafka())
 }

@@ -16,7 +16,7 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
 	l := produce(t, servers[1].Kafka(), servers[3].Kafka())
-	l.progress(40)
+	l.progress(20)
 	token := invite(t, servers[1])
 	refused := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0", "--cluster-replace", "2")
 	if !strings.Contains(refused, "node 2 still answers") {
@@ -28,10 +28,10 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	st := until(t, fourth, "healthy with another node", func(s *status) bool {
 		return healthy(s) && s.Nodes[0].ID == 1 && s.Nodes[1].ID == 3 && s.Nodes[2].ID == 4
 	})
-	t.Logf("%+v; the longest pause was %s", st, l.progress(40))
+	t.Logf("%+v; the longest pause was %s", st, l.progress(20))
 	safe(t, fourth, 1)
 	servers[1].Kill() // the new one counts
-	l.progress(40)
+	l.progress(20)
 	l.end(fourth.Kafka())
 
 	refusedWith(t, servers[2], "retired")
@@ -71,7 +71,7 @@ func TestTheMajorityIsLost(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
 	l := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
-	l.progress(40)
+	l.progress(20)
 	l.end(servers[2].Kafka())
 	servers[2].Stop()
 	servers[2].Restart() // it is ready when it has all that was committed

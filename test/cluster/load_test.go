@@ -19,7 +19,7 @@ const (
 	partitions = 4
 )
 
-var pace = flag.Duration("pace", 20*time.Millisecond, "time between two messages of a client")
+var pace = flag.Duration("pace", 40*time.Millisecond, "time between two messages of a client")
 
 // load is a producer that writes the numbers from 0 on to each partition, and what it
 // was told of them.

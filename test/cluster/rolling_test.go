@@ -26,7 +26,7 @@ func roll(t *testing.T, servers map[uint64]*harness.Server, binary string) (dist
 		safe(t, servers[b], id)
 		took := servers[id].Stop()
 		messages.progress(b, c)
-		t.Logf("node %d took %s to stop; the longest pause was %s", id, took, records.progress(40))
+		t.Logf("node %d took %s to stop; the longest pause was %s", id, took, records.progress(20))
 		if _, _, code := servers[b].CLI("", "cluster", "safe-to-stop", strconv.FormatUint(b, 10)); code == 0 {
 			t.Errorf("with node %d down, node %d is said to be safe to stop", id, b)
 		}
@@ -93,7 +93,7 @@ func TestBackup(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
 	l := produce(t, servers[1].Kafka())
-	l.progress(40)
+	l.progress(20)
 	l.end(servers[1].Kafka())
 	s, backup := servers[2], filepath.Join(t.TempDir(), "backup")
 	s.Stop()

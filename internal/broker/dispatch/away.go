@@ -102,6 +102,9 @@ func (a *away) renew() {
 			body = codec.AppendUvarint(body, n)
 		}
 		a.say(askAttach, 0, appendOffers(body, a.offers()))
+		if a.showing { // a new leader needs a reading for its first delivery
+			a.say(askClock, 0, codec.AppendVarint(nil, a.q.clock.Mono()))
+		}
 	}
 	for _, n := range shard.SortedKeys(a.calls) {
 		c := a.calls[n]
