@@ -55,6 +55,7 @@ func StartKafkaTLS(lib, dir string, secured *TLS) (*Server, error) {
 	}, "\n")
 	if secured != nil {
 		properties = strings.Replace(properties, "listeners=", "listeners=SSL://"+secured.Addr+",", 1) +
+			"listener.security.protocol.map=SSL:SSL,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n" +
 			"ssl.cipher.suites=TLS_AES_128_GCM_SHA256\nssl.keystore.type=PEM\nssl.keystore.location=" + secured.File + "\n"
 	}
 	config := filepath.Join(dir, "server.properties")
