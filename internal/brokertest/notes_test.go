@@ -22,8 +22,8 @@ func TestNotes(t *testing.T) {
 	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), Notes: []byte("other")}); created || err != nil {
 		t.Errorf("declared again with other notes: %v %v", created, err)
 	}
-	parsed := q.Topic().ReadNotes(func(t *broker.Topic) any { return string(t.Notes) + "!" })
-	if again := q.Topic().ReadNotes(func(*broker.Topic) any { return "?" }); parsed != "one!" || again != parsed {
+	parsed := q.Topic().ReadNotes(broker.NotesOfSQS, func(t *broker.Topic) any { return string(t.Notes) + "!" })
+	if again := q.Topic().ReadNotes(broker.NotesOfSQS, func(*broker.Topic) any { return "?" }); parsed != "one!" || again != parsed {
 		t.Errorf("parsed as %v, then %v", parsed, again)
 	}
 
