@@ -116,7 +116,7 @@ func (p *Publish) others(first *shardQueues) {
 	byShard := map[record.ShardID][]shard.Target{}
 	queues := map[record.ShardID]*Queue{}
 	for _, q := range p.Targets {
-		if q.of != first && (p.Facts.Delay == 0 || q.Settings() != nil) {
+		if q.of != first && (p.Facts.Delay <= 0 || q.Settings() != nil) {
 			id := q.part.Shard()
 			byShard[id] = append(byShard[id], q.target(p.Facts.Level))
 			queues[id] = q
