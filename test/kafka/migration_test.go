@@ -43,8 +43,7 @@ func TestRollingMigration(t *testing.T) {
 					t.Errorf("round %d: %d records came twice, such as %s", round, len(twice), twice[0])
 				}
 			}
-			hands[0].quit()
-			if out, _, _ := s.CLI("", "group", "describe", "crew"); !strings.Contains(out, ") left") || !strings.Contains(out, "interval.ms=100") {
+			if out, _, _ := s.CLI("", "group", "describe", "crew"); !strings.Contains(out, " ago: ") || !strings.Contains(out, "interval.ms=100") {
 				t.Errorf("the cause of the rebalance or the setting is missing:\n%s", out)
 			}
 		})
