@@ -9,7 +9,7 @@ priority: optional
 maintainer: The Polylog authors <polylog@users.noreply.github.com>
 description: |
   One durable log that speaks every messaging protocol.
-  Serves the clients of Kafka, RabbitMQ, Amazon SQS and Redis Streams from one log,
+  Serves the clients of Kafka, RabbitMQ, Amazon SQS, Kinesis and Redis Streams from one log,
   and syncs before it acknowledges.
 homepage: https://github.com/polylog-mq/polylog
 license: Apache-2.0
