@@ -175,7 +175,9 @@ func (g *groupTrack) explain(v verdict) (headline, why string) {
 		headline = fmt.Sprintf("Stalled at one record for %s.", span(time.Since(p.Moved)))
 		why = fmt.Sprintf("Partition %d of %s, offset %s. %s wait behind it.", p.Number, p.Topic, count(p.At), capital(count(p.Lag, "record")))
 		switch {
-		case g.Kind != monitor.Kafka:
+		case g.Kind == monitor.Share:
+			why += " No member has finished this record; later ones can pass it."
+		case g.Kind == monitor.Redis:
 			why += " Its consumers take no new records."
 		case p.Member != "":
 			why += fmt.Sprintf(" %s is there but commits nothing: it probably fails on this record and tries again, or works on it for very long.", p.Member)

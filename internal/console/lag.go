@@ -56,7 +56,9 @@ func (h *history) lookAtGroups(ctx context.Context, b *broker.Broker) {
 		h.noteMembers(old, g)
 		g.trace.add(float32(g.Behind.Seconds()), float32(g.Lag), g.written, g.handled)
 		for _, p := range g.Parts[:min(len(g.Parts), maxParts)] {
-			p.trace = cmp.Or(p.trace, &trace{slow: true})
+			if p.trace == nil {
+				p.trace = &trace{slow: true}
+			}
 			p.trace.add(float32(p.Behind.Seconds()))
 		}
 		tracks[g.GroupID] = g

@@ -22,8 +22,18 @@ type logRow struct {
 	Records    int64
 	Size       int64
 	In         float64 // a second
-	Spark      string
 	queue      *broker.Queue
+	history    *history
+}
+
+// Spark draws how fast it was written. Only the rows that are shown pay for that.
+func (r *logRow) Spark() (values string) {
+	if r.queue.Definition() == nil {
+		r.history.drawTopic(r.queue.Topic().ID, func(_ float32, t *trace) { values = t.spark(0) })
+	} else {
+		r.history.draw(r.queue.ID(), func(t *trace) { values = t.spark(queueIn) })
+	}
+	return values
 }
 
 // placesPage lists what has messages.
@@ -92,14 +102,14 @@ func messages(q *request) (*view, error) {
 // logRow describes a topic, given its partitions, or a queue.
 func (q *request) logRow(parts []*broker.Queue) *logRow {
 	x := parts[0]
-	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x}
+	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
 	for _, part := range parts {
 		p := part.Partition()
 		r.Size += p.Size()
 		r.Records += int64(p.HighWatermark() - p.Floor())
 	}
 	if x.Definition() == nil {
-		q.c.history.drawTopic(x.Topic().ID, func(now float32, t *trace) { r.In, r.Spark = float64(now), t.spark(0) })
+		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })
 		return r
 	}
 	if r.Kind = "queue"; x.IsStream() {
@@ -109,7 +119,6 @@ func (q *request) logRow(parts []*broker.Queue) *logRow {
 		r.Records = s.Ready + s.Unacked
 	}
 	r.In = float64(q.c.history.queue(x.ID()).now[queueIn])
-	q.c.history.draw(x.ID(), func(t *trace) { r.Spark = t.spark(queueIn) })
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/monitor"
 )
 
 // TestEveryRouteIsGuarded walks the table without a login, and then as a user who may use the
@@ -14,11 +15,11 @@ import (
 func TestEveryRouteIsGuarded(t *testing.T) {
 	w := start(t)
 	w.queue("jobs", "")
-	_, err := answer(t.Context(), func(done func(bool, error)) {
+	_, err := monitor.Await(t.Context(), func(done func(bool, error)) {
 		w.s.Broker().PutUser(&broker.UserSpec{Name: "ann", Password: "pw", Tags: []string{"management"}}, done)
 	})
 	if err == nil {
-		_, err = answer(t.Context(), func(done func(bool, error)) {
+		_, err = monitor.Await(t.Context(), func(done func(bool, error)) {
 			w.s.Broker().SetPermission("ann", "/", "^$", "^$", "^$", func(err error) { done(true, err) })
 		})
 	}

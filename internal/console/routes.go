@@ -69,6 +69,7 @@ var routes = []route{
 	{pattern: "GET /groups", need: user, handle: groups, live: true},
 	{pattern: "GET /group", need: readGroup, handle: groupView, live: true},
 	{pattern: "POST /seek", need: readGroup, handle: seek},
+	{pattern: "POST /redrive-group", need: administrator, handle: redriveGroup, kafka: true},
 	{pattern: "POST /delete-group", need: readGroup, handle: deleteGroup},
 
 	{pattern: "GET /queues", need: user, handle: queues, live: true},

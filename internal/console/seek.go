@@ -132,6 +132,9 @@ func (p *seekPlan) describe(g *groupTrack) {
 	if effects == nil {
 		p.Effect = "Nothing changes: it stands there already."
 	}
+	if g.Archived > 0 && effects != nil {
+		p.Effect += " Where it moves, records that it has given up can no longer be redriven."
+	}
 	if g.Kind != monitor.Kafka {
 		return
 	}
@@ -178,6 +181,8 @@ func seek(q *request) (*view, error) {
 		err = wrong("%s has %s: stop them first, else they would go on from where they are", g.Name, count(len(g.Members), "member"))
 	case g.Kind == monitor.Redis:
 		err = q.moveCursor(g.Name, &p.Moves[0])
+	case g.Kind == monitor.Share:
+		err = q.moveShares(g.Name, p.Moves)
 	default:
 		err = q.commit(g.Name, p.Moves)
 	}
@@ -198,6 +203,32 @@ func (q *request) commit(name string, moves []move) error {
 		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Number, Offset: record.Offset(m.Target), Epoch: -1})
 	}
 	return wait(q, func(done func(error)) { q.b.CommitOffsets(commit, done) })
+}
+
+// moveShares moves a share group, partition by partition.
+func (q *request) moveShares(name string, moves []move) error {
+	if err := wait(q, func(done func(error)) { q.b.CheckShareGroupEmpty(name, done) }); err != nil {
+		return err
+	}
+	for _, m := range moves {
+		if m.Target == m.From {
+			continue
+		}
+		if err := wait(q, func(done func(error)) { q.b.SetShareOffset(name, m.log, record.Offset(m.Target), done) }); err != nil {
+			return fmt.Errorf("moving it in %s/%d: %w", m.Topic, m.Number, err)
+		}
+	}
+	return nil
+}
+
+// redriveGroup gives a share group again the records that it has given up.
+func redriveGroup(q *request) (*view, error) {
+	name := q.FormValue("name")
+	n, err := await(q, func(done func(int64, error)) { q.b.RedriveShares(name, done) })
+	if err != nil {
+		return nil, err
+	}
+	return q.done("group", []string{"name", name}, "%s gets %s again.", name, count(n, "record"))
 }
 
 // moveCursor moves a Redis group as XGROUP SETID does: to just below the id of the first

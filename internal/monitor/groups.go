@@ -19,6 +19,7 @@ type Kind string
 // The kinds of groups.
 const (
 	Kafka Kind = "kafka" // a consumer group, by either rebalance protocol
+	Share Kind = "share" // Kafka's share group
 	Redis Kind = "redis" // a group of one stream
 )
 
@@ -54,6 +55,8 @@ type Group struct {
 	// Lag and Pending are the sums of the positions', Behind is the largest.
 	Lag, Pending int64
 	Behind       time.Duration
+	// Archived is how many records a share group has given up and can get again.
+	Archived int64
 }
 
 // Member is a consumer of a group.

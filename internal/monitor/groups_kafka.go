@@ -20,6 +20,11 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) 
 		}
 		for i := range some {
 			g := kafkaGroup(b, &some[i])
+			if some[i].Type == group.Share {
+				if err := g.addShares(ctx, b); err != nil {
+					return nil, err
+				}
+			}
 			m.complete(b, &g)
 			all = append(all, g)
 		}
@@ -40,6 +45,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		}
 		g.Members = append(g.Members, x)
 	}
+	g.Positions = make([]Position, 0, len(s.Offsets))
 	for _, o := range s.Offsets {
 		t := b.Topic(o.Name)
 		if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
@@ -47,10 +53,28 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		}
 		log := t.Partitions[o.Partition]
 		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.Floor()), At: int64(o.Offset), End: int64(log.HighWatermark())}
-		p.Lag, p.Member = max(p.End-max(p.At, p.Start), 0), owners[p.Name()]
+		if p.Lag = max(p.End-max(p.At, p.Start), 0); len(owners) > 0 {
+			p.Member = owners[p.Name()]
+		}
 		g.Positions = append(g.Positions, p)
 	}
 	return g
+}
+
+// addShares gives a share group its positions. They are kept with the partitions, and
+// reading them needs a majority of the nodes.
+func (g *Group) addShares(ctx context.Context, b *broker.Broker) error {
+	shares, err := Await(ctx, func(done func([]broker.ShareOffset, error)) { b.ShareOffsets(g.Name, done) })
+	g.Kind = Share
+	for _, s := range shares {
+		log := s.Partition
+		g.Archived += s.Archived
+		g.Positions = append(g.Positions, Position{
+			Topic: s.Topic.Name, Number: log.Number(), Log: log, Start: int64(log.Floor()), At: int64(s.Start), End: int64(log.HighWatermark()),
+			Lag: s.Lag, Pending: s.Locked,
+		})
+	}
+	return err
 }
 
 // assigned returns the partitions of a consumer's assignment; none if it is of another

@@ -19,9 +19,13 @@ type Meter struct {
 	recent, older map[place]int64
 }
 
+// place is the key of a cached time.
 type place struct {
 	partition record.PartitionID
 	offset    record.Offset
+	// waiting, settled and published are set for the oldest message of a queue, which
+	// stays the same while they do.
+	waiting, settled, published int64
 }
 
 const (
@@ -33,21 +37,30 @@ const (
 
 // age returns how long ago the first record from an offset on was appended, 0 if there is none.
 func (m *Meter) age(q *broker.Queue, o record.Offset) time.Duration {
-	at := place{q.ID(), o}
+	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
+}
+
+// since returns how long ago a cached time was. If there is none, find gives it, or 0.
+func (m *Meter) since(at place, find func() int64) time.Duration {
 	m.mu.Lock()
-	stamp := max(m.recent[at], m.older[at])
+	stamp, recent := m.recent[at]
+	if !recent {
+		stamp = m.older[at]
+	}
 	m.mu.Unlock()
 	if stamp == 0 {
-		if stamp = AppendTime(q, o); stamp == 0 {
+		if stamp = find(); stamp == 0 {
 			return 0
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.recent == nil || len(m.recent) >= maxCached {
-		m.recent, m.older = map[place]int64{}, m.recent
+	if !recent {
+		m.mu.Lock()
+		if m.recent == nil || len(m.recent) >= maxCached {
+			m.recent, m.older = map[place]int64{}, m.recent
+		}
+		m.recent[at] = stamp
+		m.mu.Unlock()
 	}
-	m.recent[at] = stamp
 	return max(time.Since(time.UnixMilli(stamp)), 0)
 }
 
@@ -55,14 +68,17 @@ func (m *Meter) age(q *broker.Queue, o record.Offset) time.Duration {
 // by a connected consumer, was appended; 0 if there is none or the queue does not answer.
 func (m *Meter) OldestMessage(ctx context.Context, q *broker.Queue) time.Duration {
 	floor, end := q.Partition().Floor(), q.Partition().LastStable()
-	if floor >= end {
+	s := q.Stats()
+	if floor >= end || s.Ready+s.Unacked == 0 {
 		return 0
 	}
-	spans, err := Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
-	if err != nil || len(spans) == 0 {
-		return 0
-	}
-	return m.age(q, spans[0].First)
+	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {
+		spans, err := Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
+		if err != nil || len(spans) == 0 {
+			return 0
+		}
+		return AppendTime(q, spans[0].First)
+	})
 }
 
 // AppendTime returns when the first record from an offset on was appended, in ms since

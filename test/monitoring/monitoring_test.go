@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
@@ -25,10 +27,10 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// get returns a page, which must be there.
-func get(t *testing.T, s *harness.Server, path string) string {
+// request returns a page, which must be there.
+func request(t *testing.T, s *harness.Server, method, path string) string {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.HTTP()+path, nil)
+	r, err := http.NewRequestWithContext(t.Context(), method, s.HTTP()+path, nil)
 	check(t, err)
 	r.Header.Set("Accept", "text/*")
 	answer, err := http.DefaultClient.Do(r)
@@ -45,7 +47,7 @@ func get(t *testing.T, s *harness.Server, path string) string {
 func await(t *testing.T, s *harness.Server, path, pattern string) {
 	t.Helper()
 	for began, want := time.Now(), regexp.MustCompile(pattern); ; <-time.After(20 * time.Millisecond) {
-		if page := get(t, s, path); want.MatchString(page) {
+		if page := request(t, s, http.MethodGet, path); want.MatchString(page) {
 			return
 		} else if time.Since(began) > patience {
 			t.Fatalf("%s never matches %s:\n%s", path, pattern, page)
@@ -111,4 +113,28 @@ func TestFollower(t *testing.T) {
 	await(t, follower, "/group?name=billing", `2 records wait`)
 	await(t, follower, "/metrics", `(?s)\npolylog_lag_records 0\n.*\nrabbitmq_queues 0\n`)
 	await(t, leader, "/metrics", `(?s)\npolylog_lag_records 2\n.*\nrabbitmq_queues 1\n`)
+}
+
+// TestShareGroup follows a rejected record through metrics and console.
+func TestShareGroup(t *testing.T) {
+	s := harness.Start(t)
+	run(t, s, "a\nb\n", "produce jobs --timeout 3m", 0, "")
+	run(t, s, "", "group alter workers -c share.auto.offset.reset=earliest --timeout 3m", 0, "")
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond))
+	check(t, err)
+	for seen := map[int64]bool{}; len(seen) < 2; {
+		for _, r := range c.PollFetches(t.Context()).Records() {
+			seen[r.Offset] = true
+			r.Ack([]kgo.AckStatus{kgo.AckAccept, kgo.AckReject}[r.Offset])
+		}
+	}
+	check(t, c.FlushAcks(t.Context()))
+	c.Close()
+	const lag = `polylog_group_lag_records\{group="workers",kind="share".*\} `
+	await(t, s, "/metrics/per-object", `polylog_group_archived_records\{group="workers"\} 1`)
+	await(t, s, "/group?name=workers", `(?s)Redeliver 1 record.*None at present`)
+	request(t, s, http.MethodPost, "/redrive-group?name=workers")
+	await(t, s, "/metrics/per-object", lag+"1")
+	request(t, s, http.MethodPost, "/seek?name=workers&to=start")
+	await(t, s, "/metrics/per-object", lag+"2")
 }

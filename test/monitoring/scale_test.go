@@ -3,6 +3,7 @@ package monitoring
 import (
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"runtime"
 	"slices"
@@ -49,7 +50,7 @@ func TestScale(t *testing.T) {
 		before := processorTime(t, s)
 		for range requests {
 			began := time.Now()
-			get(t, s, path)
+			request(t, s, http.MethodGet, path)
 			took = append(took, time.Since(began))
 		}
 		slices.Sort(took)
@@ -67,7 +68,7 @@ func load(t *testing.T, s *harness.Server, paths ...string) float64 {
 	for range 2 {
 		next := time.After(interval)
 		for _, path := range paths {
-			get(t, s, path)
+			request(t, s, http.MethodGet, path)
 		}
 		<-next
 	}

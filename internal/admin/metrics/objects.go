@@ -60,6 +60,9 @@ func writeEachGroup(s *scrape) {
 		ints(gauge, "polylog_group_epoch", "Rises with each rebalance; the type is classic, consumer or share.", func(g *monitor.Group) int64 { return int64(g.Generation) })
 	newTable(s, ofKafka, func(g *monitor.Group) labels { return label("group", g.Name, "reason", g.Cause.Reason.String()) }).
 		floats(gauge, "polylog_group_last_rebalance_timestamp_seconds", "When the last rebalance began, and why.", func(g *monitor.Group) float64 { return float64(g.Cause.At) / 1000 })
+	shares := slices.DeleteFunc(ofKafka, func(g *monitor.Group) bool { return g.Kind != monitor.Share })
+	newTable(s, shares, func(g *monitor.Group) labels { return label("group", g.Name) }).
+		ints(gauge, "polylog_group_archived_records", "Records that a share `group` has given up and can get again.", func(g *monitor.Group) int64 { return g.Archived })
 	t := newTable(s, positionsOf(groups), func(p position) labels {
 		return label("group", p.group.Name, "kind", string(p.group.Kind), "partition", number(p.Number), "topic", p.Topic, "vhost", p.group.Tenant)
 	})
