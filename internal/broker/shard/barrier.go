@@ -19,7 +19,8 @@ func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Sh
 // write. It waits out elections. done runs on any goroutine, possibly before ReadBarrier
 // returns, and must not block. ErrBusy if no majority answers in time, ErrStopped.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
-	if !n.Replicated(id) || fault.On(fault.SkipBarrier) {
+	// A member that is alone is behind only while it recovers.
+	if !n.Replicated(id) && n.member(id).Leads() || fault.On(fault.SkipBarrier) {
 		done(nil)
 		return
 	}
