@@ -19,19 +19,15 @@ func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Sh
 // write. It waits out elections. done runs on any goroutine, possibly before ReadBarrier
 // returns, and must not block. ErrBusy if no majority answers in time, ErrStopped.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
-	// A member that is alone is behind only while it recovers.
-	if !n.Replicated(id) && n.member(id).Leads() || fault.On(fault.SkipBarrier) {
-		done(nil)
-		return
-	}
-	n.readBarrier(n.member(id).group, n.Clock.Mono()+barrierTimeout, done)
+	n.member(id).readBarrier(n.Clock.Mono()+barrierTimeout, done)
 }
 
 // barrierTimeout is for how long ReadBarrier asks again: enough for several elections.
 const barrierTimeout = 10 * time.Second
 
-func (n *Node) readBarrier(g *replica.Group, deadline time.Duration, done func(error)) {
-	g.ReadIndex(func(err error) {
+func (m *Member) readBarrier(deadline time.Duration, done func(error)) {
+	n, g := m.node, m.group
+	answered := func(err error) {
 		switch {
 		case err == nil, errors.Is(err, replica.ErrStopped):
 			done(err)
@@ -40,7 +36,15 @@ func (n *Node) readBarrier(g *replica.Group, deadline time.Duration, done func(e
 		case n.Clock.Mono() >= deadline:
 			done(fmt.Errorf("%w: no majority of shard %d answers", replica.ErrBusy, g.ID()))
 		default:
-			n.Clock.AfterFunc(ResendDelay, func() { n.readBarrier(g, deadline, done) })
+			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(deadline, done) })
 		}
-	})
+	}
+	switch {
+	case fault.On(fault.SkipBarrier), !g.Shared() && m.Leads():
+		done(nil)
+	case g.Shared():
+		g.ReadIndex(answered)
+	default: // Raft answers a lone voter at once, even before it has replayed its log
+		answered(replica.ErrNotLeader)
+	}
 }
