@@ -19,6 +19,7 @@ type groupRead struct {
 	histories       []*history // by key: nil where new entries are asked for
 	claims          bool       // CLAIM
 	minIdle         int64      // ms
+	badID           string     // an error that Redis reports only if the groups exist
 }
 
 // history asks for what a consumer has already.
@@ -50,6 +51,11 @@ func (x *groupRead) parse(args [][]byte) (refused string) {
 	if x.group == nil {
 		return "ERR Missing GROUP option for XREADGROUP"
 	}
+	return ""
+}
+
+// parseIDs reads where each stream is read from.
+func (x *groupRead) parseIDs() (refused string) {
 	x.histories = make([]*history, len(x.keys))
 	for i, arg := range x.ids {
 		switch string(arg) {
@@ -80,6 +86,7 @@ func xreadgroup(s *session, args [][]byte) {
 		s.Error(refused)
 		return
 	}
+	x.badID = x.parseIDs()
 	s.block(&x.reads, func(w *waiting) bool { return s.tryGroup(x, w) })
 }
 
@@ -104,6 +111,9 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 			return true
 		}
 		streams, w.groups = append(streams, st), append(w.groups, g)
+	}
+	if s.refused(x.badID) {
+		return true
 	}
 	if x.claims && x.patience >= 0 && !w.woken {
 		w.lineUp(s.rouse) // so that no XNACK is missed between the look and the wait
