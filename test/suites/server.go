@@ -27,6 +27,7 @@ type server struct {
 	amqp  string
 	http  string
 	aws   string
+	redis string
 	proxy net.Listener // of the recorder
 	ended chan error
 
@@ -77,6 +78,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
 		s.kafkaTLS = bound["kafkas"]
+		s.redis = bound["redis"]
 		if s.proxy != nil {
 			go e.recorder.between(e.suite, s.proxy, s.kafka)
 			s.kafka = s.proxy.Addr().String()
