@@ -54,6 +54,7 @@ func (w *world) makeActors() {
 			w: w, id: fmt.Sprintf("txn-%d", i), topic: t, input: plans[0], bumps: w.clients.IntN(2) == 0,
 		}, &committedReader{w: w, topic: t})
 	}
+	w.makeStreamActors()
 	w.makeQueueActors()
 	w.makeShareActors(plans[0])
 	if w.o.Putters > 0 {

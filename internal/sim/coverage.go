@@ -19,6 +19,7 @@ type Coverage struct {
 	Zombies, Fenced               int // incarnations of transactional producers
 	LeftOut                       int // records of aborted transactions, by readers of committed data
 	Reshards, Rerouted            int // and the puts that met one
+	Jobs, Reclaimed               int // entries of streams: acknowledged; delivered again
 	Nonsense                      int // commands of careless clients
 	Faults, Crashes               int
 	Elections                     int // terms that were led or tried
@@ -85,6 +86,8 @@ func (c *Coverage) counters() []counter {
 		{"records left out", &c.LeftOut, 50, 50},
 		{"reshards", &c.Reshards, 1, 1},
 		{"puts rerouted", &c.Rerouted, 1, 1},
+		{"stream entries", &c.Jobs, 20, 20},
+		{"reclaimed", &c.Reclaimed, 2, 2},
 		{"nonsense", &c.Nonsense, 10, 10},
 		{"faults", &c.Faults, 4, 6},
 		{"crashes", &c.Crashes, 2, 6},

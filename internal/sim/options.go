@@ -44,6 +44,7 @@ type Options struct {
 	Transactors     int
 	Keyed           int           // producers of a compacted topic
 	Queues          int           // kinds of queues beside the usual one; 0 for no queue at all
+	Streams         bool          // clients of Redis' streams
 	Pace            time.Duration // mean time between two sends of a producer
 	NetDelay        time.Duration // at most
 	Loss, Duplicate float64
@@ -72,6 +73,7 @@ func Derive(seed uint64, nodes int) Options {
 		Loss:     []float64{0, 0, 0.01, 0.05}[rng.IntN(4)], Duplicate: []float64{0, 0.01}[rng.IntN(2)],
 		SyncTime: one(ms, 5*ms, 30*ms),
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
+		Streams:  seed%4 == 1,
 		// Elections take seconds: with faults all the time nobody gets anywhere.
 		FaultEvery:  one(4*time.Second, 8*time.Second, 16*time.Second),
 		Transactors: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
