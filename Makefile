@@ -28,7 +28,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -77,6 +77,9 @@ bench-aws: ## Amazon's services on Polylog and on other servers of them, side by
 .PHONY: bench-monitoring
 bench-monitoring: build ## what console and metrics cost with 10,000 topics and queues; takes two minutes
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
+
+bench-redis: ## streams on Polylog and on Redis, side by side; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-redis $(ARGS)
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover
