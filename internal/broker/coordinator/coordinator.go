@@ -53,7 +53,6 @@ type Coordinator struct {
 	definitions Definitions
 	settings    group.Settings
 	ids         producerIDs
-	lost        lost
 	// groups and txns are fixed once the node is open.
 	groups map[record.ShardID]*groups
 	txns   map[record.ShardID]*txns

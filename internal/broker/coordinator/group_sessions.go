@@ -122,7 +122,6 @@ func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.
 	case now < w.due:
 		return w.due
 	}
-	s.g.all.lost.add(w.key.member, timeout)
 	s.g.proposeOwn(&group.Expire{Group: w.key.group, Member: w.key.member, Seen: known.Seen, Overdue: w.due == w.limit})
 	return now + timeout // if the proposal is lost
 }
