@@ -98,11 +98,13 @@ func (s *Stream) Putter(worker, n int) func() error {
 // Getter returns a function with which a worker reads up to limit records of the shard of
 // its number, going on where it was, and from the start again after the end.
 func (s *Stream) Getter(worker, limit int) (func() (int, error), error) {
-	answer, err := s.ask("GetShardIterator", `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, s.name, worker)
+	c := s.conns[worker]
+	defer c.Close() // a slow server would close it while the other workers get ready
+	answer, err := c.Call("GetShardIterator", fmt.Appendf(nil, `{"StreamName":%q,"ShardId":"shardId-%012d","ShardIteratorType":"TRIM_HORIZON"}`, s.name, worker))
 	start := firstString(answer, "ShardIterator")
 	next := start
 	return func() (int, error) {
-		answer, err := s.conns[worker].Call("GetRecords", fmt.Appendf(nil, `{"ShardIterator":%q,"Limit":%d}`, next, limit))
+		answer, err := c.Call("GetRecords", fmt.Appendf(nil, `{"ShardIterator":%q,"Limit":%d}`, next, limit))
 		n := countRecords(answer)
 		if next = firstString(answer, "NextShardIterator"); n < limit {
 			next = start
