@@ -83,6 +83,11 @@ func TestShardFilters(t *testing.T) {
 	c.skip(25 * time.Hour)
 	check(`"FROM_TRIM_HORIZON"`, "24")
 	check(`"AT_TRIM_HORIZON"`, "24")
+
+	// A reshard forgets expired shards. A longer retention must not leave their keys without one.
+	c.want("SplitShard", `"ShardToSplit":"shardId-000000000002","NewStartingHashKey":"50"`, "{}")
+	c.want("IncreaseStreamRetentionPeriod", `"RetentionPeriodHours":48`, "{}")
+	check(`"AT_TRIM_HORIZON"`, "24")
 }
 
 // TestDialogue goes through settings and refusals: each line stands on those before.

@@ -83,12 +83,12 @@ const (
 )
 
 // passes reports whether a filter of a type and a time lets a shard pass.
-func passes(s *topic.Stretch, filter string, at record.LogTime) bool {
+func passes(l *topic.Lineage, s *topic.Stretch, filter string, at record.LogTime) bool {
 	switch {
 	case s.Closed != 0 && (s.Closed < at || filter == atLatest):
 		return false
-	case filter == atTrimHorizon || filter == atTimestamp: // the shards that were open then
-		return s.Opened < at || len(s.Parents) == 0
+	case filter == atTrimHorizon || filter == atTimestamp: // the shards that were open then, or the oldest that are known
+		return s.Opened < at || len(s.Parents) == 0 || l.Stretch(s.Parents[0]) == nil
 	}
 	return true
 }
@@ -97,10 +97,10 @@ func passes(s *topic.Stretch, filter string, at record.LogTime) bool {
 // the first one that is left out, nil if there is none.
 func (r *request) shardPage(from token, limit int) (page []shardDescription, next *topic.Stretch) {
 	at := max(record.LogTime(from.at), r.horizon())
-	all := r.stream.Lineage().Stretches
-	for i := range all {
-		s := &all[i]
-		if s.Number < from.shard || !passes(s, from.word, at) {
+	l := r.stream.Lineage()
+	for i := range l.Stretches {
+		s := &l.Stretches[i]
+		if s.Number < from.shard || !passes(l, s, from.word, at) {
 			continue
 		}
 		if len(page) == limit {
