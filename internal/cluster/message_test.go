@@ -4,8 +4,8 @@ import (
 	"bufio"
 	"bytes"
 	"math/rand/v2"
-	"slices"
 	"reflect"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"

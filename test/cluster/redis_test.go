@@ -29,9 +29,18 @@ func freshReads(t *testing.T, clients []*redis.Client) {
 	turn := 0
 	for round := range 9 {
 		for _, step := range [][2]string{
-			{"XADD s# 1 a b", "1-0"}, {"XLEN s#", "1"}, {"XGROUP CREATE s# g 0", "OK"}, {"XREADGROUP GROUP g c STREAMS s# >", "map[s#:[[1-0 [a b]]]]"},
-			{"XPENDING s# g", "[1 1-0 1-0 [[c 1]]]"}, {"XACK s# g 1", "1"}, {"XADD s# 2 a b", "2-0"}, {"XDEL s# 2", "1"}, {"XRANGE s# 2 +", "[]"},
-			{"SET v #", "OK"}, {"GET v", "#"}, {"PEXPIRE s# 50", "1"},
+			{"XADD s# 1 a b", "1-0"},
+			{"XLEN s#", "1"},
+			{"XGROUP CREATE s# g 0", "OK"},
+			{"XREADGROUP GROUP g c STREAMS s# >", "map[s#:[[1-0 [a b]]]]"},
+			{"XPENDING s# g", "[1 1-0 1-0 [[c 1]]]"},
+			{"XACK s# g 1", "1"},
+			{"XADD s# 2 a b", "2-0"},
+			{"XDEL s# 2", "1"},
+			{"XRANGE s# 2 +", "[]"},
+			{"SET v #", "OK"},
+			{"GET v", "#"},
+			{"PEXPIRE s# 50", "1"},
 			{"XREADGROUP GROUP g c BLOCK 0 STREAMS s# >", "NOGROUP No such key 's#' or consumer group 'g' in XREADGROUP with GROUP option"},
 		} {
 			fill := strings.NewReplacer("#", fmt.Sprint(round))

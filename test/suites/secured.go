@@ -63,8 +63,12 @@ func (x *securedRun) run(s *server) (results, error) {
 		name string
 		run  func(*server) error
 	}{
-		{"kcat", x.kcat}, {"spring", x.spring}, {"connect", x.connect}, {"mirror-maker", x.mirror},
-		{"nothing-was-denied", x.nothingDenied}, {"more-is-denied", x.moreDenied},
+		{"kcat", x.kcat},
+		{"spring", x.spring},
+		{"connect", x.connect},
+		{"mirror-maker", x.mirror},
+		{"nothing-was-denied", x.nothingDenied},
+		{"more-is-denied", x.moreDenied},
 	} {
 		_, _ = fmt.Fprintf(x.log, "=== %s\n", step.name)
 		r[step.name] = pass

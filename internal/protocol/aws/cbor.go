@@ -3,6 +3,7 @@ package aws
 import (
 	"math"
 	"reflect"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -134,7 +135,7 @@ func (r *cborReader) str(major byte) []byte {
 	for r.err == nil && !r.take(cborBreak) {
 		joined = append(joined, r.next(r.head(major))...)
 	}
-	return joined[:len(joined):len(joined)]
+	return slices.Clip(joined)
 }
 
 func (r *cborReader) text() []byte {

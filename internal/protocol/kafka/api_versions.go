@@ -24,7 +24,8 @@ type feature struct {
 // Those with max above 0 are finalized at it.
 var features = []feature{
 	{name: "group.version", min: 0, max: 1},
-	{name: "share.version", min: 0, max: 1}, {name: "transaction.version", min: 0, max: 2},
+	{name: "share.version", min: 0, max: 1},
+	{name: "transaction.version", min: 0, max: 2},
 }
 
 func apiVersions(c *call, req *kmsg.ApiVersionsRequest) {

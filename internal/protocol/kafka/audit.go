@@ -74,8 +74,8 @@ func errorCodes(v reflect.Value, codes []int64) []int64 {
 	if code := v.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 && !slices.Contains(codes, code.Int()) {
 		codes = append(codes, code.Int())
 	}
-	for i := range v.NumField() {
-		if list := v.Field(i); list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Struct {
+	for _, list := range v.Fields() {
+		if list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Struct {
 			for j := range list.Len() {
 				codes = errorCodes(list.Index(j), codes)
 			}

@@ -122,6 +122,7 @@ func (in *untagResourceInput) check(v *violations) {
 func (r *request) removeTagsFromStream(in *removeTagsInput) (*nothing, error) {
 	return r.untag(in.Keys)
 }
+
 func (r *request) untagResource(in *untagResourceInput) (*nothing, error) { return r.untag(in.Keys) }
 
 func (r *request) untag(keys []string) (*nothing, error) {

@@ -85,9 +85,13 @@ func TestReadBounds(t *testing.T) {
 		line string
 		want int
 	}{
-		{"XREAD MAXCOUNT 4 STREAMS s t 0 0", 4}, {"XREAD COUNT 2 MAXCOUNT 3 STREAMS s t 0 0", 3}, {"XREAD MAXSIZE 1 STREAMS s t 0 0", 1},
-		{"XREADGROUP GROUP g c MAXSIZE 1 STREAMS s t > >", 1}, {"XREADGROUP GROUP g c MAXCOUNT 3 STREAMS s t > >", 3},
-		{"XREADGROUP GROUP g c STREAMS s t > >", 2}, {"XREADGROUP GROUP g c MAXCOUNT 5 STREAMS s t 0 0", 5},
+		{"XREAD MAXCOUNT 4 STREAMS s t 0 0", 4},
+		{"XREAD COUNT 2 MAXCOUNT 3 STREAMS s t 0 0", 3},
+		{"XREAD MAXSIZE 1 STREAMS s t 0 0", 1},
+		{"XREADGROUP GROUP g c MAXSIZE 1 STREAMS s t > >", 1},
+		{"XREADGROUP GROUP g c MAXCOUNT 3 STREAMS s t > >", 3},
+		{"XREADGROUP GROUP g c STREAMS s t > >", 2},
+		{"XREADGROUP GROUP g c MAXCOUNT 5 STREAMS s t 0 0", 5},
 	} {
 		if got := c.do(strings.Fields(x.line)...); strings.Count(got, "field") != x.want {
 			t.Errorf("%s: %s, want %d entries", x.line, got, x.want)

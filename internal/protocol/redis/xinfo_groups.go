@@ -166,7 +166,7 @@ func (s *session) writeGroupsFull(list []groupInfo) {
 			writeID(&s.Writer, p.ID)
 			s.String(p.consumer)
 			s.Int(int64(p.Delivered))
-			s.Int(int64(p.Count))
+			s.Int(p.Count)
 		}
 		s.String("consumers")
 		s.Array(len(g.consumers))
@@ -193,6 +193,6 @@ func (s *session) writeConsumerFull(c *consumerInfo) {
 		s.Array(3)
 		writeID(&s.Writer, p.ID)
 		s.Int(int64(p.Delivered))
-		s.Int(int64(p.Count))
+		s.Int(p.Count)
 	}
 }

@@ -97,7 +97,7 @@ func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, 
 		} else {
 			s.Int(max(now-int64(p.Delivered), 0))
 		}
-		s.Int(int64(p.Count))
+		s.Int(p.Count)
 	}
 }
 

@@ -21,8 +21,13 @@ func TestTokens(t *testing.T) {
 		loopback bool
 		want     string
 	}{
-		{text, 8, false, "u"}, {text, 9, false, ""}, {text + "x", 8, true, ""}, {"polylog_a_", 8, true, ""}, {"", 8, true, ""},
-		{guests, 1 << 50, true, GuestName}, {guests, 8, false, ""},
+		{text, 8, false, "u"},
+		{text, 9, false, ""},
+		{text + "x", 8, true, ""},
+		{"polylog_a_", 8, true, ""},
+		{"", 8, true, ""},
+		{guests, 1 << 50, true, GuestName},
+		{guests, 8, false, ""},
 	} {
 		if got := w.s.Snapshot().TokenUser(c.text, c.now, c.loopback); got != c.want {
 			t.Errorf("%+v: %q", c, got)

@@ -55,7 +55,7 @@ func (m *shareModel) apply(c ShareCommand) ShareResult {
 		}
 		results[i] = s.Apply(m.now, decoded, func(*Share) {})
 	}
-	if !reflect.DeepEqual(results[0], results[1]) || results[0].Err != nil {
+	if !reflect.DeepEqual(results[0], results[1]) || results[0].Err != nil { //nolint:govet // the errors must be nil
 		m.Fatalf("%+v: %+v", c, results)
 	}
 	return results[0]

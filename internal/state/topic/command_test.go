@@ -31,8 +31,8 @@ func TestNonsenseIsRefusedByApplyNotByTheLog(t *testing.T) {
 	}{
 		"name":        {&CreateTopic{UUID: uuid("u", 1), Name: long, Partitions: 1, Config: []Config{}}, ErrInvalidName},
 		"tenant":      {&CreateTopic{UUID: uuid("u", 1), Name: "u", Tenant: long, Partitions: 1, Config: []Config{}}, ErrInvalidName},
-		"config name": {&CreateTopic{UUID: uuid("u", 1), Name: "u", Partitions: 1, Config: []Config{{long, ""}}}, ErrInvalidConfig},
-		"value":       {&CreateTopic{UUID: uuid("u", 1), Name: "u", Partitions: 1, Config: []Config{{"preallocate", long}}}, ErrInvalidConfig},
+		"config name": {&CreateTopic{UUID: uuid("u", 1), Name: "u", Partitions: 1, Config: []Config{{Name: long}}}, ErrInvalidConfig},
+		"value":       {&CreateTopic{UUID: uuid("u", 1), Name: "u", Partitions: 1, Config: []Config{{Name: "preallocate", Value: long}}}, ErrInvalidConfig},
 		"configs":     {&CreateTopic{UUID: uuid("u", 1), Name: "u", Partitions: 1, Config: manyConfigs}, ErrInvalidConfig},
 		"uuid":        {&CreateTopic{Name: "u", Partitions: 1, Config: []Config{}}, ErrTopicExists},
 		"changes":     {&AlterConfigs{UUID: uuid("t", 1), Changes: manyChanges}, ErrInvalidConfig},

@@ -75,7 +75,7 @@ func TestSettingsOfConfig(t *testing.T) {
 func TestNewSettingsRefuses(t *testing.T) {
 	many := make([]Config, setting.MaxCount+1)
 	for name, config := range map[string][]Config{
-		"unknown":   {{"x", "1"}},
+		"unknown":   {{Name: "x", Value: "1"}},
 		"twice":     {{Name: "retention.ms", Value: "1"}, {Name: "retention.ms", Value: "1"}},
 		"too many":  many,
 		"too long":  {{Name: "cleanup.policy", Value: strings.Repeat(" ", setting.MaxValueLen) + "delete"}},

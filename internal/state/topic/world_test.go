@@ -153,7 +153,7 @@ func uuid(name string, life int64) (u UUID) {
 func config(c *script.Command) (list []Config) {
 	for _, k := range slices.Sorted(maps.Keys(c.Named)) {
 		if strings.Contains(k, ".") || k == "preallocate" {
-			list = append(list, Config{k, c.Named[k]})
+			list = append(list, Config{Name: k, Value: c.Named[k]})
 		}
 	}
 	return list
@@ -202,7 +202,7 @@ func (w *world) alter(c *script.Command) string {
 	ops := map[string]ConfigOp{"set": ConfigSet, "delete": ConfigDelete, "append": ConfigAppend, "subtract": ConfigSubtract, "bad": 9}
 	for _, line := range c.Body {
 		f := append(strings.SplitN(strings.TrimSpace(line), " ", 3), "", "")
-		cmd.Changes = append(cmd.Changes, ConfigChange{ops[f[0]], f[1], f[2]})
+		cmd.Changes = append(cmd.Changes, ConfigChange{Op: ops[f[0]], Name: f[1], Value: f[2]})
 	}
 	_, out := w.apply(cmd)
 	return out
