@@ -20,9 +20,11 @@ func (w *world) judge() {
 	if w.reshards != nil {
 		w.reshards.judge()
 	}
-	w.judgeTransactions()
+	// Queues come before transactions, whose check lets time pass: a queue that was not
+	// waited for, since its leader's disk is damaged, may get another leader meanwhile.
 	w.judgeQueues()
 	w.shares.judge()
+	w.judgeTransactions()
 	w.linear.judge()
 }
 
