@@ -18,7 +18,7 @@ import (
 
 // TestAnyNode: what depends on one process's memory works at a node that leads nothing,
 // and between the clients of two nodes.
-func TestAnyNode(t *testing.T) {
+func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one cluster, in order
 	t.Parallel()
 	servers := three(t)
 	until(t, servers[1], "led by all nodes", spread)

@@ -14,6 +14,7 @@ import (
 // TestRollingMigration moves a live group to the consumer protocol and back, one member
 // at a time: nothing is lost and nothing is read twice.
 func TestRollingMigration(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"range", "cooperative-sticky"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -44,7 +44,7 @@ func TestScale(t *testing.T) {
 	fmt.Fprintf(&out, "# What monitoring costs\n\n%d topics and %[1]d queues with a message each, %d groups that lag on ten topics each, "+
 		"%d AMQP connections with a consumer each, no traffic. %d cores (%s), shared with the client. Made by `make bench-monitoring`.\n\n"+
 		"| page | median of %d, ms | processor time, ms |\n|---|--:|--:|\n", objects, groups, connections, runtime.NumCPU(), runtime.GOARCH, requests)
-	for _, path := range strings.Fields(`/ /queues /queue?name=queue-7 /topics /topic?name=topic-7 /messages /groups /group?name=group-7 /connections
+	for path := range strings.FieldsSeq(`/ /queues /queue?name=queue-7 /topics /topic?name=topic-7 /messages /groups /group?name=group-7 /connections
 		/dead-letters /exchanges /find?find=49 /v1/health /metrics /metrics/per-object /metrics/kafka /metrics/redpanda`) {
 		var took []time.Duration
 		before := processorTime(t, s)
