@@ -337,6 +337,18 @@ func TestRaftsPanicEndsTheHost(t *testing.T) {
 	c := newCluster(t, 17, 3)
 	l := c.leader()
 	f := c.others(l)[0]
+	// Raft panics at a proposal without entries.
+	l.host.Receive(f.id, Message{Group: 1, Raft: &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64(f.id)), To: new(uint64(l.id))}})
+	c.settle()
+	if _, ok := errors.AsType[*raftPanic](l.fatal); !ok {
+		t.Fatalf("the owner was told %v", l.fatal)
+	}
+}
+
+func TestACommitBeyondTheLogEndsTheHost(t *testing.T) {
+	c := newCluster(t, 17, 3)
+	l := c.leader()
+	f := c.others(l)[0]
 	c.must(l.propose(1, 10, 10))
 	c.converge()
 	_, term := l.group().Leader()
@@ -345,7 +357,7 @@ func TestRaftsPanicEndsTheHost(t *testing.T) {
 		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(l.id)), To: new(uint64(f.id)), Term: new(uint64(term)), Commit: new(uint64(1 << 40)),
 	}})
 	c.settle()
-	if _, ok := errors.AsType[*raftPanic](f.fatal); !ok {
+	if !errors.Is(f.fatal, ErrRolledBack) {
 		t.Fatalf("the owner was told %v", f.fatal)
 	}
 }
