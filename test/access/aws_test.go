@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 func signing(s *harness.Server, id, secret string) *sqs.Client {
 	return sqs.New(sqs.Options{
 		BaseEndpoint: aws.String("http://" + s.Address("aws")), Region: "eu-west-1", RetryMaxAttempts: 1,
+		HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: id, SecretAccessKey: secret}, nil
 		}),

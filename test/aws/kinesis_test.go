@@ -151,7 +151,7 @@ func TestSubscribeToShard(t *testing.T) {
 	defer h2.CloseIdleConnections()
 	out, err := c.SubscribeToShard(t.Context(), &kinesis.SubscribeToShardInput{
 		ConsumerARN: registered.Consumer.ConsumerARN, ShardId: new("shardId-000000000000"), StartingPosition: &types.StartingPosition{Type: "LATEST"},
-	}, func(o *kinesis.Options) { o.HTTPClient = streams.HTTP{RoundTripper: h2} })
+	}, func(o *kinesis.Options) { o.HTTPClient = harness.AWSTransport{RoundTripper: h2} })
 	if err != nil {
 		t.Fatal(err)
 	}

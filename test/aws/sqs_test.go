@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 func client(s *harness.Server) *sqs.Client {
 	return sqs.New(sqs.Options{
 		BaseEndpoint: aws.String("http://" + s.Address("aws")), Region: "eu-west-1",
+		HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: "any", SecretAccessKey: "any"}, nil
 		}),

@@ -17,7 +17,7 @@ func TestGrowsUnderLoad(t *testing.T) {
 	l := produce(t, first.Kafka())
 	l.progress(20)
 
-	second := join(t, invite(t, first, "--listen", "127.0.0.1:0"))
+	second := join(t, invite(t, first, "--listen", harness.Reserve(t)))
 	l.progress(20)
 	until(t, second, "a node with a copy", func(s *status) bool { return s.Health == "copying" && len(s.Nodes) == 2 })
 	third := join(t, invite(t, first))

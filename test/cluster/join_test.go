@@ -18,13 +18,13 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	l := produce(t, servers[1].Kafka(), servers[3].Kafka())
 	l.progress(20)
 	token := invite(t, servers[1])
-	refused := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0", "--cluster-replace", "2")
+	refused := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t), "--cluster-replace", "2")
 	if !strings.Contains(refused, "node 2 still answers") {
 		t.Errorf("a node that runs can be replaced: %s", refused)
 	}
 	servers[2].Kill()
 	until(t, servers[1], "degraded", func(s *status) bool { return !s.Nodes[1].Alive })
-	fourth := harness.Start(t, "--cluster-join", token, "--cluster-listen", "127.0.0.1:0", "--cluster-replace", "2")
+	fourth := harness.Start(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t), "--cluster-replace", "2")
 	st := until(t, fourth, "healthy with another node", func(s *status) bool {
 		return healthy(s) && s.Nodes[0].ID == 1 && s.Nodes[1].ID == 3 && s.Nodes[2].ID == 4
 	})

@@ -83,7 +83,7 @@ func invite(t *testing.T, s *harness.Server, flags ...string) string {
 // join starts a node with an empty folder that joins by an invitation.
 func join(t *testing.T, token string, flags ...string) *harness.Server {
 	t.Helper()
-	return harness.Start(t, append([]string{"--cluster-join", token, "--cluster-listen", "127.0.0.1:0"}, flags...)...)
+	return harness.Start(t, append([]string{"--cluster-join", token, "--cluster-listen", harness.Reserve(t)}, flags...)...)
 }
 
 // leader returns the server that leads the metadata group.
@@ -97,7 +97,7 @@ func leader(t *testing.T, servers map[uint64]*harness.Server, ask *harness.Serve
 func three(t *testing.T, flags ...string) map[uint64]*harness.Server {
 	t.Helper()
 	first := harness.Start(t, flags...)
-	second := join(t, invite(t, first, "--listen", "127.0.0.1:0"), flags...)
+	second := join(t, invite(t, first, "--listen", harness.Reserve(t)), flags...)
 	third := join(t, invite(t, first), flags...)
 	until(t, first, "healthy", healthy)
 	return map[uint64]*harness.Server{1: first, 2: second, 3: third}

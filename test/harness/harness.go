@@ -141,7 +141,7 @@ func (s *Server) TryRestart() error {
 		if a := s.bound[protocol]; a != "" {
 			return a
 		}
-		return "127.0.0.1:0"
+		return Reserve(s.t)
 	}
 	args := append([]string{
 		"serve", "--data-dir", filepath.Join(s.dir, "data"),

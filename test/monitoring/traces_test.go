@@ -124,6 +124,7 @@ func channel(t *testing.T, s *harness.Server) *amqp.Channel {
 func traceSQS(t *testing.T, s *harness.Server) {
 	c := sqs.New(sqs.Options{
 		BaseEndpoint: aws.String("http://" + s.Address("aws")), Region: "eu-west-1",
+		HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: "any", SecretAccessKey: "any"}, nil
 		}),

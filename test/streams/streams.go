@@ -4,7 +4,6 @@ package streams
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"testing"
 
@@ -21,23 +20,11 @@ const Name = "events"
 // Client returns a client of a server. It sends nothing twice, so no record may be there twice.
 func Client(s *harness.Server) *kinesis.Client {
 	return kinesis.New(kinesis.Options{
-		BaseEndpoint: new("http://" + s.Address("aws")), Region: "eu-west-1", Retryer: aws.NopRetryer{}, HTTPClient: HTTP{new(http.Transport)},
+		BaseEndpoint: new("http://" + s.Address("aws")), Region: "eu-west-1", Retryer: aws.NopRetryer{}, HTTPClient: harness.AWSTransport{RoundTripper: new(http.Transport)},
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			return aws.Credentials{AccessKeyID: "any", SecretAccessKey: "any"}, nil
 		}),
 	})
-}
-
-// HTTP sends the SDK's requests by a transport.
-type HTTP struct{ http.RoundTripper }
-
-// Do hides the WriteTo of the request's body. The SDK closes that body when the answer begins,
-// after which WriteTo fails; if net/http has not looked for its end by then, it drops the
-// connection. Clients with retries never notice.
-func (h HTTP) Do(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.Body = struct{ io.ReadCloser }{r.Body}
-	return h.RoundTrip(r)
 }
 
 // Create creates the stream.
