@@ -24,7 +24,7 @@ func (d *dispatcher) attemptsOf() attempts {
 		})
 	}
 	if n := len(d.attempts); n > attemptsKept && int64(n) > 2*d.Set().Lent() {
-		for owner, ids := range d.attempts { // those whose time has passed
+		for owner, ids := range d.attempts { // drop the expired attempts
 			if !d.holdsAll(ids) {
 				delete(d.attempts, owner)
 			}

@@ -13,33 +13,35 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// away is what this node's clients have to do with the queues of a shard that other nodes
-// can lead. What they ask is carried out here while this node leads; else the leader does
-// it, for a guest (guest.go). All of it belongs to the shard's loop.
+// away tracks this node's clients of the queues of a shard that other nodes can
+// lead. Their requests run locally while this node leads; otherwise they are
+// forwarded to the leader, where a guest serves them (guest.go). The shard's
+// loop owns it.
 //
-// When another node leads, or a connection breaks, a new round begins: consumers go to
-// the leader with the credit that they have left, and what was not answered is asked
-// again, unless it might be done twice. The leader is told what the clients hold (held.go):
-// that stays theirs, and what was lost on the way is given back.
+// A leader change or a broken connection begins a new round: consumers reattach
+// with their remaining credit, and unanswered calls are resent unless they must
+// not run twice. The leader is told which leases the clients hold (held.go):
+// they keep those, and deliveries lost in transit are requeued.
 type away struct {
 	q      *shardQueues
-	leader record.NodeID // 0: nobody is known to lead
+	leader record.NodeID // 0: no known leader
 	term   record.Term   // of the latest leader
 	round  uint64
 	number uint64 // of the latest call or consumer
 	calls  map[uint64]*call
 	// consumers are those of this node, wherever they consume.
 	consumers map[uint64]*Consumer
-	sessions  map[*Session][]*Consumer // the same
+	sessions  map[*Session][]*Consumer // the same consumers, by session
 	// held are the leases that another leader gave, or whose verdict is not committed yet.
 	held map[*Session]map[LeaseID]heldLease
-	// echoed is the latest reading of this node's clock that the leader has had.
+	// echoed is the latest reading of this node's clock that the leader has
+	// echoed.
 	echoed  time.Duration
 	armed   bool
-	showing bool // of the clock; see proof.go
+	showing bool // clock readings are being sent; see proof.go
 }
 
-// call is a question for the leader.
+// call is a request to the leader.
 type call struct {
 	ask  word
 	body []byte
@@ -47,7 +49,8 @@ type call struct {
 	here func()
 	// answer takes the leader's answer, or why there is none.
 	answer func(r *codec.Reader, err error)
-	// once says that it must not be carried out twice, sent that it may have been.
+	// once is set if the call must not run twice, sent if it may already have
+	// run.
 	once, sent bool
 	since      time.Duration
 }
@@ -76,7 +79,7 @@ func (a *away) remember(c *call) uint64 {
 	return a.number
 }
 
-// say sends a message to the leader, if there is one and a way to it.
+// say sends a message to the leader, if it is another node and reachable.
 func (a *away) say(w word, number uint64, body []byte) bool {
 	if a.leader == 0 || a.q.shard.Leads() {
 		return false
@@ -84,7 +87,7 @@ func (a *away) say(w word, number uint64, body []byte) bool {
 	return a.q.shard.Say(a.leader, append(begin(w, a.q.shard.Life(), a.round, number), body...))
 }
 
-// follow turns to another leader, or to the same one that was lost from sight.
+// follow switches to a new leader, or to the same one after contact was lost.
 func (a *away) follow(leader record.NodeID, term record.Term) {
 	if a.leader = leader; leader != 0 {
 		a.term = term
@@ -126,7 +129,7 @@ func (a *away) renew() {
 	a.say(askAttached, 0, nil)
 }
 
-// arm sees to it that no call waits for ever.
+// arm starts the timer that fails overdue calls.
 func (a *away) arm() {
 	if a.armed || len(a.calls) == 0 {
 		return
@@ -146,7 +149,7 @@ func (a *away) arm() {
 	})
 }
 
-// enlist makes a consumer known, so that it consumes whoever leads.
+// enlist registers a consumer, so that it is reattached after a leader change.
 func (a *away) enlist(c *Consumer) {
 	a.number++
 	c.number = a.number
@@ -166,7 +169,7 @@ func (a *away) forget(c *Consumer) {
 	}
 }
 
-// attach lets a consumer consume where the shard is led.
+// attach starts a consumer at the shard's leader.
 func (a *away) attach(c *Consumer) {
 	if c == nil || c.left {
 		return
@@ -188,14 +191,15 @@ func (a *away) attach(c *Consumer) {
 	a.say(askConsume, c.number, body)
 }
 
-// attached takes in whether a consumer consumes.
+// attached handles the result of attaching a consumer, or its later
+// cancellation.
 func (a *away) attached(c *Consumer, err error) {
 	if a.consumers[c.number] != c {
 		return
 	}
 	if err != nil {
 		if a.q.shard.Shared() && isNotLeader(err) && !errors.Is(err, errLost) {
-			return // whoever leads next takes it
+			return // it will attach to the next leader
 		}
 		a.forget(c)
 	}
@@ -223,7 +227,7 @@ func (q *shardQueues) Told(from record.NodeID, body []byte) {
 	case w < tellAnswer:
 		q.served(from, w, life, round, number, &r)
 	case life != q.shard.Life() || round != a.round && !fault.On(fault.OldAttachment) || from != a.leader:
-		// Of before.
+		// A stale message: ignore it.
 	case w == tellRenew:
 		a.renew()
 	default:
@@ -231,14 +235,14 @@ func (q *shardQueues) Told(from record.NodeID, body []byte) {
 	}
 }
 
-// told takes what the leader says.
+// told handles a message from the leader.
 func (a *away) told(w word, number uint64, r *codec.Reader) {
 	switch w {
 	case tellAnswer:
 		if c := a.calls[number]; c != nil {
 			delete(a.calls, number)
 			if err := readError(r); err != nil {
-				if isNotLeader(err) { // who leads has changed: whoever does next is asked
+				if isNotLeader(err) { // the call is resent to the next leader
 					a.calls[number], c.sent = c, false
 					return
 				}
@@ -264,7 +268,7 @@ func (a *away) told(w word, number uint64, r *codec.Reader) {
 		a.echoed = time.Duration(r.Varint(0, 1<<62))
 	case tellTimeout:
 		a.timedOut(number, record.PartitionID(r.Uvarint(1<<64-1)))
-	default: // of a later version
+	default: // a message of a newer version
 	}
 }
 
@@ -274,7 +278,7 @@ func (a *away) delivered(number uint64, shown time.Duration, ds []Delivery) {
 	if len(ds) == 0 {
 		return
 	}
-	// One that is late another leader may have given to somebody else.
+	// Return late deliveries: a new leader may have given them to another consumer.
 	if c == nil || c.spec.Session.ended.Load() || !a.recent(shown) {
 		ids := make([]LeaseID, len(ds))
 		for i := range ds {
@@ -332,7 +336,8 @@ func (q *shardQueues) Linked(node record.NodeID, up bool) {
 }
 
 const (
-	// awayCheck is how often calls are looked at that wait, awayPatience how long they do.
+	// awayCheck is how often pending calls are checked; awayPatience is their
+	// timeout.
 	awayCheck    = 250 * time.Millisecond
 	awayPatience = 30 * time.Second
 )

@@ -11,13 +11,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Only its leader knows how a queue stands. It sends the counts that have changed to the
-// other nodes, so that lists and metrics need no question per queue.
+// Only the leader knows a queue's current counts. It sends the counts that have
+// changed to the other nodes, so that lists and metrics need no request per
+// queue.
 
 // countsEvery is how long changed counts wait before they are sent.
 const countsEvery = 250 * time.Millisecond
 
-// Recount calls done when Stats says how the queue stands now, or with the reason why the
+// Recount calls done when Stats is up to date, or with the reason why the
 // leader could not be asked.
 func (q *Queue) Recount(done func(error)) {
 	if !q.of.shard.Shared() {
@@ -59,7 +60,7 @@ func (q *Queue) countHere(done func(error)) {
 	})
 }
 
-// shareCounts has the counts of a dispatcher sent to the other nodes soon.
+// shareCounts schedules sending a dispatcher's counts to the other nodes.
 func (q *shardQueues) shareCounts(d *dispatcher) {
 	if d.recounted || len(q.guests) == 0 || q.takeover != nil {
 		return
@@ -83,7 +84,7 @@ func (q *shardQueues) sendCounts() {
 	}
 }
 
-// readCounts takes in what sendCounts has sent.
+// readCounts stores the counts that sendCounts sent.
 func (q *shardQueues) readCounts(r *codec.Reader) {
 	for r.Len() > 0 && r.Err() == nil {
 		x := q.queues[record.PartitionID(r.Uvarint(math.MaxUint64))]

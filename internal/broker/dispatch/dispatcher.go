@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// dispatcher gives the records of one queue to its consumers: the lease.Dispatcher that
-// decides, with the sessions and the bytes that it does not know of. It exists where
-// the queue is led, and belongs to the shard's loop.
+// dispatcher delivers the records of one queue to its consumers. It wraps the
+// lease.Dispatcher, which makes the decisions, and adds sessions and record
+// data. It exists only on the leader and is owned by the shard's loop.
 type dispatcher struct {
 	*lease.Dispatcher
 	q     *shardQueues
@@ -27,35 +27,37 @@ type dispatcher struct {
 	// first record: *request.
 	requests []*request
 	waiting  list.List
-	attempts attempts  // nil: they were not looked for
+	attempts attempts  // nil until first needed
 	reads    []reading // by level
-	ahead    ahead     // what follows one of reads
+	ahead    ahead     // read-ahead for one of reads
 	again    reading   // of records that were given back
 	dead     reading   // of records that died
-	// transferring says that dead letters are under way, which deadRouter routes, and
-	// deadWaiters wait for.
+	// transferring is set during a dead-letter transfer. deadRouter routes the
+	// dead letters; deadWaiters wait for their arrival.
 	transferring bool
 	deadRouter   *Router
 	deadWaiters  []deadWaiter
 	// served are the consumers that have deliveries to be handed over.
 	served []*Consumer
 
-	// entering counts what is on its way into a queue that can be full.
+	// entering counts the records in flight to a queue that rejects publishes
+	// when full.
 	entering, enteringBytes int64
-	// gaveAt is when consumers were given something last, by the monotonic clock.
+	// gaveAt is the monotonic time of the last delivery to a consumer.
 	gaveAt time.Duration
-	// pacedAt and paced are when, and at how many deliveries, their pace was looked
-	// at last.
+	// pacedAt and paced are the time and the delivery count at the last rate
+	// measurement.
 	pacedAt time.Duration
 	paced   int64
 	rate    rate
-	// drained is how far the queue is drained, as far as is known; leaving says that
-	// records are about to leave it.
+	// drained is the last known state of the drain; leaving is set while
+	// records marked to be moved await their commit.
 	drained   Draining
 	leaving   bool
 	drainRate rate
 	handovers handovers
-	// proven is since when it was known, at the latest handover, that this node led.
+	// proven is when this node's leadership was confirmed for the latest
+	// handover.
 	proven time.Duration
 	watch  consumerWatch
 
@@ -71,7 +73,7 @@ type dispatcher struct {
 	touched   bool
 	recounted bool
 	reporting bool
-	posted    bool // it will go on by itself
+	posted    bool // a call of workNow is already posted
 	closed    bool
 }
 
@@ -94,11 +96,11 @@ type request struct {
 	waits   bool          // for its first record
 	place   *list.Element // in dispatcher.waiting
 	timeout clock.Timer   // nil if it has none
-	// cancelled says that nobody wants its answer any more.
+	// cancelled is set once the caller no longer wants the answer.
 	cancelled bool
 }
 
-// fail answers that nothing can be had.
+// fail answers the request with an error.
 func (g *request) fail(err error) {
 	if g.receive != nil {
 		g.answer(nil, err)
@@ -107,7 +109,7 @@ func (g *request) fail(err error) {
 	g.done(nil, 0, false, err)
 }
 
-// headAt says until when the record at an offset may wait.
+// headAt is the expiry deadline of the record at an offset.
 type headAt struct {
 	offset   record.Offset
 	deadline record.LogTime
@@ -116,7 +118,8 @@ type headAt struct {
 // never is later than any log time.
 const never = record.LogTime(math.MaxInt64)
 
-// holder returns the session at this dispatcher, which it makes known if need be.
+// holder returns the session's holder at this dispatcher, creating it if
+// needed.
 func (d *dispatcher) holder(s *Session) *holder {
 	if h := d.holders[s.number]; h != nil {
 		return h
@@ -132,7 +135,7 @@ func (d *dispatcher) holder(s *Session) *holder {
 	return h
 }
 
-// end ends what a session has here.
+// end ends a session's consumers, requests and leases at this dispatcher.
 func (d *dispatcher) end(h *holder, number uint64) {
 	for _, c := range d.Consumers() {
 		if c.Holder == &h.Holder {
@@ -168,7 +171,7 @@ func (d *dispatcher) close(reason error) {
 		c := lc.User.(*Consumer)
 		c.dispatcher = nil
 		if c.number > 0 && isNotLeader(reason) && d.q.shard.Shared() {
-			c.credit = lc.Credit() // it goes to whoever leads now
+			c.credit = lc.Credit() // it reattaches to the new leader
 			continue
 		}
 		d.q.away.forget(c)
@@ -197,7 +200,7 @@ func (d *dispatcher) workNow() {
 	d.q.send()
 }
 
-// work gives away what can be given, and reports what was decided.
+// work delivers the available records and reports the decisions to the log.
 func (d *dispatcher) work() {
 	if d.closed {
 		return
@@ -206,7 +209,7 @@ func (d *dispatcher) work() {
 		d.q.report(d) // verdicts on loans, which are in the log, need not wait
 		return
 	}
-	more := !d.q.paused && d.pump() // first, so that a consumer which waits gets what lives no time at all
+	more := !d.q.paused && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
 	d.expire()
 	d.overflow()
 	d.handOver()
@@ -253,14 +256,14 @@ func (d *dispatcher) show() {
 	}
 }
 
-// behind reports what Queue.Behind does.
+// behind computes the value of Queue.Behind.
 func (d *dispatcher) behind() bool {
 	ready := d.ReadyBytes() + d.Ready()*recordOverhead
 	return ready >= behindBytes && ready < 2*behindBytes && d.q.clock.Mono()-d.gaveAt < promptTime
 }
 
 // pump delivers records while there are some and consumers have credit, up to
-// pumpRecords at a time. It reports whether it could go on.
+// pumpRecords at a time. It reports whether it stopped at that limit.
 func (d *dispatcher) pump() (more bool) {
 	for range pumpRecords {
 		if !d.somebodyWants() {
@@ -293,7 +296,7 @@ func (d *dispatcher) pump() (more bool) {
 	return true
 }
 
-// somebodyWants reports whether a record can be given to anybody at the moment.
+// somebodyWants reports whether a consumer or request can take a record now.
 func (d *dispatcher) somebodyWants() bool {
 	switch {
 	case d.handovers.full():
@@ -307,8 +310,9 @@ func (d *dispatcher) somebodyWants() bool {
 	return true
 }
 
-// noMore answers those who have asked for records: there are no more. Who has got none
-// and waits for one stands in line with the consumers from now on.
+// noMore answers the pending requests when no more records are available. A
+// long-polling Receive that has none yet waits its turn with the consumers
+// instead.
 func (d *dispatcher) noMore() {
 	gets := d.requests
 	d.requests = nil
@@ -400,8 +404,8 @@ func foundOf(r *record.Record, s *QueueSettings) lease.Found {
 	return x
 }
 
-// handOver hands deliveries to their consumers, before the bytes go, or puts them
-// down for when they may be handed over.
+// handOver passes deliveries to their consumers before the read buffers are
+// released. A strict dispatcher queues copies as pending deliveries instead.
 func (d *dispatcher) handOver() {
 	if len(d.served) > 0 {
 		d.gaveAt = d.q.clock.Mono()
@@ -431,7 +435,7 @@ func (d *dispatcher) pace() {
 	d.pacedAt, d.paced = d.gaveAt, given
 }
 
-// deadline returns until when a record may wait.
+// deadline returns when a record expires.
 func (d *dispatcher) deadline(f *fetched) record.LogTime {
 	ttl, err := d.q.state.TTL(d.Set(), f.record.Offset)
 	if err != nil {
@@ -446,8 +450,8 @@ func (d *dispatcher) deadline(f *fetched) record.LogTime {
 	return f.time + record.LogTime(ttl)
 }
 
-// expired lets a record go whose deadline has passed: it dies, or is dropped if it is
-// older than the queue keeps records.
+// expired removes a record whose deadline has passed: it is marked dead, or
+// dropped if it has reached the queue's maximum age.
 func (d *dispatcher) expired(w lease.Want, f *fetched, deadline record.LogTime) {
 	if age := d.Set().Settings().Age; age > 0 && deadline == f.time+record.LogTime(age) {
 		d.Drop(w, d.found(f))
@@ -456,16 +460,17 @@ func (d *dispatcher) expired(w lease.Want, f *fetched, deadline record.LogTime) 
 	d.Die(w, d.found(f), lease.Expired, deadline)
 }
 
-// givenTooOften reports whether a record is to become a dead letter instead of being
-// given once more. Without a queue for dead letters it is given: nobody else has it.
+// givenTooOften reports whether a record is to be dead-lettered instead of
+// redelivered. Without a dead-letter queue it is redelivered, since it would
+// otherwise be lost.
 func (d *dispatcher) givenTooOften(f *fetched) bool {
 	s := d.Set().Settings()
 	return s.ReceiveLimit > 0 && d.Set().Attempts(f.record.Offset) >= s.ReceiveLimit && s.DeadLetter &&
 		d.q.all.node.Topics.ByName(d.queue.Tenant(), s.DeadLetterKey) != nil
 }
 
-// expire lets the first records of the levels die whose time is over, and notes
-// when the next one's will be.
+// expire removes the expired records at the head of each level and schedules
+// the next expiry.
 func (d *dispatcher) expire() { d.expireBy(d.q.now) }
 
 // expireBy is expire at a time that may be later than the last entry's.
@@ -496,7 +501,7 @@ func (d *dispatcher) expireLevel(n uint8, now record.LogTime) record.LogTime {
 		if !ok {
 			return never
 		}
-		// What came later is not dropped for its age earlier.
+		// A later record never reaches the maximum age before an earlier one.
 		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.hold) {
 			return head.deadline
 		}
@@ -527,8 +532,8 @@ func (d *dispatcher) Entering(records, bytes int64) {
 	d.enteringBytes += bytes
 }
 
-// overflow lets the oldest records of the highest level die while there are too
-// many.
+// overflow marks the oldest records of the highest level dead while the queue
+// exceeds its limits.
 func (d *dispatcher) overflow() {
 	s := d.Set().Settings()
 	if s.Overflow != lease.DropHead || s.MaxLength < 0 && s.MaxBytes < 0 {

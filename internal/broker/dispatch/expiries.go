@@ -17,7 +17,7 @@ func (x *expiries) next() (record.LogTime, bool) {
 	return x.First().dueAt, true
 }
 
-// until returns the dispatchers that are due, and forgets when they were.
+// until removes and returns the dispatchers that are due.
 func (x *expiries) until(now record.LogTime) (due []*dispatcher) {
 	for x.Len() > 0 && x.First().dueAt <= now {
 		due = append(due, x.First())

@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// guest is, where a shard is led, the clients that another node has at its queues: their
-// sessions and consumers are sessions and consumers of this node. It ends, and gives back
-// what they hold, when there was no connection for guestTime. It belongs to the shard's loop.
+// guest represents another node's clients at the shard's leader, through local
+// proxy sessions and consumers. After guestTime without a connection it ends
+// and releases their leases. The shard's loop owns it.
 type guest struct {
 	q           *shardQueues
 	from        record.NodeID
@@ -24,24 +24,27 @@ type guest struct {
 	consumers   map[uint64]*stranger
 	receives    map[uint64]func()
 	clocks      []clockReading
-	// breaks counts the changes of the connection, mending says that the node will be
-	// asked to attach anew, over that the guest has lost what it held.
+	// breaks counts the connection's state changes. mending is set while a
+	// request to reattach is scheduled, over once the guest has ended and lost
+	// its leases.
 	breaks  int
 	mending bool
 	over    bool
 }
 
-// stranger is a consumer of another node. Of its credit the dispatcher has a part: what is
-// on the way is bounded, so that nobody's connection is filled by one consumer.
+// stranger is a consumer on another node. The dispatcher gets only part of its
+// credit at a time, which bounds the deliveries in flight so that one consumer
+// cannot fill the connection.
 type stranger struct {
 	c *Consumer
-	// left is the credit that the dispatcher does not have yet, negative for any; out is
-	// how many records it has been granted that the other node has not taken.
+	// left is the credit that the dispatcher does not have yet, negative for
+	// unlimited; out is how many records it has been granted that the other
+	// node has not taken.
 	left, out int64
-	size      int64 // of a record, about
+	size      int64 // estimated bytes per record
 }
 
-// served carries out what another node asks.
+// served handles a request from another node.
 func (q *shardQueues) served(from record.NodeID, w word, life, round, number uint64, r *codec.Reader) {
 	g := q.guests[from]
 	switch {
@@ -50,21 +53,22 @@ func (q *shardQueues) served(from record.NodeID, w word, life, round, number uin
 	case g == nil || g.over:
 		q.early[from] = [2]uint64{life, round}
 		q.invite(from)
-	case g.life != life || g.round != round: // of before
+	case g.life != life || g.round != round: // a stale message
 	default:
 		g.serve(w, number, r)
 	}
 }
 
-// invite asks a node to attach again that came while this one did not lead.
+// invite asks a node to reattach if its request arrived while this node did not
+// lead.
 func (q *shardQueues) invite(node record.NodeID) {
 	if at, ok := q.early[node]; ok && q.shard.Leads() {
 		q.shard.Say(node, begin(tellRenew, at[0], at[1], 0))
 	}
 }
 
-// attach begins a round of another node. What its sessions hold stays theirs; what they do
-// not know of is given back.
+// attach begins a new round for another node. Its sessions keep the leases that
+// they list; their other leases are released.
 func (q *shardQueues) attach(from record.NodeID, life, round uint64, r *codec.Reader) {
 	g := q.guests[from]
 	switch term := record.Term(r.Uvarint(math.MaxUint64)); {
@@ -94,8 +98,8 @@ func (q *shardQueues) attach(from record.NodeID, life, round uint64, r *codec.Re
 	q.eachDispatcher(q.shareCounts)
 }
 
-// keep ends all that the guest has beside these consumers and leases, and tells it which of
-// the leases it has lost.
+// keep cancels the guest's Receives, ends its consumers and leases except the
+// given ones, and tells it which of the given leases it has lost.
 func (g *guest) keep(consumers map[uint64]bool, offers []offer) {
 	q := g.q
 	for _, n := range shard.SortedKeys(g.receives) {
@@ -126,7 +130,7 @@ func (g *guest) keep(consumers map[uint64]bool, offers []offer) {
 	q.settle()
 }
 
-// keepFor leaves a session these leases alone.
+// keepFor releases all of a session's leases except ids.
 func (q *shardQueues) keepFor(s *Session, ids []LeaseID) {
 	at := q.sessions[s.number]
 	if at == nil {
@@ -142,7 +146,7 @@ func (q *shardQueues) keepFor(s *Session, ids []LeaseID) {
 	}
 }
 
-// linked takes in that there is a connection to the guest's node, or none.
+// linked handles the connection to the guest's node going up or down.
 func (g *guest) linked(up bool) {
 	g.breaks++
 	if up {
@@ -159,8 +163,8 @@ func (g *guest) linked(up bool) {
 	})
 }
 
-// say tells the node something. What cannot be told is lost: the node is asked to attach
-// anew, which gives it back.
+// say sends a message to the node. If sending fails, the message is lost and
+// the node is asked to reattach, which requeues any lost deliveries.
 func (g *guest) say(w word, number uint64, body []byte) {
 	if g.q.shard.Say(g.from, append(begin(w, g.life, g.round, number), body...)) || g.mending {
 		return
@@ -178,14 +182,15 @@ func (g *guest) say(w word, number uint64, body []byte) {
 // answer answers a call.
 func (g *guest) answer(number uint64, err error, body []byte) {
 	if errors.Is(err, replica.ErrStopped) && g.q.shard.Closed() {
-		err = replica.ErrNotLeader // the guest's node goes on
+		err = replica.ErrNotLeader // only this node stops: the guest retries at the next leader
 	}
 	if !g.over {
 		g.say(tellAnswer, number, append(appendError(nil, err), body...))
 	}
 }
 
-// end gives back what the guest has.
+// end cancels the guest's Receives and closes its sessions, releasing their
+// leases.
 func (g *guest) end() {
 	if g.over {
 		return
@@ -199,7 +204,7 @@ func (g *guest) end() {
 	}
 }
 
-// session returns the session that stands for one of the other node.
+// session returns the local proxy for a session of the other node.
 func (g *guest) session(number uint64) *Session {
 	s := g.sessions[number]
 	if s == nil {
@@ -239,7 +244,7 @@ func (g *guest) serve(w word, number uint64, r *codec.Reader) {
 		g.closeSession(number, r.Uvarint(math.MaxUint64))
 		return
 	case askAttached:
-		g.q.shard.Post(func() { // behind its consumers, which were posted
+		g.q.shard.Post(func() { // after its consumers, which were posted
 			if g.q.guests[g.from] == g {
 				g.q.heard(g.from)
 			}
@@ -263,7 +268,7 @@ func (g *guest) serve(w word, number uint64, r *codec.Reader) {
 	g.use(q, w, number, r)
 }
 
-// closeSession ends a session, behind its verdicts.
+// closeSession ends a session after its pending verdicts.
 func (g *guest) closeSession(number, session uint64) {
 	g.q.afterTakeover(func() {
 		s := g.session(session)
@@ -273,7 +278,7 @@ func (g *guest) closeSession(number, session uint64) {
 	})
 }
 
-// use carries out what is about one queue.
+// use handles a request for one queue.
 func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 	switch w {
 	case askConsume:
@@ -282,7 +287,7 @@ func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 		s, noAck := g.session(r.Uvarint(math.MaxUint64)), r.Bool()
 		round := g.round
 		q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
-			if g.round != round { // it was asked again
+			if g.round != round { // a new round has superseded the call
 				if ok {
 					ids := []LeaseID{d.Lease}
 					g.q.shard.Post(func() { g.q.judge(s, Release, ids) })
@@ -319,20 +324,20 @@ func (g *guest) use(q *Queue, w word, number uint64, r *codec.Reader) {
 		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 		q.unsettled(from, to, func(list []Span, err error) { g.answer(number, err, appendSpans(nil, list)) })
 	case askStats:
-		// The other node may have applied already what this one has yet to.
+		// The other node may have applied entries that this one has not yet.
 		q.of.shard.CatchUp(func() {
 			q.countHere(func(err error) { g.answer(number, err, q.appendCounts(nil)) })
 		})
 	case askUse:
 		q.Use()
 	default:
-		g.answer(number, replica.ErrUnknown, nil) // of a later version
+		g.answer(number, replica.ErrUnknown, nil) // a request of a newer version
 	}
 }
 
 // consume begins a consumer.
 func (g *guest) consume(q *Queue, number uint64, r *codec.Reader) {
-	if x := g.consumers[number]; x != nil { // it goes on
+	if x := g.consumers[number]; x != nil { // an existing consumer reattaches
 		_, _, _, _ = r.Uvarint(math.MaxUint64), r.Bool(), r.Bool(), r.Varint(math.MinInt32, math.MaxInt32)
 		x.left, x.out = r.Varint(-1, math.MaxInt64), 0
 		x.c.limit(x.more())
@@ -366,7 +371,8 @@ func (g *guest) consume(q *Queue, number uint64, r *codec.Reader) {
 	})
 }
 
-// more returns how many records the dispatcher may deliver beside those on the way.
+// more returns how many records the dispatcher may deliver in addition to those
+// in flight.
 func (x *stranger) more() int64 {
 	n := max(min(onTheWay/x.size, mostOnTheWay)-x.out, 0)
 	if x.left >= 0 {
@@ -384,7 +390,7 @@ func (g *guest) deliver(number uint64, x *stranger, ds []Delivery) {
 	g.say(tellDelivery, number, appendDeliveries(codec.AppendVarint(nil, g.proof(x.c.queue)), ds))
 }
 
-// steer carries out what is about a consumer.
+// steer handles a consumer's flow-control messages.
 func (g *guest) steer(w word, number uint64, r *codec.Reader) {
 	x := g.consumers[number]
 	if x == nil {
@@ -398,7 +404,7 @@ func (g *guest) steer(w word, number uint64, r *codec.Reader) {
 		x.c.grant(x.more())
 	case askLimit:
 		x.left = r.Varint(-1, math.MaxInt64)
-		x.out = 0 // what is on the way is few
+		x.out = 0 // ignore the few deliveries in flight
 		x.c.limit(x.more())
 	case askTaken:
 		n, bytes := int64(r.Uvarint(math.MaxInt32)), int64(r.Uvarint(math.MaxInt64))
@@ -463,11 +469,12 @@ func (g *guest) receive(q *Queue, number uint64, r *codec.Reader) {
 func isNotLeader(err error) bool { return errors.Is(err, replica.ErrNotLeader) }
 
 const (
-	// onTheWay bounds the bytes of a consumer's deliveries that the other node has not
-	// taken, mostOnTheWay their number; firstSize is what a record is taken to have.
+	// onTheWay bounds the bytes of a consumer's deliveries that the other node
+	// has not taken, mostOnTheWay their number; firstSize is the initial
+	// estimate of a record's size.
 	onTheWay     = 4 << 20
 	mostOnTheWay = 1024
 	firstSize    = 64 << 10
-	// mendPause is how long is waited after something could not be told.
+	// mendPause is the delay between a failed send and the request to reattach.
 	mendPause = 100 * time.Millisecond
 )

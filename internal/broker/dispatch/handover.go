@@ -10,22 +10,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// handover is some deliveries to one consumer, Get or Receive that wait to be handed
-// over: until the report that tells of them is applied, and for a strict dispatcher until
-// it is sure that no other node leads.
+// handover holds pending deliveries for one consumer, Get or Receive. They wait
+// until the report that records them is applied and, for a strict dispatcher,
+// until it is certain that no other node leads.
 type handover struct {
 	consumer   *Consumer // nil: it is for a Get or a Receive
 	get        *request
 	then       func([]Delivery, error) // instead of both
-	deliveries []Delivery              // with bytes of their own
+	deliveries []Delivery              // own their bytes
 	size       int
 
-	report    uint64 // the number of the report that tells of them, 0: not yet
+	report    uint64 // the number of the report that records them, 0: not yet
 	confirmed bool
-	at        time.Duration // since when it is known, by the monotonic clock, that this node led
+	at        time.Duration // the monotonic time at which this node is known to have led
 }
 
-// fail answers that nothing can be had.
+// fail answers the waiting request, if any, with an error.
 func (x *handover) fail(err error) {
 	switch {
 	case x.then != nil:
@@ -35,12 +35,12 @@ func (x *handover) fail(err error) {
 	}
 }
 
-// handovers are those of a dispatcher, in the order in which they were given.
+// handovers are a dispatcher's pending deliveries, in the order of assignment.
 type handovers struct {
 	list  []*handover
 	size  int
-	asked bool // whether this node leads
-	armed bool // a timer will look again
+	asked bool // a leadership check is in flight
+	armed bool // a retry timer is set
 }
 
 func (h *handovers) full() bool { return len(h.list) >= maxHanding || h.size >= handingBytes }
@@ -54,7 +54,7 @@ func (h *handovers) add(x *handover) {
 	h.list = append(h.list, x)
 }
 
-// carriedBy notes that a report tells of all that was given so far.
+// carriedBy notes that a report covers all pending deliveries not yet reported.
 func (h *handovers) carriedBy(r *report) {
 	for _, x := range h.list {
 		if x.report == 0 {
@@ -98,7 +98,8 @@ func cloned(ds []Delivery) []Delivery {
 	return own
 }
 
-// handConfirmed hands over what may be, in the order in which it was given.
+// handConfirmed hands over the confirmed deliveries, in the order of
+// assignment.
 func (d *dispatcher) handConfirmed() {
 	h := &d.handovers
 	for len(h.list) > 0 {
@@ -115,12 +116,12 @@ func (d *dispatcher) handConfirmed() {
 	}
 }
 
-// hand hands over what has not been taken back meanwhile.
+// hand hands over the deliveries whose leases were not revoked meanwhile.
 func (d *dispatcher) hand(x *handover) {
 	d.proven = x.at
 	holder := x.holder()
 	kept := x.deliveries[:0]
-	brief := x.get != nil && x.get.receive != nil && x.get.receive.For == 0 // it is over already
+	brief := x.get != nil && x.get.receive != nil && x.get.receive.For == 0 // such a lease has already expired
 	for _, y := range x.deliveries {
 		if brief || d.Holds(holder, y.Lease) {
 			kept = append(kept, y)
@@ -150,7 +151,7 @@ func (d *dispatcher) hand(x *handover) {
 	}
 }
 
-// holder returns who has the leases, nil if they are loans.
+// holder returns the holder of the leases, nil if they are loans.
 func (x *handover) holder() *lease.Holder {
 	switch {
 	case x.consumer != nil:
@@ -161,7 +162,7 @@ func (x *handover) holder() *lease.Holder {
 	return nil
 }
 
-// taken settles what is handed to somebody who does not acknowledge.
+// taken settles the deliveries of a no-ack consumer or Get.
 func (d *dispatcher) taken(h *lease.Holder, noAck bool, ds []Delivery) {
 	for i := range ds {
 		if noAck {
@@ -194,7 +195,8 @@ func (d *dispatcher) certain(x *handover) bool {
 	return false
 }
 
-// leads takes the majority's answer: this node still led at a moment.
+// leads handles the majority's answer to whether this node still led at the
+// given time.
 func (d *dispatcher) leads(at time.Duration, err error) {
 	d.handovers.asked = false
 	switch {
@@ -211,7 +213,7 @@ func (d *dispatcher) leads(at time.Duration, err error) {
 	}
 }
 
-// lookAgain looks after a while at what can be handed over.
+// lookAgain retries the pending deliveries after a delay.
 func (d *dispatcher) lookAgain(after time.Duration) {
 	if d.handovers.armed {
 		return
@@ -225,8 +227,9 @@ func (d *dispatcher) lookAgain(after time.Duration) {
 	})
 }
 
-// groupOf returns the message group of a key; records without a key are one group, too.
-// Two keys with the same one wait for each other, which harms nobody.
+// groupOf returns the message group of a key; records without a key are one
+// group, too. Two keys with the same hash wait for each other, which is
+// harmless.
 func groupOf(key []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(key) // it cannot fail

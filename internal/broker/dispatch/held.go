@@ -45,7 +45,7 @@ func (a *away) drop(s *Session, ids []LeaseID) {
 	}
 }
 
-// offers lists all leases, in an order that does not vary.
+// offers lists all leases, in a deterministic order.
 func (a *away) offers() (all []offer) {
 	for s, held := range a.held {
 		for _, x := range held {
@@ -136,7 +136,8 @@ func (a *away) evict(c *Consumer) {
 	c.leave(func() { a.attached(c, errLost) })
 }
 
-// endSession ends what a session has, behind its verdicts, wherever the shard is led.
+// endSession ends a session's consumers and leases at the shard's leader, after
+// its pending verdicts.
 func (a *away) endSession(s *Session, done func()) {
 	for _, c := range a.sessions[s] {
 		delete(a.consumers, c.number)
@@ -155,7 +156,7 @@ func (a *away) endSession(s *Session, done func()) {
 	}
 	c := &call{ask: askClose, body: codec.AppendUvarint(nil, s.number), here: here, answer: func(*codec.Reader, error) { done() }}
 	if a.now(c); !c.sent && !a.q.shard.Leads() && !a.q.shard.Closed() {
-		done() // no leader is in reach: the call goes on without its caller
+		done() // no leader is reachable: the call stays pending, but the caller does not wait
 		done = func() {}
 	}
 }
@@ -170,7 +171,8 @@ func appendOffers(dst []byte, offers []offer) []byte {
 	return dst
 }
 
-// readOffers reads them; session returns what stands for a session of the other node.
+// readOffers decodes offers; session returns the proxy for a session of the
+// other node.
 func readOffers(r *codec.Reader, session func(number uint64) *Session) []offer {
 	offers := make([]offer, r.Count(math.MaxInt32, 9))
 	for i := range offers {

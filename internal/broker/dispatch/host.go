@@ -15,15 +15,15 @@ type Shard interface {
 	Records
 }
 
-// Loop is where everything about the queues of a shard happens, one after the other.
-// Its methods may be called from any goroutine, but for Expect.
+// Loop runs all work on a shard's queues serially. Its methods, except Expect,
+// may be called from any goroutine.
 type Loop interface {
 	// Post runs fn on the loop.
 	Post(fn func())
 	// Expect says, on the loop, that n more functions will be posted soon: it waits for
 	// them rather than sleep. A negative n takes that back.
 	Expect(n int)
-	// RunInBackground runs what may wait for a disk, outside the loop.
+	// RunInBackground runs fn, which may wait for the disk, outside the loop.
 	RunInBackground(fn func())
 	// Closed reports whether the node is closing.
 	Closed() bool
@@ -32,8 +32,8 @@ type Loop interface {
 // Log is the shard's Raft group. Its methods may be called from any goroutine.
 type Log interface {
 	shard.Seat
-	// Leads reports whether this node leads the shard, and Term in which term somebody
-	// does. LeadsAlone reports that no other node can.
+	// Leads reports whether this node leads the shard; Term returns the current
+	// leader's term. LeadsAlone reports that no other node can lead.
 	Leads() bool
 	Term() record.Term
 	LeadsAlone() bool
@@ -48,8 +48,8 @@ type Log interface {
 	Say(to record.NodeID, body []byte) bool
 	// ConfirmLead asks the majority whether this node leads.
 	ConfirmLead(done func(error))
-	// Submit proposes what may not be refused. Its Done calls Answered, which returns
-	// what the error means.
+	// Submit submits a proposal that must not be refused. Its Done calls
+	// Answered, which translates the error.
 	Submit(p replica.Proposal)
 	Answered(p replica.Proposal, err error) error
 	// FinishWith runs fn on the loop; the node does not close before.
@@ -60,13 +60,14 @@ type Log interface {
 	Seat(id record.ShardID) shard.Seat
 }
 
-// Records is what the shard stores. All but Read belongs to the shard's loop.
+// Records gives access to the shard's stored records. All methods except Read
+// must be called on the shard's loop.
 type Records interface {
 	// Read adds records of a partition to dst; see store.Store.Read. It adds nothing of
 	// a partition that is gone. store.ErrOnDisk if dst.InMemory is set and the disk would
 	// have to be read.
 	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
-	// Partition returns a partition that is defined here, else nil.
+	// Partition returns a partition that is defined here, otherwise nil.
 	Partition(id record.PartitionID) *shard.Partition
 	// Deliver appends a batch as a part of the entry that is being applied; see
 	// shard.Shard.
@@ -75,12 +76,13 @@ type Records interface {
 	Trim(now record.LogTime, p *shard.Partition, below record.Offset)
 	// Recompact tells the store anew how the partition is compacted.
 	Recompact(p *shard.Partition)
-	// KeepSettled tells the store who knows which records of a partition are settled,
-	// nil if all are below its floor, and NoteSettled that so many bytes more are.
+	// KeepSettled gives the store a way to look up a partition's settled
+	// records, nil if only its floor counts. NoteSettled reports newly settled
+	// bytes.
 	KeepSettled(p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)
-	// Source returns what reads the pages of one kind that the shard's durable
-	// checkpoint has.
+	// Source returns a reader of the pages of one kind in the shard's durable
+	// checkpoint.
 	Source(k shard.PageKind) func(from, to []byte, yield func(key, value []byte) error) error
 }
 
@@ -90,11 +92,11 @@ type Definitions interface {
 	// SettingsFor hands done the settings of the lease set of a topic's partition, nil if
 	// the topic is not known.
 	SettingsFor(p *shard.Partition, done func(*QueueSettings))
-	// DeleteUnused deletes a queue if used, which is asked where queues are defined, still
-	// returns false. If that fails nobody is told.
+	// DeleteUnused deletes a queue if used, which the metadata group calls,
+	// still returns false. Failures are not reported.
 	DeleteUnused(queue *shard.Topic, used func() bool)
-	// Owner returns what ends with a session of this node or, if its number is 0, with
-	// this incarnation of the node.
+	// Owner returns the owner identity of a session of this node or, if its
+	// number is 0, of this incarnation of the node.
 	Owner(session uint64) route.Owner
 	// Post runs fn on the loop of the metadata group.
 	Post(fn func())

@@ -10,15 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// idleness is what a queue's expiry (x-expires) needs to know. All nodes watch a queue, and
-// the one decides that leads its shard: it knows of every use, counts from when it began to
-// lead, and only a committed command deletes the queue.
+// idleness is the state for a queue's expiry (x-expires). All nodes watch a
+// queue, but the shard's leader decides: it sees every use, and counts from
+// when it began to lead. Only a committed command deletes the queue.
 type idleness struct {
 	// after is for how many ms the queue may be unused, 0 for ever.
 	after atomic.Int64
 	// used is when it was last used, on the monotonic clock.
 	used atomic.Int64
-	// watched says that a timer looks at it.
+	// watched is set while an expiry timer runs.
 	watched atomic.Bool
 }
 
@@ -30,8 +30,8 @@ func (q *Queue) Use() {
 	}
 }
 
-// lastConsumerGone is called on the shard's loop: an auto-delete queue goes with its
-// last consumer.
+// lastConsumerGone is called on the shard's loop: an auto-delete queue is
+// deleted when its last consumer leaves.
 func (q *Queue) lastConsumerGone() {
 	q.Use()
 	if d := q.Definition(); d != nil && d.AutoDelete {
@@ -56,7 +56,7 @@ func (x *Queues) watch(q *Queue, encoded []byte) {
 	}
 }
 
-// lookAt looks at a queue after so many ms.
+// lookAt schedules a queue's expiry check after the given number of ms.
 func (x *Queues) lookAt(q *Queue, after int64) {
 	waiting := weak.Make(q) // a timer of hours must not hold a stopped server in memory
 	x.node.Clock.AfterFunc(time.Duration(after)*time.Millisecond, func() {
@@ -67,8 +67,8 @@ func (x *Queues) lookAt(q *Queue, after int64) {
 	})
 }
 
-// look deletes a queue that was not used for long enough, or looks again when
-// that may be so.
+// look deletes a queue that has been idle long enough, and schedules the next
+// check.
 func (x *Queues) look(q *Queue) {
 	after := q.idle.after.Load()
 	if after == 0 || q.Deleted() || x.node.Closed() {
@@ -86,9 +86,9 @@ func (x *Queues) look(q *Queue) {
 	x.lookAt(q, after-idle)
 }
 
-// deleteUnused deletes a queue unless somebody has begun to consume it. If it
-// cannot be deleted now, it ends like one that nobody ever consumed: when its last
-// consumer has gone, or it expires, again.
+// deleteUnused deletes a queue unless it has gained a consumer. A failed
+// deletion is retried only when the queue next loses its last consumer or
+// expires.
 func (x *Queues) deleteUnused(q *Queue) {
 	t := q.Topic()
 	if !q.of.shard.Shared() || fault.On(fault.ExpireByOwnCount) {

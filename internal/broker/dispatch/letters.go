@@ -9,8 +9,9 @@ import (
 
 // The dead letters of share groups are routed and moved as those of queues are.
 
-// RouteLetter returns the letter for a record that has died in a partition, addressed by
-// the dead-letter exchange of the settings. It shares the bytes of rec.
+// RouteLetter returns the dead letter for a record that has died in a
+// partition, addressed by the dead-letter exchange of the settings. It shares
+// the bytes of rec.
 func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record.Record, dead lease.Dead) (shard.Letter, error) {
 	queue := h.x.of(from)
 	router := h.x.NewRouter(queue.Tenant())
@@ -23,8 +24,9 @@ func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record
 	return l, err
 }
 
-// SendLetters appends up to shard.MaxLetters letters of one source to their partitions.
-// After an error they are to be sent again, before any later ones: each arrives once.
+// SendLetters appends up to shard.MaxLetters dead letters of one source to
+// their partitions. After an error they are to be sent again, before any later
+// ones: each arrives once.
 func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, done func(error)) {
 	moves := map[record.ShardID]*move{}
 	for _, l := range letters {

@@ -15,11 +15,11 @@ import (
 
 // move takes dead letters of one queue to targets in one shard. If that is the
 // queue's own, they are settled there by the same command. Each is known by its
-// number, which the targets remember: told twice, it arrives once.
+// number, which the targets remember: if sent twice, it arrives once.
 type move struct {
 	source record.PartitionID
-	// settles says that the letters are settled in the source, and count only
-	// while they are dying there.
+	// settles is set if the move also settles the dead letters in the source;
+	// it then skips those that are no longer pending there.
 	settles bool
 	letters []letter
 }
@@ -35,8 +35,8 @@ type letter struct {
 	at int
 }
 
-// add gives a letter, the last one or a new one, another target. batch is rec as it is
-// appended there.
+// add adds a target to the last dead letter, or to a new one if number differs.
+// batch is rec as it is appended to the target.
 func (m *move) add(number uint64, rec *record.Record, batch []byte, to shard.Target) {
 	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
 		m.letters = append(m.letters, letter{number: number, body: int64(len(rec.Value)), batch: batch})
@@ -128,8 +128,8 @@ func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local
 	return nil
 }
 
-// deliver appends a dead letter, whose batch lies at pos of the stored entry, to
-// one target, unless it has come before.
+// deliver appends a dead letter, whose batch lies at pos of the stored entry,
+// to one target, unless it is a duplicate.
 func (q *shardQueues) deliver(e *replica.Entry, from record.PartitionID, l *letter, t shard.Target, pos uint32) error {
 	if p := q.shard.Partition(t.Partition); p == nil || p.State().Dropped() {
 		return nil

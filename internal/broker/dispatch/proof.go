@@ -8,19 +8,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/fault"
 )
 
-// Records of message groups and of single active consumers have one owner, also while
-// leaders change: who leads next gives nothing away for handOverGrace, so by then the one
-// before must have handed over its last. That a delivery to another node is so recent only
-// that node can tell. It sends what its clock shows, and the leader puts the latest
-// reading on each delivery that it had when it last knew that it led.
+// Records of message groups and of single active consumers have one owner, even
+// across a leader change: the new leader delivers nothing for handOverGrace, by
+// which time the old one must have finished its deliveries. Only the receiving
+// node can tell whether a forwarded delivery is recent enough. It sends
+// readings of its clock, and the leader stamps each delivery with the latest
+// reading it had when its leadership was last confirmed.
 
-// clockReading is what the clock of another node has shown.
+// clockReading is a reading of another node's clock.
 type clockReading struct {
 	shown time.Duration
 	at    time.Duration // when it came, by this node's clock
 }
 
-// noProof stands on deliveries that need none.
+// noProof marks deliveries that need no clock reading.
 const noProof = -1
 
 // proof returns the reading for a delivery of a queue.
@@ -38,7 +39,7 @@ func (g *guest) proof(q *Queue) time.Duration {
 	return shown
 }
 
-// shows takes a reading.
+// shows stores a clock reading and echoes it.
 func (g *guest) shows(shown time.Duration) {
 	if len(g.clocks) == keptClocks {
 		g.clocks = append(g.clocks[:0], g.clocks[1:]...)
@@ -88,11 +89,12 @@ func (a *away) recent(shown time.Duration) bool {
 
 const (
 	// clockInterval is how often readings are sent, keptClocks how many are
-	// kept: those of more than handOverWithin.
+	// kept: enough to span more than handOverWithin.
 	clockInterval = 100 * time.Millisecond
 	keptClocks    = 8
-	// contactTime is how long a node without an answer takes what it holds for its own,
-	// guestTime how long the leader leaves it that after the connection broke.
+	// contactTime is how long a node trusts its leases without an answer from
+	// the leader. guestTime is how long the leader keeps them after the
+	// connection breaks.
 	contactTime = 4 * time.Second
 	guestTime   = 5 * time.Second
 )

@@ -12,12 +12,12 @@ import (
 
 // The vocabulary of queues is that of package lease.
 type (
-	// QueueSettings are what a queue is and does. Begin with
-	// DefaultQueueSettings: the zero value is not the default.
+	// QueueSettings configure a queue. Begin with DefaultQueueSettings: the
+	// zero value is not the default.
 	QueueSettings = lease.Settings
 	// QueueRetry is their policy of exponential backoff.
 	QueueRetry = lease.Retry
-	// Drain is how they have records leave a queue.
+	// Drain is the setting that moves records out of a queue.
 	Drain = lease.Drain
 	// LeaseID names one delivery of one record.
 	LeaseID = lease.ID
@@ -42,7 +42,8 @@ const (
 	RejectPublishDeadLetter = lease.RejectPublishDeadLetter
 )
 
-// DefaultQueueSettings returns the settings of a queue that says nothing.
+// DefaultQueueSettings returns the settings of a queue declared without
+// options.
 func DefaultQueueSettings() QueueSettings { return lease.DefaultSettings() }
 
 // Queue is the handle of one queue: a partition whose records are given to
@@ -64,14 +65,15 @@ type Queue struct {
 	unusedCredit  atomic.Bool
 	drained       atomic.Uint32 // what Draining returns
 	creditChanged shard.Signal
-	// single is the one consumer that has records, nil if each of them may.
+	// single is the single active consumer, nil if all consumers may get
+	// records.
 	single atomic.Pointer[Consumer]
 	idle   idleness
-	// readers counts those of Read.
+	// readers counts the open Readers from Read.
 	readers atomic.Int64
 
-	// The rest belongs to the shard's loop: the lease set, nil if there is none, and
-	// what the leader gives its records away with, nil elsewhere.
+	// The rest belongs to the shard's loop: the lease set, nil if there is
+	// none, and the dispatcher, nil except on the leader.
 	set        *lease.Set
 	dispatcher *dispatcher
 }
@@ -95,8 +97,8 @@ func (q *Queue) Settings() *QueueSettings {
 	return cmp.Or(q.settings.Load(), announced)
 }
 
-// OwnSettings returns what the queue itself asks of the engine, without policies: of a
-// topic that was not declared as a queue, Settings or the defaults.
+// OwnSettings returns the queue's declared settings, without policies. For a
+// topic that was not declared as a queue it returns Settings or the defaults.
 func (q *Queue) OwnSettings() QueueSettings {
 	if d := q.Definition(); d != nil {
 		if s, err := lease.DecodeSettings(d.Settings); err == nil {
@@ -119,10 +121,10 @@ func (q *Queue) Refuses() bool {
 // Deleted reports whether the queue is gone.
 func (q *Queue) Deleted() bool { return q.part.Deleted() }
 
-// QueueStats is how a queue stands. The numbers are those of the last entry
-// applied; taken one after the other, they may not fit together exactly. Of a
-// stream, and of a topic that nobody has used as a queue, all that is kept counts
-// as ready, and all that was ever written as published.
+// QueueStats holds a queue's counts as of the last applied entry. They are read
+// one by one, so may be slightly inconsistent. For a stream, or a topic never
+// used as a queue, all retained records count as ready and all records ever
+// written as published.
 type QueueStats struct {
 	// Ready records can be delivered, Unacked are leased, Scheduled wait for
 	// their time, Dying for their dead-letter target.
@@ -130,13 +132,13 @@ type QueueStats struct {
 	// Bytes is the size of the bodies of all records that are not settled, as
 	// far as the publishers have told it (Facts.Bytes).
 	Bytes int64
-	// Consumers is how many there are.
+	// Consumers is the number of consumers.
 	Consumers int64
 	// Published, Delivered, Redelivered and Settled count records since the node,
 	// or the whole cluster, was started.
 	Published, Delivered, Redelivered, Settled int64
-	// Letters is how many records have left for where dead letters go, or for where the
-	// queue is drained to, ever.
+	// Letters is the total number of records that were dead-lettered or moved
+	// by a drain.
 	Letters int64
 }
 
@@ -147,26 +149,27 @@ type queueStats struct {
 	letters                                            atomic.Int64
 }
 
-// Behind reports whether publishers are faster than consumers that are at work, so that
-// what waits is about to leave memory and would have to be read from the disk. Publishers
-// should pause for a moment. It is false again once much more waits than fits into memory:
-// pausing would not help then.
+// Behind reports whether publishers outpace active consumers, so that the
+// backlog is about to leave memory and would have to be read from disk.
+// Publishers should pause briefly. It is false again once the backlog far
+// exceeds that memory: pausing would not help then.
 func (q *Queue) Behind() bool { return q.behind.Load() }
 
-// UnusedCredit reports whether consumers wait for records while there are none, not counting
-// consumers of a negative priority. changed is closed once it is otherwise.
+// UnusedCredit reports whether consumers wait for records while there are none,
+// not counting consumers of a negative priority. changed is closed when the
+// result changes.
 func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
 	changed = q.creditChanged.Watch() // first: no change is missed
 	return q.unusedCredit.Load(), changed
 }
 
-// Stats returns how the queue stands. It takes no lock. Where another node leads, the
-// numbers are up to countsEvery old; see Count.
+// Stats returns the queue's counts. It takes no lock. Where another node leads,
+// the numbers are up to countsEvery old; see Count.
 func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
 		p := q.part
-		floor, high := p.Floor(), p.HighWatermark() // in this order, so that they fit
+		floor, high := p.Floor(), p.HighWatermark() // in this order, so that they are consistent
 		return QueueStats{
 			Ready: int64(high - floor), Bytes: p.Size(), Consumers: q.readers.Load(),
 			Published: int64(high), Delivered: s.delivered.Load(),

@@ -20,15 +20,16 @@ type Queues struct {
 	opened atomic.Uint64
 }
 
-// New returns the queues of a node without shards, and what other packages call of
-// them. consumerTimeout is how long a session may hold a record of a queue that does
-// not say, 0 for ever.
+// New returns the queues of a node without shards, and their hooks for other
+// packages. consumerTimeout is how long a session may hold a record of a queue
+// without its own timeout, 0 for ever.
 func New(n *shard.Node, d Definitions, consumerTimeout time.Duration) (*Queues, Hooks) {
 	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout}
 	return x, Hooks{x}
 }
 
-// Hooks is what the shards, the metadata group and package broker call of the queues.
+// Hooks holds the methods that the shards, the metadata group and package
+// broker call.
 type Hooks struct{ x *Queues }
 
 // Component returns the part of a shard that holds its queues.
@@ -47,7 +48,7 @@ func (h Hooks) Shown(t *shard.Topic, settings []byte) { h.x.watch(h.x.of(t.Parti
 func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSettings) {
 	q := h.x.of(p)
 	if q.Settings() == nil {
-		return // no worker has come yet
+		return // not yet consumed as a queue
 	}
 	s := settings()
 	q.of.shard.Post(func() { q.of.changeSettings(q, s) })
@@ -56,8 +57,8 @@ func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSetting
 // Of returns a partition as a queue.
 func (h Hooks) Of(p *shard.Partition) *Queue { return h.x.of(p) }
 
-// OfTopic returns what takes messages for a topic: the queue, or the partition
-// that the key hashes to.
+// OfTopic returns the target of messages for a topic: the queue, or the
+// partition that the key hashes to.
 func (h Hooks) OfTopic(t *shard.Topic, key []byte) *Queue { return h.x.ofTopic(t, key) }
 
 func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, x.shards[p.Shard()]) }

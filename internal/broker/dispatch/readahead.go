@@ -14,11 +14,11 @@ import (
 // sequence, since starting one costs as much as a read. The loop owns the fields unless
 // noted.
 type ahead struct {
-	loading bool       // something is being read
-	loaded  lease.Want // what for
+	loading bool       // a read is running
+	loaded  lease.Want // the Want that it serves
 
 	level   uint8
-	ready   []*reading   // of the level, one behind the other
+	ready   []*reading   // prefetched pieces of the level, in order
 	waiting atomic.Int32 // how many are ready, or on their way to the loop; any goroutine
 }
 

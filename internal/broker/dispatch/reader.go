@@ -103,7 +103,7 @@ func (r *Reader) Skip() shard.Interest {
 	return r.Interest()
 }
 
-// forget lets go of what was read.
+// forget releases the read buffers.
 func (r *Reader) forget() {
 	if !r.looks {
 		r.q.stats.delivered.Add(int64(r.at))

@@ -29,7 +29,7 @@ type fetched struct {
 	level  uint8
 }
 
-// forget lets go of the bytes.
+// forget releases the buffers.
 func (r *reading) forget() {
 	if r.next == r.from {
 		return
@@ -79,7 +79,7 @@ func (q *shardQueues) keep(d *dispatcher) {
 	}
 }
 
-// forget lets go of all bytes that were read.
+// forget releases the dispatcher's read buffers.
 func (d *dispatcher) forget() {
 	for i := range d.reads {
 		d.reads[i].forget()

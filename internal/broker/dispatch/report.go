@@ -31,7 +31,7 @@ type report struct {
 // is bounded by reportItems.
 func (r *report) Size() int { return reportSize }
 
-// report makes sure that what a dispatcher has decided is reported.
+// report makes sure that a dispatcher's decisions are reported.
 func (q *shardQueues) report(d *dispatcher) {
 	if d.Idle() {
 		return
@@ -63,14 +63,14 @@ func (q *shardQueues) send() {
 	}
 }
 
-// hurry sends what there is to report now.
+// hurry proposes the pending report without delay.
 func (q *shardQueues) hurry() {
 	q.urgent = len(q.dirty) > 0
 	q.send()
 }
 
-// Finish implements shard.PartitionComponent: deliveries end, and what is left for later
-// is sent now, since the node is closing, which waits for it.
+// Finish implements shard.PartitionComponent: deliveries stop and any delayed
+// report is sent now. The closing node waits for it.
 func (q *shardQueues) Finish() {
 	if !q.shard.Leads() {
 		return
@@ -112,7 +112,7 @@ func (q *shardQueues) tellLater(done func(error)) {
 	q.patient = append(q.patient, done)
 }
 
-// fill takes from the dispatchers what they have decided.
+// fill collects the dispatchers' decisions.
 func (r *report) fill() {
 	q := r.q
 	q.reports++
@@ -153,9 +153,9 @@ func (r *report) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// applied tells the dispatchers that the oldest report in the log was applied. In its
-// own term nobody but the leader writes reports, so it is this one, also when it
-// had to be answered before.
+// applied tells the dispatchers that the oldest report in the log was applied.
+// In its own term only the leader writes reports, so it is this one, even if
+// its proposal was already answered.
 func (q *shardQueues) applied(e *replica.Entry) {
 	if len(q.inLog) == 0 || e.Term != q.shard.Term() {
 		return
@@ -193,7 +193,7 @@ func (r *report) Done(err error) {
 	}
 }
 
-// takeBack returns what was not logged to the dispatchers.
+// takeBack returns the unlogged changes to the dispatchers.
 func (r *report) takeBack() {
 	q := r.q
 	for i, f := range q.inLog {

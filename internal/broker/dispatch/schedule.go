@@ -16,7 +16,8 @@ import (
 // Scheduled is a record of a queue that waits for its time: it was published with
 // a delay, or given back under a retry policy.
 type Scheduled struct {
-	// At is the log time at which it can be given, in ms since the Unix epoch.
+	// At is the log time at which it can be delivered, in ms since the Unix
+	// epoch.
 	At     int64
 	Offset record.Offset
 	Level  uint8
@@ -25,8 +26,9 @@ type Scheduled struct {
 // ErrNotScheduled says that the record is not, or no longer, scheduled for that time.
 var ErrNotScheduled = fmt.Errorf("the record is not scheduled for this time")
 
-// Scheduled answers up to limit records that wait for their time, from the given
-// time (ms) on, about in its order. Every node has the schedule. ErrUnknownQueue.
+// Scheduled lists up to limit scheduled records due at or after from (ms),
+// roughly in time order. Every node has the schedule. It fails with
+// ErrUnknownQueue.
 func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) {
 	s := q.of
 	s.shard.Post(func() {
@@ -45,11 +47,11 @@ func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) 
 	})
 }
 
-// CancelScheduled settles a scheduled record: it will never be given.
-// ErrNotScheduled if it has been given already.
+// CancelScheduled settles a scheduled record: it will never be delivered.
+// ErrNotScheduled if it has been delivered already.
 func (q *Queue) CancelScheduled(x Scheduled, done func(error)) { q.changeSchedule(x, false, done) }
 
-// DeliverNow lets a scheduled record be given at once. ErrNotScheduled.
+// DeliverNow lets a scheduled record be delivered at once. ErrNotScheduled.
 func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, true, done) }
 
 func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
@@ -57,9 +59,9 @@ func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
 	q.of.shard.Seat(q.part.Shard()).Propose(shard.KindLater, c.appendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// later ends the waiting of a scheduled record before its time.
+// later is the command that ends a scheduled record's wait early.
 type later struct {
-	now   bool // it can be given; otherwise it is settled
+	now   bool // make it deliverable; otherwise settle it
 	entry schedule.Entry
 }
 
@@ -82,7 +84,7 @@ func decodeLater(payload []byte) (later, error) {
 	return l, nil
 }
 
-// applyLater carries it out.
+// applyLater applies a later command.
 func (q *shardQueues) applyLater(e *replica.Entry, payload []byte, local *shard.Command) error {
 	l, err := decodeLater(payload)
 	if err != nil {
@@ -105,7 +107,7 @@ func (q *shardQueues) applyLater(e *replica.Entry, payload []byte, local *shard.
 	return nil
 }
 
-// gone tells the dispatcher that nobody will have a record any more.
+// gone tells the dispatcher that a record will never be delivered again.
 func (q *shardQueues) gone(id record.PartitionID, o record.Offset) {
 	if d := q.dispatcherOf(id); d != nil {
 		d.Gone(o)

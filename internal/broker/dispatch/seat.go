@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// This file is what clients ask of queues. Where only this node can lead a shard, or does,
-// it is carried out here; else by the leader.
+// This file holds the clients' queue operations. They run locally if this node
+// leads the shard or no other node can; otherwise they are forwarded to the
+// leader.
 
 // Consume begins to deliver. done is called before the first delivery, with
 // ErrUnknownQueue, ErrExclusive, ErrNotLeader or ErrClosed if it fails.
@@ -46,7 +47,7 @@ func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
 func (c *Consumer) Grant(n int32) {
 	c.queue.of.shard.Post(func() {
 		if c.credit >= 0 {
-			c.credit = max(c.credit+int64(n), 0) // less than none would mean any number
+			c.credit = max(c.credit+int64(n), 0) // a negative value would mean unlimited
 		}
 		switch {
 		case c.dispatcher != nil || c.number == 0:
@@ -139,7 +140,7 @@ func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int
 	})
 }
 
-// call asks something of the queue's leader, about the queue.
+// call sends a request about the queue to its leader.
 func (q *Queue) call(c *call) {
 	c.body = append(codec.AppendUvarint(nil, q.part.ID()), c.body...)
 	q.of.away.do(c)
@@ -166,9 +167,9 @@ func (q *Queue) Purge(done func(n int64, err error)) {
 	q.call(&call{ask: askPurge, here: func() { q.purge(orAgain(done, func() { q.Purge(done) })) }, answer: answerCount(done)})
 }
 
-// Discard settles the records at these offsets that are ready, and answers how many
-// that were: what somebody has stays. sizes are those of their bodies, in bytes.
-// Neither slice is kept. ErrNotLeader, ErrUnknownQueue.
+// Discard settles the records at these offsets that are ready, and answers how
+// many it settled; leased records stay. sizes are those of their bodies, in
+// bytes. Neither slice is kept. ErrNotLeader, ErrUnknownQueue.
 func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	if !q.of.shard.Shared() {
 		q.discard(offsets, sizes, done)
@@ -193,9 +194,10 @@ func answerCount(done func(int64, error)) func(*codec.Reader, error) {
 	}
 }
 
-// Waiting answers which records in [from, to), of maxWaiting offsets at most, are neither
-// settled nor scheduled, dying or leased for a time: a consumer has them, or can have
-// them. Of a topic that nobody uses as a queue those are all. Errors as for Discard.
+// Waiting answers which records in [from, to), of maxWaiting offsets at most,
+// are neither settled nor scheduled, dying or leased for a time: a consumer has
+// them, or can have them. For a topic not used as a queue, all records qualify.
+// Errors as for Discard.
 func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	if !q.of.shard.Shared() {
 		q.unsettled(from, to, done)
@@ -214,20 +216,22 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
-// CatchUp calls done once everything that this node has published to the queue before
-// is in it or has failed; then Stats tells of it, whoever leads. Without it that shows
-// when it is committed. done must not block.
+// CatchUp calls done once everything that this node has published to the queue
+// before is in it or has failed; then Stats includes it, whichever node leads.
+// Without CatchUp, Stats includes a publish once it is committed. done must not
+// block.
 func (q *Queue) CatchUp(done func()) { q.of.shard.CatchUp(func() { q.Count(done) }) }
 
-// Receive leases records for a time, to nobody's session: they are the owner's
-// when Done is called, also under the next leader, until they are settled
-// (SettleLent), claimed, or the time has passed. Then they go back to their place,
-// and it counts as a return; records that are received for 0 ms are so at once. Of a
-// message group it may have several records. While it waits it stands in line with the
-// queue's consumers.
+// Receive leases records for a time, without a session. From the call of Done
+// they belong to the owner, even across a leader change, until they are settled
+// (SettleLent) or claimed, or the lease expires. Expiry requeues them at their
+// original position and counts as a return; a lease of 0 ms expires at once. A
+// Receive may get several records of one message group. While it waits, it
+// takes turns with the queue's consumers.
 //
-// The function that it returns has Done called soon, if it was not: what has not been
-// handed over then goes back, and that does not count.
+// The returned function cancels the Receive: Done is called soon, if it was not
+// yet, and records not yet handed over are requeued without counting as a
+// return.
 func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	if !q.of.shard.Shared() || len(spec.Owner) > maxOwner {
 		return q.receiveHere(spec)
@@ -271,13 +275,13 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	}
 }
 
-// SettleLent says what becomes of records that were received or claimed. Any caller that
-// knows the leases may do so, also if they were given under another leader. A lease
-// whose time has passed is honoured, unless strict is set, the verdict gives back,
-// or the record was given to somebody else since. done, on the shard's loop, gets
-// for each lease nil, ErrSettled, ErrLeaseOver or ErrLeaseLost; err says why the
-// verdicts are not known to be committed: ErrNotLeader, ErrUnknownQueue,
-// ErrUnknownFate. The slice is not kept.
+// SettleLent applies a verdict to records that were received or claimed. Any
+// caller that knows the leases may do so, also if they were given under another
+// leader. An expired lease is honoured, unless strict is set, the verdict is a
+// release, or the record was given to another receiver since. done, on the
+// shard's loop, gets for each lease nil, ErrSettled, ErrLeaseOver or
+// ErrLeaseLost; err says why the verdicts are not known to be committed:
+// ErrNotLeader, ErrUnknownQueue, ErrUnknownFate. The slice is not kept.
 func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(each []error, err error)) {
 	if !q.of.shard.Shared() {
 		q.settleLent(v, strict, leases, done)
@@ -316,9 +320,9 @@ func answerEach(done func([]error, error)) func(*codec.Reader, error) {
 	}
 }
 
-// ListLent answers, in the order of their offsets, up to limit records from an
-// offset on that are leased to nobody's session and which the filter, if there is
-// one, lets pass. ErrNotLeader, ErrUnknownQueue.
+// ListLent lists up to limit loans (leases without a session) that pass the
+// optional filter, in offset order starting at from. Errors: ErrNotLeader,
+// ErrUnknownQueue.
 func (q *Queue) ListLent(from record.Offset, limit int, filter func(*Lent) bool, done func([]Lent, error)) {
 	if !q.of.shard.Shared() {
 		q.listLent(from, limit, filter, done)
@@ -327,7 +331,7 @@ func (q *Queue) ListLent(from record.Offset, limit int, filter func(*Lent) bool,
 	q.gatherLent(from, limit, filter, nil, done)
 }
 
-// gatherLent lists them piece by piece.
+// gatherLent fetches the loans from the leader page by page.
 func (q *Queue) gatherLent(from record.Offset, limit int, filter func(*Lent) bool, got []Lent, done func([]Lent, error)) {
 	q.call(&call{
 		ask: askLent, body: codec.AppendUvarint(codec.AppendVarint(nil, from), uint(maxReceive)),

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Session is who leases belong to: a channel of AMQP, a connection of another
+// Session is the owner of leases: a channel of AMQP, a connection of another
 // protocol. When it ends, the records that it has not settled go back to their
 // places in the order. Its methods may be called from any goroutine.
 type Session struct {
@@ -42,10 +42,10 @@ func (s *Session) Number() uint64 {
 	return s.number
 }
 
-// OnTimeout sets what is called when the session has held a record of a queue for
-// longer than the queue's ConsumerTimeout: it has lost what it had of that queue,
-// its consumers there have ended (ErrConsumerTimeout), and its other queues go on.
-// fn runs on the shard's loop and must not block.
+// OnTimeout sets the function called when the session has held a record of a
+// queue for longer than the queue's ConsumerTimeout: it has lost its leases in
+// that queue, its consumers there have ended (ErrConsumerTimeout), and its
+// other queues are unaffected. fn runs on the shard's loop and must not block.
 func (s *Session) OnTimeout(fn func(*Queue)) { s.timedOut.Store(&fn) }
 
 // Close ends the session: its consumers are cancelled, without being told, and
@@ -136,9 +136,10 @@ type Consumer struct {
 
 	// The rest belongs to the shard's loop.
 
-	// number is that among the consumers of the node's clients, 0 for one of another
-	// node's. credit is how many records it may have beyond those delivered, negative
-	// for any, while it does not consume here; begun is told when it first does anywhere.
+	// number identifies the consumer among this node's clients, 0 for a
+	// guest's. credit is its remaining credit, negative for unlimited, while it
+	// has no local dispatcher. begun is called when it first attaches, on any
+	// node.
 	number uint64
 	credit int64
 	begun  func(*Consumer, error)
@@ -172,9 +173,9 @@ func (q *Queue) consume(c *Consumer, done func(error)) {
 	})
 }
 
-// enter carries out what a session, or somebody without one, asks of a queue on
-// the shard's loop, or tells why it cannot. A partition that has no lease set gets
-// one.
+// enter runs a queue operation on the shard's loop, or calls refuse with the
+// reason why it cannot. session may be nil. A partition that has no lease set
+// gets one.
 func (q *shardQueues) enter(queue *Queue, session *Session, refuse func(error), do func(*dispatcher)) {
 	if q.shard.Closed() || session != nil && !session.joins(q, queue.part.Shard()) {
 		refuse(replica.ErrStopped)
@@ -236,7 +237,7 @@ func (c *Consumer) Active() bool {
 	return single == nil || single == c
 }
 
-// Queue returns what is consumed.
+// Queue returns the consumer's queue.
 func (c *Consumer) Queue() *Queue { return c.queue }
 
 // get is Get at the leader.
@@ -248,11 +249,11 @@ func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int
 	})
 }
 
-// Settle says what becomes of leased records, of any queues. Leases that are
+// Settle applies a verdict to leased records, of any queues. Leases that are
 // not, or no longer, the session's are ignored. The slice is not kept. done, if
 // not nil, is called when the verdict is committed everywhere; without it the
-// verdicts still reach the log, in their order, with the next commit.
-// Errors: ErrNotLeader and ErrUnknownFate (the record may come again).
+// verdicts still reach the log, in their order, with the next commit. Errors:
+// ErrNotLeader and ErrUnknownFate (the record may come again).
 func (x *Queues) Settle(s *Session, v Verdict, leases []LeaseID, done func(error)) {
 	byShard := map[*shardQueues][]LeaseID{}
 	var shards []*shardQueues
@@ -297,7 +298,8 @@ type gathering struct {
 	done func(error)
 }
 
-// gather returns one that waits for n answers; for none, it has answered.
+// gather returns a gathering that waits for n answers; if n is 0 it calls done
+// at once.
 func gather(n int, done func(error)) *gathering {
 	if n == 0 {
 		done(nil)
@@ -366,7 +368,7 @@ func (q *shardQueues) judgeAndTell(s *Session, v Verdict, ids []LeaseID, urgent 
 	})
 }
 
-// endSession gives back what a session has here, and ends its consumers.
+// endSession releases a session's leases in this shard and ends its consumers.
 func (q *shardQueues) endSession(s *Session) {
 	at := q.sessions[s.number]
 	if at == nil {
@@ -431,8 +433,8 @@ func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
-// asQueue runs fn on the shard's loop, or tells why it cannot. A topic that nobody has
-// ever taken a record from becomes a queue.
+// asQueue runs fn on the shard's loop, or tells why it cannot. A topic that was
+// never consumed as a queue becomes one.
 func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 	s := q.of
 	s.shard.Post(func() {

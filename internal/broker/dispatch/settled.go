@@ -25,9 +25,9 @@ func (settledPages) ReadPage(key, value []byte, yield func(p record.PartitionID,
 	return lease.ReadSettled(key[1:], value, yield)
 }
 
-// keepSettled tells the store whether it has to keep what is settled in a
-// partition: it does if the queue is kept for replay, or if it is a topic that is
-// consumed as a queue.
+// keepSettled tells the store whether it has to keep the settled records of a
+// partition: it does if the queue is kept for replay, or if it is a topic that
+// is consumed as a queue.
 func (q *shardQueues) keepSettled(x *Queue) {
 	if !x.declared() || x.set.Settings().Retention != 0 {
 		q.shard.KeepSettled(x.part.ID(), nil)

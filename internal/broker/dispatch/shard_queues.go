@@ -29,7 +29,7 @@ type shardQueues struct {
 	queues map[record.PartitionID]*Queue
 	state  *lease.State
 	fx     lease.Effects
-	// schedule is what is held until later.
+	// schedule holds the delayed records.
 	schedule *schedule.State
 	fired    []schedule.Entry
 
@@ -37,13 +37,16 @@ type shardQueues struct {
 	touched []*dispatcher
 	// sessions are those that have leases or consumers here.
 	sessions map[uint64]*sessionAt
-	// away are this node's clients at another node, guests those of others here.
+	// away tracks this node's clients of a remote leader, guests other nodes'
+	// clients here.
 	away   away
 	guests map[record.NodeID]*guest
-	// early are those that have come before this node led, with their life and round.
+	// early are the nodes whose requests arrived before this node led, with
+	// their life and round.
 	early map[record.NodeID][2]uint64
-	// takeover is set while a new leader waits for other nodes, unheard are those that have
-	// not attached in its term, and paused says that it is about to hand over.
+	// takeover is set while a new leader waits for other nodes, unheard are
+	// those that have not attached in its term, and paused says that it is
+	// about to transfer leadership.
 	takeover *takeover
 	unheard  []record.NodeID
 	paused   bool
@@ -62,7 +65,7 @@ type shardQueues struct {
 	dirty []*dispatcher
 	// patient are called when the next report is applied, and do not hurry it.
 	patient []func(error)
-	// urgent says that somebody waits for what they have to report; otherwise a timer
+	// urgent says that a caller waits for the next report; otherwise a timer
 	// sends the report, and delayed is set.
 	urgent  bool
 	delayed atomic.Bool
@@ -73,7 +76,8 @@ type shardQueues struct {
 	nowAt time.Duration
 	hold  bool
 	due   expiries
-	// kept are the dispatchers that have kept what they read, the oldest first.
+	// kept are the dispatchers that have kept their read buffers, the oldest
+	// first.
 	kept []*dispatcher
 }
 
@@ -194,8 +198,8 @@ func (q *Queue) Appended(e *replica.Entry, a shard.Arrival) {
 	}
 }
 
-// Trimmed implements shard.Follower: what retention, or somebody who deletes records,
-// has removed is settled.
+// Trimmed implements shard.Follower: it settles the records removed by
+// retention or by a client's deletion.
 func (q *Queue) Trimmed(start record.Offset) {
 	if start <= q.set.Floor() {
 		return
@@ -208,7 +212,8 @@ func (q *Queue) Trimmed(start record.Offset) {
 	q.of.touch(q.dispatcher)
 }
 
-// open gives a topic's partition a lease set, or the set that it has other settings.
+// open gives a topic's partition a lease set, or updates the settings of its
+// existing set.
 func (q *shardQueues) open(o *lease.Open) {
 	p := q.shard.Partition(o.Partition)
 	x := q.queues[o.Partition]
@@ -243,7 +248,7 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 	if encoded := p.State().Settings().Lease; encoded != "" {
 		s, err := lease.DecodeSettings([]byte(encoded))
 		if err != nil {
-			// The catalog took them, so every member finds the same.
+			// The catalog accepted them, so every member gets the same error.
 			q.log.Error("a queue has settings that this program cannot read", "partition", p.ID(), "reason", err)
 			return
 		}
@@ -258,8 +263,8 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 	}
 }
 
-// Named implements shard.PartitionComponent: what had to wait for the topic's name,
-// dead letters above all, goes on.
+// Named implements shard.PartitionComponent: it resumes work that needed the
+// topic's name, mainly dead-letter transfers.
 func (q *shardQueues) Named(p *shard.Partition) {
 	if d := q.dispatcherOf(p.ID()); d != nil {
 		d.workNow()
@@ -274,14 +279,14 @@ func (q *shardQueues) opened(x *Queue) {
 	switch {
 	case x.dispatcher != nil:
 		x.dispatcher.Configure()
-		x.dispatcher.heads = nil // their deadlines may be others now
+		x.dispatcher.heads = nil // their deadlines may have changed
 		x.dispatcher.drained = drainOf(x.set.Settings())
 		x.setGate()
 	case q.shard.Leads():
 		q.openDispatcher(x)
 	default:
 		x.show()
-		x.drained.Store(uint32(drainOf(x.set.Settings()))) // until the leader tells
+		x.drained.Store(uint32(drainOf(x.set.Settings()))) // until the leader sends its counts
 	}
 	q.touch(x.dispatcher)
 }
@@ -309,7 +314,7 @@ func (q *shardQueues) Dropped(p *shard.Partition) {
 	q.unfollow(x)
 }
 
-// unfollow ends what the shard has to do with a queue.
+// unfollow detaches a queue from the shard.
 func (q *shardQueues) unfollow(x *Queue) {
 	delete(q.queues, x.part.ID())
 	x.set, x.dispatcher = nil, nil
@@ -352,7 +357,7 @@ func (q *shardQueues) Tick(e *replica.Entry) {
 		q.give(e)
 		q.updateSets(e)
 	}
-	q.fire(e) // last: it takes in what is scheduled for later in the same bucket
+	q.fire(e) // last: it picks up records just scheduled in the same bucket
 	if q.shard.Leads() && !e.Hold {
 		for _, d := range q.due.until(e.Now) {
 			q.touch(d)
@@ -382,7 +387,7 @@ func (q *shardQueues) settle() {
 	q.send()
 }
 
-// time returns what log time is about now.
+// time estimates the current log time.
 func (q *shardQueues) time() record.LogTime {
 	return q.now + record.LogTime((q.clock.Mono()-q.nowAt)/time.Millisecond)
 }
@@ -417,7 +422,7 @@ func (q *shardQueues) LeaderChanged(self bool, leader record.NodeID, term record
 			if !x.declared() {
 				q.compare(x)
 			}
-			x.Use() // how long it was not used before nobody knows
+			x.Use() // its earlier idle time is unknown
 			x.awaitConsumers()
 		}
 	}
@@ -488,7 +493,7 @@ func (q *shardQueues) later(e *replica.Entry, id record.PartitionID, o record.Of
 	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Level: level})
 }
 
-// fire sets free what has waited long enough.
+// fire releases the scheduled records that are due.
 func (q *shardQueues) fire(e *replica.Entry) {
 	if at, ok := q.schedule.NextDeadline(); !ok || at > e.Now {
 		return
@@ -499,7 +504,7 @@ func (q *shardQueues) fire(e *replica.Entry) {
 	}
 }
 
-// free lets a scheduled record be given.
+// free makes a scheduled record deliverable.
 func (q *shardQueues) free(x schedule.Entry) {
 	set := q.state.Lookup(x.Partition)
 	if set == nil || !q.state.Free(set, x.Offset) {

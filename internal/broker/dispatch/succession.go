@@ -39,7 +39,7 @@ func (q *shardQueues) beginTakeover() {
 	}
 	t := &takeover{offers: map[record.NodeID][]offer{0: q.away.offers()}}
 	q.takeover, q.unheard = t, q.shard.Others()
-	q.shard.Post(func() { q.shard.Post(q.reviewTakeover) }) // behind this node's consumers, which are posted next
+	q.shard.Post(func() { q.shard.Post(q.reviewTakeover) }) // after this node's consumers, which are posted next
 	q.clock.AfterFunc(takeoverTime, func() {
 		q.shard.Post(func() {
 			if q.takeover == t {
@@ -62,7 +62,8 @@ func (q *shardQueues) reviewTakeover() {
 	}
 }
 
-// finishTakeover adopts the leases, of two of one record the newer, and starts delivering.
+// finishTakeover adopts the leases (the newer one if a record has two) and
+// starts delivering.
 func (q *shardQueues) finishTakeover() {
 	var all []offer
 	for _, n := range shard.SortedKeys(q.takeover.offers) {
@@ -87,7 +88,8 @@ func (q *shardQueues) finishTakeover() {
 	q.settle()
 }
 
-// endTakeover runs what has waited, whether this node still leads or not.
+// endTakeover runs the deferred functions, whether this node still leads or
+// not.
 func (q *shardQueues) endTakeover() {
 	t := q.takeover
 	if q.takeover = nil; t != nil {
@@ -97,7 +99,8 @@ func (q *shardQueues) endTakeover() {
 	}
 }
 
-// afterTakeover runs fn now, or when the leader knows who holds and consumes what.
+// afterTakeover runs fn now, or once the new leader has collected the leases
+// and consumers.
 func (q *shardQueues) afterTakeover(fn func()) {
 	if t := q.takeover; t != nil {
 		t.deferred = append(t.deferred, fn)
@@ -125,7 +128,7 @@ func (q *shardQueues) describeLease(s *Session, id LeaseID) (lease.Held, bool) {
 	return d.Describe(&d.holders[s.number].Holder, id)
 }
 
-// eachDispatcher calls fn in an order that does not vary.
+// eachDispatcher calls fn in a deterministic order.
 func (q *shardQueues) eachDispatcher(fn func(*dispatcher)) {
 	for _, set := range q.state.All() {
 		if d := q.dispatcherOf(set.ID()); d != nil {
@@ -166,8 +169,9 @@ func (d *dispatcher) saveLeases() {
 	}
 }
 
-// Pause implements shard.Talker. Deliveries stop and the log learns how far they went, so
-// that the next leader flags nothing as redelivered that nobody has seen.
+// Pause implements shard.Talker. Deliveries stop and the log learns how far
+// they went, so that the next leader does not flag undelivered records as
+// redelivered.
 func (q *shardQueues) Pause(done func()) {
 	q.paused = true
 	q.eachDispatcher(func(d *dispatcher) {

@@ -90,7 +90,7 @@ func (d *dispatcher) endOverdue(timeout time.Duration) {
 	}
 }
 
-// timeOut gives back what a session has, and tells its consumers.
+// timeOut releases a session's leases and notifies its consumers.
 func (d *dispatcher) timeOut(h *holder, number uint64) {
 	var told []*Consumer
 	for _, lc := range d.Consumers() {

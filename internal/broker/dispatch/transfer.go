@@ -10,10 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// transfer is some dead letters of a queue on their way, in the order in which
-// they died: first to the targets in other shards, and when they have arrived
-// there to those in the queue's own, where they are settled at the same time. If
-// something goes wrong, all of it is done again.
+// transfer moves a batch of a queue's dead letters, in the order in which they
+// died: first to targets in other shards, then, once they have arrived, to
+// those in the queue's own shard, where the same command settles them. After
+// any failure the whole transfer is retried.
 type transfer struct {
 	d      *dispatcher
 	deaths []lease.Dead
@@ -31,7 +31,7 @@ func (d *dispatcher) transferDead() {
 		return
 	}
 	if d.part.Topic() == nil {
-		return // shardQueues.Named goes on when it is known
+		return // shardQueues.Named resumes once the topic is known
 	}
 	f := &transfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true}}
 	total := 0
@@ -85,8 +85,7 @@ func (f *transfer) add(dead lease.Dead) (int, error) {
 	return len(batch), nil
 }
 
-// letter builds what is published in place of a record that has died, and finds
-// where it goes.
+// letter builds the dead letter for a record and finds its targets.
 func (d *dispatcher) letter(rec *fetched, dead lease.Dead) (batch []byte, targets []*Queue, err error) {
 	if dead.Reason == lease.Moved {
 		out, targets := d.leaver(&rec.record)
@@ -108,7 +107,7 @@ func deadLetter(
 ) (out record.Record, targets []*Queue, err error) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
-		history = nil // somebody else's header; the record must not be stuck for it
+		history = nil // a foreign header must not block the record
 	}
 	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
 	at := deadletter.AddressOf(rec, history, from.Name())
@@ -161,7 +160,7 @@ func (d *dispatcher) router() *Router {
 	return d.deadRouter
 }
 
-// routeLetter returns where a letter goes.
+// routeLetter returns a dead letter's target queues.
 func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Routes, error) {
 	exchange := []byte(s.DeadLetterExchange)
 	keys := [][]byte{a.Key}
@@ -212,7 +211,7 @@ func (f *transfer) answered(err error) {
 		f.again(f.err)
 		return
 	}
-	// A letter without a target here is settled all the same, in its turn.
+	// A dead letter without a target in this shard is still settled, in order.
 	own := f.own
 	arrived := own.letters
 	own.letters = make([]letter, 0, len(f.deaths))
@@ -236,7 +235,7 @@ func (f *transfer) answered(err error) {
 	})
 }
 
-// again does the transfer once more, after a while.
+// again retries the transfer after a delay.
 func (f *transfer) again(err error) {
 	d := f.d
 	d.q.log.Debug("dead letters will be sent again", "partition", d.part.ID(), "reason", err)
@@ -249,9 +248,9 @@ func (f *transfer) again(err error) {
 	})
 }
 
-// Rejected implements shard.Gate. It dead-letters the records of a batch that the queue
-// had no room for, if its settings say so. They never were in it, so what is lost on
-// the way is lost.
+// Rejected implements shard.Gate. It dead-letters the records of a batch that
+// the queue had no room for, if its settings say so. They were never in the
+// queue, so a failed publish loses them.
 func (d *dispatcher) Rejected(batch []byte) {
 	settings := d.Set().Settings()
 	if d.closed || !settings.DeadLetter || settings.Overflow != lease.RejectPublishDeadLetter {

@@ -12,9 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// word is what a message between the queues of two nodes is about. Every message begins
-// with the word, the life of the node whose clients it concerns, its round (see away) and
-// a number.
+// word is the type of a message between the queues of two nodes. Every message
+// begins with the word, the life (start count) of the node whose clients it
+// concerns, its round (see away) and a number.
 type word byte
 
 // From a node whose clients use a queue to the one that leads it. The number is that of
@@ -39,21 +39,21 @@ const (
 	askStats
 	askUse
 	askReturn   // leases of a consumer that is gone
-	askClock    // what the node's clock shows; see proof.go
+	askClock    // a reading of the node's clock; see proof.go
 	askAttach   // begins a round: which consumers there are, and what the sessions hold
 	askAttached // all consumers of the round have been named
 )
 
-// The other way.
+// From the leader to the clients' node.
 const (
 	tellAnswer word = iota + 64
 	tellDelivery
 	tellCancelled
 	tellTimeout
 	tellClock  // the latest reading that came
-	tellRenew  // something that was told may be lost
+	tellRenew  // a message may have been lost: reattach
 	tellLost   // leases that the sessions have no more
-	tellCounts // how some queues stand
+	tellCounts // the counts of some queues
 )
 
 // begin begins a message.
@@ -70,7 +70,7 @@ func heading(b []byte) (w word, life, round, number uint64, r codec.Reader) {
 	return w, life, round, number, r
 }
 
-// told are the errors that keep their meaning on the way, by number from 1 on.
+// told lists the errors that keep their identity on the wire, numbered from 1.
 var told = [...]error{
 	replica.ErrNotLeader, replica.ErrUnknown, replica.ErrBusy, replica.ErrStopped, route.ErrUnknownQueue,
 	route.ErrInvalidArgument, shard.ErrNotQueue, ErrExclusive, ErrConsumerTimeout, ErrSettled, ErrLeaseOver,
@@ -166,7 +166,7 @@ func appendDeliveries(dst []byte, ds []Delivery) []byte {
 	return dst
 }
 
-// readDeliveries reads them. The records lie in the message.
+// readDeliveries decodes deliveries. The records alias the message's bytes.
 func readDeliveries(r *codec.Reader) []Delivery {
 	ds := make([]Delivery, r.Count(math.MaxInt32, 8))
 	for i := range ds {
