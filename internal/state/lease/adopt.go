@@ -19,7 +19,7 @@ type Held struct {
 	Attempts int32
 }
 
-// adoption is a lease of an earlier leader. Its holder goes on using the old id.
+// adoption is a lease of an earlier leader. Its holder keeps using the old id.
 type adoption struct {
 	id ID
 	at int32 // its place in the table, plus 1
@@ -105,9 +105,9 @@ func (d *Dispatcher) Promote(x *Consumer) {
 	c.queue(x)
 }
 
-// Narrow shrinks the delivery window to what was delivered, before a planned change of
-// leaders. Unlike Stop it covers records that are yet to come, and deliveries can go on
-// once it is applied.
+// Narrow shrinks the delivery window to what was delivered, before a planned
+// change of leaders. Unlike Stop it covers records that are yet to come, and
+// deliveries can resume once it is applied.
 func (d *Dispatcher) Narrow() {
 	for i := range d.levels {
 		n, l := uint8(i), &d.levels[i]

@@ -46,7 +46,8 @@ func (s *State) arrivalsOf(id record.PartitionID) arrivals {
 	return a
 }
 
-// forgetLog forgets what has come to a partition without a lease set.
+// forgetLog forgets the dead-letter arrivals of a partition without a lease
+// set.
 func (s *State) forgetLog(id record.PartitionID) {
 	if s.logs[id] != nil {
 		s.pages.Touch(pageKey{kind: pageArrivals, id: id})

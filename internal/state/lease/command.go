@@ -37,7 +37,7 @@ type Change struct {
 	Loans []LoanChange
 	Term  record.Term
 
-	records int64 // what the dispatcher counts as pending for it
+	records int64 // the records that the dispatcher counts as pending for it
 }
 
 // Return gives a record of a level back.
@@ -46,9 +46,9 @@ type Return struct {
 	Level  uint8
 }
 
-// Death lets records die. With the reason Expired they do so only if log time
-// has reached Deadline, and may expire at all at present; otherwise they are
-// given back.
+// Death marks records dead. With the reason Expired it does so only if log time
+// has reached Deadline and expiry is not suspended; otherwise they are
+// requeued.
 type Death struct {
 	Range
 	Reason   Reason

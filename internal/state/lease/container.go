@@ -51,7 +51,7 @@ func (s *spans) add(lo, hi uint16) int64 {
 	return merged.len() - had
 }
 
-// remove takes [lo, hi] out and returns how many offsets that were.
+// remove takes [lo, hi] out and returns how many offsets were removed.
 func (s *spans) remove(lo, hi uint16) (gone int64) {
 	first := s.find(lo)
 	last := first

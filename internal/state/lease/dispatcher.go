@@ -7,24 +7,25 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Dispatcher is what the leader alone knows of a set. It never sees a byte: it says
-// which record it wants next, and is told what was found. What it decides is
-// gathered into a Change, which the caller takes (Take) and logs; until that is
-// applied (Applied) the records concerned are in nobody's hands.
+// Dispatcher is a set's leader-only state. It never reads records: it names the
+// record it wants next, and the caller reports what it found. Its decisions
+// accumulate in a Change, which the caller takes (Take) and logs; until that is
+// applied (Applied) no consumer holds the affected records.
 type Dispatcher struct {
 	set  *Set
 	term record.Term
 
 	levels []level
-	// ahead is how far ahead of what it gives the dispatcher asks for leave.
+	// ahead is how far beyond its deliveries the dispatcher extends the
+	// delivery window.
 	ahead record.Offset
-	// maybe has a bit for every level that may have something to give.
+	// maybe has a bit for every level that may have a record to deliver.
 	maybe [4]uint64
 
 	consumers consumers
 	leases    leases
-	// away are the levels, where not 0, of records that a change under way may
-	// give back.
+	// away holds the nonzero levels of records that an unapplied change may
+	// requeue.
 	away map[record.Offset]uint8
 
 	out     Change
@@ -37,30 +38,31 @@ type Dispatcher struct {
 
 	groups groups
 	fair   fair
-	// discarding are the records that changes which are not applied yet settle, though
-	// nobody has had them; see Discard.
+	// discarding are the unleased records that unapplied changes will settle;
+	// see Discard.
 	discarding map[record.Offset]struct{}
-	// stopped says that no more is given; see Stop.
+	// stopped is set once deliveries have ended; see Stop.
 	stopped bool
 	// narrowing says that the set's marks are about to be lowered, see Narrow; marking counts
 	// the marks that were taken and are not applied yet.
 	narrowing bool
 	marking   int
-	// adopted are the leases of earlier leaders that go on.
+	// adopted are the leases taken over from earlier leaders.
 	adopted map[record.Offset]adoption
 
-	// leasedBytes and pendingBytes are the bodies that leases and pending have.
+	// leasedBytes and pendingBytes are the body sizes of the leased and the
+	// pending records.
 	leasedBytes, pendingBytes int64
 }
 
 // level is one priority.
 type level struct {
-	// cursor is the first offset that nobody has looked at, high the one after
-	// the last record.
+	// cursor is the first offset not yet scanned, high the one after the last
+	// record.
 	cursor, high record.Offset
 	// back holds the records that were given back: all lie below the cursor.
 	back backHeap
-	// old is below which offset an earlier leader may have delivered.
+	// old is the offset below which an earlier leader may have delivered.
 	old   record.Offset
 	asked record.Offset // the mark last asked for
 	// skip holds the adopted records that the cursor has yet to pass.
@@ -78,7 +80,7 @@ func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	for i := range d.levels {
 		l := &d.levels[i]
 		l.cursor, l.high = set.floor, set.next
-		l.old = min(set.Marked(uint8(i)), set.next) // what comes later was never delivered
+		l.old = min(set.Marked(uint8(i)), set.next) // later records were never delivered
 		if fault.On(fault.ForgetRedelivered) {
 			l.old = 0
 		}
@@ -101,13 +103,13 @@ func (d *Dispatcher) Configure() {
 	d.consumers.single = d.set.settings.SingleActive
 }
 
-// Set returns what the dispatcher gives away.
+// Set returns the dispatcher's lease set.
 func (d *Dispatcher) Set() *Set { return d.set }
 
-// Levels returns the number of levels: those a record can have are below.
+// Levels returns the number of priority levels; every record's level is less.
 func (d *Dispatcher) Levels() int { return len(d.levels) }
 
-// Leased returns how many records are in somebody's hands.
+// Leased returns how many records are leased, including loans.
 func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.Lent() + d.lends }
 
 // Given returns how many leases the dispatcher has given, ever.
@@ -117,20 +119,21 @@ func (d *Dispatcher) Given() uint64 { return d.leases.given }
 // leases.
 func (d *Dispatcher) HeldSince(n uint64) []*Holder { return d.leases.upTo(n) }
 
-// Ready returns how many records could be given if there were consumers.
+// Ready returns how many records could be delivered if there were consumers.
 func (d *Dispatcher) Ready() int64 {
 	return d.set.Unsettled() - d.set.Held() - d.leases.count - d.pending
 }
 
-// ReadyBytes returns the size of the bodies of the records that could be given.
+// ReadyBytes returns the total body size of the ready records.
 func (d *Dispatcher) ReadyBytes() int64 {
 	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.lendingBytes - d.set.loans.bytes
 }
 
-// Consumers returns who is there. The result is shared: read only.
+// Consumers returns the dispatcher's consumers. The result is shared: read
+// only.
 func (d *Dispatcher) Consumers() []*Consumer { return d.consumers.all }
 
-// SingleActive returns the one consumer that has records, nil if each of them may.
+// SingleActive returns the single active consumer, nil if there is none.
 func (d *Dispatcher) SingleActive() *Consumer {
 	if !d.consumers.single || len(d.consumers.all) == 0 {
 		return nil
@@ -138,10 +141,10 @@ func (d *Dispatcher) SingleActive() *Consumer {
 	return d.consumers.all[0]
 }
 
-// look makes a level be looked at again.
+// look marks a level to be scanned again.
 func (d *Dispatcher) look(n uint8) { d.maybe[n/64] |= 1 << (n % 64) }
 
-// Appended tells that records up to last came in at a level.
+// Appended notes that records up to last were appended at a level.
 func (d *Dispatcher) Appended(n uint8, last record.Offset) {
 	n = min(n, uint8(len(d.levels)-1))
 	d.levels[n].high = max(d.levels[n].high, last+1)
@@ -169,18 +172,18 @@ func (d *Dispatcher) Grant(c *Consumer, n int64) { d.consumers.grant(c, n) }
 // Limit replaces a consumer's credit; negative is any number.
 func (d *Dispatcher) Limit(c *Consumer, n int64) { d.consumers.limit(c, n) }
 
-// Want names the record that a dispatcher would give next: that at From if Exact, else
-// the first of the level from there on, which is to be below Limit.
+// Want identifies the record to deliver next: the one at From if Exact,
+// otherwise the level's first record in [From, Limit).
 type Want struct {
 	Level       uint8
 	Exact       bool
 	From, Limit record.Offset
 
-	fresh  bool   // it was never given
-	parked uint64 // the group among whose parked records it is
+	fresh  bool   // it was never delivered
+	parked uint64 // the group in which it is parked
 }
 
-// Returned reports whether somebody had the record and gave it back.
+// Returned reports whether the record was delivered before and requeued.
 func (w Want) Returned() bool { return w.Exact && !w.fresh }
 
 // Wanting reports whether a consumer with credit waits, and may have a record.
@@ -188,35 +191,37 @@ func (d *Dispatcher) Wanting() bool {
 	return d.consumers.pick() != nil && !d.Full()
 }
 
-// Receives tells how many wait for records without being consumers. Together they stand
-// in the line of the consumers of priority 0. While there is a single active consumer
-// they get nothing.
+// Receives sets the number of waiting Receives. They share one place in the
+// round-robin of the consumers of priority 0, and get nothing while there is a
+// single active consumer.
 func (d *Dispatcher) Receives(n int) { d.consumers.wait(n) }
 
-// ReceiveNext reports whether one of them is to be served next. Turn tells that he is.
+// ReceiveNext reports whether a waiting Receive is to be served next. The
+// caller calls Turn when it serves one.
 func (d *Dispatcher) ReceiveNext() bool { return d.consumers.pick() == &d.consumers.receives }
 
-// Turn has who waits without being a consumer stand behind the others again.
+// Turn moves the waiting Receives to the end of the round-robin.
 func (d *Dispatcher) Turn() { d.consumers.served(&d.consumers.receives) }
 
-// Barred reports whether nobody but a single active consumer may have records.
+// Barred reports whether only a single active consumer may have records.
 func (d *Dispatcher) Barred() bool { return d.consumers.single && len(d.consumers.all) > 0 }
 
-// UnusedCredit reports whether a consumer with credit waits and there is nothing to give.
-// Those of a negative priority do not count: they take what nobody else wants.
+// UnusedCredit reports whether a consumer with credit waits and there is
+// nothing to deliver. Consumers of a negative priority do not count: they take
+// only the records that other consumers leave.
 func (d *Dispatcher) UnusedCredit() bool {
 	c := d.consumers.pick()
 	return c != nil && c.Priority >= 0 && d.Ready() <= 0 && !d.Full()
 }
 
-// Full reports whether as many records are in somebody's hands as may be.
+// Full reports whether the limit on leased records is reached.
 func (d *Dispatcher) Full() bool {
 	most := int64(d.set.settings.InFlightLimit)
 	return most > 0 && d.Leased() >= most || d.leases.full()
 }
 
-// Next returns what would be given next, highest level first, and false if there
-// is nothing. The caller answers with Give, Die or Pass.
+// Next returns the record to deliver next, highest level first, and false if
+// there is none. The caller answers with Give, Die or Pass.
 func (d *Dispatcher) Next() (Want, bool) {
 	if w, ok := d.sameGroup(); ok {
 		return w, true
@@ -271,23 +276,23 @@ func (d *Dispatcher) nextToLookAt(o record.Offset) record.Offset {
 	return d.notDiscarding(d.set.NextReady(o))
 }
 
-// mayGive reports whether a record that was given back is still to be given.
+// mayGive reports whether a record is still deliverable.
 func (d *Dispatcher) mayGive(o record.Offset) bool {
 	_, lending := d.lending[o]
 	_, discarding := d.discarding[o]
 	return !lending && !discarding && d.set.NextReady(o) == o
 }
 
-// popBack takes the first record of those that were given back, and returns the
-// group whose next it was, nil if none.
+// popBack removes the first requeued record. If it was next in its message
+// group, popBack returns that group, otherwise nil.
 func (d *Dispatcher) popBack(l *level) *group {
 	o := l.back[0].offset
 	l.back.drop()
 	return d.unready(o)
 }
 
-// Pass tells that the level has no record in [w.From, to): the dispatcher looks on from
-// there. With gap set no level has one, and the offsets count as settled.
+// Pass notes that the level has no record in [w.From, to): the scan continues
+// at to. With gap set no level has one, and the offsets count as settled.
 func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
 	l := &d.levels[w.Level]
 	if w.Exact {
@@ -310,7 +315,7 @@ type Found struct {
 	Group uint64
 }
 
-// Grant is a record in a consumer's hands.
+// Grant is a record assigned to a consumer.
 type Grant struct {
 	Consumer    *Consumer
 	Lease       ID
@@ -320,11 +325,11 @@ type Grant struct {
 	First record.LogTime
 }
 
-// Give gives the record to the consumer, or to the one whose turn it is if that
-// is nil: there must be one (Wanting). It reports false if deliveries may not go
-// that far yet: the dispatcher has asked for leave, and is to be asked again when the
-// Change is applied. A Strict dispatcher leases the record also to a consumer without
-// acknowledgements: the caller accepts it when it hands it over.
+// Give assigns the record to c or, if c is nil, to the next consumer in turn,
+// which must exist (Wanting). It reports false if the record lies beyond the
+// delivery window: the dispatcher has requested a larger one, and the caller
+// retries when the Change is applied. A Strict dispatcher leases the record
+// even to a no-ack consumer; the caller accepts it on handover.
 func (d *Dispatcher) Give(w Want, f Found, c *Consumer) (Grant, bool) {
 	if d.Strict() {
 		d.note(w.Level, f.Offset+1)
@@ -352,18 +357,18 @@ func (d *Dispatcher) Give(w Want, f Found, c *Consumer) (Grant, bool) {
 func (d *Dispatcher) grant(w Want, f Found) Grant {
 	g := Grant{Lease: ID{Partition: d.set.id, Offset: f.Offset, Term: d.term}, Attempts: d.set.Attempts(f.Offset)}
 	old := f.Offset < d.levels[w.Level].old
-	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // it was held since it came (Free)
+	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // held since its append (Free)
 		old = false
 	}
 	g.Redelivered = w.Returned() || old || g.Attempts > 0
 	return g
 }
 
-// Strict reports whether nothing may be handed over before a report is applied
-// that was made after it was given: of a message group, and of a single active
-// consumer's queue, there are never two owners, also if this leader was deposed
-// and does not know it yet. The mark is no promise then, but the record of what
-// was given.
+// Strict reports whether each delivery must wait until a report made after its
+// assignment is applied. A message group, or a queue with a single active
+// consumer, thus never has two owners, even if this leader was deposed and does
+// not know it yet. The mark then records past assignments instead of reserving
+// a window.
 func (d *Dispatcher) Strict() bool { return d.set.settings.SingleActive || d.set.settings.Grouped }
 
 // note has the next report say that records of a level below o were given.
@@ -390,9 +395,10 @@ func (d *Dispatcher) take(w Want, f Found) {
 	l.cursor = f.Offset + 1
 }
 
-// ask reports whether a record of a level may be delivered, and asks for leave to
-// go further in good time. While the dispatcher waits, it waits for all levels at once:
-// a consumer gets what there is in one go, as if leave were not needed.
+// ask reports whether a record lies within its level's delivery window, and
+// requests a larger window in good time. If the dispatcher must wait, it
+// requests one for all levels at once, so that a consumer then gets all
+// available records together.
 func (d *Dispatcher) ask(n uint8, o record.Offset) bool {
 	if d.stopped || d.narrowing {
 		return false
@@ -409,7 +415,8 @@ func (d *Dispatcher) ask(n uint8, o record.Offset) bool {
 	return false
 }
 
-// askAhead asks for leave to go beyond o in a level, if there is little left.
+// askAhead requests that a level's delivery window extend beyond o, if little
+// of it is left.
 func (d *Dispatcher) askAhead(n uint8, o record.Offset) {
 	l := &d.levels[n]
 	if o+d.ahead/2 >= d.set.Marked(n) && o+d.ahead/2 >= l.asked {
@@ -418,21 +425,21 @@ func (d *Dispatcher) askAhead(n uint8, o record.Offset) {
 	}
 }
 
-// Pace has the dispatcher ask for leave as far ahead as records will be given in a while,
-// n, within bounds.
+// Pace sets how far ahead the delivery window extends: by n, the number of
+// deliveries expected soon, within bounds.
 func (d *Dispatcher) Pace(n int64) {
 	d.ahead = record.Offset(min(max(n, markAhead), maxAhead))
 }
 
-// Die lets the record die.
+// Die marks the record dead.
 func (d *Dispatcher) Die(w Want, f Found, why Reason, deadline record.LogTime) {
 	d.take(w, f)
-	d.groupOut(f.Group, f.Offset) // until it has died, or is not to
+	d.groupOut(f.Group, f.Offset) // until its death is applied or refused
 	d.sendAway(w.Level, f.Offset)
 	d.die(f, why, deadline)
 }
 
-// Drop settles a record that nobody has had, and that is to become no dead letter.
+// Drop settles an unleased record without dead-lettering it.
 func (d *Dispatcher) Drop(w Want, f Found) {
 	if w.Exact {
 		d.advance(d.drop(w))
@@ -477,8 +484,9 @@ func (d *Dispatcher) settleRange(r Range, size int32) {
 	d.out.Settled = append(d.out.Settled, r)
 }
 
-// Settle carries out a verdict of a holder, and reports whether the lease was
-// its. Leases end with the leadership that gave them, unless they are adopted.
+// Settle carries out a verdict of a holder, and reports whether it held the
+// lease. Leases end with the leadership that gave them, unless they are
+// adopted.
 func (d *Dispatcher) Settle(h *Holder, id ID, v Verdict) bool {
 	at := d.placeOf(h, id)
 	if at == 0 {
@@ -513,8 +521,8 @@ func (d *Dispatcher) counts() bool {
 	return s.DeliveryLimit >= 0 || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0
 }
 
-// back has a record given again. One that the dispatcher has not come to yet, because it
-// was lent by an earlier leader, is met in its turn.
+// back requeues a record. If the cursor has not reached it yet, because an
+// earlier leader lent it, the scan finds it in order.
 func (d *Dispatcher) back(n uint8, o record.Offset, fresh bool) {
 	d.look(n)
 	delete(d.levels[n].skip, o)
@@ -524,7 +532,8 @@ func (d *Dispatcher) back(n uint8, o record.Offset, fresh bool) {
 	}
 }
 
-// Keep gives back what a holder has beside these leases: it never got it.
+// Keep releases all of a holder's leases except ids: its client never received
+// them.
 func (d *Dispatcher) Keep(h *Holder, ids []ID) {
 	kept := make(map[int32]bool, len(ids))
 	for _, id := range ids {
@@ -540,7 +549,8 @@ func (d *Dispatcher) Keep(h *Holder, ids []ID) {
 	}
 }
 
-// End gives back all that a holder has, counted, and ends its consumers.
+// End releases all of a holder's leases as counted returns, and ends its
+// consumers.
 func (d *Dispatcher) End(h *Holder) {
 	for len(h.consumers) > 0 {
 		d.Remove(h.consumers[0])

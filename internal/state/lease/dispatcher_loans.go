@@ -2,7 +2,7 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// Outcome says what a dispatcher makes of a verdict on a loan.
+// Outcome is the result of a verdict on a loan.
 type Outcome uint8
 
 // The outcomes.
@@ -11,15 +11,16 @@ const (
 	Stands Outcome = iota
 	// WasSettled: the record was settled before.
 	WasSettled
-	// WasOver: the loan's time has passed, and the verdict needs one that lasts.
+	// WasOver: the loan has expired, and the verdict needs an active one.
 	WasOver
-	// WasLost: the record is lent to somebody else, or was never lent so.
+	// WasLost: the record has gone to another receiver, or this loan never
+	// existed.
 	WasLost
 )
 
-// Lend gives the record, for so many ms or with a negative number until it is
-// claimed, to an owner who has no session. It is his when the Change is applied
-// and Holds says so.
+// Lend leases the record to an owner without a session, for ms or, if ms is
+// negative, until it is claimed. The loan is valid once the Change is applied
+// and Holds confirms it.
 func (d *Dispatcher) Lend(w Want, f Found, owner string, ms int64) Grant {
 	g := d.grant(w, f)
 	if l := d.set.Loan(f.Offset); l != nil {
@@ -38,7 +39,7 @@ func (d *Dispatcher) Lend(w Want, f Found, owner string, ms int64) Grant {
 	return g
 }
 
-// lentApplied tells that a change of a loan was applied.
+// lentApplied notes that a change of a loan was applied.
 func (d *Dispatcher) lentApplied(c *LoanChange) {
 	switch c.What {
 	case Lend:
@@ -53,7 +54,8 @@ func (d *Dispatcher) lentApplied(c *LoanChange) {
 	}
 }
 
-// forget has the log forget the loan that is over of a record that a session gets.
+// forget logs the removal of a record's expired loan when a session gets the
+// record.
 func (d *Dispatcher) forget(o record.Offset) {
 	if l := d.set.Loan(o); l != nil {
 		d.out.Loans = append(d.out.Loans, LoanChange{What: Forget, Offset: o, Term: l.Term, Counter: l.Counter})
@@ -61,7 +63,8 @@ func (d *Dispatcher) forget(o record.Offset) {
 	}
 }
 
-// loan returns the loan of an id, and what is to be said if it has no say.
+// loan returns the loan of an id, and Stands or the reason why it is not
+// active.
 func (d *Dispatcher) loan(id ID) (*Loan, Outcome) {
 	l := d.set.Loan(id.Offset)
 	_, lending := d.lending[id.Offset]
@@ -77,7 +80,7 @@ func (d *Dispatcher) loan(id ID) (*Loan, Outcome) {
 	return l, Stands
 }
 
-// Holds reports whether a loan, or the lease of a holder, lasts.
+// Holds reports whether a loan, or the lease of a holder, is still active.
 func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	if h != nil {
 		return d.placeOf(h, id) != 0
@@ -86,9 +89,9 @@ func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	return l != nil && !l.Over && l.Term == id.Term && l.Counter == id.Counter
 }
 
-// SettleLoan carries out a verdict on a loan. One whose time has passed settles
-// its record all the same, unless strict is set or the record was given to
-// somebody else.
+// SettleLoan carries out a verdict on a loan. Accept and Reject also apply to
+// an expired loan, unless strict is set or the record was given to another
+// receiver.
 func (d *Dispatcher) SettleLoan(id ID, v Verdict, strict bool) Outcome {
 	_, o := d.loan(id)
 	if o == WasOver && !strict && (v == Accept || v == Reject) {
@@ -114,9 +117,9 @@ func (d *Dispatcher) ExtendLoan(id ID, ms int64) Outcome {
 	return o
 }
 
-// Claim hands a loan, also one that is over, to another owner: from Owner, For,
-// Idle and Attempts of c. It reports false if the record is being given to
-// somebody else, or is its group's next.
+// Claim transfers a loan, even an expired one, to another owner, using c's
+// Owner, For, Idle and Attempts. It reports false if the record is being given
+// to another receiver, or if the loan has expired in a grouped set.
 func (d *Dispatcher) Claim(l *Loan, c LoanChange) (Grant, bool) {
 	_, busy := d.lending[l.Offset]
 	if _, forgetting := d.forgetting[l.Offset]; busy || forgetting || l.Over && d.set.settings.Grouped {

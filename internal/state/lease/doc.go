@@ -1,19 +1,20 @@
-// Package lease is the meaning of queues: which records of a partition are
-// still wanted, and who is working on which of them.
+// Package lease defines the semantics of queues: which records of a partition
+// are unsettled, and which consumer holds which of them.
 //
 // It has two halves, both pure.
 //
 // [State] is replicated: it is what a shard's log says of its lease sets. A
 // [Set] knows which offsets are settled, how often a record was given back, how
-// far deliveries may have gone, and what waits to be dead-lettered. Its memory
-// follows what is out of order, never the backlog: behind the floor and ahead of
-// the last settled record it holds nothing.
+// far deliveries may have gone, and which records wait to be dead-lettered. Its
+// memory grows with the records handled out of order, never with the backlog:
+// behind the floor and ahead of the last settled record it holds nothing.
 //
-// [Dispatcher] is the leader's own: consumers and their credit, leases under way, the
-// records that were given back. It decides who gets what, and asks for the
-// commands that make it last. It is gone with the leadership; the next leader
-// finds what it needs in the Set, adopts the leases that it is told of, and marks as
-// redelivered whatever else may have been delivered before.
+// [Dispatcher] exists only on the leader: consumers and their credit, leases
+// under way, the records that were given back. It decides which consumer gets
+// which record, and produces the commands that make its decisions durable. It
+// is gone with the leadership; the next leader finds what it needs in the Set,
+// adopts the leases that it is told of, and marks as redelivered whatever else
+// may have been delivered before.
 //
 // [Shares] is replicated too. It gives each of Kafka's share groups a Set of its own in
 // every partition that the group reads, with logged locks in place of a Dispatcher.

@@ -16,7 +16,7 @@ const (
 	Expired
 	MaxLength
 	DeliveryLimit
-	ReceiveLimit // would have been given too often
+	ReceiveLimit // would have been delivered too often
 	Moved        // to another queue, see Settings.Drain
 	reasons
 )
@@ -88,8 +88,8 @@ func (s *State) Bury(set *Set, number uint64, bytes int64) {
 	}
 }
 
-// kill lets a record die: it waits for its dead-letter target, or is settled at
-// once if there is none. It reports whether it waits.
+// kill marks a record dead: it waits for its dead-letter target, or is settled
+// at once if there is none. It reports whether it waits.
 func (s *State) kill(set *Set, o record.Offset, why Reason) bool {
 	if !set.settings.DeadLetter && why != Moved {
 		s.settle(set, o, o)

@@ -158,12 +158,12 @@ func (d *Dispatcher) unpark(g *group) backItem {
 	x := g.parked[0]
 	g.parked.drop()
 	d.groups.parked--
-	d.look(0) // there is room to look further
+	d.look(0) // the scan can continue
 	return x
 }
 
-// unready takes the mark off a record that is its group's next, and returns the
-// group, nil if it is none's.
+// unready clears the ready mark of a record that is next in its group and
+// returns the group, nil if the record had no such mark.
 func (d *Dispatcher) unready(o record.Offset) *group {
 	key, ok := d.groups.next[o]
 	if !ok {
@@ -204,7 +204,8 @@ func (d *Dispatcher) drop(w Want) *group {
 	return d.popBack(&d.levels[w.Level])
 }
 
-// purgeGroups forgets what waits: it is settled.
+// purgeGroups forgets the parked and skipped records, which a purge has
+// settled.
 func (d *Dispatcher) purgeGroups() {
 	d.fair.aside, d.fair.put = nil, 0
 	for key, g := range d.groups.all {

@@ -22,7 +22,7 @@ const (
 	// Release gives the record back, to its place in the order, redelivered.
 	Release
 	// ReleaseCounted does so and counts the attempt: the delivery limit and the
-	// retry policy look at it.
+	// retry policy use the count.
 	ReleaseCounted
 	// Reject: the record dies. It is dead-lettered if the queue says where to.
 	Reject

@@ -29,7 +29,7 @@ type leases struct {
 	given uint64
 }
 
-// full reports whether no lease more can be given.
+// full reports whether the table has no room for another lease.
 func (t *leases) full() bool { return t.free == 0 && len(t.table) == 1<<placeBits-1 }
 
 // number returns one for a loan, which has no place in the table.

@@ -74,7 +74,7 @@ func (s *offsets) add(lo, hi uint16) int64 {
 	return n
 }
 
-// remove takes [lo, hi] out and returns how many offsets that were.
+// remove takes [lo, hi] out and returns how many offsets were removed.
 func (s *offsets) remove(lo, hi uint16) int64 {
 	if s.bits != nil {
 		return s.changed(int64(s.bits.set(lo, hi, false)))

@@ -179,7 +179,7 @@ func (d *dying) encode(dst []byte, chunk uint64) ([]byte, bool) {
 	return dst, from < to
 }
 
-// restoring is what waits for the last page of a checkpoint.
+// restoring holds a checkpoint's pages until the last one is read.
 type restoring struct {
 	chunks map[pageKey]*container
 	ttls   map[pageKey]ttlPage

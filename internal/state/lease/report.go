@@ -8,19 +8,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Idle reports whether the dispatcher has nothing to say.
+// Idle reports whether the dispatcher has nothing to report.
 func (d *Dispatcher) Idle() bool {
 	return d.out.Items() == 0
 }
 
-// Patient reports whether nobody waits for what the dispatcher has to say: a few ranges of
-// records were settled, and nothing else.
+// Patient reports whether the dispatcher's report can be delayed: it holds only
+// a few ranges of settled records, and the dispatcher is not Strict.
 func (d *Dispatcher) Patient() bool {
 	return d.out.Items() == len(d.out.Settled) && len(d.out.Settled) < maxPatient && !d.Strict()
 }
 
-// Take hands over what the dispatcher has decided since the last time: of each list at
-// most limit items.
+// Take returns the decisions made since the last call, at most limit items of
+// each list.
 func (d *Dispatcher) Take(limit int) Change {
 	c := Change{
 		Partition: d.set.id, Bytes: d.out.Bytes,
@@ -47,7 +47,8 @@ func cut[T any](list *[]T, limit int) []T {
 	return taken
 }
 
-// count counts the records whose fate the change is.
+// count returns how many records the change settles, returns, marks dead or
+// lends.
 func (c *Change) count() int64 {
 	n := int64(len(c.Returned))
 	for _, r := range c.Settled {
@@ -69,7 +70,7 @@ func (c *Change) Items() int {
 	return len(c.Settled) + len(c.Returned) + len(c.Died) + len(c.Marks) + len(c.Loans)
 }
 
-// tidy sorts and joins what is settled.
+// tidy sorts and merges the settled ranges.
 func (c *Change) tidy() {
 	if len(c.Settled) < 2 {
 		return
@@ -100,7 +101,8 @@ func (d *Dispatcher) Refused(c *Change) {
 	d.pending += c.count()
 }
 
-// Applied tells that a change was applied. What it gave back is told by Back.
+// Applied notes that a change was applied. The caller passes the records that
+// it requeued to Back.
 func (d *Dispatcher) Applied(c *Change) {
 	d.pending -= c.records
 	d.pendingBytes -= c.Bytes
@@ -120,7 +122,7 @@ func (d *Dispatcher) Applied(c *Change) {
 	}
 }
 
-// Back tells that a record is to be given again. It is called before Applied.
+// Back requeues a record. It is called before Applied.
 func (d *Dispatcher) Back(r Returned) {
 	level := r.Level
 	if n, ok := d.away[r.Offset]; ok {
@@ -129,19 +131,19 @@ func (d *Dispatcher) Back(r Returned) {
 	d.back(level, r.Offset, false)
 }
 
-// Free tells that a record which was held can be given. It counts as redelivered
-// only if it was given back before.
+// Free makes a held record deliverable. It counts as redelivered only if it was
+// given back before.
 func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	n = min(n, uint8(len(d.levels)-1))
 	fresh := d.set.Attempts(o) == 0
 	if l := &d.levels[n]; fresh && l.cursor <= o && o < l.old && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {
-		l.cursor = o + 1 // else it would be met among those that an earlier leader may have delivered
+		l.cursor = o + 1 // otherwise the scan would flag it as possibly delivered by an earlier leader
 	}
 	d.back(n, o, fresh)
 }
 
-// Stop ends the deliveries, since the node closes, and reports how far they went: the
-// next leader then takes nothing for redelivered that was only about to be delivered.
+// Stop ends the deliveries, since the node closes, and reports how far they
+// went: the next leader then does not flag undelivered records as redelivered.
 // Strict dispatchers report that all the time.
 func (d *Dispatcher) Stop() {
 	d.stopped = true
@@ -186,8 +188,8 @@ func (d *Dispatcher) Purge() int64 {
 	return n
 }
 
-// readyEnd returns the first offset above o, which is ready, that is not, or
-// where a chunk ends.
+// readyEnd returns the exclusive end of the run of ready offsets that starts at
+// o, at most the end of o's chunk.
 func (s *Set) readyEnd(o record.Offset) record.Offset {
 	end := min(record.Offset(chunkOf(o)+1)<<chunkBits, s.next)
 	c := s.chunks[chunkOf(o)]

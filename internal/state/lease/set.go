@@ -16,12 +16,12 @@ type Set struct {
 	// floor is the first offset that is not settled, next the one after the last
 	// record.
 	floor, next record.Offset
-	// chunks holds what is settled or held above the floor; settled and held say
-	// how much that is.
+	// chunks holds the settled and held offsets above the floor; settled and
+	// held count them.
 	chunks        map[uint64]*container
 	settled, held int64
 
-	bytes int64 // of the bodies of unsettled records, as told
+	bytes int64 // of the bodies of unsettled records, as reported by publishers
 	marks []Mark
 	ttls  ttls
 	dying dying
@@ -60,7 +60,8 @@ func (s *Set) Dying() int64 { return int64(len(s.dying.list)) }
 // Bytes returns the size of the bodies of unsettled records.
 func (s *Set) Bytes() int64 { return s.bytes }
 
-// Marked returns below which offset of a level records may have been delivered.
+// Marked returns the offset below which a level's records may have been
+// delivered.
 func (s *Set) Marked(level uint8) record.Offset {
 	if i, ok := s.findMark(level); ok {
 		return s.marks[i].Below
@@ -88,8 +89,8 @@ func chunkOf(o record.Offset) uint64 { return uint64(o) >> chunkBits }
 
 func low(o record.Offset) uint16 { return uint16(o & chunkMask) }
 
-// Settled reports whether the record at o is settled; what does not exist yet is
-// not.
+// Settled reports whether the record at o is settled; a record that does not
+// exist yet is not.
 func (s *Set) Settled(o record.Offset) bool {
 	if o < s.floor {
 		return true
@@ -123,7 +124,7 @@ func (s *Set) NextReady(o record.Offset) record.Offset {
 	return s.next
 }
 
-// Held returns how many records are neither settled nor to be given: they are
+// Held returns how many records are neither settled nor deliverable: they are
 // scheduled, lent or dying.
 func (s *Set) Held() int64 { return s.held }
 
@@ -144,7 +145,7 @@ func (s *Set) nextUnsettled(o record.Offset) record.Offset {
 	return s.next
 }
 
-// isHeld reports whether the record at o is.
+// isHeld reports whether the record at o is held.
 func (s *Set) isHeld(o record.Offset) bool {
 	c := s.chunks[chunkOf(o)]
 	return c != nil && o >= s.floor && c.held.has(low(o))
@@ -178,8 +179,8 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	return fresh
 }
 
-// raise moves the floor up to o, and on over what is settled there. It returns
-// how many records below o were not settled.
+// raise moves the floor up to o, and further past any settled records. It
+// returns how many records below o were not settled.
 func (s *State) raise(set *Set, o record.Offset) (fresh int64) {
 	fresh = int64(o - set.floor)
 	for k := chunkOf(set.floor); k <= chunkOf(o); k++ {
@@ -221,7 +222,7 @@ func (s *State) raise(set *Set, o record.Offset) (fresh int64) {
 	return fresh
 }
 
-// hold keeps the record at o from being given until it is freed or settled.
+// hold keeps the record at o from being delivered until it is freed or settled.
 func (s *State) hold(set *Set, o record.Offset) {
 	if o >= set.floor && o < set.next && !set.Settled(o) {
 		set.held += s.chunk(set, chunkOf(o)).held.add(low(o), low(o))

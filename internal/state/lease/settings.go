@@ -9,10 +9,10 @@ import (
 )
 
 // Settings govern a lease set. The zero value is not the default: see
-// DefaultSettings. It never changes once given away.
+// DefaultSettings. It never changes once shared.
 type Settings struct {
 	// MessageTTL is how long a record may wait, in ms; -1 for ever. A record
-	// keeps what held when it was appended.
+	// keeps the value in force when it was appended.
 	MessageTTL int64
 	// Expires is after how long without consumers and without a get or declare
 	// the queue itself is deleted, in ms; 0 never.
@@ -36,38 +36,38 @@ type Settings struct {
 	MaxPriority uint8
 	// SingleActive lets one consumer at a time have records.
 	SingleActive bool
-	// Grouped gives records that have the same key one at a time, in their order;
-	// others go on. There are no priorities then.
+	// Grouped delivers records that have the same key one at a time, in their
+	// order; other keys are not blocked. There are no priorities then.
 	Grouped bool
 	// DeliveryLimit is how often a record may be given back, counted, before it
 	// dies; -1 for any number, not counted unless Retry asks for it, and CountOnly
 	// for any number, counted.
 	DeliveryLimit int32
-	// Retry says when a record that was given back is given again.
+	// Retry says when a returned record is redelivered.
 	Retry Retry
 	// RateLimit bounds the deliveries per second, InFlightLimit the leases at a
 	// time; 0 for no limit.
 	RateLimit     int32
 	InFlightLimit int32
 
-	// ReceiveLimit is how often a record may be given. One that would be given once more
-	// dies, if its dead-letter target exists; else it is given. 0 for any number.
+	// ReceiveLimit is how often a record may be delivered, 0 for no limit.
+	// Beyond it the record is dead-lettered if its target exists; otherwise it
+	// is still delivered.
 	ReceiveLimit int32
-	// Age is after how many ms a record that waits is dropped, without becoming a dead
-	// letter; 0 for never. It holds for records that are there already.
+	// Age is after how many ms a record that waits is dropped, without becoming
+	// a dead letter; 0 for never. It also applies to existing records.
 	Age int64
-	// Delay is for how many ms records are held back whose publishers do not say
-	// otherwise.
+	// Delay is the delivery delay, in ms, of records whose publisher sets none.
 	Delay int64
-	// Fair has consumers who ask for records get those of others before those whose key
-	// has a large part of what is out already.
+	// Fair delivers records of other keys before those of a key that already
+	// has a large share of the records in flight.
 	Fair bool
-	// Drain has records leave the queue.
+	// Drain moves records out of the queue.
 	Drain Drain
 
 	// Retention is for how long records are kept after they were appended, in
-	// ms, also when they are settled, so that the queue can be replayed: 0 until
-	// they are settled, -1 for ever. What is not settled is always kept.
+	// ms, also when they are settled, so that the queue can be replayed: 0
+	// until they are settled, -1 for ever. Unsettled records are always kept.
 	Retention int64
 	// ConsumerTimeout is how long a lease of a session may last before the
 	// session is told to end, in ms; 0 for as long as the server allows, MaxTime for
@@ -75,11 +75,13 @@ type Settings struct {
 	ConsumerTimeout int64
 }
 
-// Drain moves records to another queue, in their order, while it stands in the settings.
+// Drain moves records to another queue, in their order, for as long as it is
+// set.
 type Drain struct {
 	// Below is the offset below which records leave; 0: none do.
 	Below record.Offset
-	// To is the queue that they go to, "" if each goes back to where it died last.
+	// To is the queue that they go to, "" if each goes back to the queue that
+	// last dead-lettered it.
 	To string
 	// Rate is how many leave in a second at most, 0 for any number.
 	Rate int32
@@ -114,11 +116,11 @@ type Overflow uint8
 // The policies of overflow.
 const (
 	DropHead                Overflow = iota // the oldest of the highest level dies
-	RejectPublish                           // what is published is refused
+	RejectPublish                           // new publishes are refused
 	RejectPublishDeadLetter                 // and dead-lettered
 )
 
-// DefaultSettings are those of a queue that says nothing.
+// DefaultSettings are those of a queue declared without options.
 func DefaultSettings() Settings {
 	return Settings{MessageTTL: -1, MaxLength: -1, MaxBytes: -1, DeliveryLimit: -1}
 }

@@ -13,8 +13,8 @@ func SettledPage(id record.PartitionID, o record.Offset) []byte {
 	return pageKey{pageChunk, id, chunkOf(o)}.appendKey(nil)
 }
 
-// ReadSettled calls yield with the settled records of a page of a checkpoint, in
-// order. What lies below the floor, no page tells. Its error wraps
+// ReadSettled calls yield with the settled records of a page of a checkpoint,
+// in order. Pages do not list records below the floor. Its error wraps
 // codec.ErrMalformed.
 func ReadSettled(key, value []byte, yield func(id record.PartitionID, first, last record.Offset)) error {
 	k, ok := parseKey(key)

@@ -49,8 +49,9 @@ type Exchange struct {
 	Take []Range
 }
 
-// ShareSettings govern a share. Of Settings, those count that decide what becomes of a
-// record that has failed: the delivery limit, the retry policy, the dead-letter exchange.
+// ShareSettings govern a share. Of Settings, only the fields about failed
+// records apply: the delivery limit, the retry policy, the dead-letter
+// exchange.
 type ShareSettings struct {
 	Settings
 	Letters DeadLetterTopic
@@ -60,7 +61,8 @@ type ShareSettings struct {
 // (KIP-1191). The zero value is none.
 type DeadLetterTopic struct {
 	Name string
-	// CopyRecord says that a letter has the key and the value of its record.
+	// CopyRecord says that a dead letter has the key and the value of its
+	// record.
 	CopyRecord bool
 }
 

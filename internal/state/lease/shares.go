@@ -114,7 +114,7 @@ func (x *Share) Before(y *Share) bool {
 
 // Progress is how far a share has come. Counts are of offsets.
 type Progress struct {
-	// Start is the first offset that is not done with, Lag how many are not.
+	// Start is the first offset that is not settled, Lag how many are not.
 	Start record.Offset
 	Lag   int64
 	// Of the lag, Locked are with members, Retrying wait for their next attempt and Dying
@@ -270,8 +270,9 @@ func (s *Shares) NextDeadline() (record.LogTime, bool) {
 	return at, at != Never
 }
 
-// Tick ends the locks and the backoffs whose time has passed; changed is as for Apply.
-// NextDeadline stays in the past while there are more than one call ends.
+// Tick ends the locks and the backoffs whose time has passed; changed is as for
+// Apply. NextDeadline stays in the past while more are due than one call
+// handles.
 func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 	for s.locking.Len() > 0 && s.locking.First().check <= now {
 		// An early check must change nothing: a replica that was restored does not make it.

@@ -20,7 +20,7 @@ type State struct {
 	// without a look-up.
 	cut uint32
 	// ends are the deadlines of loans; endsKept is how many there may be before
-	// those that no longer count are looked for.
+	// stale ones are purged.
 	ends     loanEnds
 	endsKept int
 
@@ -36,8 +36,8 @@ type State struct {
 // between two, in order. The slices are valid only during the call.
 type Source func(from, to []byte, yield func(key, value []byte) error) error
 
-// New returns the state of a shard without lease sets. With a source it lets go of
-// times to live that a durable checkpoint holds.
+// New returns the state of a shard without lease sets. With a source it evicts
+// the TTL pages that a durable checkpoint holds.
 func New(source Source) *State {
 	s := &State{
 		sets: map[record.PartitionID]*Set{}, logs: map[record.PartitionID]arrivals{}, cut: 1,
@@ -55,10 +55,10 @@ func (s *State) All() []*Set {
 	return slices.SortedFunc(maps.Values(s.sets), func(a, b *Set) int { return cmp.Compare(a.id, b.id) })
 }
 
-// Effects collects what commands have done to records, for whoever leads. The
+// Effects collects what commands have done to records, for the leader. The
 // caller reuses it.
 type Effects struct {
-	// Back are records to be given again, with the attempts they have.
+	// Back are the records to redeliver, with their return counts.
 	Back []Returned
 	// Later are records that are held until the delay is over.
 	Later []Later
@@ -66,12 +66,12 @@ type Effects struct {
 	Changed []*Set
 	// Dying are the sets that got records to dead-letter, each once.
 	Dying []*Set
-	// Gone are records of grouped and fair sets that somebody had, and that nobody will
-	// have again: they are settled or dying.
+	// Gone are records of grouped and fair sets that were in flight and will
+	// not be delivered again: they are settled or dying.
 	Gone []Gone
 }
 
-// Gone is such a record.
+// Gone is a record that will not be delivered again.
 type Gone struct {
 	Set    *Set
 	Offset record.Offset
@@ -83,7 +83,7 @@ func (e *Effects) gone(set *Set, o record.Offset) {
 	}
 }
 
-// Returned is a record that is to be given again.
+// Returned is a record that is to be redelivered.
 type Returned struct {
 	Set      *Set
 	Offset   record.Offset
@@ -117,9 +117,9 @@ func note(list []*Set, set *Set) []*Set {
 	return append(list, set)
 }
 
-// Define makes a lease set that begins at offset from, or changes the settings of
-// the one there is; records keep what held when they were appended. The settings
-// are kept.
+// Define makes a lease set that begins at offset from, or changes the settings
+// of the one there is; records keep the TTL in force when they were appended.
+// The settings are kept.
 func (s *State) Define(id record.PartitionID, from record.Offset, settings *Settings) *Set {
 	set := s.sets[id]
 	if set == nil {
@@ -165,7 +165,7 @@ type Batch struct {
 	Range
 	// TTL is how long they may wait, in ms, -1 for as long as the settings allow.
 	TTL int64
-	// Bytes is the size of their bodies, as told.
+	// Bytes is the size of their bodies, as reported by the publisher.
 	Bytes int64
 	// Delay is for how many ms they are held, until they are freed; their time to
 	// live begins then.
@@ -190,8 +190,8 @@ func (s *State) Append(set *Set, b Batch) {
 	}
 }
 
-// Apply carries out a report. hold forbids expiry. What concerns a set that is
-// gone, or records that are settled, does nothing.
+// Apply carries out a report. hold forbids expiry. Changes to dropped sets or
+// settled records are ignored.
 func (s *State) Apply(now record.LogTime, hold bool, r *Report, fx *Effects) {
 	for i := range r.Changes {
 		if set := s.sets[r.Changes[i].Partition]; set != nil {
@@ -277,15 +277,15 @@ func (r *Retry) delay(o record.Offset, n int32) int64 {
 		d = min(d, r.Cap)
 	}
 	if r.Jitter > 0 && d > 0 {
-		x := (uint64(o)<<16 ^ uint64(n)) * 0x9e3779b97f4a7c15 // Fibonacci hashing spreads what is dense
+		x := (uint64(o)<<16 ^ uint64(n)) * 0x9e3779b97f4a7c15 // Fibonacci hashing spreads consecutive values
 		spread := d * int64(r.Jitter) / 1000
 		d += int64((x>>32)%uint64(2*spread+1)) - spread
 	}
 	return max(d, min(r.First, 1))
 }
 
-// Free lets a record that is held be given again. It reports false if the record
-// is settled.
+// Free makes a held record deliverable. It reports false if the record is
+// settled.
 func (s *State) Free(set *Set, o record.Offset) bool {
 	if o >= set.next || set.Settled(o) {
 		return false
@@ -302,5 +302,5 @@ func (s *State) SettleBelow(set *Set, o record.Offset) {
 	}
 }
 
-// Settle settles one record, whatever becomes of it otherwise.
+// Settle settles one record, regardless of its state.
 func (s *State) Settle(set *Set, o record.Offset) { s.settle(set, o, o) }

@@ -101,7 +101,7 @@ func (s *State) trimTTLs(set *Set) {
 	}
 }
 
-// shedTTLs lets go of the full pages that the latest cut has.
+// shedTTLs evicts the full pages that the latest cut contains.
 func (s *State) shedTTLs() {
 	for set := range s.fullTTLs {
 		left := false
