@@ -26,8 +26,8 @@ type key struct {
 	name      string
 }
 
-// New returns the groups of a node, and what makes the component of each shard. remove
-// deletes a topic, without blocking.
+// New returns the groups of a node, and the constructor of each shard's
+// component. remove deletes a topic, without blocking.
 func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Cursors, func(*shard.Shard) shard.Component) {
 	x := &Cursors{node: n, remove: remove, groups: map[key]*Group{}}
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: cursor.New()} }
@@ -95,7 +95,7 @@ func (c *component) announce(p *shard.Partition, cmd cursor.Command) {
 		}
 	case *cursor.Claim:
 		if h := c.show(p, x.Group); x.Idle > 0 {
-			h.line.rouseAll() // for those who wait to reclaim
+			h.line.rouseAll() // wake the consumers that wait to reclaim
 		}
 	case *cursor.Release:
 		c.show(p, x.Group).line.rouseAll()
@@ -121,7 +121,7 @@ func (c *component) show(p *shard.Partition, name string) *Group {
 	return h
 }
 
-// hide ends what others see of a group that is gone.
+// hide removes the handle of a deleted group and wakes its waiters.
 func (c *component) hide(k key) {
 	c.x.mu.Lock()
 	h := c.x.groups[k]
@@ -162,15 +162,15 @@ func (c *component) NextDeadline() (record.LogTime, bool) {
 	return max(at, c.later), ok
 }
 
-// LeaderChanged implements shard.Component. What was under way has failed, and those who
-// wait are to learn who leads.
+// LeaderChanged implements shard.Component. Deliveries in flight have failed,
+// and waiting consumers are woken to find the new leader.
 func (c *component) LeaderChanged(bool, record.NodeID, record.Term) {
 	for _, h := range c.handles() {
 		h.line.rouseAll()
 	}
 }
 
-// handles returns the groups of the shard that others see.
+// handles returns the handles of the shard's groups.
 func (c *component) handles() (list []*Group) {
 	c.x.mu.RLock()
 	defer c.x.mu.RUnlock()
@@ -195,7 +195,7 @@ func (c *component) Sections(add func(shard.Kind, shard.Section)) {
 	add(shard.KindCursor, restoring{c.state, c})
 }
 
-// restoring shows the groups of a checkpoint when it is restored.
+// restoring publishes the handles of a checkpoint's groups when it is restored.
 type restoring struct {
 	*cursor.State
 	c *component

@@ -14,7 +14,7 @@ import (
 // Delivery asks for the next entries of a group.
 type Delivery struct {
 	Consumer string
-	// Most bounds how many they are; at least 1.
+	// Most bounds the number of entries; at least 1.
 	Most int
 	// Settled says that they need not be acknowledged.
 	Settled bool
@@ -33,7 +33,7 @@ type Delivery struct {
 type desk struct {
 	mu     sync.Mutex
 	result shard.Result
-	// next is the position once the deliveries under way are committed.
+	// next is the position once the deliveries in flight are committed.
 	next cursor.Position
 	// entrySize is about how many bytes an entry of the latest read took.
 	entrySize int
@@ -91,7 +91,7 @@ func (g *Group) landed(cmd *cursor.Read, t cursor.Taken, err error) error {
 	if err != nil {
 		k.failed.Store(true)
 		g.forget(cmd.Consumer)
-		g.line.rouseAll() // the entries are there again
+		g.line.rouseAll() // the entries are available again
 		return err
 	}
 	spare := int(k.spare.Load())

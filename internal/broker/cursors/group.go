@@ -17,7 +17,7 @@ type Group struct {
 	component *component
 	part      *shard.Partition
 	position  atomic.Pointer[cursor.Position] // nil once it is gone
-	// drained is an offset up to which the entries are handed out, or are none.
+	// drained is an offset below which no entry is left to deliver.
 	drained atomic.Int64
 	desk    desk
 	line    line
@@ -30,9 +30,9 @@ type Group struct {
 // poll is when a consumer last asked for entries, and when that was last logged.
 type poll struct{ at, logged record.LogTime }
 
-// pollLogging is how often, in ms, it is logged that a consumer asks in vain. Clients delete
-// consumers that seem idle, so other nodes must hear of it, but not at the price of a sync
-// for every poll.
+// pollLogging is how often, in ms, a consumer's empty polls are logged. Clients
+// delete consumers that seem idle, so other nodes must hear of it, but not at
+// the price of a sync for every poll.
 const pollLogging = 5000
 
 // asked notes that a consumer has asked for entries, and reports whether that must be
@@ -61,7 +61,8 @@ func (g *Group) LastPoll(consumer string) record.LogTime {
 	return g.polls[consumer].at
 }
 
-// forget is for a consumer that the group's state may not have.
+// forget drops the poll times of a consumer that the group's state may not
+// have, so that its next poll is logged.
 func (g *Group) forget(consumer string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -77,15 +78,15 @@ func newGroup(c *component, p *shard.Partition, name string) *Group {
 // Partition returns the partition that the group reads.
 func (g *Group) Partition() *shard.Partition { return g.part }
 
-// end has those who wait learn that the group is gone.
+// end marks the group as deleted and wakes its waiters.
 func (g *Group) end() {
 	g.position.Store(nil)
 	g.line.rouseAll()
 }
 
-// ProposeCursor has a command logged, as a part of a bundle unless that is nil, and hands
-// done what apply has made of it; see the commands of package cursor and cursor.Encode for
-// results and errors. done is called as by shard.Seat.
+// ProposeCursor has a command logged, as a part of a bundle unless that is nil,
+// and hands done the result of applying it; see the commands of package cursor
+// and cursor.Encode for results and errors. done is called as by shard.Seat.
 func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c cursor.Command, done func(result any, err error)) {
 	switch body, err := cursor.Encode(c); {
 	case err != nil:

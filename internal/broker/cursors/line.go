@@ -12,7 +12,8 @@ import (
 // line is the consumers that wait for a group's next entries. Of them only the first is
 // woken by an append.
 type line struct {
-	// first is who is woken. The shard's loop reads it without a lock.
+	// first is the waiter that an append wakes. The shard's loop reads it
+	// without a lock.
 	first atomic.Pointer[Place]
 
 	mu     sync.Mutex
@@ -37,9 +38,9 @@ func (l *line) init(n *shard.Node, p *shard.Partition) {
 	})
 }
 
-// Wait puts a consumer at the end of the line, after Deliver has found nothing. It is
-// roused, on any goroutine, when there may be something for it; it then tries again, and
-// either leaves or calls Stay. rouse must not block.
+// Wait puts a consumer at the end of the line, after Deliver has found nothing.
+// It is woken, on any goroutine, when there may be something for it; it then
+// tries again, and either leaves or calls Stay. rouse must not block.
 func (g *Group) Wait(rouse func()) *Place {
 	p := &Place{group: g, rouse: rouse}
 	l := &g.line
@@ -51,13 +52,13 @@ func (g *Group) Wait(rouse func()) *Place {
 	} else {
 		l.last.next, p.prev = p, l.last
 	}
-	if l.last = p; g.position.Load() == nil { // it ended before the consumer stood here
+	if l.last = p; g.position.Load() == nil { // the group was deleted before the consumer joined the line
 		rouse()
 	}
 	return p
 }
 
-// Stay keeps the place of a consumer that was roused and has found nothing.
+// Stay keeps the place of a consumer that was woken and has found nothing.
 func (p *Place) Stay() {
 	l := &p.group.line
 	l.mu.Lock()
@@ -67,7 +68,7 @@ func (p *Place) Stay() {
 	}
 }
 
-// Leave gives up the place. Who comes next is roused if there is something left.
+// Leave gives up the place. The next waiter is woken if entries are left.
 func (p *Place) Leave() {
 	l := &p.group.line
 	l.mu.Lock()
@@ -85,8 +86,8 @@ func (p *Place) Leave() {
 	l.arm(p.group)
 }
 
-// arm has the first of the line roused by what comes behind the entries that were handed
-// out, at once if that is there. l.mu is held.
+// arm wakes the first waiter when there are entries beyond those delivered, at
+// once if there already are. l.mu is held.
 func (l *line) arm(g *Group) {
 	l.waiter.Cancel()
 	if l.first.Load() == nil {
@@ -99,10 +100,10 @@ func (l *line) arm(g *Group) {
 	l.waiter.Wait([]shard.Interest{{Partition: l.part, Seen: record.Offset(g.drained.Load()), Stable: true}}, 1, forever)
 }
 
-// forever is as long as a line waits.
+// forever is the timeout of a line's wait.
 const forever = 100 * 365 * 24 * time.Hour
 
-// rouseAll wakes everybody, to find out what has become of the group.
+// rouseAll wakes all waiters, so that they recheck the group.
 func (l *line) rouseAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
