@@ -1,4 +1,4 @@
-// Package items is the values by name (package state/item) of a node's shards.
+// Package items holds the named values (package state/item) of a node's shards.
 package items
 
 import (
@@ -15,13 +15,14 @@ import (
 // goroutine.
 type Items struct{ node *shard.Node }
 
-// New returns the items of a node, and what makes the component of each shard.
+// New returns the items of a node, and the constructor of each shard's
+// component.
 func New(n *shard.Node) (*Items, func(*shard.Shard) shard.Component) {
 	return &Items{n}, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
 }
 
-// home returns the shard of an item. Those of a table are in one shard, unless each is to be
-// in a shard of its own.
+// home returns the shard of an item. A table's items share one shard, unless
+// spread places each by its name.
 func (x *Items) home(k item.Key, spread bool) record.ShardID {
 	place := k.Tenant + "\x00" + k.Table
 	if spread {
@@ -33,8 +34,8 @@ func (x *Items) home(k item.Key, spread bool) record.ShardID {
 // ItemShard returns the shard of an item. spread must be what it is put with.
 func (x *Items) ItemShard(k item.Key, spread bool) record.ShardID { return x.home(k, spread) }
 
-// Item returns an item, nil if there is none or it has ended. spread must be what it was
-// put with.
+// Item returns an item, nil if there is none or it has expired. spread must be
+// what it was put with.
 func (x *Items) Item(k item.Key, spread bool) *item.Item {
 	c := x.component(x.home(k, spread))
 	c.mu.RLock()
@@ -51,10 +52,11 @@ func (x *Items) component(id record.ShardID) *component {
 	return x.node.Shard(id).Component(shard.KindItem).(*component)
 }
 
-// PutItem writes or deletes an item if it still has the version that the command names,
-// and hands done what it is then, nil if it was deleted. With spread each item of the table
-// has a shard of its own; else they are in one. item.ErrChanged, item.ErrTooMany,
-// ErrNotLeader, ErrBusy.
+// PutItem writes or deletes an item if it still has the version that the
+// command names, and hands done the resulting item, nil if it was deleted. With
+// spread the table's items are distributed over the shards by name; otherwise
+// they share one. Errors: item.ErrChanged, item.ErrTooMany, ErrNotLeader,
+// ErrBusy.
 func (x *Items) PutItem(c *item.Put, spread bool, done func(*item.Item, error)) {
 	x.node.Seat(x.home(c.Key, spread)).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
 		i, _ := r.(*item.Item)
@@ -92,7 +94,7 @@ func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item
 type component struct {
 	mu    sync.RWMutex
 	state *item.State
-	later record.LogTime // nothing ends before
+	later record.LogTime // nothing expires before this time
 }
 
 // Kinds implements shard.Component.
@@ -126,14 +128,14 @@ func (c *component) Tick(e *replica.Entry) {
 	}
 }
 
-// NextDeadline implements shard.Component. Nobody sees an item that has ended: there is no
-// hurry.
+// NextDeadline implements shard.Component. Reads skip expired items, so their
+// removal can wait.
 func (c *component) NextDeadline() (record.LogTime, bool) {
 	at, ok := c.state.NextDeadline()
 	return max(at+patience, c.later), ok
 }
 
-// patience is how long, in ms, an item that has ended may stay.
+// patience is how long, in ms, an expired item may stay stored.
 const patience = 1000
 
 // LeaderChanged implements shard.Component.
