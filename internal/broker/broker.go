@@ -43,7 +43,7 @@ type Broker struct {
 	node    *shard.Node
 	ready   readiness
 	nodes   atomic.Pointer[nodesOf]
-	// controller tells when the metadata group has another leader.
+	// controller signals when the metadata group has another leader.
 	controller shard.Signal
 
 	queueHooks    dispatch.Hooks
@@ -95,8 +95,8 @@ func Open(opts Options) (*Broker, error) {
 	return b, nil
 }
 
-// openState makes the groups that read by a cursor and the items, and returns what makes
-// their parts of a shard.
+// openState creates the cursor groups and the items, and returns the
+// constructors of their shard components.
 func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Component) {
 	b.cursorGroups, ofCursors = cursors.New(b.node, b.DeleteStream)
 	b.values, ofItems = items.New(b.node)
@@ -104,8 +104,8 @@ func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Compon
 }
 
 // Ready is closed once every shard of this node has a leader and, where this
-// node leads, has applied what was committed before the start, and what was to
-// end with the node's last incarnation is deleted.
+// node leads, has applied what was committed before the start, and the
+// definitions owned by the node's previous incarnation are deleted.
 func (b *Broker) Ready() <-chan struct{} { return b.ready.done }
 
 // leaderChanged is called on the loop of a group whose leader has changed.
@@ -161,7 +161,7 @@ func (b *Broker) Nodes() []Node {
 		for _, a := range m.Addresses {
 			n.Addresses[a.Protocol] = a.Address
 		}
-		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // it may have none: the address that the client came in by is right then
+		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // if it has no address, the one that the client connected to is used
 			n.Addresses = b.opts.Nodes[0].Addresses
 		}
 		seen.nodes = append(seen.nodes, n)
@@ -191,7 +191,7 @@ func (b *Broker) Coordinator(key string) (Node, error) {
 	return nodes[i], nil
 }
 
-// Quorum is where the metadata group stands, as this node knows it.
+// Quorum is the state of the metadata group, as this node knows it.
 type Quorum struct {
 	Leader record.NodeID // 0 if none is known
 	Term   record.Term
@@ -200,7 +200,7 @@ type Quorum struct {
 	Voters, Learners []record.NodeID
 }
 
-// Quorum returns where the metadata group stands.
+// Quorum returns the state of the metadata group.
 func (b *Broker) Quorum() Quorum {
 	g := b.metadataHooks.Group()
 	q := Quorum{Applied: g.Applied()}
@@ -212,12 +212,14 @@ func (b *Broker) Quorum() Quorum {
 // AutoCreateTopics reports whether a protocol may create a topic on first use.
 func (b *Broker) AutoCreateTopics() bool { return b.opts.AutoCreate }
 
-// DefaultPartitions returns the partition count of topics that do not say one.
+// DefaultPartitions returns the partition count of topics that do not specify
+// one.
 func (b *Broker) DefaultPartitions() int32 { return b.opts.DefaultPartitions }
 
-// Authorize returns nil if who may do a to r, else an error that wraps
-// access.ErrDenied. The protocols' tables call it for every operation. The permissions
-// of a user count, and the policy for anonymous clients. It takes no lock and allocates nothing when it allows.
+// Authorize returns nil if the principal may perform action a on r, otherwise
+// an error that wraps access.ErrDenied. The protocols' tables call it for every
+// operation. The permissions of a user count, and the policy for anonymous
+// clients. It takes no lock and allocates nothing when it allows.
 func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resource) error {
 	if who.Name == "" {
 		return b.opts.Policy.Authorize(who, a, r)
@@ -225,16 +227,17 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 	return b.AuthorizeUser(who, a, r)
 }
 
-// Accepting reports whether a connection that has just handed in records should
-// go on reading requests. When too many bytes are under way, or the store asks
+// Accepting reports whether a connection that has just submitted records should
+// keep reading requests. When too many bytes are in flight, or the store asks
 // for a pause, it is false, and resume is called once, from any goroutine, when
-// reading may go on; resume must not block. A connection that reads on
-// regardless meets ErrBusy.
+// reading may continue; resume must not block. A connection that keeps reading
+// regardless gets ErrBusy.
 func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume) }
 
-// Help has the loops work on what was appended quietly. It may write the log itself, and call Done
-// of any append before it returns: the caller must hold no lock that those may want.
-// It reports whether it did. See replica.Host.Help.
+// Help has the loops process the appends that did not wake them. It may write
+// the log itself, and call Done of any append before it returns: the caller
+// must hold no lock that those may want. It reports whether it did. See
+// replica.Host.Help.
 func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 
 // Health tells what this node can do at present.

@@ -30,20 +30,21 @@ var (
 	// operation was under way; it may yet take effect. Kafka:
 	// NOT_LEADER_OR_FOLLOWER, AMQP: close the channel, HTTP: 5xx.
 	ErrUnknownFate = replica.ErrUnknown
-	// ErrBusy: too many bytes are under way; nothing happened, try again.
-	// Kafka: THROTTLING_QUOTA_EXCEEDED for metadata, REQUEST_TIMED_OUT for data.
+	// ErrBusy: too many bytes are in flight; nothing happened, try again.
+	// Kafka: THROTTLING_QUOTA_EXCEEDED for metadata, REQUEST_TIMED_OUT for
+	// data.
 	ErrBusy = replica.ErrBusy
 	// ErrClosed: the broker is stopping; nothing happened. Kafka:
 	// NOT_LEADER_OR_FOLLOWER.
 	ErrClosed = replica.ErrStopped
 	// ErrDiskFull: produces are refused until space is freed; reads, settles,
-	// deletes and commits go on. Kafka: KAFKA_STORAGE_ERROR.
+	// deletes and commits still work. Kafka: KAFKA_STORAGE_ERROR.
 	ErrDiskFull = shard.ErrDiskFull
 	// ErrNoRoom: a record is so large that the disk might have no room for it,
 	// though it is not full; nothing happened. Kafka: KAFKA_STORAGE_ERROR.
 	ErrNoRoom = replica.ErrNoRoom
-	// ErrMemoryLow: as ErrDiskFull, until the process has less of the machine's memory.
-	// Kafka: REQUEST_TIMED_OUT, as for ErrBusy.
+	// ErrMemoryLow: as ErrDiskFull, until the process uses less of the
+	// machine's memory. Kafka: REQUEST_TIMED_OUT, as for ErrBusy.
 	ErrMemoryLow = shard.ErrMemoryLow
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.
@@ -104,20 +105,19 @@ var (
 	// that has consumers. AMQP: 403.
 	ErrExclusive = dispatch.ErrExclusive
 	// ErrConsumerTimeout: a session held a record longer than the queue allows,
-	// and has lost what it had of it. AMQP: 406 PRECONDITION_FAILED.
+	// and has lost its leases in that queue. AMQP: 406 PRECONDITION_FAILED.
 	ErrConsumerTimeout = dispatch.ErrConsumerTimeout
 	// ErrSettled: the record was settled before.
 	ErrSettled = dispatch.ErrSettled
 	// ErrLeaseOver: the time of the lease has passed. SQS: the receipt handle has
 	// expired.
 	ErrLeaseOver = dispatch.ErrLeaseOver
-	// ErrLeaseLost: the record was leased to somebody else since, or never to
-	// this one.
+	// ErrLeaseLost: the record has since been leased to another receiver, or
+	// this lease never existed.
 	ErrLeaseLost = dispatch.ErrLeaseLost
 	// ErrTooLong: the lease would last longer than it may in all.
 	ErrTooLong = dispatch.ErrTooLong
-	// ErrRejected: a queue is full and refuses what is published. AMQP:
-	// basic.nack.
+	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack.
 	ErrRejected = shard.ErrRejected
 
 	// ErrIDOrder: an entry id that is not above that of the last record.
@@ -163,32 +163,32 @@ var (
 	ErrNotEmpty = errors.New("not empty")
 	// ErrUnknownPolicy: no policy of this name.
 	ErrUnknownPolicy = route.ErrUnknownPolicy
-	// ErrChanged: somebody else has changed it since the caller looked.
+	// ErrChanged: the definition has changed since the caller read it.
 	ErrChanged = metadata.ErrChanged
 	// ErrInvalidName: not a name that a tenant or an exchange can have.
 	ErrInvalidName = route.ErrInvalidName
 	// ErrUnknownUser: no user of this name.
 	ErrUnknownUser = access.ErrUnknownUser
-	// ErrInvalidUser: a name, a hash or tags that cannot be.
+	// ErrInvalidUser: an invalid name, hash or tags.
 	ErrInvalidUser = access.ErrInvalidUser
-	// ErrInvalidPattern: no regular expression.
+	// ErrInvalidPattern: not a valid regular expression.
 	ErrInvalidPattern = access.ErrInvalidPattern
-	// ErrInvalidRule: a rule of access that cannot be. Kafka: INVALID_REQUEST.
+	// ErrInvalidRule: an invalid access rule. Kafka: INVALID_REQUEST.
 	ErrInvalidRule = access.ErrInvalidRule
 	// ErrUnknownKey: no access key of this id.
 	ErrUnknownKey = access.ErrUnknownKey
 	// ErrUnknownToken: no token of this id.
 	ErrUnknownToken = access.ErrUnknownToken
-	// ErrInvalidQuota: a quota that cannot be. Kafka: INVALID_REQUEST.
+	// ErrInvalidQuota: an invalid quota. Kafka: INVALID_REQUEST.
 	ErrInvalidQuota = access.ErrInvalidQuota
 	// ErrNotQueue: a topic that was not declared as a queue. AMQP: 406.
 	ErrNotQueue = shard.ErrNotQueue
 	// ErrNotScheduled: the record is not, or no longer, scheduled for that time.
 	ErrNotScheduled = dispatch.ErrNotScheduled
 
-	// ErrRebalancing answers a JoinGroup or SyncGroup whose member has sent another
-	// one since, and everybody whom a rebalance sends back. Kafka:
-	// REBALANCE_IN_PROGRESS.
+	// ErrRebalancing answers a JoinGroup or SyncGroup whose member has sent
+	// another one since, and every member that must rejoin because of a
+	// rebalance. Kafka: REBALANCE_IN_PROGRESS.
 	ErrRebalancing = group.ErrRebalanceInProgress
 	// ErrNotEnlisted refuses a batch of a transaction that the partition is not part
 	// of, and a batch outside of the transaction that its producer has there. Kafka:
@@ -200,8 +200,8 @@ var (
 )
 
 type (
-	// NotEquivalentError says in which field a declaration differs from what
-	// there is, in RabbitMQ's words.
+	// NotEquivalentError says in which field a declaration differs from the
+	// existing one, in RabbitMQ's words.
 	NotEquivalentError = route.NotEquivalentError
 	// NotFoundError says, in RabbitMQ's words, which queue or exchange does not
 	// exist. It wraps ErrUnknownQueue or ErrUnknownExchange.

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Links carries what the brokers of a cluster say to each other.
+// Links carries messages between the brokers of a cluster.
 type Links = shard.Links
 
 // Connect gives the broker a way to those of other nodes. It must have one before
@@ -48,8 +48,8 @@ func (b *Broker) WhileController(ctx context.Context, run func(context.Context))
 // more.
 func (b *Broker) Linked(node record.NodeID, session uint64) { b.node.Linked(node, session) }
 
-// Received takes what the broker of another node has handed to its Links. An error says
-// that it makes no sense.
+// Received handles a message that another node's broker sent through its Links.
+// An error means that the message is malformed.
 func (b *Broker) Received(from record.NodeID, body []byte) error { return b.node.Received(from, body) }
 
 // HandOver has another node lead a group that this one leads, without consumers noticing;

@@ -95,7 +95,8 @@ const (
 	CountKeep = dispatch.CountKeep
 )
 
-// DefaultQueueSettings returns the settings of a queue that says nothing.
+// DefaultQueueSettings returns the settings of a queue declared without
+// options.
 func DefaultQueueSettings() QueueSettings { return dispatch.DefaultQueueSettings() }
 
 // The names of package cursors.

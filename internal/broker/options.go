@@ -16,7 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Options says what a broker stands on. Store and Host are required.
+// Options holds a broker's dependencies and settings. Store and Host are
+// required.
 type Options struct {
 	// Node is this node's id. Default: the store's, or 1 in an empty store.
 	Node record.NodeID
@@ -25,8 +26,8 @@ type Options struct {
 	// with no address (a protocol then advertises the address that the client
 	// connected to).
 	Nodes []Node
-	// Joins are the data shards of the cluster that a node belongs to whose store has a
-	// name, but no data yet: others will send it.
+	// Joins lists the cluster's data shards for a joining node, whose store has
+	// an identity but no data yet: other nodes will send it.
 	Joins []record.ShardID
 	// Store is open, and stays open until after Close.
 	Store *store.Store
@@ -44,27 +45,30 @@ type Options struct {
 	// Shards is the number of data shards of a fresh cluster. Default
 	// DefaultShards.
 	Shards int
-	// InFlight bounds the bytes that are under way. Default DefaultInFlight.
+	// InFlight bounds the bytes in flight. Default DefaultInFlight.
 	InFlight int64
-	// DefaultPartitions is the partition count of topics that do not say one
-	// (num.partitions). Default 1.
+	// DefaultPartitions is the partition count of topics that do not specify
+	// one (num.partitions). Default 1.
 	DefaultPartitions int32
 	// Groups are the settings of consumer groups. Default
 	// group.DefaultSettings.
 	Groups group.Settings
-	// ConsumerTimeout is how long a session may hold a record of a queue that does not
-	// say; see QueueSettings.ConsumerTimeout. Default 0: for ever.
+	// ConsumerTimeout is how long a session may hold a record of a queue
+	// without its own timeout; see QueueSettings.ConsumerTimeout. Default 0:
+	// for ever.
 	ConsumerTimeout time.Duration
-	// Memory tells what the process has of the machine's memory, at any time and
-	// cheaply. The default knows nothing, and refuses nothing.
+	// Memory reports the process's use of the machine's memory; it must be
+	// cheap and callable at any time. By default the use is unknown and causes
+	// no refusals.
 	Memory func() Memory
 	// Observer, if not nil, is shown the records that are stored and delivered.
 	Observer Observer
 	// AutoCreate lets protocols make topics on first use. The broker itself
 	// never does; see AutoCreateTopics.
 	AutoCreate bool
-	// Background runs what may wait for a disk, beside the loops. The default is a
-	// few goroutines; a test that wants to own every step runs it at once.
+	// Background runs work that may wait for a disk, outside the loops. The
+	// default is a few goroutines; a test that wants to own every step runs it
+	// at once.
 	Background func(func())
 }
 
@@ -73,15 +77,15 @@ type Node struct {
 	ID record.NodeID
 	// Rack is its failure domain, "" if none.
 	Rack string
-	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port; none
-	// or "": the address that a client came in by.
+	// Addresses maps a protocol's name (kafka, kafka+tls, ...) to host:port;
+	// none or "": the address that a client connected to.
 	Addresses map[string]string
 }
 
 // Defaults.
 const (
-	// DefaultInFlight bounds the bytes of appends and commands that are under
-	// way on this node, unless chosen otherwise.
+	// DefaultInFlight bounds the bytes of appends and commands that are in
+	// flight on this node, unless chosen otherwise.
 	DefaultInFlight = 64 << 20
 	// DefaultShards is the number of data shards of a fresh cluster.
 	DefaultShards = 16

@@ -14,18 +14,19 @@ type QueueSpec struct {
 	Durable, AutoDelete bool
 	// Exclusive is the session that alone may use the queue and whose end
 	// deletes it (AMQP: one per connection, beside those of its channels); nil:
-	// everybody may.
+	// any session may use it.
 	Exclusive *Session
 	// Arguments are those of the declaration, kept byte for byte and compared
 	// when it is declared again. Not to be changed any more.
 	Arguments Table
-	// Settings are what the arguments ask of the engine.
+	// Settings are the queue settings derived from the arguments.
 	Settings QueueSettings
-	// Notes are what one protocol alone must know of the queue, at most 64 KiB. They are
-	// kept if this declaration creates it, and not compared if it exists.
+	// Notes are protocol-specific data about the queue, at most 64 KiB. They
+	// are kept if this declaration creates it, and not compared if it exists.
 	Notes []byte
-	// Refusal, if not nil, is why there can be no such queue. It is answered unless
-	// there is a queue of this name: that one the declaration is compared with.
+	// Refusal, if not nil, is why such a queue cannot be created. It is
+	// returned unless a queue of this name exists, in which case the
+	// declaration is compared with that queue.
 	Refusal error
 }
 
@@ -56,10 +57,10 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, er
 	})
 }
 
-// AlterQueue changes what is kept beside a queue and, if the change has any, its own
-// settings, in one step; it answers when the queue's shard obeys. ErrUnknownQueue,
-// ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic that was not
-// declared as a queue, ErrNotLeader, ErrBusy.
+// AlterQueue changes a queue's notes and, if the change has any, its own
+// settings, in one step; it answers when the queue's shard has applied the
+// change. ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for
+// settings of a topic that was not declared as a queue, ErrNotLeader, ErrBusy.
 func (b *Broker) AlterQueue(q *Queue, c *QueueChange, done func(error)) {
 	b.definitions.AlterQueue(q.Topic(), c, done)
 }
@@ -103,8 +104,8 @@ func (e *queueRefusal) Error() string {
 
 func (e *queueRefusal) Unwrap() error { return e.is }
 
-// EndExclusive deletes the queues that are exclusive to a session. Whoever
-// declared exclusive queues calls it when the session has ended.
+// EndExclusive deletes the queues that are exclusive to a session. A protocol
+// that declared exclusive queues calls it when the session has ended.
 func (b *Broker) EndExclusive(s *Session, done func()) { b.definitions.EndExclusive(s.Number(), done) }
 
 // Queue returns the queue, or the topic of one partition, of this name in a
@@ -146,9 +147,9 @@ func (b *Broker) Queues(tenant string) iter.Seq[*Queue] {
 
 // Bind adds a binding; one that exists is no error. Source and destination must
 // exist: ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which).
-// ErrReserved for the default exchange, ErrInvalidArgument for what the
-// exchange's type does not take. An exclusive queue is bound by its session
-// alone (by may be nil): ErrLocked.
+// ErrReserved for the default exchange, ErrInvalidArgument for a binding that
+// the exchange's type does not accept. An exclusive queue is bound by its
+// session alone (by may be nil): ErrLocked.
 func (b *Broker) Bind(x *Binding, by *Session, done func(err error)) {
 	b.definitions.Bind(x, by.Number(), done)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// startMark stands among the groups that readiness waits for: it is there when
+// startMark is a pseudo-group that readiness waits for: it counts as led once
 // the node has begun its incarnation.
 const startMark = record.ShardID(math.MaxUint32)
 
@@ -22,7 +22,7 @@ type readiness struct {
 
 func (r *readiness) expect(groups int) { r.note(0, groups, false) }
 
-// note takes down that a group has a leader.
+// note records that a group has a leader.
 func (r *readiness) note(id record.ShardID, want int, led bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// redriveChains is how many messages a redrive has under way.
+// redriveChains is how many messages a redrive has in flight.
 const redriveChains = 64
 
 // redriving is a Redrive under way. A number of chains take one message after the
@@ -26,12 +26,13 @@ type redriving struct {
 	err    error
 }
 
-// Redrive moves messages that are ready from one queue to the end of another (or of
-// a topic, whose partition the routing key chooses, else the record's key), at
-// most max (0: as many as are ready at the call), and answers how many. A message
-// is settled in the one when it is committed in the other, so that a crash in
-// between leaves it in both, never in none. Several are under way at a time, and
-// their order is not kept. Errors as for Get and Publish.
+// Redrive moves messages that are ready from one queue to the end of another
+// (or of a topic, whose partition the routing key chooses or, without one, the
+// record's key), at most max (0: as many as are ready at the call), and answers
+// how many. A message is settled in the source once it is committed in the
+// target, so that a crash in between leaves it in both, never in neither.
+// Several are in flight at a time, and their order is not kept. Errors as for
+// Get and Publish.
 func (b *Broker) Redrive(from, to *Queue, max int64, done func(moved int64, err error)) {
 	r := &redriving{b: b, from: from, to: to, session: b.OpenSession(), done: done, left: max}
 	if ready := from.Stats().Ready; max <= 0 || max > ready {
@@ -96,8 +97,9 @@ func (r *redriving) move(d *Delivery) {
 	})
 }
 
-// TargetOf returns what takes a record that is sent to a queue or a topic: of a topic
-// the partition that the routing key, else the record's key, leads to.
+// TargetOf returns the target of a record sent to a queue or topic. For a topic
+// it is the partition chosen by the routing key or, without one, by the
+// record's key.
 func (b *Broker) TargetOf(to *Queue, rec *record.Record) *Queue {
 	key, ok := rec.Headers.Get(deadletter.HeaderRoutingKey)
 	if !ok {
@@ -112,7 +114,7 @@ func (r *redriving) giveBack(lease LeaseID, err error) {
 	r.end(err)
 }
 
-// end ends a chain, and with the last one everything.
+// end ends a chain; the last one completes the redrive.
 func (r *redriving) end(err error) {
 	r.mu.Lock()
 	if r.err == nil {
