@@ -44,15 +44,14 @@ type appending struct {
 	e      *replica.Entry
 	target Target
 	facts  Facts
-	told   bool // the follower knows of Facts.Bytes
-	// terms are those of the batches that follow, if there are any, and term is that of
-	// the one at hand.
+	told   bool // Facts.Bytes has been reported to the Follower
+	// terms holds the terms of the remaining batches, if any; term is the current
+	// batch's.
 	terms    codec.Reader
 	hasTerms bool
 	term     Terms
 	part     *Partition // nil if it is not defined here
-	// answer says that the proposals of the batches are answered with what
-	// this target says: the first one does.
+	// answer is set for the first target, whose results answer the batches' proposals.
 	answer bool
 	// pos is where the next batch lies in the stored entry.
 	pos uint32
@@ -88,7 +87,7 @@ func (a *appending) all(batches []byte) error {
 	return nil
 }
 
-// one judges a batch, appends it or not, and answers.
+// one checks a batch, appends it if it passes, and records the result.
 func (a *appending) one(h *record.Header, batch []byte) {
 	var local *appendProposal
 	if a.answer {
@@ -152,8 +151,8 @@ func (a *appending) one(h *record.Header, batch []byte) {
 	}
 }
 
-// take appends a batch of n bytes as its terms say. ok is false if they keep it out, which
-// was answered.
+// take appends a batch of n bytes according to its terms. ok is false if they reject
+// it; the error is then already recorded.
 func (a *appending) take(h *record.Header, n int, local *appendProposal) (v topic.Verdict, ok bool) {
 	p := a.part
 	id, err := a.term.id(p.state.LastID(), h.LastOffsetDelta+1)
@@ -260,8 +259,8 @@ func (a *appending) flush() {
 	a.run.Len = 0
 }
 
-// repeat answers a batch that was not appended: a duplicate as the first copy
-// was, or what is wrong with its producer's epoch or sequence.
+// repeat answers a batch that was not appended: a duplicate with the first copy's
+// result, any other with its epoch or sequence error.
 func (p *appendProposal) repeat(s *topic.Partition, seen dedup.Verdict, err error) {
 	if err != nil {
 		p.fail(err)

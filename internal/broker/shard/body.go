@@ -28,8 +28,8 @@ const (
 	KindMark    Kind = 6 // mark, for partitions
 	KindLease   Kind = 7 // lease.Command
 	KindMove    Kind = 8 // move, of dead letters
-	KindLater   Kind = 9 // later, of what is scheduled
-	// KindLane says which node's lane the next command came by. (10 is a kind of pages.)
+	KindLater   Kind = 9 // a command about scheduled messages
+	// KindLane names the node whose lane carried the next command. (10 is a PageKind.)
 	KindLane   Kind = 11
 	KindCursor Kind = 12 // cursor.Command
 	KindItem   Kind = 13 // item.Put
@@ -52,7 +52,7 @@ const (
 	TargetSize = 9
 )
 
-// ErrBody is what is wrong with the body of an entry.
+// ErrBody reports a malformed entry body.
 var ErrBody = errors.New("malformed entry")
 
 // BeginCommand appends the header of a command, whose length EndCommand fills
@@ -94,9 +94,8 @@ type Facts struct {
 	Bytes int64 // of the bodies of all records
 }
 
-// appendPublish appends the part of an append command before its batches, if it
-// has facts. terms are those of all batches in their logged form, if any has some: then
-// they tell the size of the bodies.
+// appendPublish appends the header of an append command that has facts. terms holds the
+// encoded terms of all batches if any batch has terms; they then carry the body sizes.
 func appendPublish(dst []byte, targets []Target, f *Facts, terms []byte) []byte {
 	start := len(dst)
 	dst = appendTargets(dst, targets...)

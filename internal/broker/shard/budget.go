@@ -7,9 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/clock"
 )
 
-// budget is the node's back-pressure: the bytes of appends that are under way
-// in all shards. Connections ask before they read on, and are told when they
-// may; one that does not ask is refused at the hard limit.
+// budget is the node's back-pressure: it counts the bytes of appends in flight in all
+// shards. Connections check it before each read and are notified when they may resume.
+// A connection that does not check is refused at the hard limit.
 type budget struct {
 	clock clock.Clock
 	// debt returns the store's Health.Debt.
@@ -58,9 +58,9 @@ func (b *budget) give(n int) {
 	}
 }
 
-// level is how many bytes may be under way before connections pause: less as
-// the store's debt approaches what it allows, nothing from there on, so that
-// producers go no faster than the rewriting of what they write.
+// level returns how many bytes may be in flight before connections pause. It falls as
+// the store's debt nears its limit and is negative from the limit on, so that producers
+// cannot outrun the store's rewriting.
 func (b *budget) level() int64 {
 	switch debt := b.debt(); {
 	case debt >= 1:
@@ -71,7 +71,7 @@ func (b *budget) level() int64 {
 	return b.pause
 }
 
-// accepting reports whether a connection may read on; if not, resume will be
+// accepting reports whether a connection may keep reading; if not, resume will be
 // called once.
 func (b *budget) accepting(resume func()) bool {
 	if b.used.Load() <= b.level() {
@@ -115,8 +115,8 @@ func (b *budget) check() {
 	b.wake()
 }
 
-// drained returns a channel that is closed once nothing is under way. Nothing
-// new may be taken from then on.
+// drained returns a channel that is closed once no bytes are in flight. Callers must
+// not call take afterwards.
 func (b *budget) drained() <-chan struct{} {
 	b.draining.Store(true)
 	b.mu.Lock()

@@ -17,7 +17,7 @@ type Bundle struct {
 	refused error
 }
 
-// bundled is what apply made of a part of a bundle.
+// bundled is the result of applying one part of a bundle.
 type bundled struct {
 	result any
 	err    error
@@ -59,7 +59,7 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 	})
 }
 
-// Commit hands the bundle to whoever leads the shard. After its parts are answered, done is
+// Commit sends the bundle to the shard's leader. After its parts are answered, done is
 // told whether it was applied, as by Seat.Propose.
 func (b *Bundle) Commit(done func(error)) {
 	if b.refused != nil {
@@ -112,8 +112,8 @@ func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
 	return nil
 }
 
-// applyBundled applies one part. Like a command that came by a lane it is none of the
-// entry's proposals, and brings its own to be answered.
+// applyBundled applies one part. Like a command from a lane, the part is not among the
+// entry's proposals, so a temporary proposal collects its result.
 func (s *Shard) applyBundled(e *replica.Entry, kind Kind, payload []byte, end int) (bundled, error) {
 	s.locals.carried = true
 	if kind == KindAppend {

@@ -31,7 +31,7 @@ type carried struct {
 	local replica.Proposal
 	since time.Duration
 	sent  bool
-	// visit is, at the leader, the lane of another node that it came by.
+	// visit is the leader's state for the originating lane, nil on the originating node.
 	visit *visit
 	// skipped says that apply has left it out: it is sent again.
 	skipped bool
@@ -107,8 +107,8 @@ func (s *Shard) encodeCarried(dst []byte, p *appendProposal) []byte {
 	return dst
 }
 
-// Done implements replica.Proposal. What apply made of the command is answered by
-// EndEntry, at the node that it came from.
+// Done implements replica.Proposal. EndEntry delivers the command's result, on the
+// originating node.
 func (p *carried) Done(err error) {
 	if p.visit == nil {
 		p.m.lane.decided(p, err)
@@ -169,8 +169,8 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 	return 0, nil, false, nil
 }
 
-// EndEntry answers the callers of this node whose commands came by a lane, and other
-// members that wait for the entry. It is called when it is applied.
+// EndEntry is called once an entry is applied. It answers the local callers whose
+// commands went through the lane, and the other members waiting for the entry.
 func (m *Member) EndEntry(i record.Index, l *Locals) {
 	m.tellReached(i)
 	l.carried, l.local = false, nil

@@ -25,7 +25,7 @@ type Component interface {
 	Sections(add func(Kind, Section))
 }
 
-// Section is what a checkpoint asks of a part of the state.
+// Section is a part of the state that is saved in checkpoints.
 type Section interface {
 	Freeze()
 	EncodePages(emit func(key, value []byte), more func() bool) bool
@@ -48,8 +48,8 @@ type PartitionComponent interface {
 	// it is gone.
 	Defined(p *Partition)
 	Dropped(p *Partition)
-	// Named is called, if this node leads, when the topic of a partition has become
-	// known that was defined before.
+	// Named is called on the leader when the topic of an already defined partition
+	// becomes known.
 	Named(p *Partition)
 	// Settle is called at the end of an entry, when its records can be read. An error
 	// ends the program.

@@ -4,11 +4,11 @@ import "errors"
 
 // This package's own errors. Package broker documents the full list.
 var (
-	// ErrDiskFull: produces are refused until space is freed; reads, settles,
-	// deletes and commits go on. Kafka: KAFKA_STORAGE_ERROR.
+	// ErrDiskFull: produces are refused until space is freed; reads, settles, deletes
+	// and commits continue. Kafka: KAFKA_STORAGE_ERROR.
 	ErrDiskFull = errors.New("the disk is full: produces are refused until space is freed")
-	// ErrMemoryLow: as ErrDiskFull, until the process has less of the machine's memory.
-	// Kafka: REQUEST_TIMED_OUT, as for ErrBusy.
+	// ErrMemoryLow: like ErrDiskFull, until the process uses less memory. Kafka:
+	// REQUEST_TIMED_OUT, as for ErrBusy.
 	ErrMemoryLow = errors.New("the server is low on memory: produces are refused until it has less")
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.

@@ -26,7 +26,7 @@ func (n *Node) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	})
 	s.Post(func() {
 		n.Clock.AfterFunc(pauseTime, transfer)
-		// The question travels behind the deliveries, so its answer says that they have arrived.
+		// The request is sent after the deliveries, so its reply proves they arrived.
 		s.talker.Pause(func() { s.AwaitMembers(0, transfer) })
 	})
 }

@@ -15,7 +15,7 @@ type Memory struct {
 	Low bool
 }
 
-// Health tells what a node can do at present.
+// Health is the state of a node's store and memory.
 type Health struct {
 	store.Health
 	Memory Memory
@@ -46,7 +46,7 @@ func (h *Health) refusal() error {
 	return nil
 }
 
-// Health tells what this node can do at present.
+// Health returns this node's current health.
 func (n *Node) Health() Health {
 	h := Health{Health: n.Store.Health()}
 	if n.Memory != nil {

@@ -9,30 +9,30 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// lane is this node's way to a group that several nodes can lead. Commands leave under
-// numbers that the group's log knows (dedup.Lanes), to whoever leads, be it this node.
-// They stay here until this node has applied them, which also says what became of them;
-// whatever happens on the way, they are sent again, in order, and applied once. So
-// callers notice a change of leaders as a pause.
+// lane forwards this node's commands to the leader of a replicated group, which may be
+// this node. Each command has a sequence number that is logged with it (dedup.Lanes).
+// The lane keeps a command until this node has applied it, which also yields its
+// result. After any failure, commands are resent in order and applied once, so callers
+// see a leader change only as a pause.
 type lane struct {
 	m *Member
 
 	mu sync.Mutex
-	// items are not known to be applied, by number; next is that of the next one.
+	// items are the commands not known to be applied, in order; next is the next sequence
+	// number to assign.
 	items []*carried
 	next  uint64
-	// leader is who leads, 0 if nobody is known to. open says that he has told which
-	// number is next; given is how many of items he has been handed since, and bytes
-	// their size. attachment counts how often he was asked, so that late answers to
-	// earlier questions are known.
+	// leader is the group's leader, 0 if unknown. open is set once the leader has named
+	// the number it expects; given counts the items sent to it, and bytes is their size.
+	// attachment numbers the requests to the leader, so that stale replies are ignored.
 	leader     record.NodeID
 	attachment uint64
 	asked      bool
 	open       bool
 	given      int
 	bytes      int
-	// flying are those proposed on this node and not decided; stumbled says that one
-	// of them was not taken: then those behind it are not either.
+	// flying counts the undecided commands proposed on this node. stumbled is set if one
+	// of them was not applied; those after it are then skipped too.
 	flying   int
 	stumbled bool
 
@@ -40,7 +40,7 @@ type lane struct {
 	waiting []catching
 }
 
-// catching is who waits until all commands up to a number are decided.
+// catching is a caller waiting until all commands up to a number are decided.
 type catching struct {
 	number uint64
 	since  time.Duration
@@ -61,7 +61,7 @@ func (l *lane) carry(p *carried) {
 	l.arm()
 }
 
-// give hands on what waits, as far as the window allows; mu is held.
+// give sends pending commands as far as the window allows; mu is held.
 func (l *lane) give() {
 	for l.open && l.given < len(l.items) && (l.given == 0 || l.given < laneItems && l.bytes < laneBytes) {
 		p := l.items[l.given]
@@ -72,17 +72,17 @@ func (l *lane) give() {
 			l.flying++
 			l.m.group.Propose(p)
 		} else if !l.m.node.say(l.leader, l.m.id, l.item(p)) {
-			l.open = false // asked again by check, or when there is a connection
+			l.open = false // check or a new connection reopens it
 		}
 	}
 }
 
-// restart begins with a number anew; mu is held.
+// restart resumes sending from a sequence number; mu is held.
 func (l *lane) restart(number uint64) {
 	l.asked = false
 	first := l.next - uint64(len(l.items))
 	if number == 0 || number < first || number > l.next {
-		l.open = false // who says so has not applied what this node has, or is about to end
+		l.open = false // the leader has applied less than this node, or is about to stop
 		return
 	}
 	l.open, l.given, l.bytes = true, int(number-first), 0
@@ -92,8 +92,8 @@ func (l *lane) restart(number uint64) {
 	l.give()
 }
 
-// follow turns to another leader. It is called on the group's loop; all that was
-// proposed on this node has been decided.
+// follow switches to a new leader. It is called on the group's loop, after all local
+// proposals have been decided.
 func (l *lane) follow(leader record.NodeID, leads bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +115,7 @@ func (l *lane) ask() {
 	l.asked = l.m.node.say(l.leader, l.m.id, &laneMessage{what: laneOpen, life: l.m.node.life.Load(), attachment: l.attachment})
 }
 
-// answered takes the leader's answer.
+// answered handles the leader's reply to ask.
 func (l *lane) answered(from record.NodeID, x *laneMessage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,15 +136,16 @@ func (l *lane) linked(node record.NodeID, up bool) {
 	}
 }
 
-// decided takes back what was proposed on this node. It is called on the group's loop.
+// decided handles the outcome of a command proposed on this node. It is called on the group's
+// loop.
 func (l *lane) decided(p *carried, err error) {
 	if errors.Is(err, replica.ErrStopped) {
-		return // check ends all; and Propose itself may say so, within give
+		return // check fails all commands; also, Propose may report this inside give
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.local == nil && p.pub != nil {
-		p.pub.entered() // nobody else does
+		p.pub.entered() // no local proposal is left to do it
 	}
 	l.flying--
 	l.stumbled = l.stumbled || err != nil || p.skipped
@@ -172,7 +173,7 @@ func (l *lane) applied(number uint64) *carried {
 	return p
 }
 
-// goOn is called after entries were applied.
+// goOn sends more commands and wakes catchUp's waiters, after entries were applied.
 func (l *lane) goOn() {
 	l.mu.Lock()
 	l.give()
@@ -188,8 +189,8 @@ func (l *lane) goOn() {
 	}
 }
 
-// catchUp calls done when all that was sent before is decided; it reports false if that
-// is so already.
+// catchUp calls done when all earlier commands are decided. If none is pending, it
+// returns false without calling done.
 func (l *lane) catchUp(done func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,8 +201,8 @@ func (l *lane) catchUp(done func()) bool {
 	return true
 }
 
-// restored answers those whose commands are applied by a state that came as a whole:
-// nobody knows what became of them. It is called on the group's loop.
+// restored fails the commands that a restored snapshot covers with ErrUnknown, since
+// their results are lost. It is called on the group's loop.
 func (l *lane) restored(next uint64) {
 	var lost []*carried
 	l.mu.Lock()
@@ -223,7 +224,7 @@ func (p *carried) answer(err error) {
 	}
 }
 
-// arm sees to it that the lane is looked at as long as something waits; mu is held.
+// arm schedules a check while commands are pending; mu is held.
 func (l *lane) arm() {
 	if !l.armed && len(l.items) > 0 {
 		l.armed = true
@@ -237,8 +238,8 @@ func (l *lane) arm() {
 	}
 }
 
-// check asks again what was not answered, and gives up what has waited for long without
-// a leader. It runs on the group's loop.
+// check tries to reopen a closed lane and times out callers that have waited too long.
+// It runs on the group's loop.
 func (l *lane) check() {
 	l.mu.Lock()
 	l.armed = false
@@ -259,8 +260,8 @@ func (l *lane) check() {
 	}
 }
 
-// giveUp returns the answers of those whose callers have waited for too long. What was
-// never handed on keeps its number and is not carried out; the rest may be. mu is held.
+// giveUp returns callbacks that answer the callers that have timed out. A command that was
+// never sent keeps its number but is not executed; the others may still be. mu is held.
 func (l *lane) giveUp() (answers []func()) {
 	now, patience := l.m.node.Clock.Mono(), lanePatience
 	if l.m.node.Closed() {
@@ -292,7 +293,7 @@ func (l *lane) giveUp() (answers []func()) {
 	return answers
 }
 
-// end answers all that waits: the node stops.
+// end fails all pending commands and wakes all waiters when the node stops.
 func (l *lane) end(err error) {
 	l.mu.Lock()
 	items, called := l.items, l.waiting
@@ -309,12 +310,12 @@ func (l *lane) end(err error) {
 	}
 }
 
-// Limits of a lane: so many commands and bytes are under way, or one that is larger.
+// A lane's window: at most this many commands and bytes are in flight, or one larger command.
 const (
 	laneItems = 1024
 	laneBytes = 4 << 20
-	// laneCheck is how often a lane is looked at that waits, lanePatience how long its
-	// callers wait.
+	// laneCheck is how often a lane with pending commands is checked; lanePatience is
+	// its callers' timeout.
 	laneCheck    = 250 * time.Millisecond
 	lanePatience = 30 * time.Second
 )

@@ -39,7 +39,7 @@ const (
 	// maxMarked bounds the partitions that one mark of a transaction names.
 	maxMarked = txn.MaxTargets
 
-	// backgroundWorkers bounds the goroutines that run what may wait for a disk.
+	// backgroundWorkers bounds the goroutines that run tasks which may block on disk.
 	backgroundWorkers = 4
 
 	// MaxTargets bounds the partitions that one append command names.

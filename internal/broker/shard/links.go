@@ -8,32 +8,31 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Links carries what the shards of one node say to those of others.
+// Links carries messages between the shards of different nodes.
 type Links interface {
-	// Work hands over a message, whose first byte is from 16 on. Those of one stream
-	// arrive in order, or none that comes later does until the connection is another
-	// one. It reports false if it has done nothing. It never blocks; any goroutine may
+	// Work queues a message, whose first byte is at least 16. Messages of one stream
+	// arrive in order; after a loss, no later one arrives on the same connection. It
+	// returns false if the message was not queued. It never blocks; any goroutine may
 	// call it, and body is immutable from then on.
 	Work(to record.NodeID, session uint64, stream uint32, body []byte) bool
 }
 
-// Connect gives the node a way to others. A group that other nodes can lead needs one
-// before it has such. life counts the starts of this node, from 1 on.
+// Connect sets the transport to other nodes. It must be called before any group gets
+// other members that can lead it. life counts this node's starts, from 1.
 func (n *Node) Connect(l Links, life uint64) {
 	n.life.Store(life)
 	n.links.Store(&l)
 }
 
-// Talker is a component that speaks to the same one of other nodes. Its methods are called
-// on the shard's loop.
+// Talker is a component that exchanges messages with its counterparts on other nodes.
+// Its methods are called on the shard's loop.
 type Talker interface {
-	// Linked says that there is a new connection to a node, or none any more: what was
-	// said may be lost.
+	// Linked reports a new or lost connection to a node. Earlier messages may be lost.
 	Linked(node record.NodeID, up bool)
-	// Told takes what another node has said.
+	// Told handles a message from another node.
 	Told(from record.NodeID, body []byte)
-	// Pause prepares a planned change of leaders, and calls done when all that the next
-	// leader needs is committed or sent. Resume follows if this node leads on.
+	// Pause prepares a planned leader change, and calls done when everything the next leader
+	// needs is committed or sent. Resume follows the attempt, in case this node still leads.
 	Pause(done func())
 	Resume()
 }
@@ -71,7 +70,8 @@ func (n *Node) Reaches(node record.NodeID) bool {
 	return ok && up.(bool)
 }
 
-// Received takes what another node has handed to its Links. Any goroutine may call it.
+// Received handles a message that another node sent through its Links. Any goroutine may call
+// it.
 func (n *Node) Received(from record.NodeID, body []byte) error {
 	if len(body) > 0 && body[0] == talk {
 		return n.told(from, body)
@@ -82,7 +82,7 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	}
 	m := n.member(id)
 	switch {
-	case m == nil || m.group == nil: // it asks again
+	case m == nil || m.group == nil: // the sender retries
 	case x.what == laneNext:
 		m.lane.answered(from, x)
 	case x.what == reachAsk || x.what == reachTold:
@@ -117,7 +117,7 @@ func (n *Node) member(id record.ShardID) *Member {
 	return nil
 }
 
-// members returns all of them, in order.
+// members returns this node's Member of every group, in order.
 func (n *Node) members() (all []*Member) {
 	if n.metadata != nil {
 		all = append(all, n.metadata)
@@ -134,10 +134,10 @@ func (n *Node) say(to record.NodeID, id record.ShardID, x *laneMessage) bool {
 	return l != nil && (*l).Work(to, 0, uint32(id), x.appendTo(nil, id))
 }
 
-// laneMessage is what lanes and the leaders of groups say to each other.
+// laneMessage is a message between a lane and a group's leader, or one for AwaitMembers.
 type laneMessage struct {
 	what byte
-	// life is the one that the lane's node is in, attachment the count of its questions.
+	// life is the start count of the lane's node; attachment numbers its requests.
 	life, attachment uint64
 	number           uint64
 	// Of a command.
@@ -149,10 +149,10 @@ type laneMessage struct {
 // The kinds of messages.
 const (
 	laneOpen    byte = 16 + iota // which number is next?
-	laneNext                     // this one
+	laneNext                     // the reply to laneOpen
 	laneCommand                  // the command of this number
 	reachAsk                     // have you applied this entry?
-	reachTold                    // yes
+	reachTold                    // the reply to reachAsk, once applied
 
 	// talk is for a Talker.
 	talk byte = 32

@@ -36,13 +36,13 @@ func (m *Member) init(n *Node, id record.ShardID) {
 	m.lanes = dedup.NewLanes()
 }
 
-// ResetLanes returns the group's lanes anew, without commands, for its pages.
+// ResetLanes clears the lanes' sequence numbers and returns their checkpoint section.
 func (m *Member) ResetLanes() Section {
 	m.lanes = dedup.NewLanes()
 	return m.lanes
 }
 
-// RestoredLanes is called once they are restored.
+// RestoredLanes is called once that section is restored.
 func (m *Member) RestoredLanes() { m.lane.restored(m.expected()) }
 
 // NewMetadataMember returns the node's part in the metadata group.
@@ -80,7 +80,7 @@ func (m *Member) Term() record.Term { return record.Term(m.term.Load()) }
 // Post runs fn on the group's loop.
 func (m *Member) Post(fn func()) { m.group.Post(fn) }
 
-// Led publishes who leads. It is called on the group's loop.
+// Led publishes a leader change. It is called on the group's loop.
 func (m *Member) Led(self bool, leader record.NodeID, term record.Term) {
 	if !self {
 		m.leads.Store(false)
@@ -101,8 +101,7 @@ func (m *Member) Propose(kind Kind, body []byte, done func(result any, err error
 	m.ProposeWith(kind, body, nil, done)
 }
 
-// ProposeWith is Propose for a command that apply finds something in as its
-// result.
+// ProposeWith is Propose with an initial Command.Result, which apply can read.
 func (m *Member) ProposeWith(kind Kind, body []byte, result any, done func(result any, err error)) {
 	c := &Command{node: m.node, kind: kind, body: body, Result: result, done: done}
 	if err := m.node.Admit(c.Size()); err != nil {
@@ -123,19 +122,19 @@ func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, er
 	m.group.ProposeQuietly(c)
 }
 
-// ProposeOwn is Seat.ProposeOwn likewise.
+// ProposeOwn is Seat.ProposeOwn for a group that this node leads.
 func (m *Member) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
 	m.Submit(&Command{node: m.node, kind: kind, body: body, done: done})
 }
 
-// Submit proposes what may not be refused: it is charged all the same. The
+// Submit proposes p without admission checks, but still charges the budget. The
 // proposal's Done calls Node.Release with its size.
 func (m *Member) Submit(p replica.Proposal) {
 	m.node.budget.used.Add(int64(p.Size()))
 	m.group.Propose(p)
 }
 
-// Others returns the other nodes that keep the group, with a vote or without.
+// Others returns the group's other voters and learners.
 func (m *Member) Others() []record.NodeID {
 	s := m.group.Status()
 	return slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(n record.NodeID) bool { return n == m.node.ID })

@@ -18,8 +18,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// NodeOptions says what the shards of a node stand on. All but Memory and
-// Background are required.
+// NodeOptions holds the dependencies of a node's shards. All but Memory, Background and
+// Observer are required.
 type NodeOptions struct {
 	ID    record.NodeID
 	Clock clock.Clock
@@ -27,19 +27,18 @@ type NodeOptions struct {
 	Store Storage
 	Host  *replica.Host
 	Rand  io.Reader
-	// InFlight bounds the bytes that are under way.
+	// InFlight bounds the bytes of operations in flight.
 	InFlight int64
-	// Memory tells what the process has of the machine's memory; nil: nothing is
-	// known of it.
+	// Memory returns the process's memory usage; nil if it is unknown.
 	Memory func() Memory
-	// Background runs what may wait for a disk; nil: a few goroutines do.
+	// Background runs tasks that may block on disk; if nil, a small goroutine pool does.
 	Background func(func())
 	// Observer, if not nil, is shown the records that pass.
 	Observer Observer
 	// Components makes the parts of a shard beside its partitions, in the order of
 	// their ticks and pages.
 	Components func(*Shard) []Component
-	// Transactions coordinates those that AppendIn writes to.
+	// Transactions coordinates the transactions that AppendIn writes to.
 	Transactions Transactions
 	// LeaderChanged is called on the loop of a group whose leader has changed, 0 if
 	// none is known. self says that this node leads.
@@ -66,7 +65,7 @@ type Node struct {
 	links      atomic.Pointer[Links]
 	linked     sync.Map // record.NodeID: whether there is a connection
 	life       atomic.Uint64
-	keys       atomic.Int64 // that the shards keep to know repeats, see Terms.Once
+	keys       atomic.Int64 // deduplication keys in all shards; see Terms.Once
 	elections  atomic.Int64 // that this node has won
 	randMu     sync.Mutex
 
@@ -121,11 +120,10 @@ func (n *Node) Close() <-chan struct{} {
 // Closed reports whether new operations are refused.
 func (n *Node) Closed() bool { return n.closed.Load() }
 
-// Accepting reports whether a connection that has just handed in records should
-// go on reading requests. When too many bytes are under way, or the store asks
-// for a pause, it is false, and resume is called once, from any goroutine, when
-// reading may go on; resume must not block. A connection that reads on
-// regardless meets ErrBusy.
+// Accepting reports whether a connection that has just submitted records should keep
+// reading requests. It returns false when too many bytes are in flight or the store
+// asks for a pause. resume is then called once, from any goroutine, when reading may
+// continue; it must not block. A connection that keeps reading regardless gets ErrBusy.
 func (n *Node) Accepting(resume func()) bool { return n.budget.accepting(resume) }
 
 // Admit charges an operation of so many bytes, or refuses it.
@@ -139,10 +137,10 @@ func (n *Node) Admit(bytes int) error {
 	return nil
 }
 
-// Release ends what Admit began.
+// Release returns the bytes that Admit charged.
 func (n *Node) Release(bytes int) { n.budget.give(bytes) }
 
-// Explain says what an error of the floors below means to a client.
+// Explain translates an error of the store or the replica for clients.
 func (n *Node) Explain(err error) error {
 	switch {
 	case errors.Is(err, store.ErrDead):

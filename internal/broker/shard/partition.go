@@ -20,7 +20,7 @@ type Partition struct {
 	number int32
 	shard  *Shard
 
-	// What the shard's loop has published.
+	// Values published by the shard's loop.
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
 	floor         atomic.Int64
@@ -32,8 +32,7 @@ type Partition struct {
 	settings atomic.Pointer[topic.Settings]
 	dropped  atomic.Bool
 
-	// topic is what the partition is a part of, nil before any protocol has seen
-	// it.
+	// topic is the partition's topic, nil before any protocol has seen it.
 	topic atomic.Pointer[Topic]
 	// queue is the partition as a queue, nil before it is used as one.
 	queue atomic.Pointer[Follower]
@@ -41,7 +40,7 @@ type Partition struct {
 	boundaries atomic.Pointer[topic.Boundaries]
 	// aborted are the transactions that readers of committed data leave out.
 	aborted atomic.Pointer[[]topic.Aborted]
-	// holes are the records that were deleted by themselves, nil if none ever was.
+	// holes are the individually deleted records, nil if there never were any.
 	holes atomic.Pointer[topic.Holes]
 
 	// written and fetched count bytes; see Traffic.
@@ -59,7 +58,7 @@ type Partition struct {
 	gate     Gate
 	// compacted says that the store was told how to compact it.
 	compacted bool
-	// newestEpoch is the last one of the published ladder.
+	// newestEpoch is the last of the published leader epochs.
 	newestEpoch record.Epoch
 	// chain links the appends of an entry under construction.
 	chain struct{ first, last *appendProposal }
@@ -86,9 +85,9 @@ func (p *Partition) HighWatermark() record.Offset { return record.Offset(p.highW
 // or the high watermark. Readers other than read_uncommitted stop here.
 func (p *Partition) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
 
-// Aborted appends to dst the aborted transactions that have records in [from,
-// limit), where limit is at most LastStable: who reads committed data leaves out
-// the records of their producers from First to the producer's next marker.
+// Aborted appends to dst the aborted transactions that have records in [from, limit),
+// where limit is at most LastStable. A read_committed consumer skips each one's
+// records, from First to its producer's next marker.
 func (p *Partition) Aborted(dst []topic.Aborted, from, limit record.Offset) []topic.Aborted {
 	all := p.aborted.Load()
 	if all == nil {
@@ -122,9 +121,8 @@ func (p *Partition) Epoch() record.Epoch {
 // Leader returns the node that leads, 0 if none is known.
 func (p *Partition) Leader() record.NodeID { return record.NodeID(p.shard.leader.Load()) }
 
-// Settings returns the settings that appends are held against, nil if the
-// partition is not defined on this node. They never change; a later call may
-// return others.
+// Settings returns the settings that appends are checked against, nil if the partition
+// is not defined on this node. They are immutable; a later call may return new ones.
 func (p *Partition) Settings() *topic.Settings { return p.settings.Load() }
 
 // Result holds what Read found; see store.Result.
@@ -159,7 +157,7 @@ func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, m
 	return p.shard.readError(err)
 }
 
-// readError translates what the store answers.
+// readError translates the store's read errors.
 func (s *Shard) readError(err error) error {
 	switch {
 	case errors.Is(err, store.ErrOffsetOutOfRange):
@@ -248,7 +246,7 @@ func (p *Partition) DeleteRecords(before record.Offset, done func(floor record.O
 	})
 }
 
-// Topic returns what the partition is a part of, nil before any protocol has seen it.
+// Topic returns the partition's topic, nil before any protocol has seen it.
 func (p *Partition) Topic() *Topic { return p.topic.Load() }
 
 // Deleted reports whether the partition is gone.
@@ -268,10 +266,10 @@ func (p *Partition) Queue(create func() Follower) Follower {
 // the shard's loop, as do Follow and SetGate.
 func (p *Partition) State() *topic.Partition { return p.state }
 
-// Follow has a follower told of what happens to the records from now on, or nobody.
+// Follow sets the Follower that is notified of appends and trims; nil removes it.
 func (p *Partition) Follow(f Follower) { p.follower = f }
 
-// SetGate sets who may refuse what is published; nil: nobody.
+// SetGate sets the Gate that may refuse publishes; nil removes it.
 func (p *Partition) SetGate(g Gate) { p.gate = g }
 
 // publish makes the partition's state visible after an entry or a restore. It
@@ -288,7 +286,7 @@ func (p *Partition) publish() {
 	p.lastStable.Store(int64(plantStable(s)))
 }
 
-// plantWatermark is where the planted bugs are that get the high watermark wrong.
+// plantWatermark returns the high watermark, or a wrong one under a planted bug.
 func plantWatermark(s *topic.Partition) record.Offset {
 	switch high := s.HighWatermark(); {
 	case fault.On(fault.LowWatermark) && high > s.LogStart():
@@ -300,7 +298,7 @@ func plantWatermark(s *topic.Partition) record.Offset {
 	}
 }
 
-// plantStable is where the planted bug is that gets the last stable offset wrong.
+// plantStable returns the last stable offset, or a wrong one under a planted bug.
 func plantStable(s *topic.Partition) record.Offset {
 	stable := s.LastStable()
 	if fault.On(fault.StableAhead) && stable < s.HighWatermark() {
@@ -309,8 +307,8 @@ func plantStable(s *topic.Partition) record.Offset {
 	return stable
 }
 
-// publishAborted does so for the aborted transactions, which are rare. A reader
-// that sees the last stable offset beyond one also sees that it was aborted.
+// publishAborted publishes the aborted transactions, which are rare. A reader that sees
+// the last stable offset beyond one also sees that it was aborted.
 func (p *Partition) publishAborted() {
 	now := p.state.Aborted()
 	was := p.aborted.Load()
@@ -321,7 +319,7 @@ func (p *Partition) publishAborted() {
 	p.aborted.Store(&shown)
 }
 
-// publishEpochs does so for the ladder of leader epochs, which changes rarely.
+// publishEpochs publishes the leader epoch history, which changes rarely.
 func (p *Partition) publishEpochs() {
 	l := p.state.Epochs()
 	p.epochs.Store(&l)

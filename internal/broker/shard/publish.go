@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// ErrRejected says that a queue is full and refuses what is published.
+// ErrRejected reports that a queue is full and refuses publishes.
 var ErrRejected = errors.New("a queue is full")
 
 // Publication is one batch on its way into one or more partitions of one shard. The
@@ -105,7 +105,7 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 	return s.node.Admit(a.Size())
 }
 
-// answerPublish answers the publisher when the batch is committed, or why not.
+// answerPublish tells the publisher that the batch is committed or has failed.
 func (p *appendProposal) answerPublish(err error) {
 	p.passed(err)
 	if err == nil && p.refused {

@@ -10,8 +10,8 @@ import (
 // reach asks other members of a group whether they have applied an entry. It belongs to
 // the group's loop.
 type reach struct {
-	// asked are this node's questions, by number; questions are those of others that
-	// wait until the entry is applied here.
+	// asked holds this node's requests, by number. questions holds other nodes'
+	// requests, which wait until their entry is applied here.
 	asked     map[uint64]*awaiting
 	last      uint64
 	questions []question
@@ -29,8 +29,8 @@ type question struct {
 	number uint64
 }
 
-// reachPatience is how long a member is waited for that does not answer: by then it has
-// been without a majority for so long that it does not pass on what clients publish.
+// reachPatience is how long to wait for a silent member. By then it has been cut off
+// from the majority for so long that it no longer routes publishes.
 const reachPatience = 5500 * time.Millisecond
 
 // AwaitMembers calls done when all other members of the group that this node is
@@ -66,7 +66,7 @@ func (r *reach) end(number uint64) {
 	}
 }
 
-// reached takes a question of another member, or an answer.
+// reached handles another member's reachAsk or reachTold.
 func (m *Member) reached(from record.NodeID, x *laneMessage) {
 	r := &m.reach
 	if x.what == reachAsk {
@@ -94,7 +94,7 @@ func (r *reach) answered(number uint64, from record.NodeID) {
 	}
 }
 
-// tellReached answers who has asked for entries that are applied.
+// tellReached replies to the members whose awaited entries are now applied.
 func (m *Member) tellReached(applied record.Index) {
 	r := &m.reach
 	if len(r.questions) == 0 {

@@ -47,7 +47,7 @@ func (s *Shard) FinishWith(fn func()) {
 	})
 }
 
-// CatchUp calls done once all that was proposed here before is applied or has failed.
+// CatchUp calls done once all earlier local proposals are applied or have failed.
 func (s *Shard) CatchUp(done func()) {
 	s.group.CatchUp(func() {
 		if !s.lane.catchUp(done) {
@@ -56,7 +56,7 @@ func (s *Shard) CatchUp(done func()) {
 	})
 }
 
-// Seat returns the way to another shard.
+// Seat returns another shard's Seat.
 func (s *Shard) Seat(id record.ShardID) Seat { return s.node.Seat(id) }
 
 // Read adds records of a partition to dst. It adds nothing of a partition that is

@@ -20,8 +20,8 @@ type Shard struct {
 	topics    *topic.Partitions
 	producers *dedup.Table
 	once      *dedup.Once
-	keys      int64 // how many of once the node has counted
-	// splices are what Splice has left out so far, while it is splicing.
+	keys      int64 // the size of once, as last added to Node.keys
+	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice
 	splicing bool
 	encoding record.LogTime // of the entry that is being encoded
@@ -75,7 +75,7 @@ func newShard(n *Node, id record.ShardID) *Shard {
 func (s *Shard) Apply(e replica.Entry, batch []replica.Proposal) {
 	s.entry = e
 	if err := s.apply(&s.entry, batch); err != nil {
-		// Another member may have applied it: to go on would be to diverge.
+		// Another member may have applied it, so continuing would diverge.
 		panic(fmt.Sprintf("shard %d cannot apply entry %d: %v", s.id, e.Index, err))
 	}
 }
@@ -125,7 +125,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 		return err
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
-	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // what was purged may come again
+	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // purged messages may be sent again
 		s.once.Forget(e.Now, c.Partition)
 	}
 	if local != nil {
@@ -142,7 +142,7 @@ func (s *Shard) applyComponent(e *replica.Entry, kind Kind, payload []byte, end 
 	return fmt.Errorf("%w: command of unknown kind %d", ErrBody, kind)
 }
 
-// tick judges the deadlines that have passed.
+// tick handles the deadlines that have passed.
 func (s *Shard) tick(e *replica.Entry) {
 	if at, ok := s.topics.NextDeadline(); ok && at <= e.Now {
 		s.topics.Tick(e.Now, e.Hold, &s.fx)
@@ -159,8 +159,8 @@ func (s *Shard) tick(e *replica.Entry) {
 	}
 }
 
-// settle carries out the effects of an entry: first the store, then what
-// readers see, then who waits for it.
+// settle carries out an entry's effects: it updates the store, then publishes the state
+// to readers, then wakes the waiters.
 func (s *Shard) settle(e *replica.Entry) error {
 	if len(s.runs) > 0 {
 		s.node.Store.AddRuns(s.id, e.Index, s.runs)
@@ -216,9 +216,9 @@ func (s *Shard) settle(e *replica.Entry) error {
 	return err
 }
 
-// freshStable returns how many bytes readers of committed data got by the entry
-// that is being settled, which found the last stable offset at was. The end of a
-// transaction brings more than the entry's own: so many that nobody waits longer.
+// freshStable returns how many bytes the current entry made visible to read_committed
+// consumers; was is the previous last stable offset. The end of a transaction exposes
+// earlier records too, so it counts as enough to wake every waiter.
 func (p *Partition) freshStable(was record.Offset) int {
 	switch now := p.LastStable(); {
 	case now == was:
@@ -269,7 +269,7 @@ func (s *Shard) dropped(p *Partition) {
 	p.drop()
 }
 
-// finish has proposed what was left for later, since the node closes.
+// finish proposes deferred work when the node closes.
 func (s *Shard) finish() {
 	if s.follower != nil {
 		s.follower.Finish()

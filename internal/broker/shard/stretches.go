@@ -101,7 +101,7 @@ func (p *Partition) LastUnfenced(done func(record.LogTime, error)) {
 	})
 }
 
-// fence returns why the partition's generation keeps out the batch at hand, or nil.
+// fence returns an error if the partition's generation rejects the current batch.
 func (a *appending) fence() error {
 	switch g := a.part.state.Boundaries().Generation(); {
 	case a.term.Fenced && a.term.Generation != g && !fault.On(fault.SkipFence):

@@ -12,25 +12,25 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Terms are under which conditions a batch is appended. Apply judges them, so they hold
-// whoever leads, and a crash between the batch and the answer changes nothing. The zero
-// value sets none.
+// Terms are the conditions for appending a batch. Apply evaluates them, so they hold
+// under any leader and across a crash between the append and the answer. The zero value
+// sets none.
 type Terms struct {
-	// Once, if not zero, keeps the batch out if the partition has taken one with this
-	// key within dedup.OnceMs: it is answered as that one was.
+	// Once, if not zero, is a deduplication key. If the partition accepted a batch with
+	// this key within dedup.OnceMs, this one is skipped and gets that batch's result.
 	Once dedup.OnceKey
-	// ID, if not zero, is the entry id that the first record gets, and with AnySeq its
-	// time alone, to which the next sequence is added. ErrIDOrder if that of a record
-	// before is as high. A batch with an id has one record.
+	// ID, if not zero, is the first record's entry id. With AnySeq only its time is
+	// used, with the next free sequence. ErrIDOrder if it is not above all earlier ids.
+	// A batch with an id has one record.
 	ID     record.EntryID
 	AnySeq bool
-	// Trim says what goes from the beginning of the log once the batch is there.
+	// Trim says which records to remove from the start of the log after the append.
 	Trim cursor.Trim
-	// Fenced keeps the batch out, with ErrResharded, unless the partition is in Generation.
+	// Fenced rejects the batch with ErrResharded unless the partition is in Generation.
 	Fenced     bool
 	Generation topic.Generation
-	// Message, if not zero, keeps the batch out if the partition remembers this message of
-	// an idempotent producer: it is answered with the entry id that it got then.
+	// Message, if not zero, identifies an idempotent producer's message. If the
+	// partition remembers it, the batch is skipped and gets the original entry id.
 	// cursor.ErrTooMany.
 	Message cursor.Message
 }
@@ -61,14 +61,14 @@ const (
 	termFlags   = 1<<iota - 1
 )
 
-// Answer is what became of a batch that a partition has taken.
+// Answer is the result for a batch that a partition has accepted.
 type Answer struct {
 	// Base is the offset of its first record, Time when it was appended.
 	Base record.Offset
 	Time record.LogTime
 	// ID is that of the first record, zero for a repeat.
 	ID record.EntryID
-	// Repeat says that all this is of an earlier batch with the same key (Terms.Once).
+	// Repeat means that the result is that of an earlier batch with the same key (Terms.Once).
 	Repeat bool
 }
 
@@ -129,7 +129,7 @@ func readTerms(r *codec.Reader) (t Terms, bytes int64) {
 	return t, bytes
 }
 
-// repeats answers a batch that its terms keep out, and reports whether they do.
+// repeats reports whether Terms.Once marks the batch as a duplicate, and answers it if so.
 func (a *appending) repeats(local *appendProposal) bool {
 	if a.term.Once == (dedup.OnceKey{}) {
 		return false
@@ -145,7 +145,7 @@ func (a *appending) repeats(local *appendProposal) bool {
 	return true
 }
 
-// duplicates answers a batch that its term Message keeps out, and reports whether it does.
+// duplicates reports whether Terms.Message excludes the batch, and answers it if so.
 func (a *appending) duplicates(local *appendProposal) bool {
 	if a.term.Message == (cursor.Message{}) {
 		return false

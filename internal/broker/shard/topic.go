@@ -21,7 +21,7 @@ type Topic struct {
 	UUID [16]byte
 	// Created is when it was created, in ms since the Unix epoch.
 	Created int64
-	// Notes are what one protocol alone must know of it, nil if none has any.
+	// Notes are protocol-specific metadata, nil if there is none.
 	Notes []byte
 	// Config holds the settings that differ from the defaults, sorted by name.
 	Config []topic.Config
@@ -44,9 +44,9 @@ type Topic struct {
 	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.
 	Resharded *topic.Lineage
 
-	even    atomic.Pointer[topic.Lineage] // what Lineage has made otherwise
+	even    atomic.Pointer[topic.Lineage] // Lineage's cached result if never resharded
 	applied atomic.Bool                   // see Writable
-	read    [notesReaders]atomic.Value    // what ReadNotes keeps
+	read    [notesReaders]atomic.Value    // ReadNotes' cache
 }
 
 // InheritsDefaults reports whether the defaults that were set for the brokers hold for the
@@ -63,8 +63,8 @@ const (
 	notesReaders
 )
 
-// ReadNotes returns what parse makes of the notes, and keeps it with the view: parse is
-// called once, or a few times at first. A reader always passes the same function.
+// ReadNotes returns the parsed notes and caches them in the view. parse is called once,
+// or a few times if the first calls race. A reader always passes the same function.
 func (t *Topic) ReadNotes(by NotesReader, parse func(*Topic) any) any {
 	kept := &t.read[by]
 	if v := kept.Load(); v != nil {
@@ -74,8 +74,8 @@ func (t *Topic) ReadNotes(by NotesReader, parse func(*Topic) any) any {
 	return kept.Load()
 }
 
-// Show makes the topic known to its partitions, and visible to all that look for it.
-// Like all that writes Topics it is called on the loop of the metadata group.
+// Show links the topic to its partitions and makes it visible to lookups. Like every
+// write to Topics, it runs on the metadata group's loop.
 func (n *Node) Show(t *Topic) {
 	for i, p := range t.Partitions {
 		if p.number < 0 { // no protocol has seen it yet

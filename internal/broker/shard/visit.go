@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// visit is, on the leader of a group, the lane of another node. It takes the command
-// that is next and no other, so a gap never comes into the log; where one was not taken,
-// nothing more is until all that are under way are decided, and then the number is named
-// from which on to send again. It belongs to the group's loop.
+// visit is the leader's state for another node's lane. It accepts only the next command
+// in sequence, so the log never has a gap. After a command fails, it accepts none until
+// all in flight are decided, and then tells the lane which number to resend from. The
+// group's loop owns it.
 type visit struct {
 	from       record.NodeID
 	life       uint64
@@ -20,13 +20,13 @@ type visit struct {
 	next       uint64
 	flying     int
 	stumbled   bool
-	asked      bool // since then
+	asked      bool // the lane is owed a laneNext
 }
 
 // expected returns the number of the next command of this node's own lane.
 func (m *Member) expected() uint64 { return m.lanes.Next(m.node.ID, m.node.life.Load()) }
 
-// visited takes what the lane of another node says.
+// visited handles a message from another node's lane.
 func (m *Member) visited(from record.NodeID, x *laneMessage) {
 	v := m.visits[from]
 	if v == nil || v.life != x.life {
@@ -41,13 +41,13 @@ func (m *Member) visited(from record.NodeID, x *laneMessage) {
 		v.attachment, v.asked = x.attachment, true
 		m.tell(v)
 	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.stumbled || v.asked:
-		// Of before; it is sent again.
+		// Stale; the lane will resend it.
 	default:
 		m.takeIn(v, x)
 	}
 }
 
-// tell names the next number to a lane that has asked, if nothing is in doubt.
+// tell sends the next number to a lane that is owed it, once that number is certain.
 func (m *Member) tell(v *visit) {
 	if !v.asked || !m.Leads() || v.stumbled && v.flying > 0 {
 		return
@@ -88,7 +88,7 @@ func (m *Member) takeIn(v *visit, x *laneMessage) {
 	m.group.Propose(p)
 }
 
-// readPublish makes a publish of the body, which is one as the log has it.
+// readPublish decodes the body, an append command in its logged form, into p.pub.
 func (p *carried) readPublish() bool {
 	targets, facts, terms, batch, err := splitAppend(p.body)
 	if err != nil || targets.len() == 0 {
@@ -109,7 +109,7 @@ func (p *carried) readPublish() bool {
 	return true
 }
 
-// decided takes back a command of another node's lane.
+// decided handles the outcome of a command from another node's lane.
 func (m *Member) decided(p *carried, err error) {
 	v := p.visit
 	v.flying--
@@ -121,5 +121,5 @@ func (m *Member) decided(p *carried, err error) {
 	m.node.Clock.AfterFunc(visitPause, func() { m.group.Post(func() { m.tell(v) }) })
 }
 
-// visitPause is how long a lane waits of which something was not taken.
+// visitPause is the delay before a lane is told to resend after a failed command.
 const visitPause = 20 * time.Millisecond

@@ -8,9 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// writers is what a partition's handle knows of the producers that have a
-// transaction there, readable from any goroutine: which of them are enlisted, and
-// which are about to be, with the batches that wait for it.
+// writers tracks a partition's transactional producers, for any goroutine: those that
+// are enlisted, and those being enlisted, with their waiting batches.
 type writers struct {
 	mu     sync.Mutex
 	epochs map[int64]int16 // of the enlisted, by producer id
@@ -34,7 +33,7 @@ func (w *writers) dismissed(producer int64) {
 	delete(w.epochs, producer)
 }
 
-// restored replaces the enlisted by those of a state.
+// restored replaces the enlisted producers with those of the given transactions.
 func (w *writers) restored(all []topic.Transaction) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,9 +76,8 @@ func (p *Partition) AppendIn(a *Append, id string) {
 	}
 }
 
-// join makes the partition part of a transaction, and then appends what waits for
-// that: the mark that enlists the producer and the batches go into the log
-// together.
+// join adds the partition to a transaction and then appends the waiting batches. They
+// are logged together with the mark that enlists the producer.
 func (p *Partition) join(id string, producer int64, epoch int16) {
 	add := &txn.Add{ID: id, Producer: producer, Epoch: epoch, Bumps: true, Partitions: []txn.Partition{p.InTransaction()}}
 	p.shard.node.Transactions.Join(add, func(number uint64, err error) {
