@@ -25,9 +25,9 @@ type QueueChange struct {
 	Settings *lease.Settings
 }
 
-// AlterQueue changes a queue, and answers when its shard obeys. ErrUnknownQueue,
-// ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic that was not
-// declared as a queue, ErrNotLeader, ErrBusy.
+// AlterQueue changes a queue, and answers when its shard has applied the change.
+// ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic
+// that was not declared as a queue, ErrNotLeader, ErrBusy.
 func (x *Metadata) AlterQueue(t *shard.Topic, c *QueueChange, done func(error)) {
 	if c.Settings != nil {
 		if err := c.Settings.Check(); err != nil {

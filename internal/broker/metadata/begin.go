@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Begin writes to an empty store the first state of a cluster of one node: the metadata
-// group, whose catalog has the data shards, and these, without partitions.
+// Begin writes the initial state of a one-node cluster to an empty store: the metadata
+// group, whose catalog lists the data shards, and those shards, without partitions.
 func Begin(into *store.Store, node record.NodeID, shards int, random io.Reader) error {
 	id, err := shard.NewUUID(random)
 	if err != nil {

@@ -28,12 +28,12 @@ const (
 
 // contact is how recently the majority has confirmed this node's definitions.
 type contact struct {
-	// confirmed is when the latest answered question was asked, by the monotonic clock.
+	// confirmed is the monotonic time at which the latest successful ReadIndex began.
 	confirmed atomic.Int64
 	lapsed    shard.Signal
 }
 
-// KeepContact begins to ask. It is called once, when the node gets a way to others.
+// KeepContact starts polling the majority. It is called once, when the node gets a transport.
 func (h Hooks) KeepContact() {
 	h.b.contact.confirmed.Store(int64(h.b.node.Clock.Mono()))
 	h.Post(h.b.askMajority)
@@ -70,15 +70,15 @@ func (x *Metadata) CutOff() bool { return x.unconfirmed() > staleAfter }
 // the others take it for dead. That repeats while it stays cut off.
 func (x *Metadata) WatchLapse() <-chan struct{} { return x.contact.lapsed.Watch() }
 
-// EndLife deletes what ends with the process of another node, its exclusive queues above
-// all. Only the leader of the metadata group can; ErrNotLeader.
+// EndLife deletes the resources tied to another node's process, mainly its exclusive
+// queues. Only the leader of the metadata group can; ErrNotLeader.
 func (x *Metadata) EndLife(node record.NodeID, done func(error)) {
 	cmd := route.StartNode{Node: node}
 	x.machine.ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// home returns what a transient exchange or queue that is not exclusive ends with. In a
-// cluster that is nothing: clients of other nodes use it across a restart of this one.
+// home returns the owner with which a transient exchange or non-exclusive queue is deleted.
+// In a cluster there is none: clients of other nodes use it across a restart of this one.
 func (x *Metadata) home() route.Owner {
 	if x.machine.Shared() {
 		return route.Owner{}

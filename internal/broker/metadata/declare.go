@@ -23,7 +23,7 @@ import (
 // routed is the result of a route command.
 type routed struct {
 	route.Result
-	// deleted are the topics that went with it.
+	// deleted are the topics that the command deleted.
 	deleted []*topic.Topic
 }
 
@@ -42,7 +42,7 @@ func (m *machine) define(cmd route.Command, done func(routed, error)) {
 	})
 }
 
-// limited gives what says that a limit was reached the name that it has here.
+// limited wraps the limit errors of other state packages in topic.ErrTooMany.
 func limited(err error) error {
 	if errors.Is(err, route.ErrTooMany) || errors.Is(err, access.ErrTooMany) || errors.Is(err, parameter.ErrTooMany) {
 		return fmt.Errorf("%w: %w", topic.ErrTooMany, err)
@@ -80,7 +80,7 @@ func (m *machine) applyRoute(now record.LogTime, payload []byte) error {
 	return nil
 }
 
-// followRoute deletes the topics that end with what a command has ended.
+// followRoute deletes the topics of the tenant, session or incarnation that a command ended.
 func (m *machine) followRoute(now record.LogTime, cmd route.Command) (deleted []*topic.Topic) {
 	switch cmd := cmd.(type) {
 	case *route.DeleteTenant:
@@ -127,7 +127,7 @@ func (m *machine) dropTopic(now record.LogTime, id topic.ID) *topic.Topic {
 	return result.Topic
 }
 
-// follow keeps what hangs on topics in step with a topic that was created or
+// follow updates bindings, queue counts and ownership after a topic is created or
 // deleted.
 func (m *machine) follow(cmd topic.CatalogCommand, t *topic.Topic) {
 	if t.Deleted {
@@ -167,8 +167,7 @@ func (m *machine) disown(owner route.Owner, id topic.ID) {
 	}
 }
 
-// definitionOf returns what a queue was declared as; of a topic, what it counts
-// as when it is declared as a queue.
+// definitionOf returns a queue's declaration. A plain topic counts as a durable queue.
 func definitionOf(t *topic.Topic) *route.Queue {
 	q, err := route.DecodeQueue(t.Attributes)
 	if err != nil { // of another origin
@@ -177,8 +176,8 @@ func definitionOf(t *topic.Topic) *route.Queue {
 	return q
 }
 
-// checkTenant refuses a topic in a tenant that does not exist, and a queue in one
-// that has enough.
+// checkTenant refuses a topic in an unknown tenant, and a queue beyond the tenant's
+// limit.
 func (m *machine) checkTenant(cmd topic.CatalogCommand) error {
 	c, ok := cmd.(*topic.CreateTopic)
 	switch {
@@ -197,18 +196,18 @@ type QueueSpec struct {
 	Tenant, Name string
 	// Durable is ignored for an exclusive queue, which never is.
 	Durable, AutoDelete, Exclusive bool
-	// Session is the number of the one that alone may use an exclusive queue.
+	// Session is the number of the only session that may use an exclusive queue.
 	Session uint64
 	// Arguments are those of the declaration, kept byte for byte and compared
 	// when it is declared again. Not to be changed any more.
 	Arguments route.Table
-	// Settings are what the arguments ask of the engine.
+	// Settings are the lease settings derived from the arguments.
 	Settings lease.Settings
-	// Notes are what one protocol alone must know of the queue: kept if this declaration
-	// creates it, and not compared if it exists.
+	// Notes are protocol-specific metadata: stored if this declaration creates the
+	// queue, and not compared if it exists.
 	Notes []byte
-	// Refusal, if not nil, is why there can be no such queue. It is answered unless
-	// there is a queue of this name: that one the declaration is compared with.
+	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
+	// name exists, the declaration is compared with it as usual.
 	Refusal error
 }
 
@@ -286,7 +285,7 @@ func (m *machine) answerDeclared(d *declaration, created bool, t *topic.Topic, e
 	d.done(view, created, nil)
 }
 
-// declare creates a queue, or compares the declaration with what there is.
+// declare creates a queue, or compares the declaration with the existing one.
 func (m *machine) declare(d *declaration) {
 	tenant := m.routes.Tenant(d.tenant)
 	switch t := m.catalog.Lookup(d.tenant, d.name); {
@@ -306,7 +305,7 @@ func (m *machine) declare(d *declaration) {
 	}
 }
 
-// equivalent holds a declaration against the queue that has the name.
+// equivalent checks a declaration against the existing queue of that name.
 func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 	current := definitionOf(t)
 	if t.Attributes == nil && d.queue.IsStream() {
@@ -321,8 +320,8 @@ func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 	return current.Equivalent(&d.queue, d.tenant, d.name, tenant.Info.QueueType)
 }
 
-// queueConfig are the settings that the topic of a queue begins with: what is
-// settled is what may go, and a message may be as large as an entry.
+// queueConfig is the initial config of a queue's topic: only settled records are
+// removed, and a message may be as large as an entry.
 var queueConfig = []topic.Config{{Name: "max.message.bytes", Value: "17825792"}, {Name: "retention.ms", Value: "-1"}}
 
 func (m *machine) createQueue(d *declaration) {
@@ -355,7 +354,7 @@ func (m *machine) createQueue(d *declaration) {
 		case err != nil:
 			m.answerDeclaration(d, false, nil, err)
 		default:
-			if m.policyPass.changes != changes { // and that pass may have ended before
+			if m.policyPass.changes != changes { // the policy pass may have missed this queue
 				m.applyTo(result.(topic.Result).Topic)
 			}
 			m.whenSettled(result.(topic.Result).Topic, func(t *topic.Topic, err error) { m.answerDeclaration(d, true, t, err) })
@@ -434,8 +433,8 @@ func (m *machine) bind(cmd route.Command, x *Binding, by uint64, done func(error
 	})
 }
 
-// start begins an incarnation of this node, once per life of the process: what
-// was to end with the one before is deleted.
+// start registers a new incarnation of this node, once per process. That deletes the
+// resources owned by the previous one.
 func (m *machine) start() {
 	if m.b.incarnation.Load() != 0 || m.starting {
 		return
@@ -455,8 +454,7 @@ func (m *machine) start() {
 	})
 }
 
-// restoreQueues counts the queues, and finds what belongs to sessions and
-// incarnations.
+// restoreQueues rebuilds the queue counts and the lists of queues by owner.
 func (m *machine) restoreQueues() {
 	for _, t := range m.catalog.Topics() {
 		if t.Lease == nil {

@@ -73,8 +73,8 @@ func (x *Metadata) Exchanges(tenant string) iter.Seq[*Exchange] {
 // exchange. Two bindings are the same if all of their fields are.
 type Binding struct {
 	Tenant, Source, Destination string
-	// ToExchange says that Destination is an exchange; else it is a queue, or a
-	// topic, which takes messages as one.
+	// ToExchange says that Destination is an exchange; otherwise it is a queue, or a
+	// topic that receives messages like a queue.
 	ToExchange bool
 	Key        string
 	// Arguments are kept byte for byte; a headers exchange matches them.
@@ -88,11 +88,11 @@ func (x *Binding) ends() route.Ends {
 	}
 }
 
-// Bind adds a binding; one that exists is no error. Source and destination must
-// exist: ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which).
-// ErrReserved for the default exchange, ErrInvalidArgument for what the
-// exchange's type does not take. An exclusive queue is bound by its session
-// alone: ErrLocked. by is its number, 0 for nobody's.
+// Bind adds a binding; one that exists is no error. Source and destination must exist:
+// ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for
+// the default exchange, ErrInvalidArgument for a binding that the exchange's type
+// rejects. Only its own session may bind an exclusive queue: ErrLocked. by is the
+// caller's session number, 0 for none.
 func (x *Metadata) Bind(b *Binding, by uint64, done func(err error)) {
 	x.machine.bind(&route.Bind{Ends: b.ends()}, b, by, done)
 }

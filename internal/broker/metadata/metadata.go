@@ -10,36 +10,36 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Options say what the metadata of a node stands on. All are required.
+// Options holds the dependencies of a node's Metadata. All are required.
 type Options struct {
 	Node *shard.Node
 	// Cluster is the uuid that the cluster got when it was begun.
 	Cluster [16]byte
-	// Nodes returns how many there are.
+	// Nodes returns the number of nodes.
 	Nodes func() int
 	// DefaultPartitions is the partition count of topics that do not say one.
 	DefaultPartitions int32
-	// Started is called on the group's loop once this node has begun its incarnation,
-	// and what was to end with the last one is deleted.
+	// Started is called on the group's loop once this node's new incarnation is
+	// registered and the previous one's resources are deleted.
 	Started func()
 }
 
-// Queues is what is told of queues, on the loop of the metadata group.
+// Queues is notified of queue changes, on the metadata group's loop.
 type Queues interface {
 	// Shown tells of a queue that has become visible, or whose settings have changed.
 	Shown(t *shard.Topic, settings []byte)
-	// PoliciesChanged tells that a topic's partition, if it is consumed as a queue, gets what
-	// settings returns.
+	// PoliciesChanged supplies new settings for a topic's partition, if it is consumed
+	// as a queue.
 	PoliciesChanged(p *shard.Partition, settings func() *lease.Settings)
 }
 
-// Groups is what is told of deleted topics, on the loop of the metadata group.
+// Groups is notified of deleted topics, on the metadata group's loop.
 type Groups interface {
 	TopicDeleted(id record.TopicID)
 }
 
-// Metadata is what clients see and change of topics, queues, exchanges, policies, users
-// and parameters. All methods may be called from any goroutine.
+// Metadata is the API for reading and changing topics, queues, exchanges, policies,
+// users and parameters. All methods may be called from any goroutine.
 type Metadata struct {
 	node    *shard.Node
 	opts    Options
@@ -59,7 +59,7 @@ type Metadata struct {
 	contact     contact
 }
 
-// New returns the metadata of a node, and what other packages call of it.
+// New returns a node's Metadata and its internal API.
 func New(o Options) (*Metadata, Hooks) {
 	b := &Metadata{node: o.Node, opts: o}
 	b.machine = newMachine(b)

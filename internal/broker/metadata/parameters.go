@@ -135,7 +135,7 @@ func (m *machine) applyParameter(payload []byte) error {
 	return nil
 }
 
-// checkParameter refuses what belongs to a tenant or user that does not exist.
+// checkParameter refuses a parameter of a tenant or user that does not exist.
 func (m *machine) checkParameter(cmd parameter.Command) error {
 	p, ok := cmd.(*parameter.Put)
 	switch {

@@ -55,7 +55,7 @@ const (
 	// matchesAtOnce bounds the pattern matches that are made before the loop does
 	// something else: some 2 ms. A topic counts as one more.
 	matchesAtOnce = 1 << 12
-	// settingsCost is what comparing the settings of a queue counts as.
+	// settingsCost is the cost of comparing a queue's settings, counted in matches.
 	settingsCost = 16
 )
 
@@ -66,7 +66,7 @@ type policyPass struct {
 	// everything.
 	scopes, next []*route.QueueScope
 	running      bool
-	last         topic.ID // looked at
+	last         topic.ID // the last topic checked
 	changes      int      // of policies
 }
 
@@ -82,7 +82,7 @@ func (m *machine) applyPolicies(scope *route.QueueScope) {
 	}
 }
 
-// continuePass goes on with the pass, or begins the next one.
+// continuePass continues the current pass, or begins the next one.
 func (m *machine) continuePass() {
 	p := &m.policyPass
 	if len(p.scopes) == 0 {
@@ -128,7 +128,7 @@ func (m *machine) applyTo(t *topic.Topic) {
 	}
 	declared, err := declaredSettings(q)
 	if err != nil {
-		return // of another origin: it keeps what it has
+		return // unknown encoding: the queue keeps its settings
 	}
 	settings := m.underPolicies(t.Tenant, t.Name, q, declared)
 	if encoded := settings.AppendTo(nil); !bytes.Equal(encoded, t.Lease) {

@@ -7,9 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Reshard splits and merges stretches of a topic, and answers with its new view when all
-// its partitions obey. ErrUnknownTopic, ErrChanged if it was resharded since the caller
-// looked, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
+// Reshard splits and merges stretches of a topic, and answers with its new view when all its
+// partitions have applied the change. ErrUnknownTopic, ErrChanged if it was resharded since
+// the caller read it, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
 func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
 	r := x.begin(1, false, func(results []TopicResult) {
 		err := results[0].Err

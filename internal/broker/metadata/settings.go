@@ -38,7 +38,8 @@ func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done fun
 	})
 }
 
-// checkSettings judges a change by the tables and by the topics that would inherit it.
+// checkSettings validates a change against the settings' definitions and the topics that
+// would inherit it.
 func (m *machine) checkSettings(cmd *dynamic.Alter) error {
 	next, err := m.settings.Snapshot().Altered(cmd)
 	if err != nil {

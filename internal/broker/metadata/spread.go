@@ -8,11 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Clients change and use definitions at any node. So a change is made from a state that
-// has all that was answered before, and answered when all nodes have it: what was
-// declared on one is there on the others.
+// Clients change and use definitions at any node. So a change starts from a state that
+// includes every acknowledged change, and is acknowledged when all reachable nodes have
+// applied it: a queue declared on one node exists on the others.
 
-// changes are what waits for the state to be such.
+// changes holds the changes that wait for this node's state to be up to date.
 type changes struct {
 	waiting []change
 	asking  bool
@@ -23,9 +23,9 @@ type change struct {
 	since time.Duration
 }
 
-// current calls do, on the group's loop and in the order of the calls, when this node has
-// applied all that was answered before; with an error if that is not to be had. Any
-// goroutine.
+// current calls do once this node has applied every acknowledged change, or with an
+// error if that cannot be confirmed. do runs on the group's loop, in the order of the
+// calls. Safe from any goroutine.
 func (m *machine) current(do func(error)) {
 	m.Post(func() {
 		switch {
@@ -40,7 +40,7 @@ func (m *machine) current(do func(error)) {
 	})
 }
 
-// ask asks the majority for all that wait.
+// ask issues one ReadIndex for all waiting changes.
 func (m *machine) ask() {
 	c := &m.changes
 	n := len(c.waiting)
@@ -64,8 +64,8 @@ func (m *machine) ask() {
 	})
 }
 
-// spread calls done when all nodes that can be reached have applied what this one has.
-// It is called on the group's loop.
+// spread calls done when all reachable nodes have applied this node's latest entry. It
+// is called on the group's loop.
 func (m *machine) spread(done func()) {
 	if fault.On(fault.StaleRoute) {
 		done()

@@ -79,7 +79,7 @@ type NewTopic struct {
 	Name string
 	// Tenant must exist; "" is the default.
 	Tenant string
-	// Notes are what one protocol alone must know of the topic.
+	// Notes are protocol-specific metadata.
 	Notes []byte
 	// Partitions is the count, -1 for the default.
 	Partitions int32
@@ -150,14 +150,13 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 	return cmd, err
 }
 
-// TopicOf returns what a name of a tenant stands for, a queue or a stream too, nil if
-// that is nothing. It takes no lock.
+// TopicOf returns a tenant's topic, queue or stream by name, or nil. It takes no lock.
 func (x *Metadata) TopicOf(tenant, name string) *shard.Topic {
 	return x.node.Topics.ByName(tenant, name)
 }
 
-// TopicsOf iterates over all that TopicOf finds in a tenant, sorted by name, as it is at
-// the call.
+// TopicsOf iterates over a snapshot of a tenant's topics, queues and streams, sorted by
+// name.
 func (x *Metadata) TopicsOf(tenant string) iter.Seq[*shard.Topic] { return x.node.Topics.Of(tenant) }
 
 // DeleteTopics deletes topics and their data. It answers when the shards have
@@ -261,7 +260,7 @@ type request struct {
 	done         func([]TopicResult)
 }
 
-// begin returns a request about n topics; about none, it has been answered.
+// begin returns a request for n topics. If n is 0, it calls done at once.
 func (x *Metadata) begin(n int, validateOnly bool, done func([]TopicResult)) *request {
 	r := &request{b: x, results: make([]TopicResult, n), validateOnly: validateOnly, done: done}
 	r.left.Store(int64(n))
@@ -271,8 +270,8 @@ func (x *Metadata) begin(n int, validateOnly bool, done func([]TopicResult)) *re
 	return r
 }
 
-// change carries out, or checks, a change of topic i, which answers it. The
-// command is made by the function where the catalog can be looked at.
+// change applies or validates a change of topic i and records the result. command runs
+// on the group's loop, where it may read the catalog.
 func (r *request) change(i int, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
 	if err := r.b.node.Admit(shard.ProposalOverhead); err != nil {
 		r.results[i].Err = err
