@@ -39,9 +39,9 @@ type Shard interface {
 	Closed() bool
 	// Post runs fn on the shard's loop.
 	Post(fn func())
-	// ProposeOwn has a command logged; see shard.Seat.
+	// ProposeOwn proposes one of the broker's own commands; see shard.Seat.
 	ProposeOwn(kind shard.Kind, body []byte, done func(result any, err error))
-	// ProposeWith has a command of a client logged, if this node leads.
+	// ProposeWith proposes a client's command, if this node leads.
 	ProposeWith(kind shard.Kind, body []byte, result any, done func(result any, err error))
 }
 
@@ -58,8 +58,8 @@ type Coordinator struct {
 	txns   map[record.ShardID]*txns
 }
 
-// New returns the coordinator of a node without shards, and what other packages call of
-// it. Its groups have these settings.
+// New returns the coordinator of a node without shards, and its internal API. s holds
+// the settings of its groups.
 func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
 	c := &Coordinator{
 		node: n, catalog: catalog, definitions: d, settings: s,
@@ -106,7 +106,8 @@ func (co *Coordinator) EndWaits() {
 	}
 }
 
-// onLeader runs fn on the loop of a shard, or answers why not.
+// onLeader runs fn on a shard's loop, or calls refused if this node is closing or does not
+// lead.
 func onLeader(s Shard, fn func(), refused func(error)) {
 	if s.Closed() {
 		refused(replica.ErrStopped)
@@ -128,7 +129,7 @@ const (
 	// maxProducerIDWaiters bounds the requests waiting for the next block.
 	maxProducerIDWaiters = 1 << 16
 	// waitingInterval is the heartbeat interval of a member that waits for partitions:
-	// nobody reads them between their release and its next heartbeat.
+	// no consumer reads them between their release and its next heartbeat.
 	waitingInterval = 100 * time.Millisecond
 	// replanPause is the least time between two runs of an assignor for changes of topics
 	// that turn out not to concern the group.

@@ -109,7 +109,8 @@ func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []er
 	co.groupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
-// onLeader runs fn on the loop of the shard that a group lives in, or answers why not.
+// onLeader runs fn on the loop of a group's shard, or calls refused if this node is closing
+// or does not lead.
 func (co *Coordinator) onLeader(id string, fn func(*groups), refused func(error)) {
 	home := co.node.Home(id)
 	onLeader(co.node.Shard(home), func() { fn(co.groups[home]) }, refused)
@@ -138,9 +139,9 @@ type GroupPartition struct {
 	Partition int32
 }
 
-// FetchOffsets answers what a group has committed for these partitions, in
-// their order, with offset -1 where there is nothing; for nil, all it has
-// committed. Those that a transaction may yet replace are marked Unstable. What was committed before the call is in the answer.
+// FetchOffsets answers with a group's committed offsets for these partitions, in their order,
+// with -1 where there is none; for nil, with all its offsets. Those that a transaction may
+// yet replace are marked Unstable. The answer includes every commit made before the call.
 func (co *Coordinator) FetchOffsets(id string, parts []GroupPartition, done func([]group.Offset, error)) {
 	if co.node.Closed() {
 		done(nil, replica.ErrStopped)
@@ -193,9 +194,9 @@ func (co *Coordinator) DescribeGroup(id string, done func(group.Description, err
 	}, func(err error) { done(group.Description{}, err) })
 }
 
-// ListGroups answers with the groups that this node coordinates, in no order. Done
-// is called on a shard's loop, like that of every operation: with many groups,
-// their further use belongs elsewhere.
+// ListGroups answers with the groups that this node coordinates, in no order. Like
+// every callback, done runs on a shard's loop, so it should process a long list on
+// another goroutine.
 func (co *Coordinator) ListGroups(done func([]group.Summary, error)) {
 	list(co, done, func(id record.ShardID) ([]string, func(string) (group.Summary, bool)) {
 		s := co.groups[id].state

@@ -48,7 +48,7 @@ func (co *Coordinator) CheckMemberEpoch(id, member string, epoch int32, done fun
 	co.onLeader(id, func(g *groups) { done(g.state.CheckEpoch(id, member, epoch)) }, done)
 }
 
-// beat is a heartbeat on its way to its answer, on the shard's loop.
+// beat is a heartbeat being processed on the shard's loop.
 type beat struct {
 	g    *groups
 	h    *group.Heartbeat

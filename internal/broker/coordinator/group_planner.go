@@ -41,7 +41,7 @@ func (g *groups) plannerOf(id string) *planner {
 	return p
 }
 
-// replan brings the target of a group up to date, with nobody waiting for it.
+// replan updates a group's target assignment when no request is waiting for it.
 func (g *groups) replan(id string) {
 	if p := g.plannerOf(id); p != nil && p.due() && len(p.waiting) == 0 {
 		p.await(func(error) {}) // after an error the next heartbeat tries again

@@ -126,7 +126,7 @@ func (s *sessions) judge(w *watch, known group.Session, now time.Duration) time.
 	return now + timeout // if the proposal is lost
 }
 
-// clear ends all watching.
+// clear stops all session timers.
 func (s *sessions) clear() {
 	clear(s.byMember)
 	s.queue.Clear()

@@ -67,7 +67,7 @@ func (g *groups) wake(in map[memberKey]*groupWait, key memberKey, r group.Reply)
 	}
 }
 
-// abandon answers all that wait.
+// abandon fails all waiting joins and syncs.
 func (g *groups) abandon(err error) {
 	for _, in := range []map[memberKey]*groupWait{g.joins, g.syncs} {
 		for _, key := range sortedMembers(in) {

@@ -73,7 +73,8 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	return nil
 }
 
-// follow has a new target made after a change of members that no heartbeat waits for.
+// follow recomputes the target assignment after a membership change that no heartbeat waits
+// for.
 func (g *groups) follow(c group.Command) {
 	switch c := c.(type) {
 	case *group.Join:
@@ -89,8 +90,8 @@ func (g *groups) follow(c group.Command) {
 	}
 }
 
-// plant is where the planted bugs are that concern commits of offsets. It
-// reports whether the command is done with.
+// plant injects the planted bugs for offset commits. It reports whether to skip the
+// command.
 func (g *groups) plant(e *replica.Entry, c group.Command) bool {
 	commit, ok := c.(*group.Commit)
 	if !ok {
@@ -177,9 +178,9 @@ func (g *groups) notice(c *group.Commit) {
 	g.forgetDeleted(gone)
 }
 
-// forgetDeleted drops the offsets of those of these topics that were deleted.
-// The catalog knows: an id that it has given and that no topic has is that of a
-// deleted one, since ids are never given again.
+// forgetDeleted drops the offsets of any of these topics that were deleted. Ids are
+// never reused, so an id that the catalog assigned and no topic has belongs to a
+// deleted topic.
 func (g *groups) forgetDeleted(ids []record.TopicID) {
 	if len(ids) == 0 {
 		return

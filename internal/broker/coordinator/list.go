@@ -12,7 +12,7 @@ import (
 // microseconds.
 const listPiece = 500
 
-// listing gathers what the shards of a node hold of one kind.
+// listing collects the items of one kind from a node's shards.
 type listing[T any] struct {
 	mu   sync.Mutex
 	open int // shards that have not finished
@@ -21,9 +21,9 @@ type listing[T any] struct {
 	done func([]T, error)
 }
 
-// list answers with what the shards led here hold. For each, what returns the names
-// and how to describe one; both are called on the shard's loop. An entry that is
-// deleted meanwhile may be left out, and one that is made may be missing.
+// list answers with the items of the shards that this node leads. For each shard, the
+// function what returns the names and a function that describes one; both run on the
+// shard's loop. Items created or deleted meanwhile may be missing.
 func list[T any](co *Coordinator, done func([]T, error), what func(record.ShardID) (names []string, describe func(string) (T, bool))) {
 	l := &listing[T]{open: len(co.node.Shards()), done: done}
 	for _, id := range co.node.Shards() {

@@ -61,8 +61,8 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 	}
 }
 
-// join tells the coordinator what is part of a
-// transaction. The number is the transaction's, for the marks that enlist the producer.
+// join adds partitions and groups to a transaction at its coordinator. done gets the
+// transaction's number, for the marks that enlist the producer.
 func (co *Coordinator) join(c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
@@ -138,7 +138,7 @@ func (e *enlisting) add() {
 	e.mu.Unlock()
 }
 
-// answered takes the errors of the targets at these places, or one for all.
+// answered records the errors of the targets at these indexes, or err for all of them.
 func (e *enlisting) answered(at []int, each []error, err error) {
 	e.mu.Lock()
 	for i, place := range at {
@@ -154,10 +154,10 @@ func (e *enlisting) answered(at []int, each []error, err error) {
 	}
 }
 
-// EndTransaction commits or aborts the transaction of a producer; c.Spare is set
-// here. It is answered once the decision is applied everywhere: then readers see
-// what was committed. The reply has the id and epoch to go on with. Errors: those
-// of state/txn, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
+// EndTransaction commits or aborts a producer's transaction; c.Spare is set here. It
+// answers once the decision is applied everywhere, so that readers see the committed
+// records, or after endPatience. The reply has the id and epoch to use next. Errors:
+// those of state/txn, ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
 func (co *Coordinator) EndTransaction(c *txn.End, done func(txn.Reply, error)) {
 	if err := txn.Check(c); err != nil {
 		done(txn.Reply{}, err)
@@ -222,7 +222,7 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 			done(err)
 			return
 		}
-		// The commit follows in the same log, and is refused if this is.
+		// The commit follows in the same log, and fails if enlisting does.
 		co.enlistGroup(c.Group, c.Producer, c.Epoch, number, func(error) {})
 		commit()
 	})
@@ -246,7 +246,7 @@ func (co *Coordinator) ListTransactions(done func([]txn.Description, error)) {
 		s := co.txns[id].state
 		return s.Names(), func(name string) (txn.Description, bool) {
 			d, ok := s.Describe(name)
-			d.Partitions = nil // the state's own
+			d.Partitions = nil // the slice belongs to the state
 			return d, ok
 		}
 	})

@@ -27,8 +27,7 @@ type txns struct {
 	// waiting holds the EndTransaction calls that wait for a decision to be applied
 	// everywhere.
 	waiting map[string][]*endWait
-	// leadership counts the changes of leadership, so that what was begun under one
-	// is not continued under the next.
+	// leadership counts leader changes, so that work started before one stops.
 	leadership int
 }
 
@@ -78,9 +77,9 @@ func (t *txns) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, loca
 	return nil
 }
 
-// park lets an EndTransaction wait until its decision is applied, so that what it
-// committed is there to be read when it is answered. The decision stands already,
-// so that the wait may be cut short.
+// park holds an EndTransaction until its decision is applied, so that the committed
+// records are readable when it is answered. The decision is already final, so the wait
+// may be cut short.
 func (t *txns) park(id string, w *endWait, r txn.Reply) {
 	w.reply = r
 	t.waiting[id] = append(t.waiting[id], w)
@@ -123,7 +122,7 @@ func (t *txns) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	}
 }
 
-// abandon answers all that wait.
+// abandon fails all waiting EndTransaction calls.
 func (t *txns) abandon(err error) {
 	for _, id := range shard.SortedKeys(t.waiting) {
 		for _, w := range t.waiting[id] {
