@@ -17,23 +17,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// What is spoken over a connection, as TLS agrees on it.
+// The ALPN protocol names.
 const (
 	protocolPeer = "polylog-peer"
 	protocolJoin = "polylog-join"
 )
 
-// visitor is the process that speaks as a node, with its connections.
+// visitor is the remote process that identifies as a node, with its inbound connections.
 type visitor struct {
 	nonce uint64
 	conns [lanes]*visit
 }
 
-// visit is a connection that another node has made.
+// visit is an inbound connection from another node.
 type visit struct {
 	*tls.Conn
 	hello *hello
-	alive chan struct{} // the process has answered; closed at the end
+	alive chan struct{} // signals a pong; closed when the connection ends
 	past  *past
 }
 
@@ -60,7 +60,7 @@ func (p *Peers) Serve(l net.Listener) error {
 	}
 }
 
-// enter counts who has not said who it is, and reports whether there is room.
+// enter counts a new unidentified connection, or returns false at the limit.
 func (p *Peers) enter() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *Peers) enter() bool {
 	return true
 }
 
-// visited serves a connection to its end.
+// visited serves an inbound connection until it ends.
 func (p *Peers) visited(raw net.Conn) {
 	known := sync.OnceFunc(func() {
 		p.mu.Lock()
@@ -118,7 +118,7 @@ func (p *Peers) visited(raw net.Conn) {
 	p.o.Logger.Debug("a node's connection has ended", "node", uint64(v.hello.from), "for", v.hello.lane.String(), "reason", err)
 }
 
-// host returns who is at the other end, without the port, which varies.
+// host returns the remote address without the port, which varies.
 func host(conn net.Conn) string {
 	address, _, err := net.SplitHostPort(conn.RemoteAddr().String())
 	if err != nil {
@@ -127,7 +127,7 @@ func host(conn net.Conn) string {
 	return address
 }
 
-// met reads who has dialled, judges and says so.
+// met reads the dialling node's hello, checks it and sends the verdict.
 func (p *Peers) met(conn *tls.Conn) (*visit, error) {
 	b, err := readBlock(conn, maxHello)
 	if err != nil {
@@ -152,7 +152,7 @@ func (p *Peers) met(conn *tls.Conn) (*visit, error) {
 	return v, conn.SetDeadline(time.Time{})
 }
 
-// judge says whether a node may speak.
+// judge decides whether to accept a node's connection.
 func (p *Peers) judge(v *visit) verdict {
 	self, h, members := p.self.Load(), v.hello, p.o.Members()
 	node, key, err := vouched(self.Authority, v.ConnectionState().PeerCertificates)
@@ -162,7 +162,7 @@ func (p *Peers) judge(v *visit) verdict {
 	if h.to != self.Node {
 		return otherNode
 	}
-	n := members.Node(node) // nil: this node has not heard of it yet, the authority has
+	n := members.Node(node) // nil: certified by the authority, but not yet known here
 	switch {
 	case n != nil && (n.Retired || !slices.Equal(n.Key, key)):
 		return retired
@@ -174,8 +174,8 @@ func (p *Peers) judge(v *visit) verdict {
 	return welcome
 }
 
-// take has a connection stand for a node, instead of the earlier one of its kind. If
-// another process speaks as the same node, it may show that it lives.
+// take registers a node's connection, replacing the earlier one of its lane. If another
+// process is connected as that node and answers a ping, the new one is refused as a clone.
 func (p *Peers) take(v *visit) verdict {
 	h := v.hello
 	p.mu.Lock()
@@ -203,7 +203,7 @@ func (p *Peers) take(v *visit) verdict {
 	return welcome
 }
 
-// anyAnswers asks a process, over all its connections, whether it lives.
+// anyAnswers pings a process over all its connections and reports whether it replies in time.
 func anyAnswers(conns []*visit, patience time.Duration) bool {
 	late := time.NewTimer(patience)
 	defer late.Stop()
@@ -227,7 +227,7 @@ func anyAnswers(conns []*visit, patience time.Duration) bool {
 	return false // all connections have ended
 }
 
-// answers asks over one connection; false says that it has ended.
+// answers pings over one connection; false means that the connection has ended.
 func (v *visit) answers(patience time.Duration) bool {
 	if v.send(framePong, patience) != nil {
 		return false
@@ -264,7 +264,7 @@ func (p *Peers) left(v *visit) {
 	}
 }
 
-// read takes messages until the connection ends.
+// read dispatches incoming messages until the connection ends.
 func (v *visit) read(p *Peers) error {
 	r := &reader{in: bufio.NewReaderSize(watched{v.Conn}, spareBuffer), partial: map[uint32][]byte{}}
 	for {
@@ -298,7 +298,7 @@ func (v *visit) read(p *Peers) error {
 	}
 }
 
-// reader puts frames together.
+// reader reassembles frames into messages.
 type reader struct {
 	in      *bufio.Reader
 	partial map[uint32][]byte // by stream

@@ -18,7 +18,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// ever is when certificates end: the last moment that one can name.
+// ever is the certificates' expiry: the latest time that X.509 can express.
 var ever = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 var errStranger = errors.New("the certificate is not of this cluster")
@@ -75,7 +75,7 @@ func NewAuthority(cluster [16]byte, random io.Reader) (a member.Authority, err e
 	return a, nil
 }
 
-// Vouch makes the certificate of a node.
+// Vouch issues a node's certificate.
 func Vouch(a member.Authority, cluster [16]byte, node record.NodeID, public []byte) ([]byte, error) {
 	key, err := parseKey(a.Key)
 	if err != nil {
@@ -95,8 +95,8 @@ func Vouch(a member.Authority, cluster [16]byte, node record.NodeID, public []by
 	return certificate, nil
 }
 
-// template is a certificate whose serial number is the node's id; the authority's is
-// that of no node.
+// template returns a certificate whose serial number is the node's id. The authority
+// (node 0) gets a serial outside the range of ids.
 func template(node record.NodeID, cluster [16]byte) *x509.Certificate {
 	serial := new(big.Int).SetUint64(uint64(node))
 	if node == 0 {
@@ -108,7 +108,8 @@ func template(node record.NodeID, cluster [16]byte) *x509.Certificate {
 	}
 }
 
-// vouched returns the node and public key of a certificate that the authority has made.
+// vouched verifies that the authority signed a certificate, and returns its node and public
+// key.
 func vouched(authority []byte, certs []*x509.Certificate) (record.NodeID, []byte, error) {
 	if len(certs) == 0 {
 		return 0, nil, errStranger
@@ -128,14 +129,14 @@ func vouched(authority []byte, certs []*x509.Certificate) (record.NodeID, []byte
 	return record.NodeID(leaf.SerialNumber.Uint64()), public, nil
 }
 
-// ownCertificate is what a node shows. Before the authority has vouched for it the
-// certificate is its own work, and proves no more than that it has the key.
+// ownCertificate returns the certificate that a node presents. Until the authority has
+// issued one it is self-signed, and proves only that the node has the key.
 func ownCertificate(key, certificate, authority []byte) (tls.Certificate, error) {
 	private, err := parseKey(key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	chain := [][]byte{certificate, authority} // who joins knows the authority by its hash
+	chain := [][]byte{certificate, authority} // a joining node has only the authority's hash
 	if len(certificate) == 0 {
 		t := template(0, [16]byte{})
 		own, err := x509.CreateCertificate(rand.Reader, t, t, private.Public(), private)
@@ -147,7 +148,7 @@ func ownCertificate(key, certificate, authority []byte) (tls.Certificate, error)
 	return tls.Certificate{Certificate: chain, PrivateKey: private}, nil
 }
 
-// shownKey returns the public key of who dialled, whoever vouches for it.
+// shownKey returns the public key in the peer's certificate, without verifying the issuer.
 func shownKey(certs []*x509.Certificate) ([]byte, error) {
 	if len(certs) > 0 {
 		if public, ok := certs[0].PublicKey.(ed25519.PublicKey); ok {

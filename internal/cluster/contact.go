@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// contact is what is known of the work connections to and from one node. The Worker
-// hears of a link only while both exist: over one alone no question gets an answer.
+// contact is the state of the work connections to and from one node. The Worker sees
+// the link as up only while both exist, since a request and its reply need one each.
 type contact struct {
 	mu sync.Mutex
-	// session is that of the connection to the node, 0 if there is none; inbound is the one
-	// from it.
+	// session identifies the outbound connection, 0 if there is none; inbound is the
+	// connection from the node.
 	session uint64
 	inbound *visit
 	up      atomic.Bool
@@ -38,12 +38,12 @@ func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	switch was := c.up.Swap(up); {
 	case up:
 		p.o.Worker.Linked(id, c.session)
-	case was, heard && c.inbound == nil: // also behind the last message that was received
+	case was, heard && c.inbound == nil: // report it again after the last received message
 		p.o.Worker.Linked(id, 0)
 	}
 }
 
-// arrived notes a work connection from a node, and returns what notes its end.
+// arrived records an inbound work connection, and returns a function to call when it ends.
 func (p *Peers) arrived(v *visit) (ended func()) {
 	id := v.hello.from
 	if n := (*p.known.Load())[id]; n != nil {
@@ -72,14 +72,14 @@ func (p *Peers) Refuses(id record.NodeID) bool {
 	return n != nil && n.contact.refuses.Load()
 }
 
-// past is what a node has promised to this process.
+// past records a node's Raft acknowledgements to this process.
 type past struct {
 	replica.Promises
-	nonce uint64 // of its latest process that was let in; guarded by Peers.mu
+	nonce uint64 // of its latest accepted process; guarded by Peers.mu
 }
 
-// remembers reports whether the process that dials has all that the node's earlier ones
-// have acknowledged.
+// remembers reports whether the dialling process has recovered everything that the
+// node's earlier processes acknowledged.
 func (p *Peers) remembers(v *visit) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

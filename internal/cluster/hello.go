@@ -20,7 +20,7 @@ type lane uint8
 const (
 	urgent  lane = iota // Raft's votes, heartbeats and answers
 	entries             // every MsgApp
-	work                // the broker's
+	work                // the broker's messages
 	bulk                // snapshots
 	lanes
 )
@@ -28,7 +28,7 @@ const (
 // String names the lane in logs.
 func (l lane) String() string { return [...]string{"urgent", "log", "work", "bulk"}[min(l, bulk)] }
 
-// hello opens every connection: who dials, and whom it believes to have reached.
+// hello opens every connection. It names the dialling node and the node it expects to reach.
 type hello struct {
 	cluster  [16]byte
 	from, to record.NodeID
@@ -39,7 +39,7 @@ type hello struct {
 	// session numbers the connections of the process.
 	session uint64
 	address string // where others reach it
-	// recovered is what the process found in its folder.
+	// recovered holds the log positions that the process recovered from its data folder.
 	recovered map[record.ShardID]replica.Position
 }
 
@@ -58,15 +58,15 @@ const (
 	verdicts
 )
 
-// Errors by which a node is turned away for good.
+// Errors that reject a node permanently.
 var (
 	// ErrRetired: the node was taken out of the cluster.
 	ErrRetired = errors.New("this node was retired")
 	// ErrCloned: another process runs as the same node.
 	ErrCloned = errors.New("another process runs as this node")
-	// ErrOutdated: the folder is older than what the node has said.
+	// ErrOutdated: the data folder lacks data that the node has acknowledged.
 	ErrOutdated = replica.ErrRolledBack
-	// ErrLevel: the cluster has gone over to what a newer program knows.
+	// ErrLevel: the cluster has moved to a level that only a newer version supports.
 	ErrLevel = errors.New("the cluster needs a newer version")
 )
 
@@ -115,7 +115,7 @@ func parseHello(b []byte) (*hello, error) {
 	return h, nil
 }
 
-// writeBlock writes a length and so many bytes at once.
+// writeBlock writes b with a length prefix, in a single write.
 func writeBlock(w io.Writer, b []byte) error {
 	_, err := w.Write(append(binary.LittleEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...))
 	if err != nil {

@@ -14,40 +14,41 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Request is what a node says that wants to join. It is spoken once, as JSON: what
-// follows later may add to it.
+// Request is a node's request to join. It is sent once, as JSON, so that later versions
+// can add fields.
 type Request struct {
-	// Secret is that of an invitation. Proof shows, without saying it, that the node
-	// knows the secret that all have in common.
+	// Secret is an invitation's secret. Proof shows that the node knows the cluster's
+	// shared secret, without revealing it.
 	Secret []byte      `json:"secret,omitempty"`
 	Proof  []byte      `json:"proof,omitempty"`
 	Info   member.Info `json:"info"`
 	// Replaces is the node whose place it is to take, 0 if none.
 	Replaces record.NodeID `json:"replaces,omitempty"`
 
-	// Key is the node's public key, Vouched that its proof is right. Neither travels.
+	// Key is the node's public key; Vouched means that its proof is valid. The receiver sets
+	// both; neither is sent.
 	Key     []byte `json:"-"`
 	Vouched bool   `json:"-"`
 }
 
-// Admission is the answer.
+// Admission is the reply to a Request.
 type Admission struct {
 	Cluster [16]byte      `json:"cluster"`
 	Node    record.NodeID `json:"node"`
-	// Certificate is the new node's, Authority who vouches for it.
+	// Certificate is the new node's certificate, Authority its issuer's.
 	Certificate []byte `json:"certificate"`
 	Authority   []byte `json:"authority"`
-	// Nodes are the addresses of all, Shards the data shards that there are.
+	// Nodes holds the addresses of all nodes; Shards lists the data shards.
 	Nodes  map[record.NodeID]string `json:"nodes"`
 	Shards []record.ShardID         `json:"shards"`
 	// SecretsKey encrypts the secrets of access keys; nil if the operator distributes it.
 	SecretsKey []byte `json:"secretsKey,omitempty"`
-	// Proof is that of the node that answers, for who asked with one.
+	// Proof is the replying node's own proof, if the request had one.
 	Proof []byte `json:"proof,omitempty"`
 	// Empty: the node that was asked is in no cluster. Key is its public key.
 	Empty bool   `json:"empty,omitempty"`
 	Key   []byte `json:"key,omitempty"`
-	// Refused says why not; Later that it may be otherwise soon.
+	// Refused is the reason for a refusal; Later means that a retry may succeed.
 	Refused string `json:"refused,omitempty"`
 	Later   bool   `json:"later,omitempty"`
 }
@@ -55,7 +56,7 @@ type Admission struct {
 // Refusal is why a node cannot join.
 type Refusal struct {
 	Reason string
-	// Later: it may be otherwise soon.
+	// Later: a retry may succeed.
 	Later bool
 }
 
@@ -65,14 +66,14 @@ func (r *Refusal) Error() string { return r.Reason }
 type Applicant struct {
 	// Key is its private key.
 	Key []byte
-	// Token invites it; nil: Secret is what all nodes know.
+	// Token is its invitation. If it is nil, the cluster's shared Secret is used.
 	Token  *Token
 	Secret []byte
 	Request
 }
 
-// Join asks a node to let this one in. A *Refusal is its answer; another error says that
-// there was none.
+// Join asks a node to admit this one. A *Refusal means that joining was refused; any
+// other error, that no reply came.
 func (a *Applicant) Join(ctx context.Context, address string) (*Admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
@@ -117,8 +118,8 @@ func (a *Applicant) Join(ctx context.Context, address string) (*Admission, error
 	return answer, nil
 }
 
-// verify makes sure, before the secret is said, that the cluster is the one that has
-// invited.
+// verify checks, before the secret is sent, that the peer belongs to the inviting
+// cluster.
 func (a *Applicant) verify(s tls.ConnectionState) error {
 	if a.Token == nil {
 		return nil
@@ -130,8 +131,8 @@ func (a *Applicant) verify(s tls.ConnectionState) error {
 	return err
 }
 
-// prove shows that one knows a secret, to who has the other end of the connection and
-// to nobody else: who stands between has another connection to either.
+// prove returns a proof of knowing a secret, bound to this TLS connection. A man in the
+// middle cannot relay it, because it has a different connection to each side.
 func prove(s *tls.ConnectionState, secret []byte, who string) ([]byte, error) {
 	bound, err := s.ExportKeyingMaterial("EXPORTER-polylog-join", []byte(who), sha256.Size)
 	if err != nil {
@@ -142,7 +143,7 @@ func prove(s *tls.ConnectionState, secret []byte, who string) ([]byte, error) {
 	return mac.Sum(nil), nil
 }
 
-// admit answers who wants to join.
+// admit answers a join request.
 func (p *Peers) admit(conn *tls.Conn) {
 	answer, err := p.admission(conn)
 	if err != nil {

@@ -3,24 +3,23 @@ package cluster
 import "time"
 
 const (
-	// protocolVersion is that of Hello and of all that follows it.
+	// protocolVersion is the version of the hello and of all messages after it.
 	protocolVersion = 1
 
-	// maxFrame bounds a frame, and about what one write takes.
+	// maxFrame bounds a frame and, roughly, a single write.
 	maxFrame = 256 << 10
-	// maxMessage bounds a message: the largest entry, and what is around it.
+	// maxMessage bounds a message: the largest entry plus overhead.
 	maxMessage = 136 << 20
-	// maxPartial bounds what a connection holds of messages that have not wholly
-	// arrived.
+	// maxPartial bounds the bytes of incomplete messages that a connection buffers.
 	maxPartial = 2 * maxMessage
 	// maxHello bounds Hello and its answer, maxJoin a request to join and its answer.
 	maxHello = 1 << 20
 	maxJoin  = 1 << 20
-	// spareBuffer is how much memory a connection keeps when nothing waits.
+	// spareBuffer is how much buffer memory an idle connection keeps.
 	spareBuffer = 16 << 10
 
-	// maxUrgent bounds the votes, heartbeats and answers that wait for a connection;
-	// maxQueued the bytes of everything else, or there is one larger message.
+	// maxUrgent bounds the votes, heartbeats and replies queued for a connection. maxQueued
+	// bounds the queued bytes of entries or snapshots, but a single message may be larger.
 	maxUrgent = 4096
 	maxQueued = 64 << 20
 	// maxWork bounds the bytes that wait for the work connection. Its users have windows of
@@ -30,17 +29,17 @@ const (
 	beatEvery   = time.Second
 	silenceTime = 5 * time.Second
 
-	// dialTime bounds the making of a connection, progressTime how long one may take a
-	// frame, handshakeTime how long who dials may take to say who it is.
+	// dialTime bounds connecting, progressTime the write of one frame, and handshakeTime
+	// how long a dialling node may take to identify itself.
 	dialTime      = time.Second
 	handshakeTime = 5 * time.Second
 	progressTime  = 5 * time.Second
-	// After a failure it is tried again after firstRedial, then after twice as long, up
-	// to lastRedial.
+	// The redial delay starts at firstRedial and doubles after each failure, up to
+	// lastRedial.
 	firstRedial = 50 * time.Millisecond
 	lastRedial  = 2 * time.Second
-	// answerTime is how long a process may take to show that it lives, when another one
-	// says that it is the same node.
+	// answerTime is how long a process has to answer a ping when another one claims to
+	// be the same node.
 	answerTime = time.Second
 	// complainEvery is how often the same refusal is logged, maxComplaints how many
 	// there are in that time.
@@ -48,6 +47,6 @@ const (
 	maxComplaints = 256
 	// joinTime bounds one try to join.
 	joinTime = 10 * time.Second
-	// maxStrangers bounds the connections that have not said who they are.
+	// maxStrangers bounds the connections that have not identified themselves.
 	maxStrangers = 64
 )

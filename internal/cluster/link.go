@@ -12,8 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// link is a connection to a node, made when there is something to say and made again
-// when it breaks.
+// link is an outbound connection to a node, dialled on demand and again when it breaks.
 type link struct {
 	p     *Peers
 	to    record.NodeID
@@ -22,7 +21,7 @@ type link struct {
 	hurry chan struct{}
 }
 
-// run has a connection until ctx is done.
+// run maintains the connection until ctx is done.
 func (l *link) run(ctx context.Context) {
 	wait := firstRedial
 	for ctx.Err() == nil {
@@ -36,7 +35,7 @@ func (l *link) run(ctx context.Context) {
 			l.queue.open(session)
 			l.p.linked(l, session)
 			err = l.carry(ctx, conn)
-			_ = conn.raw.Close() // TLS would wait to say goodbye
+			_ = conn.raw.Close() // closing TLS would block on close_notify
 		}
 		l.queue.close()
 		l.p.broken(l, err)
@@ -49,8 +48,8 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// wanted waits until there is something to say. For work there is a connection always:
-// its owner says something when there is one.
+// wanted waits until there is a message to send. The work lane always connects, because
+// the Worker sends only while a connection exists.
 func (l *link) wanted(ctx context.Context) bool {
 	if l.queue.lane == work {
 		return true
@@ -100,8 +99,8 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 
 var errNoAddress = errors.New("its address is not known")
 
-// greet says hello and reads what is made of it. That may take as long as another
-// process needs to answer.
+// greet sends the hello and reads the verdict. That may take as long as the peer needs
+// to ping another process with this node's id.
 func greet(conn net.Conn, h *hello) error {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
 		return fmt.Errorf("greeting a node: %w", err)
@@ -122,7 +121,7 @@ func greet(conn net.Conn, h *hello) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// carry writes all that waits, at once, until the connection breaks or ctx is done.
+// carry writes queued messages in batches until the connection breaks or ctx is done.
 func (l *link) carry(ctx context.Context, conn *gathered) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -169,13 +168,13 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	return context.Cause(ctx)
 }
 
-// errOverrun ends a work connection that has dropped a message: only a new one makes its
-// users repeat what they have said.
+// errOverrun ends a work connection that has dropped a message: only a new connection
+// makes its users resend.
 var errOverrun = errors.New("too much waits to be sent")
 
-// listen hears whether the other side asks if this process lives, and when it closes or falls
-// silent. Without that a frozen or cut-off node would count as connected for as long as the
-// system buffers what is written to it.
+// listen reads the peer's pings, and returns when the peer closes or falls silent.
+// Without it, a frozen or partitioned node would count as connected for as long as the
+// kernel buffers writes.
 func listen(conn net.Conn, pings chan<- struct{}) error {
 	var b [1]byte
 	for {
@@ -203,8 +202,8 @@ func (w watched) Read(b []byte) (int, error) {
 	return w.Conn.Read(b)
 }
 
-// gathered is a connection with TLS that hands the records of one write to the system
-// at once.
+// gathered is a TLS connection that passes all records of one write to the kernel at
+// once.
 type gathered struct {
 	*tls.Conn
 	raw *gatherer

@@ -15,9 +15,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// A message is its head's length, its head, and then the data of its entries or
-// records, whose lengths the head has. So data is never copied to be encoded, and what
-// arrives is cut from one piece of memory.
+// A message consists of the header's length, the header, and the data of its entries or
+// records, whose lengths are in the header. So encoding never copies data, and decoding
+// slices a single buffer.
 
 // The kinds of messages.
 const (
@@ -25,7 +25,7 @@ const (
 	messageSnapshot = 2
 )
 
-// encode returns a message as parts that follow each other. They alias it.
+// encode returns a message as consecutive parts, which alias m.
 func encode(m *replica.Message) (parts [][]byte, size int) {
 	head := codec.AppendUvarint(make([]byte, 4, 128), m.Group)
 	parts = append(parts, nil)
@@ -74,7 +74,7 @@ func decode(b []byte) (m replica.Message, err error) {
 	return m, nil
 }
 
-// take cuts the next n bytes off data. A length of 0 was that of nil.
+// take reads a length from r and cuts that many bytes off data. Length 0 gives nil.
 func take(r *codec.Reader, data *[]byte) []byte {
 	n := r.Uvarint(math.MaxInt32)
 	if n > uint64(len(*data)) {
@@ -89,7 +89,7 @@ func take(r *codec.Reader, data *[]byte) []byte {
 	return b
 }
 
-// The bits of what a message of Raft has.
+// The flag bits of a Raft message.
 const (
 	raftReject = 1 << iota
 	raftSnapshot
@@ -117,7 +117,7 @@ func appendRaft(dst []byte, m *raftpb.Message) []byte {
 	if m.Snapshot != nil { // an offer: members, index and term
 		meta, err := proto.Marshal(m.Snapshot)
 		if err != nil {
-			meta = nil // it has no required fields and no text that could be wrong
+			meta = nil // cannot happen: it has no required fields and no strings
 		}
 		dst = codec.AppendBytes(dst, meta)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Host takes what other nodes say to the groups of this one: a *replica.Host.
+// Host receives other nodes' messages for this node's groups: a *replica.Host.
 type Host interface {
 	// Receive takes a message and never blocks.
 	Receive(from record.NodeID, m replica.Message)
@@ -26,25 +26,24 @@ type Host interface {
 	Unreachable(node record.NodeID)
 }
 
-// Worker takes what the brokers of other nodes say to that of this one. Its methods are
-// called from any goroutine, those of one connection one at a time, and must not block
-// for long.
+// Worker receives the messages of other nodes' brokers. Its methods are called from any
+// goroutine, serially for each connection, and must not block for long.
 type Worker interface {
-	// Linked says that there is a new connection to or from a node for Work, or (session 0)
-	// that one of the two is missing: what was handed over may or may not have arrived.
+	// Linked reports a new work connection to or from a node, or with session 0 that one
+	// of the two is down. Earlier messages may or may not have arrived.
 	Linked(node record.NodeID, session uint64)
-	// Received takes a message, which is the receiver's from then on. The session is
-	// that of the sender's connection; a message of an earlier one never follows.
+	// Received handles a message and takes ownership of body. session identifies the
+	// sender's connection; no message of an earlier session follows.
 	Received(from record.NodeID, session uint64, body []byte)
 }
 
 // Gate lets new nodes in.
 type Gate interface {
-	// Admit answers who wants to join.
+	// Admit answers a join request.
 	Admit(ctx context.Context, r *Request) (*Admission, error)
 }
 
-// Options says what Peers stand on. All but Gate are required.
+// Options holds the dependencies of Peers. All but Gate and Secret are required.
 type Options struct {
 	Logger *slog.Logger
 	Host   Host
@@ -52,55 +51,55 @@ type Options struct {
 	Gate   Gate
 	// Members returns the members as far as this node knows them.
 	Members func() *member.Snapshot
-	// Level is the highest that this program knows.
+	// Level is the highest cluster level that this program supports.
 	Level uint32
-	// Secret lets in who knows it too; empty: invitations alone do.
+	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
 	Secret []byte
-	// Refused is called, from any goroutine, when others turn this node away for good:
+	// Refused is called, from any goroutine, when a peer rejects this node permanently:
 	// ErrRetired, ErrCloned, ErrOutdated, ErrLevel.
 	Refused func(error)
 }
 
-// Self is who this node is.
+// Self is this node's identity.
 type Self struct {
 	Cluster [16]byte
 	Node    record.NodeID
-	// Key is its private key, Certificate what the Authority (a certificate) says of it.
+	// Key is its private key, Certificate its certificate, and Authority the issuer's.
 	Key, Certificate, Authority []byte
 	// Count and Nonce are those of this start; see member.Start.
 	Count, Nonce uint64
-	// Recovered is where its groups stood at this start.
+	// Recovered holds its groups' log positions at this start.
 	Recovered map[record.ShardID]replica.Position
 	// Address is where others reach it.
 	Address string
 }
 
-// identity is Self, ready to be shown.
+// identity is Self with its TLS certificate.
 type identity struct {
 	Self
 	shown tls.Certificate
 }
 
-// Peers are the connections to the other nodes. It implements replica.Transport. All
-// methods may be called from any goroutine. A new one knows nobody, listens nowhere and
-// costs nothing.
+// Peers holds the connections to the other nodes. It implements replica.Transport. All
+// methods may be called from any goroutine. A new Peers has no nodes, listeners or
+// goroutines.
 type Peers struct {
 	o        Options
 	self     atomic.Pointer[identity]
 	sessions atomic.Uint64
-	patience time.Duration   // answerTime, but for tests
+	patience time.Duration   // answerTime, except in tests
 	ctx      context.Context //nolint:containedctx // it is the life of the connections
 	end      context.CancelFunc
 	running  sync.WaitGroup
 
 	known atomic.Pointer[map[record.NodeID]*peer] // replaced, never changed
-	mu    sync.Mutex                              // for replacing it, and for what follows
-	// addresses are kept also of nodes that nothing was said to.
+	mu    sync.Mutex                              // guards replacing known, and the fields below
+	// addresses includes nodes that were never dialled.
 	addresses map[record.NodeID]string
 	incoming  map[record.NodeID]*visitor
 	pasts     map[record.NodeID]*past
 	strangers int
-	// complaints are those of the last minute, and when they were logged.
+	// complaints holds the warnings of the last minute, and when they were logged.
 	complaints map[string]time.Time
 }
 
@@ -110,7 +109,7 @@ type peer struct {
 	contact contact
 }
 
-// New returns peers without anybody.
+// New returns a Peers that knows no other nodes.
 func New(o Options) *Peers {
 	p := &Peers{o: o, patience: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*visitor{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
 	p.ctx, p.end = context.WithCancel(context.Background())
@@ -118,7 +117,7 @@ func New(o Options) *Peers {
 	return p
 }
 
-// Become says who this node is. Only then it speaks to others.
+// Become sets this node's identity. Until then it does not connect to other nodes.
 func (p *Peers) Become(s Self) error {
 	shown, err := ownCertificate(s.Key, s.Certificate, s.Authority)
 	if err != nil {
@@ -128,8 +127,8 @@ func (p *Peers) Become(s Self) error {
 	return nil
 }
 
-// Know says where other nodes are. Those that are not named stay where they were; an
-// empty address is that of a node that has left.
+// Know updates other nodes' addresses. Nodes not listed keep theirs; an empty address
+// means that the node has left.
 func (p *Peers) Know(addresses map[record.NodeID]string) {
 	self := p.self.Load()
 	if self == nil {
@@ -185,10 +184,10 @@ func (p *Peers) Send(to record.NodeID, m replica.Message) {
 	n.links[laneOf(&m)].queue.add(uint32(m.Group), outgoing{m: m, size: m.Size() + overhead})
 }
 
-// Work hands a message to the broker of another node. Those of one stream arrive in
-// order, or no later one of the same connection does. It reports false, and has done
-// nothing, if that session is over (0: if there is none) or too much waits. The body is
-// immutable from then on.
+// Work queues a message for another node's broker. Messages of one stream arrive in
+// order; after a loss, no later one arrives on the same connection. It returns false,
+// without queueing, if that session has ended (for 0: if there is none) or the queue is
+// full. body is immutable from then on.
 func (p *Peers) Work(to record.NodeID, session uint64, stream uint32, body []byte) bool {
 	n := (*p.known.Load())[to]
 	return n != nil && len(body) > 0 && n.contact.up.Load() && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
@@ -205,7 +204,7 @@ func laneOf(m *replica.Message) lane {
 	}
 }
 
-// overhead is about what a message takes beside its data.
+// overhead is the approximate size of a message without its data.
 const overhead = 128
 
 // linked notes a new connection.
@@ -220,7 +219,7 @@ func (p *Peers) linked(l *link, session uint64) {
 	}
 }
 
-// broken notes that there is no connection, and why.
+// broken handles a failed or lost connection.
 func (p *Peers) broken(l *link, why error) {
 	if p.ctx.Err() != nil {
 		return
@@ -242,15 +241,15 @@ func (p *Peers) broken(l *link, why error) {
 	p.complain("cannot reach a node", "node", l.to, why)
 }
 
-// dropped notes that something did not fit. What is urgent is repeated anyway, and who
-// asks for a snapshot asks again.
+// dropped handles a queue overflow. Only lost entries are reported: urgent messages are
+// repeated anyway, and a node that fetches a snapshot asks again.
 func (p *Peers) dropped(l *link) {
 	if l.queue.lane == entries {
 		p.o.Host.Unreachable(l.to)
 	}
 }
 
-// complain logs what is wrong with whom, the same once in a while.
+// complain logs a warning about a peer, the same one at most once per complainEvery.
 func (p *Peers) complain(what, key string, whom any, why error) {
 	text := fmt.Sprint(what, whom, why)
 	p.mu.Lock()
@@ -264,7 +263,7 @@ func (p *Peers) complain(what, key string, whom any, why error) {
 	p.o.Logger.Warn(what, key, whom, "reason", why)
 }
 
-// client is how another node is dialled.
+// client returns the TLS configuration for dialling a node.
 func (i *identity) client(to record.NodeID) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolPeer}, Certificates: []tls.Certificate{i.shown},

@@ -7,15 +7,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// queue is what waits for a connection: messages of streams, which take turns. Within a
-// stream the order is kept.
+// queue holds a connection's outgoing messages. Streams are served round-robin, and
+// each keeps its order.
 type queue struct {
 	lane lane
-	wake chan struct{} // something waits, or was lost
+	wake chan struct{} // a message was queued or dropped
 
 	mu       sync.Mutex
-	closed   bool   // nothing is taken for the moment
-	session  uint64 // of the connection there is, 0 if none
+	closed   bool   // messages are dropped until open
+	session  uint64 // of the current connection, 0 if none
 	streams  map[uint32]*stream
 	turns    []*stream // those with something to send
 	messages int
@@ -32,7 +32,7 @@ type stream struct {
 	left    int
 }
 
-// outgoing is a message: of replica's, or bytes as they are.
+// outgoing is a queued message: a replica.Message or raw bytes.
 type outgoing struct {
 	m    replica.Message
 	body []byte
@@ -75,13 +75,13 @@ func (q *queue) add(id uint32, o outgoing) bool {
 	return true
 }
 
-// addTo is add for one connection, 0 for whichever there is, and for none.
+// addTo is add for one session, or with 0 for the current one. It fails without a connection.
 func (q *queue) addTo(session uint64, id uint32, o outgoing) bool {
 	q.mu.Lock()
 	now := q.session
 	q.mu.Unlock()
-	// Should the connection change here, it is the receiver who sees an old session: the
-	// caller is told of the change, and attaches anew.
+	// If the connection changes here, the receiver gets a message meant for the old
+	// session; the caller is told of the change and attaches again.
 	return now != 0 && (session == 0 || session == now) && q.add(id, o)
 }
 
@@ -94,10 +94,10 @@ func (q *queue) signal() {
 
 // The first byte of a frame.
 const (
-	frameEnd  = 0 // a message ends with it
-	frameMore = 1 // and goes on
-	framePong = 2 // the process lives; no stream, no length
-	frameBeat = 3 // likewise, unasked; the other side sends it back
+	frameEnd  = 0 // the last frame of a message
+	frameMore = 1 // more frames follow
+	framePong = 2 // liveness ping or its reply; no stream, no length
+	frameBeat = 3 // periodic heartbeat, also one byte; the peer echoes it
 )
 
 // fill appends frames, in turn, up to about maxFrame bytes.
@@ -165,14 +165,14 @@ func (q *queue) empty() bool {
 	return len(q.turns) == 0
 }
 
-// open begins with a connection, or (0) with the attempt to get one.
+// open accepts messages for a connection, or with 0 while one is being dialled.
 func (q *queue) open(session uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed, q.session = false, session
 }
 
-// close drops what waits and takes no more.
+// close drops the queued messages and accepts no more until open.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 // Token is an invitation as it is handed to a person.
 type Token struct {
 	Cluster [16]byte
-	// Authority is the hash of the authority's certificate: who joins makes sure to have
-	// reached the cluster that invited it.
+	// Authority is the hash of the authority's certificate, with which the joining node
+	// verifies that it has reached the inviting cluster.
 	Authority [32]byte
 	Secret    [32]byte
 	// Addresses are those of nodes that let others in.
@@ -27,7 +27,7 @@ const (
 	maxAddresses = 64
 )
 
-// ErrToken is what is wrong with the text of a token.
+// ErrToken reports a malformed token.
 var ErrToken = errors.New("this is no invitation, or a part of it is missing")
 
 // Hash returns the hash of the secret, which is what the cluster remembers.
@@ -40,7 +40,7 @@ func (t *Token) String() string {
 	for _, a := range t.Addresses {
 		b = codec.AppendBytes(b, a)
 	}
-	sum := sha256.Sum256(b) // a text that was cut short is told from a wrong one
+	sum := sha256.Sum256(b) // tells a truncated token from a wrong one
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:4]...))
 }
 
