@@ -12,9 +12,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Calls lets the parts of a server reach their counterparts on other nodes, for what lives
-// in one process and not in a log: connections, direct replies, shovels. Nothing is repeated.
-// The zero value knows no other nodes. All methods may be called from any goroutine.
+// Calls lets the parts of a server reach their counterparts on other nodes, for state that
+// lives in one process and not in a log: connections, direct replies, shovels. Calls are
+// never retried. The zero value knows no other nodes. All methods may be called from any
+// goroutine.
 type Calls struct {
 	manager  atomic.Pointer[Manager]
 	handlers sync.Map // by service: func([]byte) []byte
@@ -25,8 +26,8 @@ type Calls struct {
 // callStream keeps calls from waiting behind the messages of any shard.
 const callStream = math.MaxUint32
 
-// Handle sets what serves a service. For Ask it runs on a goroutine of its own; for Tell
-// in the order of arrival, and must not block.
+// Handle registers a service's handler. For Ask it runs on its own goroutine; for Tell
+// it runs in the order of arrival and must not block.
 func (c *Calls) Handle(service string, handler func(body []byte) (answer []byte)) {
 	c.handlers.Store(service, handler)
 }
@@ -64,7 +65,7 @@ func (c *Calls) AskAll(ctx context.Context, service string, body []byte) [][]byt
 	nodes := m.members().Nodes()
 	answers := make([][]byte, len(nodes))
 	var all sync.WaitGroup
-	for i, n := range nodes { // there is no connection to this one
+	for i, n := range nodes { // asking this node itself returns nothing
 		all.Go(func() { answers[i] = c.Ask(ctx, n.ID, service, body) })
 	}
 	all.Wait()

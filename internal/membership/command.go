@@ -13,19 +13,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// The first byte of what managers say to each other, and from where on it is that of
-// brokers.
+// The first byte of a message between managers. Values from sayBroker on are the
+// brokers'.
 const (
 	sayBroker  = 16
-	sayCommand = 1 // 8 bytes that the answer repeats, a command about members
-	sayAnswer  = 2 // the 8 bytes, an answer as JSON
+	sayCommand = 1 // an 8-byte request id, a membership command
+	sayAnswer  = 2 // the request id, an answer as JSON
 	sayReport  = 3 // a report as JSON
-	sayDrain   = 4 // the node that hears it is to lead nothing
+	sayDrain   = 4 // the receiver must hand over all groups it leads
 	sayCall    = 5 // a number, a service, its message; see Calls
 	sayReturn  = 6 // the same with the answer
 )
 
-// answer is what became of a command.
+// answer is a command's result.
 type answer struct {
 	member.Result
 	// Code names the error, see errorCodes; 0: there is none.
@@ -33,14 +33,14 @@ type answer struct {
 	Text string `json:"text,omitempty"`
 }
 
-// errorCodes are the errors that a node must tell apart, by their numbers between
-// nodes, from 1 on. 0 is success; any other number stands for an error of no kind.
+// errorCodes lists the errors that nodes must tell apart, indexed by wire code. 0 is
+// success; a code beyond the list is a generic error.
 var errorCodes = []error{
 	nil, replica.ErrNotLeader, replica.ErrUnknown, member.ErrFounded, member.ErrNotFounded, member.ErrInvitation, member.ErrUnknownNode,
 	member.ErrRetired, member.ErrOldFolder, member.ErrStale, member.ErrInvalid, member.ErrTooMany,
 }
 
-// lasting are those that another try does not change.
+// lasting reports whether err is permanent, so that a retry would not help.
 func lasting(err error) bool {
 	for _, e := range errorCodes[3:] {
 		if errors.Is(err, e) {
@@ -64,7 +64,7 @@ func answerOf(r member.Result, err error) answer {
 	return a
 }
 
-// told is an error that another node has told of.
+// told is an error reported by another node.
 type told struct {
 	text string
 	err  error
@@ -83,15 +83,15 @@ func (a *answer) err() error {
 	return &told{a.Text, nil}
 }
 
-// asks are the commands that another node was asked to have logged.
+// asks tracks the commands forwarded to another node that await an answer.
 type asks struct {
 	mu      sync.Mutex
 	last    uint64
 	waiting map[uint64]chan answer
 }
 
-// command has a command logged, wherever the metadata group is led, and tries again
-// while nobody leads. Commands about members bear being logged twice.
+// command proposes a command through the metadata group's leader, and retries after
+// temporary errors such as a missing leader. Membership commands are safe to log twice.
 func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
@@ -157,7 +157,7 @@ func (a *asks) answered(id uint64, text []byte) error {
 	delete(a.waiting, id)
 	a.mu.Unlock()
 	if done != nil {
-		done <- got // there is room for it
+		done <- got // buffered, so it never blocks
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 
 var errShort = errors.New("the message is too short")
 
-// carryOut has the command of another node logged.
+// carryOut proposes a command forwarded by another node, and replies.
 func (m *Manager) carryOut(from record.NodeID, id, command []byte) error {
 	cmd, err := member.DecodeCommand(command)
 	if err != nil {
@@ -213,7 +213,7 @@ func (m *Manager) carryOut(from record.NodeID, id, command []byte) error {
 	m.broker.ChangeMembers(cmd, func(r member.Result, err error) {
 		a := answerOf(r, err)
 		text, err := json.Marshal(&a)
-		if err == nil { // numbers and text
+		if err == nil { // encoding numbers and text cannot fail
 			m.Work(from, 0, 0, append(append([]byte{sayAnswer}, id...), text...))
 		}
 	})

@@ -31,13 +31,13 @@ type identity struct {
 	Format  int           `json:"format"`
 	Cluster uuid.UUID     `json:"cluster"`
 	Node    record.NodeID `json:"node,omitempty"` // 0: it has asked to join, and has no answer yet
-	// Key is the node's private key, Certificate what the Authority says of it.
+	// Key is the node's private key, Certificate its certificate, and Authority the issuer's.
 	Key         []byte `json:"key"`
 	Certificate []byte `json:"certificate,omitempty"`
 	Authority   []byte `json:"authority,omitempty"`
 	// Founding is the authority's key until the log has it.
 	Founding []byte `json:"founding,omitempty"`
-	// Starts counts those of the node; see member.Start.
+	// Starts counts the node's starts; see member.Start.
 	Starts uint64 `json:"starts"`
 	// Outdated: the folder was found to be an old copy, and is a member no more.
 	Outdated bool `json:"outdated,omitempty"`
@@ -46,7 +46,7 @@ type identity struct {
 	Advertise string `json:"advertise"`
 	// Shards are the data shards of the cluster that was joined.
 	Shards []record.ShardID `json:"shards,omitempty"`
-	// Nodes are where the others were last.
+	// Nodes holds the other nodes' last known addresses.
 	Nodes map[record.NodeID]string `json:"nodes,omitempty"`
 }
 
@@ -58,7 +58,7 @@ type Folder struct {
 	identity
 }
 
-// OpenFolder reads what a data folder knows of its cluster. The store has locked it.
+// OpenFolder reads a data folder's cluster identity. The store has already locked the folder.
 func OpenFolder(fs vfs.FS, dir string) (*Folder, error) {
 	f := &Folder{fs: fs, dir: dir}
 	path := fs.PathJoin(dir, folderFile)
@@ -82,10 +82,10 @@ func OpenFolder(fs vfs.FS, dir string) (*Folder, error) {
 	return f, nil
 }
 
-// Member reports whether the node belongs to a cluster of several, or may.
+// Member reports whether the node has joined or begun to found a cluster.
 func (f *Folder) Member() bool { return f.Node != 0 }
 
-// save writes the file anew, durably and as a whole.
+// save replaces the file atomically and durably.
 func (f *Folder) save() error {
 	f.Format = folderForm
 	text, err := json.MarshalIndent(&f.identity, "", "  ")
@@ -97,7 +97,7 @@ func (f *Folder) save() error {
 	if err != nil {
 		return fmt.Errorf("writing who the node is: %w", err)
 	}
-	if own, ok := file.(interface{ Chmod(mode os.FileMode) error }); ok { // one in memory has no mode
+	if own, ok := file.(interface{ Chmod(mode os.FileMode) error }); ok { // in-memory files have no mode
 		err = own.Chmod(0o600) // it has keys
 	}
 	if err == nil {
@@ -147,8 +147,8 @@ func newNonce() (uint64, error) {
 	return binary.LittleEndian.Uint64(b[:]) | 1, nil
 }
 
-// needKey makes the node's key if it has none, durably: an answer to who asked with it
-// may be on its way.
+// needKey creates the node's key if it has none. The key is saved durably, since the
+// cluster may admit it even if the reply never arrives.
 func (f *Folder) needKey() (err error) {
 	if f.Key != nil {
 		return nil
@@ -159,7 +159,7 @@ func (f *Folder) needKey() (err error) {
 	return f.save()
 }
 
-// admitted takes what the cluster has answered, durably.
+// admitted durably stores the cluster's admission.
 func (f *Folder) admitted(a *cluster.Admission) error {
 	f.Cluster, f.Node, f.Certificate, f.Authority, f.Shards, f.Nodes = a.Cluster, a.Node, a.Certificate, a.Authority, a.Shards, a.Nodes
 	return f.save()
@@ -193,7 +193,7 @@ func (f *Folder) founded() error {
 	return f.save()
 }
 
-// info is what the node says of itself.
+// info returns the node's description of itself.
 func (f *Folder) info(of func(peers string) member.Info) member.Info {
 	i := of(f.Advertise)
 	i.Peers, i.Level = f.Advertise, Level()
@@ -210,7 +210,7 @@ func (f *Folder) self(nonce uint64) cluster.Self {
 
 // Alone forgets the other nodes: they are lost for good.
 func (f *Folder) Alone() error {
-	f.Outdated = false // nobody is left to whom it has promised anything
+	f.Outdated = false // no node is left that relies on its acknowledgements
 	f.Nodes = nil
 	return f.save()
 }

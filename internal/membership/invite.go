@@ -42,7 +42,7 @@ func (m *Manager) Found(ctx context.Context, at Addresses) error {
 	return m.finishFounding(ctx, f)
 }
 
-// foundAgain goes on with what a crash has interrupted.
+// foundAgain resumes founding a cluster after a crash interrupted it.
 func (m *Manager) foundAgain(ctx context.Context) {
 	m.folder.Lock()
 	interrupted := m.o.Folder.Founding != nil
@@ -69,7 +69,7 @@ func (m *Manager) become(f *Folder) error {
 	return m.Become(f.self(nonce))
 }
 
-// finishFounding tells the log. What a crash has interrupted goes on with the same keys.
+// finishFounding logs the founding. After a crash it resumes with the same keys.
 func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
 	a, err := f.found(f.Cluster, f.Node)
 	if err != nil {
@@ -100,7 +100,7 @@ func (m *Manager) Invite(ctx context.Context, at Addresses) (*cluster.Token, err
 	if _, err := m.command(ctx, &member.Invite{Secret: t.Hash()}); err != nil {
 		return nil, fmt.Errorf("opening an invitation: %w", err)
 	}
-	t.Addresses = []string{m.Address()} // the others follow, should this one be lost
+	t.Addresses = []string{m.Address()} // the other nodes follow as fallbacks
 	for _, n := range s.Nodes() {
 		if n.ID != m.broker.NodeID() {
 			t.Addresses = append(t.Addresses, n.Peers)
@@ -121,7 +121,7 @@ func (m *Manager) Address() string {
 
 // Admit implements cluster.Gate.
 func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admission, error) {
-	if !m.open.Load() { // it looks for a cluster itself
+	if !m.open.Load() { // this node is still searching for a cluster
 		return m.empty()
 	}
 	s := m.members()

@@ -16,7 +16,7 @@ import (
 
 // Joining says how a node with an empty folder finds its cluster.
 type Joining struct {
-	// Token invites it; nil: Seeds are asked, which know Secret.
+	// Token is its invitation. If it is nil, the node asks the Seeds, which share Secret.
 	Token  *cluster.Token
 	Seeds  []string
 	Secret []byte
@@ -76,10 +76,10 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Gather joins the cluster that a seed knows. If all seeds have answered and none is in
-// any, the one with the lowest address begins one: then begin is true on that node. Who
-// only sees some of them waits, since the others may have a cluster already. The node
-// must answer who asks it meanwhile (Empty).
+// Gather joins the cluster that a seed belongs to. If all seeds have answered and none
+// is in a cluster, the one with the lowest address founds one: begin is true on that
+// node. A node that reaches only some seeds waits, since the others may have a cluster
+// already. Meanwhile it must answer other nodes' requests (Manager.Look).
 func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error) {
 	if err := f.needKey(); err != nil {
 		return false, err

@@ -12,8 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Each node decides from the reports where the groups that it leads belong. A data shard
-// has a preferred voter, by its id, so that all lead equally many without a plan to agree on.
+// Each node decides from the reports whether to hand over the groups that it leads. A data
+// shard's id determines its preferred voter, so leadership is balanced without an agreed
+// plan.
 
 // candidate is a living voter of a group.
 type candidate struct {
@@ -73,7 +74,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 		}
 		status := g.Status()
 		var others []candidate
-		for i := range voters { // beginning with another one for each group, which spreads ties
+		for i := range voters { // each group starts at a different voter, which spreads ties
 			v := voters[(i+int(id)/len(voters))%len(voters)]
 			if r := m.reports.get(v); r != nil && v != self && slices.Contains(status.Voters, v) {
 				caughtUp := slices.ContainsFunc(status.Peers, func(p replica.Peer) bool { return p.Node == v && p.CaughtUp })
@@ -90,7 +91,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 	}
 }
 
-// handOver has another node lead a group that this one leads.
+// handOver transfers the leadership of a group to another node.
 func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	// An attempt holds up the group's clients, so one that failed is not repeated at once.
 	if at, ok := m.refused.Load(id); ok && time.Since(at.(time.Time)) < handOverRest && !m.draining.Load() {

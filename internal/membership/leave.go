@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// SafeToStop says why a node should not be stopped now, "" if nobody would notice: in
-// each shard a majority must be left of voters that are alive and have caught up.
+// SafeToStop returns why a node should not be stopped now, or "" if it is safe: every
+// shard must keep a majority of voters that are alive and have caught up.
 func (m *Manager) SafeToStop(id record.NodeID) string {
 	if m.members().Node(id) == nil {
 		if id == m.broker.NodeID() {
@@ -42,8 +42,8 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 	return ""
 }
 
-// Drain has this node lead nothing, until its process ends. It returns when that is so,
-// or with the error of ctx.
+// Drain makes this node give up leadership until its process ends. It returns when the
+// node leads no group that has other voters, or with the error of ctx.
 func (m *Manager) Drain(ctx context.Context) error {
 	m.draining.Store(true)
 	m.again()
@@ -51,7 +51,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 		led := 0
 		for _, id := range m.groups() {
 			if g := m.host.Group(id); g != nil && g.IsLeader() {
-				if voters, _ := g.Members(); len(voters) > 1 { // nobody could take over from one
+				if voters, _ := g.Members(); len(voters) > 1 { // a sole voter has no successor
 					led++
 				}
 			}
@@ -65,7 +65,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 	}
 }
 
-// DrainNode has a node lead nothing, until its process ends; see Drain.
+// DrainNode is Drain for any node.
 func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	if id == m.broker.NodeID() {
 		return m.Drain(ctx)
@@ -88,8 +88,8 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	}
 }
 
-// Leave prepares the end of the process: it waits a while as long as others need this
-// node for a majority, and has others lead. A node on its own leaves at once.
+// Leave prepares for shutdown: it waits up to neededTime while the cluster needs this
+// node for a majority, then hands over its groups. A standalone node returns at once.
 func (m *Manager) Leave() {
 	if !m.open.Load() || !m.members().Founded() {
 		return
@@ -126,7 +126,7 @@ func (m *Manager) CatchUp(ctx context.Context) error {
 		for {
 			done := make(chan error, 1)
 			m.host.Group(id).ReadIndex(func(err error) { done <- err })
-			err := <-done // a question without an answer is given up soon
+			err := <-done // an unanswered ReadIndex times out soon
 			if err == nil {
 				break
 			}

@@ -20,8 +20,8 @@ func Level() uint32 {
 	return uint32(n)
 }
 
-// raiseLevel logs the level that all nodes know, once all have run with it for
-// Options.UpgradeAfter. Until then each can go back to the program that it had.
+// raiseLevel logs the highest level that all nodes support, once all have run with it
+// for Options.UpgradeAfter. Until then each node can be downgraded.
 func (m *Manager) raiseLevel(s *member.Snapshot) {
 	common := Level()
 	for _, n := range s.Nodes() {

@@ -6,14 +6,14 @@ const (
 	// DefaultPort is where nodes listen for each other.
 	DefaultPort = "7633"
 
-	// stepEvery is how often a member looks what is to be done, reportEvery how often it
-	// tells the others how it is, aliveFor for how long they believe that.
+	// stepEvery is how often a member checks for work, reportEvery how often it sends
+	// its status report, and aliveFor how long a report stays valid.
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
-	// A node gives up its leaders when its disk has stalled for slowDisk, or it has missed a
-	// living node for partialAfter, which lets reports of a dead one expire. It gets them
-	// back after steadyAfter without trouble. handOverRest follows a hand-over that failed.
+	// A node gives up leadership when its disk has stalled for slowDisk, or it has not reached
+	// a live node for partialAfter, which lets reports of a dead one expire. It leads again
+	// after steadyAfter without trouble. handOverRest is the pause after a failed hand-over.
 	slowDisk     = time.Second
 	partialAfter = 2500 * time.Millisecond
 	steadyAfter  = 10 * time.Second
@@ -29,13 +29,13 @@ const (
 	seedTime  = 2 * time.Second
 	// joinPatience is how long a node with an invitation tries to join.
 	joinPatience = 30 * time.Second
-	// neededTime bounds how long a node that ends waits until it can be missed, leaveTime
-	// how long until others lead. drainLook is how often it looks.
+	// neededTime bounds how long a stopping node waits until it is safe to stop, leaveTime how
+	// long it waits for its hand-overs. drainLook is the polling interval for those.
 	neededTime = 5 * time.Second
 	leaveTime  = 2 * time.Second
 	drainLook  = 20 * time.Millisecond
-	// LeastSecret is how many bytes the common secret has at least: who listens to a
-	// proof could guess a shorter one.
+	// LeastSecret is the shared secret's minimum length in bytes: an attacker who
+	// obtains a proof could guess a shorter one.
 	LeastSecret = 16
 	maxFile     = 1 << 20
 )

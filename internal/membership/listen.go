@@ -8,18 +8,18 @@ import (
 	"syscall"
 )
 
-// Addresses say where a node listens for others. Empty fields are as they were the last
-// time, or found out.
+// Addresses say where a node listens for other nodes. Empty fields keep their previous
+// values or are detected.
 type Addresses struct {
 	// Listen is bound, Advertise is where others reach it.
 	Listen, Advertise string
-	// Toward is the address of another node: the way there tells which address of this
-	// machine others can reach.
+	// Toward is another node's address. The route to it shows which local address other
+	// nodes can reach.
 	Toward string
 }
 
-// ErrNoAddress is returned if nobody said where to listen and there is no other node by
-// whose address it could be found out.
+// ErrNoAddress is returned if no listen address is configured and there is no other
+// node's address to derive one from.
 var ErrNoAddress = errors.New("it is not said where to listen for other nodes")
 
 // ErrListen wraps why an address cannot be listened on.
@@ -35,7 +35,7 @@ func (f *Folder) Listen(ctx context.Context, a Addresses) (net.Listener, error) 
 		return nil, err
 	}
 	if at := l.Addr().String(); a.Advertise == "" && at == f.Bound && f.Advertise != "" {
-		return l, nil // as the last time
+		return l, nil // keep the previous advertised address
 	}
 	host, port, err := net.SplitHostPort(l.Addr().String())
 	if ip := net.ParseIP(host); err == nil && a.Advertise == "" && ip != nil && ip.IsUnspecified() {

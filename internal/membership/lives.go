@@ -13,7 +13,7 @@ import (
 // absence is a node that no other one reaches, as the leader of the metadata group sees it.
 type absence struct {
 	since time.Time
-	// ended says that the end of its life is logged, or about to be.
+	// ended is set once EndLife is proposed for the node, and cleared if that fails.
 	ended atomic.Bool
 }
 
@@ -38,8 +38,8 @@ func (m *Manager) endLives() {
 	}
 }
 
-// turnAway ends the process for good reason. An old folder is marked, since with each
-// further start it would look newer.
+// turnAway ends the process after the cluster has rejected this node. An outdated
+// folder is marked, since each further start would make it appear newer.
 func (m *Manager) turnAway(why error) {
 	if errors.Is(why, replica.ErrRolledBack) || errors.Is(why, member.ErrOldFolder) {
 		m.folder.Lock()

@@ -21,37 +21,37 @@ import (
 type Broker interface {
 	ClusterID() [16]byte
 	NodeID() record.NodeID
-	// Controller returns who leads the metadata group, 0 if nobody is known to.
+	// Controller returns the metadata group's leader, 0 if none is known.
 	Controller() record.NodeID
 	// WatchMembers returns the members, and a channel that is closed when they change.
 	WatchMembers() (*member.Snapshot, <-chan struct{})
-	// ChangeMembers has a command logged where the metadata group is led.
+	// ChangeMembers proposes a command; this node must lead the metadata group.
 	ChangeMembers(cmd member.Command, done func(member.Result, error))
 	// Shards returns the data shards.
 	Shards() []record.ShardID
-	// Connect gives it a way to the brokers of other nodes, which are told of by Linked
-	// and heard by Received.
+	// Connect sets the transport to other nodes' brokers. Linked reports connection
+	// changes, and Received delivers their messages.
 	Connect(l broker.Links, life uint64)
 	Linked(node record.NodeID, session uint64)
 	Received(from record.NodeID, body []byte) error
-	// HandOver has another node lead a group.
+	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
-	// EndLife deletes what ends with the process of another node.
+	// EndLife deletes the resources tied to another node's process.
 	EndLife(node record.NodeID, done func(error))
-	// CutOff reports that no majority has been heard of late.
+	// CutOff reports whether this node has lost contact with the majority.
 	CutOff() bool
 	Health() broker.Health
 }
 
-// Options says what a Manager stands on.
+// Options holds a Manager's dependencies.
 type Options struct {
 	Folder *Folder
-	// Info returns what the node, whose address for peers is given, says of itself.
+	// Info returns the node's description, given its address for peers.
 	Info func(peers string) member.Info
 	// Version is the program's.
 	Version string
 	Logger  *slog.Logger
-	// Secret lets in who knows it too; empty: invitations alone do.
+	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
 	Secret []byte
 	// Calls is connected to the other nodes.
 	Calls *Calls
@@ -60,7 +60,7 @@ type Options struct {
 	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
 	// called only after Attach, and may itself be nil.
 	SecretsKey func() []byte
-	// Fatal ends the process: the node is a member no more, or must not go on.
+	// Fatal ends the process: the node is no longer a member, or must not continue.
 	Fatal func(error)
 }
 
@@ -70,13 +70,13 @@ type Manager struct {
 	*cluster.Peers
 	o Options
 
-	nonce uint64 // of this start, 0 if the log is not to hear of it
+	nonce uint64 // of this start, 0 if the start is not to be logged
 	// Set by Attach.
 	host   *replica.Host
 	broker Broker
 	open   atomic.Bool
 
-	folder    sync.Mutex // held by who changes o.Folder, and for listening
+	folder    sync.Mutex // guards o.Folder and listening
 	listening bool
 	serving   sync.WaitGroup
 	wake      chan struct{}
@@ -84,8 +84,8 @@ type Manager struct {
 	reports   reports
 
 	// These belong to Run.
-	told     map[record.NodeID]string // addresses, as the peers know them
-	started  bool                     // the log knows of this start
+	told     map[record.NodeID]string // the addresses last passed to Peers.Know
+	started  bool                     // logging this start has begun
 	starting atomic.Bool
 	planning atomic.Bool
 	draining atomic.Bool
@@ -96,8 +96,8 @@ type Manager struct {
 	// greet says that a connection has come or gone, which is reported without delay.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
-	// began is when the process did, wholeAt when it last reached all living nodes,
-	// troubledAt when it last was no good as a leader.
+	// began is when the process started, wholeAt when it last reached all live nodes,
+	// troubledAt when it was last unfit to lead.
 	began, wholeAt, troubledAt time.Time
 }
 
@@ -115,7 +115,7 @@ func New(o Options) *Manager {
 	return m
 }
 
-// TurnedAway says that the node cannot go on as the member that it was.
+// TurnedAway reports that the cluster no longer accepts this node as a member.
 type TurnedAway struct{ Err error }
 
 func (e *TurnedAway) Error() string { return "the cluster has turned this node away: " + e.Err.Error() }
@@ -136,7 +136,7 @@ func (h hostOf) Unreachable(node record.NodeID) {
 	}
 }
 
-// nobody is what a node knows of others before it can read.
+// nobody is the empty member list used before Attach.
 var nobody = member.New().Snapshot()
 
 func (m *Manager) members() *member.Snapshot {
@@ -166,8 +166,8 @@ func (m *Manager) Listening() bool {
 	return m.listening
 }
 
-// Attach names whom the node runs. If it is a member, it speaks to the others from then
-// on, and listens on l for them.
+// Attach sets the node's host and broker. If the node is a member, it then connects to
+// the other nodes and listens for them on l.
 func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	m.host, m.broker = h, b
 	m.open.Store(true)
@@ -186,7 +186,7 @@ func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	return nil
 }
 
-// serve lets other nodes come in. The folder is locked, or nobody else has it yet.
+// serve accepts other nodes on l. The caller holds m.folder, or the folder is not shared yet.
 func (m *Manager) serve(l net.Listener) {
 	if l == nil {
 		return // it listens already
@@ -199,8 +199,8 @@ func (m *Manager) serve(l net.Listener) {
 	})
 }
 
-// Run does what a member has to, until ctx is done. A node on its own waits for an
-// invitation.
+// Run performs a member's periodic tasks until ctx is done. A standalone node waits for
+// an invitation.
 func (m *Manager) Run(ctx context.Context) {
 	defer m.serving.Wait()
 	defer m.Close()
@@ -226,7 +226,7 @@ func (m *Manager) isMember() bool {
 	return m.o.Folder.Member()
 }
 
-// step does what is due.
+// step runs one round of the periodic tasks.
 func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.follow(s)
 	m.start(ctx)
@@ -246,8 +246,8 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.lead(s)
 }
 
-// follow keeps the addresses of the other nodes, also for the next start: then the log
-// cannot be read before others are found.
+// follow tracks the other nodes' addresses and saves them for the next start, when the
+// node must find its peers before it can read the log.
 func (m *Manager) follow(s *member.Snapshot) {
 	now := map[record.NodeID]string{}
 	for _, n := range s.Nodes() {
@@ -276,14 +276,14 @@ func (m *Manager) follow(s *member.Snapshot) {
 	}
 }
 
-// info is what the node says of itself.
+// info returns the node's description of itself.
 func (m *Manager) info() member.Info {
 	m.folder.Lock()
 	defer m.folder.Unlock()
 	return m.o.Folder.info(m.o.Info)
 }
 
-// start tells the log of this start, until it knows.
+// start logs this start of the node, retrying until it is applied or rejected.
 func (m *Manager) start(ctx context.Context) {
 	if m.nonce == 0 || m.started || m.starting.Swap(true) {
 		return

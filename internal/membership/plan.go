@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// plan has the log say where shards belong. It runs where the metadata group is led.
+// plan proposes shard placements. It runs on the metadata group's leader.
 func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 	places, retire := s.Plan(member.Facts{Shards: m.groups(), Holds: m.reports.holds})
 	if len(places)+len(retire) == 0 || m.planning.Swap(true) {
@@ -66,7 +66,7 @@ func (m *Manager) place(s *member.Snapshot) {
 	}
 }
 
-// again has Run look at once.
+// again wakes Run for an immediate step.
 func (m *Manager) again() {
 	select {
 	case m.wake <- struct{}{}:

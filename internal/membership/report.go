@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// report is how a node is, as it says each second.
+// report is the status that a node sends each second.
 type report struct {
 	Version string `json:"version"`
 	// Leads are the groups that it leads.
@@ -45,13 +45,13 @@ type condition struct {
 
 // led is a group as its leader sees it.
 type led struct {
-	// Holds are the members that follow the log closely.
+	// Holds lists the members that have caught up.
 	Holds []record.NodeID `json:"holds,omitempty"`
-	// Behind is how many entries the furthest behind lacks.
+	// Behind is the slowest member's lag, in entries.
 	Behind uint64 `json:"behind,omitempty"`
 }
 
-// reports are the latest of all nodes.
+// reports holds the latest report of each node.
 type reports struct {
 	mu sync.Mutex
 	of map[record.NodeID]*report
@@ -80,7 +80,7 @@ func (r *reports) forget(id record.NodeID) {
 	delete(r.of, id)
 }
 
-// get returns the latest report of a node that is alive, else nil.
+// get returns a node's latest report, or nil if the node is not alive.
 func (r *reports) get(id record.NodeID) *report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,7 +114,7 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 	return false
 }
 
-// report tells all others how this node is.
+// report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	now, last := m.condition(members), m.reports.get(m.broker.NodeID())
 	if !m.greet.Swap(false) && last != nil && last.condition == now && time.Since(last.at) < reportEvery {
@@ -147,7 +147,7 @@ func (m *Manager) report(members *member.Snapshot) {
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
-		return // it is made of numbers and text
+		return // encoding numbers and text cannot fail
 	}
 	for id := range m.told {
 		m.Work(id, 0, 0, append([]byte{sayReport}, text...))

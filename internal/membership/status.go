@@ -13,21 +13,21 @@ import (
 type Status struct {
 	Nodes  []NodeStatus
 	Shards []ShardStatus
-	// Alone: nobody was ever invited.
+	// Alone: no cluster has been founded.
 	Alone bool
 }
 
-// NodeStatus is how a node is.
+// NodeStatus is the status of one node.
 type NodeStatus struct {
 	*member.Node
 	Alive   bool
 	Version string
 	Stalled int64 // ms
-	// Leads and Keeps count groups.
+	// Leads and Keeps count the groups that it leads and has a replica of.
 	Leads, Keeps int
 }
 
-// ShardStatus is how a group is.
+// ShardStatus is the status of one group.
 type ShardStatus struct {
 	ID               record.ShardID
 	Leader           record.NodeID // 0: none is known
@@ -74,7 +74,7 @@ const (
 	HealthDegraded = "degraded" // some shard has no leader, or would have none if another node were lost
 )
 
-// Health judges the cluster, and says why it is not well.
+// Health returns the cluster's health and, if it is degraded or copying, the reason.
 func (s *Status) Health() (health, why string) {
 	if s.Alone || len(s.Nodes) == 1 {
 		return HealthAlone, ""
