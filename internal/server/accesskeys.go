@@ -22,9 +22,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/textfile"
 )
 
-// Access keys sign requests to Amazon's services, and whoever checks a signature needs
-// the secret itself. So secrets are kept encrypted, and the key for that lies in a file
-// apart from them; docs/adr/0024-access-keys.md says what this protects from.
+// Access keys sign requests to Amazon's services, and verifying a signature needs the
+// secret itself. So secrets are stored encrypted, with the encryption key in a separate
+// file; docs/adr/0024-access-keys.md says what this protects against.
 
 // vaultFile is the file in the data folder that has the key, if no setting names another.
 const vaultFile = "secrets.key"
@@ -41,9 +41,9 @@ type AccessKeys struct {
 	opened sync.Map // *secret by the id of its key
 }
 
-// secret is that of an access key.
+// secret is an access key's decrypted secret.
 type secret struct {
-	of   *access.AccessKey // which never changes
+	of   *access.AccessKey // immutable
 	text []byte
 }
 
@@ -113,7 +113,7 @@ func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if own, ok := f.(interface{ Chmod(mode os.FileMode) error }); ok { // one in memory has no mode
+	if own, ok := f.(interface{ Chmod(mode os.FileMode) error }); ok { // in-memory files have no mode
 		err = own.Chmod(0o600)
 	}
 	if err == nil {
@@ -154,7 +154,8 @@ func (v *AccessKeys) Key(id string) (k aws.Key, ok bool) {
 	return aws.Key{Secret: s.text, User: known.User, Tenant: known.Tenant}, true
 }
 
-// about is what a sealed secret is bound to: moved to another key, it opens nothing.
+// about returns the associated data that binds a sealed secret to its access key: copied to
+// another key, it fails to decrypt.
 func about(k *access.AccessKey) []byte {
 	return []byte(k.ID + "\x00" + k.User + "\x00" + k.Tenant)
 }

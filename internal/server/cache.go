@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// cache sizes the store's memory of recent records by what the machine, or the
-// container, has free: a consumer that is a minute behind is then served from memory,
-// as from a page cache. Its share is of what would be free without it, so that it
-// shrinks with every byte that somebody else takes, long before there is none left.
+// cache sizes the store's cache of recent records by the free memory of the machine or
+// container, so that a consumer that is a minute behind is served from memory, as from
+// a page cache. Its size is a share of the memory that would be free without it, so it
+// shrinks as other usage grows, long before memory runs out.
 type cache struct {
 	readFile func(string) ([]byte, error)
 	most     config.Amount // memory.cache
@@ -19,7 +19,7 @@ type cache struct {
 	held     func() int64
 }
 
-// watch adjusts the size until ctx is done: often while there is much to give back.
+// watch adjusts the size until ctx is done, more often while the cache is large.
 func (c *cache) watch(ctx context.Context) {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -37,10 +37,10 @@ func (c *cache) watch(ctx context.Context) {
 	}
 }
 
-// adjust sizes the cache anew for the time until it is called again, and returns what
-// it has. It grows no faster than by cacheGrowth: on a virtual machine the first use
-// of memory costs up to a second of processor time per GB, which a server that is
-// written to at full speed would spend on top of all else.
+// adjust sets the cache's limit until the next call, and returns its current size.
+// Growth is limited to cacheGrowth: on a virtual machine the first use of memory costs
+// up to a second of processor time per GB, which would slow a server under full write
+// load.
 func (c *cache) adjust(next time.Duration) int64 {
 	held := c.held()
 	free, ok := freeMemory(c.readFile)

@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// cgroup is one group of processes whose memory the kernel bounds: that of the
-// server, or one that it lies in.
+// cgroup is a control group that may limit memory: the server's own or an ancestor.
 type cgroup struct {
 	limit, usage string // files; the limit is a number of bytes, or "max"
 	stat         string // says how much of the usage is files in the page cache
@@ -35,7 +34,7 @@ func cgroups(readFile func(string) ([]byte, error)) (all []cgroup) {
 			break
 		}
 	}
-	for dir := in("memory"); ; dir = path.Dir(dir) { // the first version of cgroups
+	for dir := in("memory"); ; dir = path.Dir(dir) { // cgroup v1
 		at := path.Join("/sys/fs/cgroup/memory", dir)
 		all = append(all, cgroup{at + "/memory.limit_in_bytes", at + "/memory.usage_in_bytes", at + "/memory.stat"})
 		if dir == "/" {
@@ -44,8 +43,8 @@ func cgroups(readFile func(string) ([]byte, error)) (all []cgroup) {
 	}
 }
 
-// containerMemory returns how many bytes the process may have with all that is in
-// the same container or systemd unit, 0 if that is not limited.
+// containerMemory returns the memory limit of the process's container or systemd unit
+// in bytes, 0 if there is none.
 func containerMemory(readFile func(string) ([]byte, error)) int64 {
 	least := int64(0)
 	for _, g := range cgroups(readFile) {
@@ -56,9 +55,8 @@ func containerMemory(readFile func(string) ([]byte, error)) int64 {
 	return least
 }
 
-// freeMemory returns how many bytes the process can still take before others suffer,
-// pages of files that the kernel would give up included; ok is false where the
-// system does not tell.
+// freeMemory returns how many bytes are still available to the process, including
+// reclaimable page cache; ok is false if the system does not report it.
 func freeMemory(readFile func(string) ([]byte, error)) (free int64, ok bool) {
 	text, err := readFile("/proc/meminfo")
 	if err != nil {

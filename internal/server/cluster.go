@@ -22,13 +22,13 @@ import (
 // entry is how a node enters its cluster, found out before its shards are opened.
 type entry struct {
 	folder   *membership.Folder
-	listener net.Listener // for other nodes; nil: it has none yet, or the members have it
+	listener net.Listener // for other nodes; nil if there is none yet, or the Manager has it
 	// founds: the cluster that the node is about to begin is one that others join.
 	founds bool
 }
 
-// enter finds out who the node is: it joins a cluster if its folder is empty and it was
-// told how, and counts the start if it is a member of one.
+// enter establishes the node's identity: it joins a cluster if its folder is empty and
+// joining is configured, and counts the start if it is a member.
 func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	f, err := membership.OpenFolder(s.opts.FS, s.opts.Config.Data.Dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	if err != nil || !f.Member() {
 		return e, err
 	}
-	if !known { // or a crash came between the answer and this
+	if !known { // just joined, or crashed between the admission and this step
 		if err := st.Bootstrap(store.Meta{Cluster: f.Cluster, Node: f.Node}, nil); err != nil {
 			return nil, refuseData(s.opts.Config.Data.Dir, err)
 		}
@@ -76,15 +76,15 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	return e, err
 }
 
-// turnedAway is what to do with a node that the others do not let in any more.
+// turnedAway is the operator's advice for a node that the cluster no longer accepts.
 const turnedAway = "if no other process runs as this node, let a new one take its place: an empty folder, --cluster-join and --cluster-replace with this node's id"
 
-// awaitShards waits until the node can serve: every shard is led, and the node has what
-// was committed before. Of a cluster that has lost its majority it does not wait for ever:
-// what can be served is served, and clients are told of the rest.
+// awaitShards waits until the node can serve: every shard has a leader, and the node
+// has applied all earlier commits. If the cluster has lost its majority, the wait times
+// out: the node serves the requests it can and returns errors for the rest.
 func (s *Server) awaitShards(ctx context.Context) error {
 	var late <-chan time.Time
-	if _, _, _, has := s.store.Applied(record.MetadataShard); has && s.members.Address() != "" { // who has just joined has nothing to serve
+	if _, _, _, has := s.store.Applied(record.MetadataShard); has && s.members.Address() != "" { // a node that just joined has no data
 		timer := time.NewTimer(shardTime)
 		defer timer.Stop()
 		late = timer.C
@@ -121,7 +121,7 @@ func (s *Server) awaitShards(ctx context.Context) error {
 func refuseJoin(text string, own [16]byte) error {
 	token, err := cluster.ParseToken(text)
 	if err == nil && token.Cluster == own {
-		return nil // it was told so when it was new
+		return nil // the setting is left over from joining this cluster
 	}
 	return &Refusal{
 		Setting: "cluster.join", Err: errors.New("the data folder has data of its own"),
@@ -175,7 +175,7 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	return err
 }
 
-// peerAddresses are those that the settings say.
+// peerAddresses returns the configured addresses for other nodes.
 func (s *Server) peerAddresses() membership.Addresses {
 	c := &s.opts.Config.Cluster
 	return membership.Addresses{Listen: c.Listen, Advertise: c.Advertise}
@@ -191,7 +191,7 @@ func (s *Server) listenForNodes(ctx context.Context, f *membership.Folder, towar
 	return l, nil
 }
 
-// clusterSecret reads what all nodes have in common.
+// clusterSecret reads the cluster's shared secret.
 func clusterSecret(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -212,7 +212,8 @@ func clusterSecret(path string) ([]byte, error) {
 	return nil, r
 }
 
-// describe is what other nodes, and their clients, are told of this one.
+// describe returns the information that this node advertises to other nodes and their
+// clients.
 func (s *Server) describe(peers string) member.Info {
 	c := &s.opts.Config
 	i := member.Info{Rack: c.Cluster.Rack}
@@ -235,8 +236,8 @@ func (s *Server) describe(peers string) member.Info {
 	return i
 }
 
-// reached returns how clients reach a listener: one that has all of the machine's
-// addresses by that which other nodes use.
+// reached returns the address at which clients reach a listener. A wildcard is replaced
+// by host, which other nodes use.
 func reached(bound, host string) string {
 	own, port, err := net.SplitHostPort(bound)
 	if ip := net.ParseIP(own); err == nil && ip != nil && ip.IsUnspecified() {
@@ -245,7 +246,7 @@ func reached(bound, host string) string {
 	return bound
 }
 
-// Members runs the node as a member of its cluster, nil while the data folder is opened.
+// Members returns the membership manager, nil while the data folder is being opened.
 func (s *Server) Members() *membership.Manager {
 	if s.Broker() == nil {
 		return nil

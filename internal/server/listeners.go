@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// The protocols that are listened for, as their settings begin.
+// The protocols' names, which are also the prefixes of their settings.
 const (
 	protocolKafka = "kafka"
 	protocolAMQP  = "amqp"
@@ -32,12 +32,12 @@ type listener struct {
 	secured  *tls.Config // nil without TLS
 }
 
-// Listener is an address that is bound, as it is to be shown.
+// Listener describes a bound address, for display.
 type Listener struct {
 	Protocol string // kafka, amqp, aws, redis, http
 	Address  string // host:port
 	TLS      bool
-	// Expires is when the certificate does, zero without TLS.
+	// Expires is the certificate's expiry, zero without TLS.
 	Expires time.Time
 }
 
@@ -57,7 +57,7 @@ func (s *Server) listen(ctx context.Context) error {
 	for _, p := range []struct {
 		protocol, address string
 		tls               config.TLS
-		require           bool // a client's certificate, where there is no other way to say who one is
+		require           bool // a client certificate, where clients cannot identify otherwise
 		alpn              []string
 	}{
 		{protocolKafka, c.Kafka.Listen, c.Kafka.TLS, true, nil},
@@ -85,7 +85,7 @@ func (s *Server) listen(ctx context.Context) error {
 	return nil
 }
 
-// bind listens on an address; an empty one is nobody's.
+// bind listens on an address, unless it is empty.
 func (s *Server) bind(ctx context.Context, protocol, setting, address string, secured *tls.Config) error {
 	if address == "" {
 		return nil
@@ -145,8 +145,7 @@ func (s *Server) of(protocol string) (all []listener) {
 	return all
 }
 
-// accept has serve accept connections of a protocol; an error takes down the
-// server.
+// accept runs serve on each listener of a protocol; an error takes down the server.
 func (s *Server) accept(protocol string, serve func(net.Listener) error) {
 	for _, l := range s.of(protocol) {
 		s.running.Go(func() {
@@ -173,8 +172,7 @@ func (s *Server) serveHTTP() {
 	s.accept(protocolHTTP, s.http.Serve)
 }
 
-// closeListeners stops accepting connections of the protocols, all or none of
-// them HTTP.
+// closeListeners closes either the HTTP listeners or all the others.
 func (s *Server) closeListeners(ofHTTP bool) {
 	for _, l := range s.listeners {
 		if (l.protocol == protocolHTTP) == ofHTTP {

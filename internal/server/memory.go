@@ -20,25 +20,25 @@ func limitMemory(readFile func(string) ([]byte, error), env string) {
 
 func limitMemoryOfContainer() { limitMemory(os.ReadFile, os.Getenv("GOMEMLIMIT")) }
 
-// pace sees to it that the garbage that a heap may grow by before it is collected
-// is about garbageBytes, or as much as there is to be looked through, but not as
-// much as is in use, which is Go's rule: most of that are buffers, which cost the
-// collector nothing, so that to collect earlier is cheap. Where little is in use
-// to collect later saves something. GOGC, where set, counts more.
+// pace tunes the garbage collector to allow about garbageBytes of garbage, or the size
+// of the scannable heap if that is larger, instead of Go's default, the size of the
+// live heap. Most of the live heap is buffers, which need no scanning, so collecting
+// earlier is cheap. With a small heap, collecting later saves work. GOGC, if set, takes
+// precedence.
 func pace(env string) {
 	if env == "" {
 		pacer()
 	}
 }
 
-// pacer begins it once in a process.
+// pacer starts the tuning once per process.
 var pacer = sync.OnceFunc(func() { afterCollection(&pacing{percent: 100}) })
 
-// pacing is the percentage of what is in use, by which the collector goes.
+// pacing holds the current GC percentage.
 type pacing struct{ percent int }
 
-// afterCollection adjusts the pace when a collection has ended, and after each
-// one that follows: the collector finds the mark, which nobody holds, every time.
+// afterCollection adjusts the GC percentage after every collection, through the cleanup
+// of an unreachable object that it allocates each time.
 func afterCollection(p *pacing) {
 	type mark struct{ _ [64]byte }
 	runtime.AddCleanup(new(mark), func(p *pacing) {
@@ -55,8 +55,8 @@ func (p *pacing) adjust(want int) {
 	}
 }
 
-// percentFor returns how much garbage there may be, in percent of the bytes that
-// are in use, of which the collector must look through scan.
+// percentFor returns the GC percentage for a heap of live bytes, of which scan must be
+// scanned.
 func percentFor(live, scan uint64) int {
 	return int(min(max(100*max(garbageBytes, scan)/max(live, 1), leastGarbage), mostGarbage))
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Recover makes the node of a data folder, which must not run, the only one of its
-// cluster, and returns its id. It is for who has lost so many nodes for good that no
-// majority is left: what only those had is lost, and if one of them comes back it is
-// refused.
+// Recover makes the node of a data folder, which must be stopped, the only member of
+// its cluster, and returns its id. It is for a cluster that has permanently lost its
+// majority. Data that only the lost nodes had is gone, and they are refused if they
+// come back.
 func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	s := prepare(opts)
 	dir := opts.Config.Data.Dir
@@ -42,7 +42,7 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	return meta.Node, errors.Join(err, st.Close())
 }
 
-// goOnAlone has the node lead all groups by its own vote, and the log say so.
+// goOnAlone makes the node the sole voter of all groups, and logs that.
 func (s *Server) goOnAlone(ctx context.Context, st *store.Store, node record.NodeID) error {
 	host := replica.New(replica.Options{Node: node, Store: st, Clock: s.opts.Clock, Logger: s.log, Fatal: s.fail, Alone: true})
 	b, err := broker.Open(broker.Options{Node: node, Store: st, Host: host, Clock: s.opts.Clock, Logger: s.log})

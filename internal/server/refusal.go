@@ -16,7 +16,7 @@ type Refusal struct {
 	Setting string
 	// Err is what is wrong.
 	Err error
-	// Way is what to do: a sentence for people.
+	// Way tells the operator how to fix it.
 	Way string
 }
 

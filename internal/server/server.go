@@ -1,7 +1,6 @@
-// Package server builds a node out of the floors below it and runs it: the
-// store, the Raft host over it, the broker, and the protocols' listeners. It
-// owns their lifetimes: what is started here is stopped here, in the opposite
-// order.
+// Package server builds a node from the lower layers and runs it: the store, the Raft
+// host, the broker, and the protocols' listeners. It owns their lifetimes, and stops
+// them in the reverse order of starting.
 package server
 
 import (
@@ -52,15 +51,16 @@ type Options struct {
 	Version string
 	// FS holds the data folder. Default: the machine's.
 	FS vfs.FS
-	// Clock is what all that is stored is timed by. Default: the system's.
+	// Clock is the time source for all stored data. Default: the system's.
 	Clock clock.Clock
 	// Logger; the default discards.
 	Logger *slog.Logger
 	// HTTP makes the handler for http.listen. It is called once, before the
 	// data folder is opened, and may ask the server about itself at any time.
 	HTTP func(*Server) http.Handler
-	// Embedded says that the process is somebody else's, such as a test's: its memory
-	// and its collector stay as they are, and nothing is refused for want of memory.
+	// Embedded says that the server runs inside another program, such as a test. It then
+	// leaves the memory limit and the garbage collector alone, and refuses nothing for lack of
+	// memory.
 	Embedded bool
 }
 
@@ -112,7 +112,7 @@ type Server struct {
 	calls      membership.Calls
 	haltLinks  func(context.Context) // returns once both have stopped, or ctx is done
 
-	halt    context.CancelFunc // ends what runs in the background
+	halt    context.CancelFunc // stops the background goroutines
 	running sync.WaitGroup
 	stop    sync.Once
 	begun   chan struct{} // closed when it serves, or never will
@@ -139,7 +139,7 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Await waits until the server serves, for startTime at most, and says why it does not.
+// Await waits up to startTime for the server to serve, and returns an error if it does not.
 func (s *Server) Await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -153,7 +153,7 @@ func (s *Server) Await(ctx context.Context) error {
 	return nil
 }
 
-// prepare returns a server of which nothing has begun.
+// prepare returns a server that is not started yet.
 func prepare(opts Options) *Server {
 	if opts.FS == nil {
 		opts.FS = osfs.New()
@@ -201,7 +201,7 @@ func (s *Server) start(ctx context.Context) error {
 	return nil
 }
 
-// dataDir returns where the data is, from the root if that can be told.
+// dataDir returns the data folder's path, absolute if possible.
 func (s *Server) dataDir() string {
 	if dir, err := filepath.Abs(s.opts.Config.Data.Dir); err == nil {
 		return dir
@@ -224,7 +224,7 @@ func (s *Server) storeOptions() store.Options {
 	return o
 }
 
-// open recovers the folder and sets everything above it going.
+// open recovers the data folder and starts the layers above the store.
 func (s *Server) open(ctx context.Context) (*entry, error) {
 	c := &s.opts.Config
 	st, err := store.Open(s.storeOptions())
@@ -379,7 +379,7 @@ func (s *Server) fail(err error) {
 	}
 }
 
-// Wait returns when ctx is done (nil), or why the server cannot go on.
+// Wait returns nil when ctx is done, or the server's fatal error.
 func (s *Server) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -389,8 +389,9 @@ func (s *Server) Wait(ctx context.Context) error {
 	}
 }
 
-// Stop answers what is under way, refuses what comes, and closes everything,
-// within a second. What was acknowledged is on the disk in any case.
+// Stop answers the requests in flight, refuses new ones, and closes everything within a
+// second; a cluster member first waits for Manager.Leave. Acknowledged writes are on disk in
+// any case.
 func (s *Server) Stop() {
 	s.state.CompareAndSwap(int32(Serving), int32(Stopping))
 	s.stop.Do(s.close)
@@ -441,7 +442,7 @@ func (s *Server) close() {
 	}
 }
 
-// shutdown lets the protocols answer what is under way.
+// shutdown lets the protocols answer the requests in flight.
 func (s *Server) shutdown(drain context.Context) {
 	s.haltLinks(drain)
 	if b := s.Broker(); b != nil {
@@ -465,7 +466,7 @@ func (s *Server) shutdown(drain context.Context) {
 	all.Wait()
 }
 
-// closing notes what could not be closed in good order.
+// closing logs a failure to close something.
 func (s *Server) closing(what string, err error) {
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		s.log.Warn("closing "+what, "error", err)
@@ -475,12 +476,12 @@ func (s *Server) closing(what string, err error) {
 // AccessKeys returns the access keys. They are there once Broker is.
 func (s *Server) AccessKeys() *AccessKeys { return s.keys }
 
-// Trusts reports whether somebody who gave no name may do everything.
+// Trusts reports whether an anonymous client has full access.
 func (s *Server) Trusts(who access.Principal) bool {
 	return access.Policy{Insecure: s.opts.Config.Insecure}.Trusts(who)
 }
 
-// Logger is where the server says what it does.
+// Logger returns the server's logger.
 func (s *Server) Logger() *slog.Logger { return s.log }
 
 // State tells what the server is doing.
@@ -501,17 +502,17 @@ func (s *Server) Store() *store.Store {
 // Version returns the version that the server was built as.
 func (s *Server) Version() string { return s.opts.Version }
 
-// AMQP returns the AMQP server, nil until the node serves and once it has failed.
-// It is there, for clients within the process, also if nobody listens for it.
+// AMQP returns the AMQP server, nil until the node serves and once it has failed. It
+// exists even without a listener, for clients within the process.
 func (s *Server) AMQP() *amqp.Server {
 	if state := s.State(); state == Serving || state == Stopping {
 		return s.amqp
 	}
-	return nil // it may be on its way still
+	return nil // start may still be creating it
 }
 
 // Kafka returns the Kafka server, nil until the node serves, once it has failed, and if
-// nobody listens for it.
+// it has no listener.
 func (s *Server) Kafka() *kafka.Server {
 	if state := s.State(); state == Serving || state == Stopping {
 		return s.kafka

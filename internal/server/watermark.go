@@ -19,19 +19,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/config"
 )
 
-// watermark keeps the process from taking the machine's memory: above it records
-// are refused, as they are when the disk is full. What is counted is what the
-// process has of real memory, since the log's buffers lie outside Go's heap. Before
-// anybody is refused everything is given back that can be.
+// watermark keeps the process from exhausting the machine's memory: above the limit
+// records are refused, as when the disk is full. It counts resident memory, since the
+// log's buffers are outside Go's heap. It releases all the memory it can before
+// refusing any record.
 type watermark struct {
 	readFile func(string) ([]byte, error)
 	giveBack func()
-	cached   func() int64 // bytes that others can have at any time, and that do not count
+	cached   func() int64 // reclaimable bytes, which do not count
 	log      *slog.Logger
 	total    uint64 // of the machine or the container; 0: not known
 
-	mu    sync.Mutex // held by who looks
-	again time.Time  // when something may be given back again
+	mu    sync.Mutex // held during look
+	again time.Time  // the earliest time for the next giveBack
 	last  atomic.Pointer[broker.Memory]
 }
 
@@ -44,7 +44,7 @@ func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached
 	return w
 }
 
-// now returns what the last look has shown. Any goroutine.
+// now returns the latest measurement. Safe from any goroutine.
 func (w *watermark) now() broker.Memory { return *w.last.Load() }
 
 // set changes the limit, which holds at once.
@@ -62,7 +62,7 @@ func (w *watermark) set(to config.Amount) error {
 	return nil
 }
 
-// watch looks from time to time until ctx is done.
+// watch checks memory periodically until ctx is done.
 func (w *watermark) watch(ctx context.Context) {
 	t := time.NewTicker(memoryLooks)
 	defer t.Stop()
@@ -78,7 +78,7 @@ func (w *watermark) watch(ctx context.Context) {
 	}
 }
 
-// look judges anew. The caller holds mu.
+// look measures memory and updates the alarm. The caller holds mu.
 func (w *watermark) look() {
 	m := w.now()
 	m.Used, m.Cache = w.used()
@@ -99,7 +99,7 @@ func (w *watermark) look() {
 	}
 }
 
-// exceeded judges by what was so far, so that the answer does not flutter.
+// exceeded reports whether usage is above the limit, with hysteresis against flapping.
 func exceeded(m broker.Memory) bool {
 	limit := m.Limit
 	if m.Low {
@@ -108,15 +108,15 @@ func exceeded(m broker.Memory) bool {
 	return m.Limit > 0 && m.Used > limit
 }
 
-// used returns the real memory of the process in bytes, its cache apart.
+// used returns the process's resident bytes without the cache, and the cache's.
 func (w *watermark) used() (used, cache uint64) {
 	all := w.resident()
 	cache = min(uint64(w.cached()), all)
 	return all - cache, cache
 }
 
-// resident returns the real memory of the process in bytes; where the system does not
-// tell, what Go's part of it has.
+// resident returns the process's resident bytes, or the Go runtime's share if the
+// system does not report them.
 func (w *watermark) resident() uint64 {
 	if text, err := w.readFile("/proc/self/statm"); err == nil {
 		if f := bytes.Fields(text); len(f) > 1 {
@@ -146,7 +146,7 @@ func machineMemory(readFile func(string) ([]byte, error)) uint64 {
 	return kib << 10
 }
 
-// giveBack returns to the system what only makes things faster, and garbage.
+// giveBack releases caches and garbage to the operating system.
 func (s *Server) giveBack() {
 	if st := s.Store(); st != nil {
 		st.GiveBack()
