@@ -176,7 +176,7 @@ func (m *Manager) Linked(node record.NodeID, session uint64) {
 
 // Received implements cluster.Worker.
 func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
-	if !m.open.Load() {
+	if !m.open.Load() || len(body) == 0 {
 		return
 	}
 	var err error
