@@ -87,7 +87,7 @@ func (c *component) announce(p *shard.Partition, cmd cursor.Command) {
 		c.show(p, x.Group)
 	case *cursor.Create:
 		h := c.show(p, x.Group)
-		h.desk.failed.Store(true)
+		h.distributor.failed.Store(true)
 		h.drained.Store(int64(h.position.Load().Next))
 	case *cursor.Join:
 		if x.Leave {

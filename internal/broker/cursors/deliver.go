@@ -28,9 +28,9 @@ type Delivery struct {
 	Done func(cursor.Taken, error)
 }
 
-// desk hands out the entries after a group's position to this node's consumers, one after
+// distributor hands out the entries after a group's position to this node's consumers, one after
 // the other.
-type desk struct {
+type distributor struct {
 	mu     sync.Mutex
 	result shard.Result
 	// next is the position once the deliveries in flight are committed.
@@ -55,7 +55,7 @@ const (
 // Deliver gives the next entries to a consumer. It may read the disk, and does not wait for
 // the commit.
 func (g *Group) Deliver(d *Delivery) {
-	k := &g.desk
+	k := &g.distributor
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	idle := k.flying.Load() == 0 // before the position, which then has all deliveries
@@ -86,7 +86,7 @@ func (g *Group) Deliver(d *Delivery) {
 
 // landed notes the end of a delivery, and returns its error.
 func (g *Group) landed(cmd *cursor.Read, t cursor.Taken, err error) error {
-	k := &g.desk
+	k := &g.distributor
 	defer k.flying.Add(-1)
 	if err != nil {
 		k.failed.Store(true)
@@ -102,10 +102,10 @@ func (g *Group) landed(cmd *cursor.Read, t cursor.Taken, err error) error {
 	return nil
 }
 
-// read fills a command with the entries after desk.next, and moves that past those that are
+// read fills a command with the entries after distributor.next, and moves that past those that are
 // asked for.
 func (g *Group) read(cmd *cursor.Read, d *Delivery) error {
-	k := &g.desk
+	k := &g.distributor
 	limit, from := g.part.LastStable(), max(k.next.Next, g.part.Floor())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), cursor.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {

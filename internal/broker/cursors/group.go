@@ -18,9 +18,9 @@ type Group struct {
 	part      *shard.Partition
 	position  atomic.Pointer[cursor.Position] // nil once it is gone
 	// drained is an offset below which no entry is left to deliver.
-	drained atomic.Int64
-	desk    desk
-	line    line
+	drained     atomic.Int64
+	distributor distributor
+	line        line
 
 	mu sync.Mutex
 	// polls are of the consumers that have asked at this node, by name.

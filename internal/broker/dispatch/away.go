@@ -139,7 +139,7 @@ func (a *away) arm() {
 		a.q.shard.Post(func() {
 			a.armed = false
 			for _, n := range shard.SortedKeys(a.calls) {
-				if c := a.calls[n]; c != nil && (a.q.clock.Mono()-c.since > awayPatience || a.q.shard.Closed()) {
+				if c := a.calls[n]; c != nil && (a.q.clock.Mono()-c.since > callTimeout || a.q.shard.Closed()) {
 					delete(a.calls, n)
 					c.answer(nil, replica.ErrUnknown)
 				}
@@ -219,7 +219,7 @@ func (a *away) attached(c *Consumer, err error) {
 func (q *shardQueues) Told(from record.NodeID, body []byte) {
 	w, life, round, number, r := heading(body)
 	if r.Err() != nil {
-		q.log.Error("another node says what makes no sense", "node", uint64(from), "reason", r.Err())
+		q.log.Error("malformed message from another node", "node", uint64(from), "reason", r.Err())
 		return
 	}
 	a := &q.away
@@ -336,8 +336,8 @@ func (q *shardQueues) Linked(node record.NodeID, up bool) {
 }
 
 const (
-	// awayCheck is how often pending calls are checked; awayPatience is their
+	// awayCheck is how often pending calls are checked; callTimeout is their
 	// timeout.
-	awayCheck    = 250 * time.Millisecond
-	awayPatience = 30 * time.Second
+	awayCheck   = 250 * time.Millisecond
+	callTimeout = 30 * time.Second
 )

@@ -266,7 +266,7 @@ func (d *dispatcher) behind() bool {
 // pumpRecords at a time. It reports whether it stopped at that limit.
 func (d *dispatcher) pump() (more bool) {
 	for range pumpRecords {
-		if !d.somebodyWants() {
+		if !d.hasDemand() {
 			return false
 		}
 		w, ok := d.Next()
@@ -296,8 +296,8 @@ func (d *dispatcher) pump() (more bool) {
 	return true
 }
 
-// somebodyWants reports whether a consumer or request can take a record now.
-func (d *dispatcher) somebodyWants() bool {
+// hasDemand reports whether a consumer or request can take a record now.
+func (d *dispatcher) hasDemand() bool {
 	switch {
 	case d.handovers.full():
 		return false

@@ -8,6 +8,6 @@ var (
 	ErrConsumerTimeout = errors.New("a delivery was not settled in time")
 	ErrSettled         = errors.New("the record is settled")
 	ErrLeaseOver       = errors.New("the time of the lease has passed")
-	ErrLeaseLost       = errors.New("the lease is somebody else's")
+	ErrLeaseLost       = errors.New("the lease has another owner")
 	ErrTooLong         = errors.New("the lease would last longer than it may")
 )

@@ -21,7 +21,7 @@ type guest struct {
 	from        record.NodeID
 	life, round uint64
 	sessions    map[uint64]*Session
-	consumers   map[uint64]*stranger
+	consumers   map[uint64]*remoteConsumer
 	receives    map[uint64]func()
 	clocks      []clockReading
 	// breaks counts the connection's state changes. mending is set while a
@@ -32,10 +32,10 @@ type guest struct {
 	over    bool
 }
 
-// stranger is a consumer on another node. The dispatcher gets only part of its
+// remoteConsumer is a consumer on another node. The dispatcher gets only part of its
 // credit at a time, which bounds the deliveries in flight so that one consumer
 // cannot fill the connection.
-type stranger struct {
+type remoteConsumer struct {
 	c *Consumer
 	// left is the credit that the dispatcher does not have yet, negative for
 	// unlimited; out is how many records it has been granted that the other
@@ -81,7 +81,7 @@ func (q *shardQueues) attach(from record.NodeID, life, round uint64, r *codec.Re
 		g.end()
 	}
 	if g == nil || g.over {
-		g = &guest{q: q, from: from, life: life, sessions: map[uint64]*Session{}, consumers: map[uint64]*stranger{}, receives: map[uint64]func(){}}
+		g = &guest{q: q, from: from, life: life, sessions: map[uint64]*Session{}, consumers: map[uint64]*remoteConsumer{}, receives: map[uint64]func(){}}
 		if q.guests[from] = g; !q.all.node.Reaches(from) {
 			g.linked(false)
 		}
@@ -273,7 +273,7 @@ func (g *guest) closeSession(number, session uint64) {
 	g.q.afterTakeover(func() {
 		s := g.session(session)
 		delete(g.sessions, session)
-		maps.DeleteFunc(g.consumers, func(_ uint64, x *stranger) bool { return x.c.spec.Session == s })
+		maps.DeleteFunc(g.consumers, func(_ uint64, x *remoteConsumer) bool { return x.c.spec.Session == s })
 		s.Close(func() { g.answer(number, nil, nil) })
 	})
 }
@@ -344,7 +344,7 @@ func (g *guest) consume(q *Queue, number uint64, r *codec.Reader) {
 		g.answer(number, nil, nil)
 		return
 	}
-	x := &stranger{size: firstSize}
+	x := &remoteConsumer{size: firstSize}
 	spec := ConsumerSpec{
 		Session: g.session(r.Uvarint(math.MaxUint64)), Exclusive: r.Bool(), NoAck: r.Bool(),
 		Priority: int32(r.Varint(math.MinInt32, math.MaxInt32)),
@@ -373,7 +373,7 @@ func (g *guest) consume(q *Queue, number uint64, r *codec.Reader) {
 
 // more returns how many records the dispatcher may deliver in addition to those
 // in flight.
-func (x *stranger) more() int64 {
+func (x *remoteConsumer) more() int64 {
 	n := max(min(onTheWay/x.size, mostOnTheWay)-x.out, 0)
 	if x.left >= 0 {
 		n = min(n, x.left)
@@ -383,7 +383,7 @@ func (x *stranger) more() int64 {
 	return n
 }
 
-func (g *guest) deliver(number uint64, x *stranger, ds []Delivery) {
+func (g *guest) deliver(number uint64, x *remoteConsumer, ds []Delivery) {
 	if g.over {
 		return
 	}
@@ -425,7 +425,7 @@ func (g *guest) cancel(number uint64) {
 
 // takeBack releases deliveries that the other node did not hand over. x is nil if their
 // consumer has gone meanwhile.
-func (g *guest) takeBack(x *stranger, ids []LeaseID) {
+func (g *guest) takeBack(x *remoteConsumer, ids []LeaseID) {
 	if x == nil {
 		for _, n := range shard.SortedKeys(g.sessions) {
 			g.q.judge(g.sessions[n], Release, ids)

@@ -118,7 +118,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 // Tick implements shard.Component.
 func (c *component) Tick(e *replica.Entry) {
 	if e.Hold {
-		c.later = e.Now + patience
+		c.later = e.Now + expiryGrace
 		return
 	}
 	if at, ok := c.state.NextDeadline(); ok && at <= e.Now {
@@ -132,11 +132,11 @@ func (c *component) Tick(e *replica.Entry) {
 // removal can wait.
 func (c *component) NextDeadline() (record.LogTime, bool) {
 	at, ok := c.state.NextDeadline()
-	return max(at+patience, c.later), ok
+	return max(at+expiryGrace, c.later), ok
 }
 
-// patience is how long, in ms, an expired item may stay stored.
-const patience = 1000
+// expiryGrace is how long, in ms, an expired item may stay stored.
+const expiryGrace = 1000
 
 // LeaderChanged implements shard.Component.
 func (c *component) LeaderChanged(bool, record.NodeID, record.Term) {}

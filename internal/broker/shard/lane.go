@@ -263,12 +263,12 @@ func (l *lane) check() {
 // giveUp returns callbacks that answer the callers that have timed out. A command that was
 // never sent keeps its number but is not executed; the others may still be. mu is held.
 func (l *lane) giveUp() (answers []func()) {
-	now, patience := l.m.node.Clock.Mono(), lanePatience
+	now, timeout := l.m.node.Clock.Mono(), laneTimeout
 	if l.m.node.Closed() {
-		patience = laneCheck
+		timeout = laneCheck
 	}
 	for _, p := range l.items {
-		if now-p.since < patience {
+		if now-p.since < timeout {
 			break
 		}
 		local := p.local
@@ -287,7 +287,7 @@ func (l *lane) giveUp() (answers []func()) {
 		}
 		answers = append(answers, func() { local.Done(replica.ErrUnknown) })
 	}
-	for ; len(l.waiting) > 0 && now-l.waiting[0].since >= patience; l.waiting = l.waiting[1:] {
+	for ; len(l.waiting) > 0 && now-l.waiting[0].since >= timeout; l.waiting = l.waiting[1:] {
 		answers = append(answers, l.waiting[0].done)
 	}
 	return answers
@@ -314,8 +314,8 @@ func (l *lane) end(err error) {
 const (
 	laneItems = 1024
 	laneBytes = 4 << 20
-	// laneCheck is how often a lane with pending commands is checked; lanePatience is
+	// laneCheck is how often a lane with pending commands is checked; laneTimeout is
 	// its callers' timeout.
-	laneCheck    = 250 * time.Millisecond
-	lanePatience = 30 * time.Second
+	laneCheck   = 250 * time.Millisecond
+	laneTimeout = 30 * time.Second
 )
