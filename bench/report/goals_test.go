@@ -49,3 +49,9 @@ func TestGoals(t *testing.T) {
 		}
 	}
 }
+
+func TestMiddle(t *testing.T) {
+	if odd, even := middle([]float64{9, 1, 2}), middle([]float64{3, 1}); odd != 2 || even != 2 {
+		t.Errorf("the medians are %v and %v, want 2", odd, even)
+	}
+}

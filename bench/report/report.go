@@ -187,8 +187,7 @@ func (l *Line) median(column string, f func(Sample) float64) float64 {
 	for i := range s {
 		v[i] = f(s[i])
 	}
-	slices.Sort(v)
-	return v[len(v)/2]
+	return middle(v)
 }
 
 // ratio returns the median of a figure's ratios over the rounds, since the
@@ -204,8 +203,14 @@ func (l *Line) ratio(a, b string, f func(Sample) float64) float64 {
 	if len(v) == 0 {
 		return 0
 	}
+	return middle(v)
+}
+
+// middle sorts some values and returns their median: of an even number, the mean of the
+// two in the middle.
+func middle(v []float64) float64 {
 	slices.Sort(v)
-	return v[len(v)/2]
+	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
 // share returns which part of the machine's own limit a column reached, 0 if
