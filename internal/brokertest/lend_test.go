@@ -112,7 +112,7 @@ func TestReceiveForATime(t *testing.T) {
 	first := l.leases["m0"]
 	want(t, "again", *l.receive(q, 10, 1000, nil), "m0*1")
 	l.leases["first"] = first
-	want(t, "the first owner", l.settle(q, broker.Accept, "first", "m1"), "first: the lease is somebody else's. m1: the record is settled. ")
+	want(t, "the first owner", l.settle(q, broker.Accept, "first", "m1"), "first: the lease has another owner. m1: the record is settled. ")
 	want(t, "the second owner", l.settle(q, broker.Accept, "m0"), "")
 	n.Advance(6 * time.Second)
 	want(t, "extended", counts(q), "ready 0 unacked 1")
@@ -368,7 +368,7 @@ func TestClaim(t *testing.T) {
 	old := l.leases["m1"]
 	want(t, "claimed", claim(broker.ClaimSpec{Owner: "cid", For: -1, Offsets: []record.Offset{1, 3, 4}, MinIdle: 15_000, Attempts: broker.CountUp}), "m1*1[] -1 <nil>")
 	l.leases["old"] = old
-	want(t, "by the old owner", l.settle(q, broker.Accept, "old"), "old: the lease is somebody else's. ")
+	want(t, "by the old owner", l.settle(q, broker.Accept, "old"), "old: the lease has another owner. ")
 	want(t, "of all", claim(broker.ClaimSpec{Owner: "dan", For: 1000, Max: 2, MinIdle: 5_000, Attempts: broker.CountKeep, IDs: true}), "#0* #2*[] 3 <nil>")
 	want(t, "further", claim(broker.ClaimSpec{Owner: "dan", For: 1000, From: 3, Max: 2, Attempts: 7, Idle: 3000}), "m3*7[] -1 <nil>")
 	want(t, "pending", list(), "0 dan 0 s 0, 1 cid 0 s 1, 2 dan 0 s 0, 3 dan 3 s 7, ")
