@@ -128,7 +128,14 @@ func TestDeadLetters(t *testing.T) {
 	if got := receive(t, c, queue, 60, 10); len(got) != 1 || *got[0].Body != "poison" || *got[0].MessageId != id {
 		t.Errorf("moved back: %v", got)
 	}
-	tasks, err := c.ListMessageMoveTasks(t.Context(), &sqs.ListMessageMoveTasksInput{SourceArn: aws.String(arn)})
+	// A message arrives before it is removed from its source, which ends the task.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	list := &sqs.ListMessageMoveTasksInput{SourceArn: aws.String(arn)}
+	tasks, err := c.ListMessageMoveTasks(ctx, list)
+	for err == nil && len(tasks.Results) == 1 && *tasks.Results[0].Status == "RUNNING" {
+		tasks, err = c.ListMessageMoveTasks(ctx, list)
+	}
 	if err != nil || len(tasks.Results) != 1 || *tasks.Results[0].Status != "COMPLETED" || tasks.Results[0].ApproximateNumberOfMessagesMoved != 1 {
 		t.Errorf("%v, %v", tasks, err)
 	}
