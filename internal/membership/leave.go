@@ -30,6 +30,8 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 			}
 		}
 		switch n := len(s.Voters); {
+		case s.Joint:
+			return fmt.Sprintf("the voters of shard %d are changing", shard)
 		case !slices.Contains(s.Voters, id):
 		case n == 1:
 			return "it alone has a vote"

@@ -33,6 +33,8 @@ type ShardStatus struct {
 	Leader           record.NodeID // 0: none is known
 	Voters, Learners []record.NodeID
 	Behind           uint64
+	// Joint is set while the voters change: a majority of the old ones is needed too.
+	Joint bool
 }
 
 // Status returns the cluster as this node knows it.
@@ -47,6 +49,7 @@ func (m *Manager) Status() Status {
 		}
 		now := g.Status()
 		shard := ShardStatus{ID: id, Leader: now.Leader, Voters: slices.Sorted(slices.Values(now.Voters)), Learners: slices.Sorted(slices.Values(now.Learners))}
+		shard.Joint = now.Joint
 		if r := m.reports.get(now.Leader); r != nil {
 			shard.Behind = r.Leads[id].Behind
 		}
@@ -101,7 +104,7 @@ func (s *Status) Health() (health, why string) {
 			return HealthDegraded, fmt.Sprintf("shard %d has no leader", shard.ID)
 		case n > 1 && up-1 <= n/2:
 			return HealthDegraded, "no further node can be lost: " + strings.Join(dead, ", ") + " cannot be reached"
-		case n == 1:
+		case n == 1, shard.Joint:
 			copying = true
 		}
 	}

@@ -12,6 +12,11 @@ var shareKills = flag.Int("share-kills", 1, "how often a node is killed under a 
 // TestShareGroupOutlivesNodes kills one node after the other under a share group.
 func TestShareGroupOutlivesNodes(t *testing.T) {
 	servers := three(t)
+	defer func() {
+		if t.Failed() {
+			t.Log(servers[2].CLI("", "cluster", "status", "-o", "wide"))
+		}
+	}()
 	load := sharework.Start(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	for round := range uint64(*shareKills) {
 		victim := servers[1+round%3]
