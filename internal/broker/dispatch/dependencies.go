@@ -32,6 +32,8 @@ type Loop interface {
 // Log is the shard's Raft group. Its methods may be called from any goroutine.
 type Log interface {
 	shard.Seat
+	// ID returns the shard's id.
+	ID() record.ShardID
 	// Leads reports whether this node leads the shard; Term returns the current
 	// leader's term. LeadsAlone reports that no other node can lead.
 	Leads() bool

@@ -260,7 +260,7 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 	}
 	q := p.queue(r)
 	if q == nil {
-		p.reply(number, route.ErrUnknownQueue, nil)
+		p.q.refuseUnknown(func(err error) { p.reply(number, err, nil) })
 		return
 	}
 	p.serveQueue(q, typ, number, r)

@@ -166,7 +166,7 @@ func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 		case !s.Leads():
 			refuse(replica.ErrNotLeader)
 		case d == nil: // the topic was never consumed as a queue
-			refuse(route.ErrUnknownQueue)
+			q.owner.refuseUnknown(refuse)
 		default:
 			fn(d)
 		}

@@ -191,7 +191,7 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 		case !q.shard.Leads():
 			refuse(replica.ErrNotLeader)
 		case p.State() == nil:
-			refuse(route.ErrUnknownQueue)
+			q.refuseUnknown(refuse)
 		case queue.dispatcher == nil:
 			q.openSet(queue, refuse, func() { q.withDispatcher(queue, session, refuse, fn) })
 		default:
@@ -410,10 +410,12 @@ func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 	s.shard.Post(func() {
 		d := q.dispatcher
 		switch {
-		case q.part.Deleted(), q.part.State() == nil:
+		case q.part.Deleted():
 			refuse(route.ErrUnknownQueue)
 		case !s.shard.Leads():
 			refuse(replica.ErrNotLeader)
+		case q.part.State() == nil:
+			s.refuseUnknown(refuse)
 		case s.failover != nil:
 			s.afterFailover(func() { q.asQueue(refuse, fn) })
 		case d == nil:

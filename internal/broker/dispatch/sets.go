@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -11,6 +12,25 @@ import (
 // Queue policies also apply to topics that are consumed as queues: each partition's
 // lease set has the default settings merged with the policies. A shard's leader
 // reconciles them when it takes over, when a set is created, and when policies change.
+
+// refuseUnknown refuses a request for a queue that this leader does not have. A leader that
+// was deposed without knowing it lacks the queues declared since, so the answer is
+// ErrUnknownQueue only once a majority has confirmed the leadership.
+func (q *shardQueues) refuseUnknown(refuse func(error)) {
+	term := q.shard.Term()
+	q.all.node.ReadBarrier(q.shard.ID(), func(err error) {
+		q.shard.Post(func() {
+			switch {
+			case !q.shard.Leads() || q.shard.Term() != term:
+				refuse(replica.ErrNotLeader)
+			case err != nil:
+				refuse(err)
+			default:
+				refuse(route.ErrUnknownQueue)
+			}
+		})
+	})
+}
 
 // openSet creates a partition's lease set.
 func (q *shardQueues) openSet(x *Queue, refuse func(error), then func()) {
