@@ -55,6 +55,8 @@ type node struct {
 	revision uint32
 	// stalled is the time until which connections to it deliver nothing.
 	stalled time.Duration
+	// metadataOnly drops the Raft messages of data shards that are sent to it.
+	metadataOnly bool
 }
 
 // process is one run of the server on a node, from a start to a crash.
@@ -133,7 +135,7 @@ func (n *node) start() error {
 	})
 	p.broker, err = broker.Open(broker.Options{
 		Node: n.id, Nodes: n.w.members(), Store: p.store, Host: p.host, Clock: ck, Rand: n.w.seeded(), Logger: logger,
-		Shards: o.Shards, Joins: n.joins, Background: func(f func()) { f() },
+		Shards: o.Shards, Joins: n.joins, Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	})
 	if err != nil {
 		n.down = true
@@ -386,7 +388,7 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 			delay = upTo(w.net, maxLateness)
 		}
 		w.after(delay, func() {
-			if dst := w.node(to); dst != nil && !dst.down {
+			if dst := w.node(to); dst != nil && !dst.down && (!dst.metadataOnly || m.Group == record.MetadataShard) {
 				dst.receive(n.id, arriving)
 			}
 		})

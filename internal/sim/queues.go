@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -80,14 +81,14 @@ type message struct {
 	place     record.Offset
 	copied    bool
 	delivered int
-	// attempts is how many deliveries a leader knows of: one that was lost on its way
-	// to another node counts.
-	attempts  int
-	first     bool        // one of the deliveries was called the first
-	latest    record.Term // of the leaders who have delivered it
-	owner     *ownership  // who got it last
-	accepting bool        // a worker has asked to settle it
-	accepted  bool        // and knows that it is
+	// dispatched is how often a leader has sent it to a worker. A delivery that is lost on
+	// its way, or reaches a worker who has gone, counts toward the delivery limit too.
+	dispatched int
+	first      bool        // one of the deliveries was called the first
+	latest     record.Term // of the leaders who have delivered it
+	owner      *ownership  // who got it last
+	accepting  bool        // a worker has asked to settle it
+	accepted   bool        // and knows that it is
 	// acceptedAt and rejectedAt are the terms that took the verdict: a leader of an
 	// older one that has not heard of it yet may still deliver.
 	acceptedAt, rejectedAt record.Term
@@ -98,8 +99,6 @@ type message struct {
 	// and until when, a leader of an older one may not have heard.
 	returned   int
 	returnedAt record.Term
-	// ignored is how often it was delivered to a worker who had gone.
-	ignored int
 	// hurried is when somebody asked to have it delivered at once.
 	hurried time.Duration
 	// cancelling and cancelled: somebody has asked that it is never delivered, and
@@ -219,7 +218,6 @@ func (h *queueHistory) deliveredTo(who string, d *broker.Delivery, receive int, 
 		h.w.after(time.Second, func() { h.verifyAnswered(id, offset) })
 	}
 	m.delivered++
-	m.attempts = max(m.attempts, int(d.Attempts)+1)
 	h.w.cover.Delivered++
 	if receive > 0 {
 		h.w.cover.Lent++
@@ -311,12 +309,25 @@ func (h *queueHistory) verifyOrder(who string, m *message, d *broker.Delivery, r
 
 // mayDie reports whether a message may be among the dead letters although nobody
 // has rejected it: it was given back too often.
-func (m *message) mayDie(w *world) bool {
-	limit, given := m.queue.settings.DeliveryLimit, max(m.delivered+m.ignored, m.attempts)
-	if m.owner != nil && w.sessions > 0 && w.disturbed > m.owner.since {
-		given++ // the last delivery may have been lost with the node or connection it went to
+func (m *message) mayDie() bool {
+	limit := m.queue.settings.DeliveryLimit
+	return limit >= 0 && m.dispatched > int(limit)
+}
+
+// dispatches is the broker.Observer that counts the deliveries of leaders.
+type dispatches struct{ h *queueHistory }
+
+func (dispatches) Stored(*broker.Partition, []byte, record.Offset, record.LogTime) {}
+func (dispatches) Fetched(*broker.Partition, []byte, record.Offset)                {}
+
+func (d dispatches) Delivered(p *broker.Partition, r record.Record, _ bool) {
+	t := p.Topic()
+	if t != nil && !slices.ContainsFunc(d.h.plans, func(q *queuePlan) bool { return q.name == t.Name }) || len(r.Value) < 8 {
+		return
 	}
-	return limit >= 0 && given > int(limit)
+	if id := binary.LittleEndian.Uint64(r.Value); id < uint64(len(d.h.messages)) {
+		d.h.messages[id].dispatched++
+	}
 }
 
 // verifyQueues looks at the end for what is missing, or where it should not be.
@@ -338,7 +349,7 @@ func (w *world) verifyQueues() {
 			case n.damaged, m.copied:
 			case m.dead > 1:
 				w.fail("message %d is %d times among the dead letters of node %d", id, m.dead, n.id)
-			case m.dead == 1 && !m.rejecting && !m.mayDie(w):
+			case m.dead == 1 && !m.rejecting && !m.mayDie():
 				w.fail("message %d is among the dead letters of node %d, and nobody has rejected it", id, n.id)
 			case m.dead == 1 && (m.accepted || m.cancelled):
 				w.fail("message %d is settled, and among the dead letters of node %d", id, n.id)
@@ -407,8 +418,12 @@ func (f *queueCreator) next() {
 		f.w.queues.ready = true
 		return
 	}
+	f.createAt(f.w.randomNode())
+}
+
+func (f *queueCreator) createAt(n *node) {
 	again := func() { f.w.after(around(f.w.clients, 500*time.Millisecond), f.next) }
-	f.w.ask(f.w.randomNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
+	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.CreateTopics(f.left[:1:1], false, func(r []broker.TopicResult) {
 			reply(func() {
 				switch err := r[0].Err; {

@@ -242,12 +242,8 @@ func (k *worker) consume() {
 			Session: s, Credit: 4, Cancelled: func(error) { gone() },
 			Deliver: func(ds []broker.Delivery) {
 				for i := range ds {
-					switch {
-					case p.over():
+					if p.over() || k.session != s {
 						return
-					case k.session != s:
-						k.w.queues.ignored(&ds[i])
-						continue
 					}
 					if o := k.w.queues.deliveredTo(k.name, &ds[i], 0, 0); o != nil {
 						o.at, o.since = p, k.w.clock.Mono()
@@ -389,10 +385,3 @@ func (p *queuePlan) counts() bool { return p.lends > 0 || p.settings.DeliveryLim
 // slow returns how much of a time has passed at least when log time says that it
 // has: that may run faster by a tenth.
 func slow(d time.Duration) time.Duration { return d * 85 / 100 }
-
-// ignored notes a delivery to a worker who has gone.
-func (h *queueHistory) ignored(d *broker.Delivery) {
-	if id := int(binary.LittleEndian.Uint64(d.Record.Value)); id < len(h.messages) {
-		h.messages[id].ignored++
-	}
-}

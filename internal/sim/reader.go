@@ -87,7 +87,7 @@ func (w *world) fetchUpTo(n *node, p *broker.Partition, l *partitionLog, from, l
 		if from < f.floor {
 			w.fail("node %d delivers offset %d of %s below its floor %d", n.id, from, l.name, f.floor)
 		}
-		if from < limit && len(f.batches) == 0 && !l.topic.compacted {
+		if from < limit && len(f.batches) == 0 && !l.topic.compacted && !w.behind(l, n, limit) {
 			w.fail("node %d has nothing at offset %d of %s, floor %d, high watermark %d", n.id, from, l.name, f.floor, f.high)
 		}
 	case is(f.err, broker.ErrOffsetOutOfRange):

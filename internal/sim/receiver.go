@@ -37,22 +37,21 @@ func (k *receiver) tick() {
 	}
 	k.w.after(around(k.w.clients, pace), k.tick)
 	if !k.asking && len(k.held) < 6 {
-		k.receive()
+		k.receiveAt(k.w.randomNode())
 	}
 	if len(k.held) > 0 && k.under < 3 {
 		k.settle()
 	}
 }
 
-func (k *receiver) receive() {
-	n := k.w.randomNode()
+func (k *receiver) receiveAt(n *node) {
 	if n.down || n.paused {
 		return
 	}
 	k.asking = true
 	h := &k.w.queues
 	h.receives++
-	number := h.receives
+	number, declared := h.receives, h.ready
 	most, wait := 1+k.w.clients.IntN(4), time.Duration(k.w.clients.IntN(2))*time.Second
 	if k.ending {
 		most, wait = 20, 0
@@ -68,18 +67,15 @@ func (k *receiver) receive() {
 			Owner: k.name, Max: most, For: k.queue.lends, Wait: wait,
 			Done: func(ds []broker.Delivery, err error) {
 				for i := range ds {
-					if p.over() {
+					if p.over() || k.w.clock.Mono() >= until { // the lease may be over, and the message with somebody else
 						break
-					}
-					if k.w.clock.Mono() >= until { // the lease may be over, and the message with somebody else
-						h.ignored(&ds[i])
-						continue
 					}
 					if o := h.deliveredTo(k.name, &ds[i], number, until); o != nil {
 						k.held = append(k.held, o)
 					}
 				}
-				if err != nil && !isTransient(err) {
+				// A node may show a queue whose declaration is not answered yet, and that its shard lacks.
+				if err != nil && !isTransient(err) && (declared || !is(err, broker.ErrUnknownQueue)) {
 					k.w.fail("%s cannot receive: %v", k.name, err)
 				}
 				reply(func() { k.asking = false })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -22,6 +23,7 @@ var scenarios = []scenario{
 	{"stalled-consumer", func(o *Options) { o.Safety = 2 * time.Minute }, func(w *world) { w.every(9*time.Second, w.stallConsumer) }},
 	{"paused-coordinator", func(o *Options) { o.Queues, o.Safety = 0, 90*time.Second }, (*world).pauseCoordinators},
 	{"full-leader", func(o *Options) { o.Safety = 20 * time.Second }, func(w *world) { w.after(11*time.Second, w.fillLeader) }},
+	{"deposed-leader", func(o *Options) { o.Safety = 25 * time.Second }, func(w *world) { w.after(11*time.Second, w.declareBehindLeader) }},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
 	{"lost-resend", busy, func(w *world) { w.after(11*time.Second, w.floodUnheard) }},
 	{"busy-shrink", busy, func(w *world) {
@@ -113,6 +115,29 @@ func (w *world) fillLeader() {
 		}
 		if !refused {
 			w.fail("a leader with a full disk has refused no publish of another node")
+		}
+	})
+}
+
+// declareBehindLeader declares a queue while the shard's leader is paused. That node then
+// learns of the queue before it learns that it was deposed, and must not deny the queue.
+func (w *world) declareBehindLeader() {
+	old := w.leader(1)
+	old.paused, old.metadataOnly = true, true
+	late := &queuePlan{name: "late", settings: broker.DefaultQueueSettings(), lends: 4000}
+	creator := &queueCreator{w: w, left: []broker.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
+	w.after(3*time.Second, func() { creator.createAt(w.leader(1)) })
+	w.after(5*time.Second, old.resume)
+	asked := false
+	for at := 5 * time.Second; at < 6*time.Second; at += 20 * time.Millisecond {
+		w.after(at, func() {
+			asked = asked || old.broker.Queue("", late.name) != nil && old.host.Group(1).IsLeader()
+			(&receiver{w: w, queue: late, name: "late-0"}).receiveAt(old)
+		})
+	}
+	w.after(6*time.Second, func() {
+		if old.metadataOnly = false; !asked {
+			w.fail("the deposed leader was never asked for the new queue")
 		}
 	})
 }
