@@ -52,32 +52,33 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	return nil, retire
 }
 
+// line returns the nodes of a seat that are not retired, by id: the first is the one that is
+// being replaced, the last its heir. Retired nodes still link those before and after them.
+func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
+	origin := func(id record.NodeID) record.NodeID {
+		for n := s.Node(id); n != nil && n.Replaces != 0; n = s.Node(id) {
+			id = n.Replaces
+		}
+		return id
+	}
+	first := origin(id)
+	for _, n := range s.Nodes() {
+		if origin(n.ID) == first {
+			line = append(line, n.ID)
+		}
+	}
+	return line
+}
+
 // seat returns the node whose seat this one takes, or itself.
 func (s *Snapshot) seat(id record.NodeID) record.NodeID {
-	for n := s.Node(id); n != nil; n = s.Node(n.Replaces) {
-		if n.Retired {
-			break
-		}
-		id = n.ID
-	}
-	return id
+	return slices.Min(append(s.line(id), id))
 }
 
 // heir returns who is to have a node's place in the end: the latest that replaces it,
 // or itself.
 func (s *Snapshot) heir(id record.NodeID) record.NodeID {
-	for {
-		next := id
-		for _, n := range s.Nodes() {
-			if n.Replaces == id {
-				next = n.ID
-			}
-		}
-		if next == id {
-			return id
-		}
-		id = next
-	}
+	return slices.Max(append(s.line(id), id))
 }
 
 // seats returns which vote, and which have a copy on the way to a vote.
