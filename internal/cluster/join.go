@@ -48,14 +48,17 @@ type Admission struct {
 	// Empty: the node that was asked is in no cluster. Key is its public key.
 	Empty bool   `json:"empty,omitempty"`
 	Key   []byte `json:"key,omitempty"`
-	// Refused is the reason for a refusal; Later means that a retry may succeed.
+	// Refused, Way and Later are the fields of a Refusal.
 	Refused string `json:"refused,omitempty"`
+	Way     string `json:"way,omitempty"`
 	Later   bool   `json:"later,omitempty"`
 }
 
 // Refusal is why a node cannot join.
 type Refusal struct {
 	Reason string
+	// Way tells the operator what to do, if the refusing node knows.
+	Way string
 	// Later: a retry may succeed.
 	Later bool
 }
@@ -107,7 +110,7 @@ func (a *Applicant) Join(ctx context.Context, address string) (*Admission, error
 		return nil, err
 	}
 	if answer.Refused != "" {
-		return nil, &Refusal{answer.Refused, answer.Later}
+		return nil, &Refusal{answer.Refused, answer.Way, answer.Later}
 	}
 	if a.Token == nil {
 		want, err := prove(&state, a.Secret, "node")
@@ -150,7 +153,7 @@ func (p *Peers) admit(conn *tls.Conn) {
 		p.complain("a node that wants to join is refused", "from", host(conn), err)
 		answer = &Admission{Refused: err.Error(), Later: true}
 		if r, ok := errors.AsType[*Refusal](err); ok {
-			answer.Later = r.Later
+			answer.Way, answer.Later = r.Way, r.Later
 		}
 	}
 	if err := writeJSON(conn, answer); err != nil {

@@ -128,7 +128,8 @@ func (p *Peers) Become(s Self) error {
 }
 
 // Know updates other nodes' addresses. Nodes not listed keep theirs; an empty address
-// means that the node has left.
+// means that the node has left: its connections are closed, so that it learns that from the
+// refusal of the next.
 func (p *Peers) Know(addresses map[record.NodeID]string) {
 	self := p.self.Load()
 	if self == nil {
@@ -140,6 +141,11 @@ func (p *Peers) Know(addresses map[record.NodeID]string) {
 	for _, id := range slices.Sorted(maps.Keys(addresses)) {
 		address := addresses[id]
 		p.addresses[id] = address
+		if left := p.incoming[id]; left != nil && address == "" {
+			for _, c := range left.conns {
+				c.close()
+			}
+		}
 		if id == self.Node || known[id] != nil || address == "" || p.ctx.Err() != nil {
 			continue
 		}
@@ -238,7 +244,9 @@ func (p *Peers) broken(l *link, why error) {
 			p.o.Refused(final)
 		}
 	}
-	p.complain("cannot reach a node", "node", l.to, why)
+	if !errors.Is(why, errNoAddress) { // it has left the cluster
+		p.complain("cannot reach a node", "node", l.to, why)
+	}
 }
 
 // dropped handles a queue overflow. Only lost entries are reported: urgent messages are

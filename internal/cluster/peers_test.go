@@ -195,8 +195,11 @@ func TestWhoIsRefused(t *testing.T) {
 	b, c := w.start(2, 1), w.start(3, 1)
 	w.apply(&member.Join{Vouched: true, Key: key(b), Info: info})
 	w.apply(&member.Join{Vouched: true, Key: key(c), Info: info})
-	w.apply(&member.Retire{Node: 2})
 	b.Know(map[record.NodeID]string{1: a.address})
+	for <-b.linked == 0 {
+	}
+	w.apply(&member.Retire{Node: 2})
+	a.Know(map[record.NodeID]string{2: ""})
 	if err := <-b.refused; !errors.Is(err, ErrRetired) {
 		t.Errorf("a retired node is refused with %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -131,8 +132,8 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 	if !s.Founded() {
 		return nil, &cluster.Refusal{Reason: "the node is not in a cluster yet", Later: true}
 	}
-	if r.Replaces != 0 && m.reports.get(r.Replaces) != nil {
-		return nil, &cluster.Refusal{Reason: fmt.Sprintf("node %d still answers: stop it before another one takes its place", r.Replaces)}
+	if refusal := m.refusePlace(s, r); refusal != nil {
+		return nil, refusal
 	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
 	if !r.Vouched {
@@ -158,6 +159,35 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 		a.Nodes[n.ID] = n.Peers
 	}
 	return a, nil
+}
+
+// refusePlace returns why the cluster has no place for a node, or nil if it has one.
+func (m *Manager) refusePlace(s *member.Snapshot, r *cluster.Request) *cluster.Refusal {
+	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
+		return nil
+	}
+	if old := s.Node(r.Replaces); old != nil && !old.Retired {
+		if m.reports.get(old.ID) == nil {
+			return nil
+		}
+		return &cluster.Refusal{Reason: fmt.Sprintf("node %d still answers", old.ID), Way: "stop it before another one takes its place"}
+	}
+	for _, n := range slices.Backward(s.Nodes()) {
+		if n.Peers == r.Info.Peers {
+			return &cluster.Refusal{
+				Reason: fmt.Sprintf("the address %s belongs to node %d, and this data folder is empty", n.Peers, n.ID),
+				Way:    fmt.Sprintf("use that node's folder or, if its data is lost, start once with --cluster-replace %d", n.ID),
+			}
+		}
+	}
+	const way = "name the node whose place this one takes with --cluster-replace; 'polylog cluster status' lists them"
+	switch {
+	case r.Replaces != 0:
+		return &cluster.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
+	case s.Full():
+		return &cluster.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: way}
+	}
+	return nil
 }
 
 // empty answers other nodes that look for a cluster too.

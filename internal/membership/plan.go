@@ -26,7 +26,7 @@ func (m *Manager) plan(ctx context.Context, s *member.Snapshot) {
 			commands = append(commands, &places[i])
 		}
 		for _, id := range retire {
-			m.o.Logger.Info("a node is retired: another one has taken its place", "node", uint64(id))
+			m.o.Logger.Info("a node is retired: the cluster has no place for it any more", "node", uint64(id))
 			commands = append(commands, &member.Retire{Node: id})
 		}
 		for _, cmd := range commands {

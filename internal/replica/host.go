@@ -77,10 +77,10 @@ type Host struct {
 	pages    pageSessions
 	moves    pace
 
-	// installed counts snapshots of groups.
-	installed atomic.Uint64
-	warned    atomic.Int64 // monotonic time of the latest warning of a step, +1
-	groupsMu  struct {
+	// installed counts snapshots of groups, fetched the bytes of them that were stored.
+	installed, fetched atomic.Uint64
+	warned             atomic.Int64 // monotonic time of the latest warning of a step, +1
+	groupsMu           struct {
 		sync.RWMutex
 		byID map[record.ShardID]*Group
 	}
@@ -165,6 +165,10 @@ func (h *Host) Group(id record.ShardID) *Group {
 // Installed returns how many snapshots of groups were received and installed
 // since New. Any goroutine may call it.
 func (h *Host) Installed() uint64 { return h.installed.Load() }
+
+// Fetched returns how many bytes of snapshots were received and stored since New, also of
+// those that are not complete. Any goroutine may call it.
+func (h *Host) Fetched() uint64 { return h.fetched.Load() }
 
 // HasRoom reports whether a proposal of so many bytes would not be refused with ErrNoRoom.
 func (h *Host) HasRoom(bytes int) bool { return h.store.HasRoom(bytes) }

@@ -259,6 +259,7 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 // what the state machine has made of them.
 func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Range, err error) {
 	f := g.fetch
+	g.host.fetched.Add(uint64((&Message{Snapshot: m}).Size()))
 	switch f.adding = false; {
 	case m.At != f.at: // a later snapshot was offered meanwhile
 	case !m.Last:
@@ -393,6 +394,7 @@ func (g *Group) added(m *SnapshotMessage) {
 	f := g.fetch
 	f.adding = false
 	g.host.moves.spent(len(m.Body))
+	g.host.fetched.Add(uint64(len(m.Body)))
 	done := Range{m.Range.Partition, m.From, m.Range.Next}
 	if got := f.got[done.Partition]; got.Next > 0 {
 		done.From = got.From

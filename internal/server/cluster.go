@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/membership"
@@ -79,44 +79,6 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 // turnedAway is the operator's advice for a node that the cluster no longer accepts.
 const turnedAway = "if no other process runs as this node, let a new one take its place: an empty folder, --cluster-join and --cluster-replace with this node's id"
 
-// awaitShards waits until the node can serve: every shard has a leader, and the node
-// has applied all earlier commits. If the cluster has lost its majority, the wait times
-// out: the node serves the requests it can and returns errors for the rest.
-func (s *Server) awaitShards(ctx context.Context) error {
-	var late <-chan time.Time
-	if _, _, _, has := s.store.Applied(record.MetadataShard); has && s.members.Address() != "" { // a node that just joined has no data
-		timer := time.NewTimer(shardTime)
-		defer timer.Stop()
-		late = timer.C
-	}
-	select {
-	case <-s.Broker().Ready():
-	case <-late:
-		s.log.Warn("the node serves, though not every shard has a leader: is a majority of the nodes up?")
-		return nil
-	case err := <-s.failure:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if !s.Broker().Members().Founded() {
-		return ctx.Err() // select may have preferred the shards to an interrupt
-	}
-	ctx, cancel := context.WithTimeout(ctx, shardTime)
-	defer cancel()
-	caughtUp := make(chan error, 1)
-	go func() { caughtUp <- s.members.CatchUp(ctx) }()
-	select {
-	case err := <-s.failure:
-		return err
-	case err := <-caughtUp:
-		if err != nil {
-			s.log.Warn("the node serves before it has caught up", "reason", err)
-		}
-		return nil
-	}
-}
-
 // refuseJoin refuses a node that has data of its own: two clusters cannot become one.
 func refuseJoin(text string, own [16]byte) error {
 	token, err := cluster.ParseToken(text)
@@ -147,8 +109,8 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 		return nil
 	}
 	r := &Refusal{Setting: "cluster.join", Err: err, Way: "make sure that a member runs and can be reached from here"}
-	if _, refused := errors.AsType[*cluster.Refusal](err); refused {
-		r.Way = "an invitation is good for one node and one hour: 'polylog cluster invite' prints a new one"
+	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
+		r.Way = cmp.Or(refusal.Way, "an invitation is good for one node and one hour: 'polylog cluster invite' prints a new one")
 	}
 	return errors.Join(r, e.listener.Close())
 }
@@ -169,8 +131,9 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
 		KeepSecretsKey: s.keepVaultKey,
 	})
-	if _, refused := errors.AsType[*cluster.Refusal](err); refused {
-		return &Refusal{Setting: "cluster.seeds", Err: err, Way: "all nodes need the same --cluster-seeds and --cluster-secret-file"}
+	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
+		way := cmp.Or(refusal.Way, "all nodes need the same --cluster-seeds and --cluster-secret-file")
+		return &Refusal{Setting: "cluster.seeds", Err: err, Way: way}
 	}
 	return err
 }

@@ -10,8 +10,10 @@ const (
 	closeTime = 150 * time.Millisecond
 
 	// shardTime bounds how long a member of a cluster waits for leaders of the shards, and
-	// then until it has caught up, before it serves.
+	// then until it has caught up, before it serves. Time during which it copies data does not count.
 	shardTime = 20 * time.Second
+	// progressEvery is how often a starting node reports how much it has copied.
+	progressEvery = 5 * time.Second
 
 	// startTime bounds how long a request waits for the server to start. Clients may
 	// time out sooner.

@@ -22,8 +22,16 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	if !strings.Contains(refused, "node 2 still answers") {
 		t.Errorf("a node that runs can be replaced: %s", refused)
 	}
+	refused = harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t))
+	if !strings.Contains(refused, "has three nodes") || !strings.Contains(refused, "--cluster-replace") {
+		t.Errorf("a fourth node is not told to replace one: %s", refused)
+	}
 	servers[2].Kill()
-	until(t, servers[1], "degraded", func(s *status) bool { return !s.Nodes[1].Alive })
+	lost := until(t, servers[1], "degraded", func(s *status) bool { return !s.Nodes[1].Alive }).Nodes[1]
+	refused = harness.Refuses(t, "--cluster-join", token, "--cluster-listen", lost.Address)
+	if !strings.Contains(refused, "--cluster-replace 2") {
+		t.Errorf("an empty folder at the address of node 2 is not told to replace it: %s", refused)
+	}
 	fourth := harness.Start(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t), "--cluster-replace", "2")
 	st := until(t, fourth, "healthy with another node", func(s *status) bool {
 		return healthy(s) && s.Nodes[0].ID == 1 && s.Nodes[1].ID == 3 && s.Nodes[2].ID == 4

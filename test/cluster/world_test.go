@@ -22,6 +22,7 @@ type status struct {
 	Level  int
 	Nodes  []struct {
 		ID           uint64
+		Address      string
 		Alive        bool
 		Leads, Keeps int
 	}

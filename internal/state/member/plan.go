@@ -21,8 +21,8 @@ type Facts struct {
 //
 // Of one or two nodes the first alone has votes: if one of two voters were lost, the
 // other could decide nothing. A third node lets both newcomers vote, once they hold
-// all shards: until then to lose them costs nothing. Who joins when there are three
-// keeps nothing until it replaces one of them.
+// all shards: until then to lose them costs nothing. A node that finds the three seats
+// taken, and replaces nobody, is retired.
 //
 // A seat is a node, or, while others replace it, that node and those: the latest of
 // them takes it over shard by shard, in each as soon as it holds it.
@@ -31,6 +31,7 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 		return nil, nil
 	}
 	voters, learners := s.seats(f.Shards)
+	seated := slices.Concat(voters, learners)
 	if (len(voters)+len(learners))%2 == 1 && s.whole(f, learners) {
 		voters, learners = append(voters, learners...), nil
 	}
@@ -45,11 +46,17 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 		return places, nil
 	}
 	for _, n := range s.Nodes() {
-		if s.heir(n.ID) != n.ID && s.free(n.ID) {
+		if (s.heir(n.ID) != n.ID || !slices.Contains(seated, s.seat(n.ID))) && s.free(n.ID) {
 			retire = append(retire, n.ID)
 		}
 	}
 	return nil, retire
+}
+
+// Full reports whether all seats are taken, so that a further node must replace one.
+func (s *Snapshot) Full() bool {
+	voters, learners := s.seats(nil)
+	return len(voters)+len(learners) == maxSeats
 }
 
 // line returns the nodes of a seat that are not retired, by id: the first is the one that is
@@ -93,7 +100,7 @@ func (s *Snapshot) seats(shards []record.ShardID) (voters, learners []record.Nod
 		}
 	}
 	add := func(n record.NodeID) {
-		if n = s.seat(n); len(voters)+len(learners) < 3 && !slices.Contains(voters, n) && !slices.Contains(learners, n) {
+		if n = s.seat(n); len(voters)+len(learners) < maxSeats && !slices.Contains(voters, n) && !slices.Contains(learners, n) {
 			learners = append(learners, n)
 		}
 	}

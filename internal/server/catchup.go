@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// awaitShards waits until the node can serve: every shard has a leader, and the node
+// has applied all earlier commits. If the cluster has lost its majority, the wait times
+// out: the node serves the requests it can and returns errors for the rest.
+func (s *Server) awaitShards(ctx context.Context) error {
+	ticker := time.NewTicker(progressEvery)
+	defer ticker.Stop()
+	w := startWait{log: s.log, ticks: ticker.C, failure: s.failure, fetched: s.host.Fetched}
+	// A node that has just joined has nothing to serve, and one on its own waits for nobody.
+	_, _, _, hasData := s.store.Applied(record.MetadataShard)
+	err := w.until(ctx, s.Broker().Ready(), hasData && s.members.Address() != "")
+	if errors.Is(err, errNoProgress) {
+		s.log.Warn("the node serves, though not every shard has a leader: is a majority of the nodes up?")
+		return nil
+	}
+	if err != nil || !s.Broker().Members().Founded() {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	caughtUp := make(chan struct{})
+	go func() {
+		if s.members.CatchUp(ctx) == nil { // it fails only when ctx ends
+			close(caughtUp)
+		}
+	}()
+	if err = w.until(ctx, caughtUp, true); errors.Is(err, errNoProgress) {
+		s.log.Warn("the node serves before it has caught up")
+		return nil
+	}
+	return err
+}
+
+var errNoProgress = errors.New("no data arrives from other nodes")
+
+// startWait is a starting node's wait for its shards, which may have to be copied from other
+// nodes first.
+type startWait struct {
+	log     *slog.Logger
+	ticks   <-chan time.Time // every progressEvery
+	failure <-chan error
+	// fetched returns the bytes of snapshots that have arrived so far.
+	fetched func() uint64
+}
+
+// until waits for done and logs the progress of copying. If limited is set, it returns
+// errNoProgress once nothing was copied for shardTime.
+func (w *startWait) until(ctx context.Context, done <-chan struct{}, limited bool) error {
+	bytes, idle := w.fetched(), time.Duration(0)
+	for {
+		select {
+		case <-done:
+			return ctx.Err() // select may have preferred it to an interrupt
+		case err := <-w.failure:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-w.ticks:
+		}
+		if now := w.fetched(); now > bytes {
+			w.log.Info("copying data from the other nodes", "MiB", now>>20)
+			bytes, idle = now, 0
+		} else if idle += progressEvery; limited && idle >= shardTime {
+			return errNoProgress
+		}
+	}
+}

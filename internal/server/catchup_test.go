@@ -1,0 +1,31 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestStartWait checks that a starting node waits, and says so, for as long as data arrives.
+func TestStartWait(t *testing.T) {
+	const copying, patience = 100, int(shardTime / progressEvery)
+	ticks := make(chan time.Time, 2*copying)
+	for range cap(ticks) {
+		ticks <- time.Time{}
+	}
+	var log bytes.Buffer
+	w := startWait{log: slog.New(slog.NewTextHandler(&log, nil)), ticks: ticks}
+	w.fetched = func() uint64 { return uint64(min(cap(ticks)-len(ticks), copying)) << 20 }
+	if err := w.until(t.Context(), nil, true); !errors.Is(err, errNoProgress) {
+		t.Fatalf("the wait ends with %v", err)
+	}
+	if used := cap(ticks) - len(ticks); used != copying+patience {
+		t.Errorf("it gives up after %d ticks, want %d", used, copying+patience)
+	}
+	if n := strings.Count(log.String(), "copying data"); n != copying || !strings.HasSuffix(log.String(), "MiB=100\n") {
+		t.Errorf("%d reports of progress:\n%s", n, &log)
+	}
+}
