@@ -29,7 +29,7 @@ func (d definitions) getCluster(c *call) (any, error) {
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		answer.Nodes = append(answer.Nodes, adminapi.ClusterNode{
-			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Alive: n.Alive, Version: n.Version,
+			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
 		})
 	}

@@ -37,6 +37,8 @@ type ClusterNode struct {
 	// known of those alone.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
+	// State is "alive", "drained", "starting", "disk full", "slow disk" or "unreachable".
+	State string `json:"state" yaml:"state"`
 	// Leads is how many shards it leads, Keeps how many it has a copy of, metadata among
 	// them.
 	Leads int `json:"leads" yaml:"leads"`

@@ -110,14 +110,7 @@ func showCluster(w io.Writer, s *adminapi.Cluster, wide bool) error {
 		fmt.Fprintln(w)
 		t := newTable(w, "NODE", "ADDRESS", "STATE", "LEADS", "KEEPS", "VERSION")
 		for _, n := range s.Nodes {
-			state := "alive"
-			switch {
-			case !n.Alive:
-				state = "unreachable"
-			case n.DiskStalled > 0:
-				state = "slow disk"
-			}
-			t.row(n.ID, n.Address, state, n.Leads, n.Keeps, n.Version)
+			t.row(n.ID, n.Address, n.State, n.Leads, n.Keeps, n.Version)
 		}
 		if err := t.flush(); err != nil {
 			return err

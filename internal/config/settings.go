@@ -233,7 +233,7 @@ var settings = []setting{
 		func(c *Config) any { return &c.Cluster.Listen }, listenAddress,
 	},
 	{
-		"cluster.advertise", "host:port that other nodes are told to connect to; empty: cluster.listen",
+		"cluster.advertise", "host:port that other nodes are told to connect to; empty: this node's entry in cluster.seeds, else cluster.listen",
 		func(c *Config) any { return &c.Cluster.Advertise }, advertisedAddress,
 	},
 	{

@@ -49,7 +49,7 @@ func nodeView(q *request) (*view, error) {
 	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.ClusterName(), uint64(q.b.NodeID())
 	for _, n := range q.c.node.Members().Status().Nodes {
 		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
-		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); !n.Alive {
+		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); !n.Reachable() {
 			r.Role, r.Mark = "cannot be reached", "bad"
 		}
 		p.Nodes = append(p.Nodes, r)

@@ -12,7 +12,7 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	for joint, want := range map[bool]string{true: HealthCopying, false: HealthOK} {
 		s := Status{Shards: []ShardStatus{{Leader: 1, Voters: []record.NodeID{1, 2, 3}, Joint: joint}}}
 		for _, id := range s.Shards[0].Voters {
-			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, Alive: true})
+			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, State: Alive})
 		}
 		if got, _ := s.Health(); got != want {
 			t.Errorf("joint %t: %s, want %s", joint, got, want)
@@ -22,18 +22,19 @@ func TestHealthWhileVotersChange(t *testing.T) {
 
 func TestHealthNamesWhatIsLost(t *testing.T) {
 	for _, c := range []struct {
-		alive  int
+		states []State
 		leader record.NodeID
 		want   string
 	}{
-		{3, 0, "no leader for 1 of 2 shards"},
-		{2, 1, "no further node can be lost: node 3 cannot be reached"},
-		{1, 0, "no leader for 1 of 2 shards: nodes 2, 3 cannot be reached"},
+		{[]State{Alive, Drained, Alive}, 0, "no leader for 1 of 2 shards"},
+		{[]State{Alive, Alive, Unreachable}, 1, "no further node can be lost: node 3 cannot be reached"},
+		{[]State{Drained, DiskFull, Alive}, 1, "no further node can be lost: node 2 has a full disk"},
+		{[]State{Alive, Starting, Unreachable}, 0, "no leader for 1 of 2 shards: node 2 is starting, node 3 cannot be reached"},
 	} {
 		voters := []record.NodeID{1, 2, 3}
 		s := Status{Shards: []ShardStatus{{Leader: 1, Voters: voters}, {Leader: c.leader, Voters: voters}}}
 		for i, id := range voters {
-			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, Alive: i < c.alive})
+			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, State: c.states[i]})
 		}
 		if health, why := s.Health(); health != HealthDegraded || why != c.want {
 			t.Errorf("%s, %q; want %q", health, why, c.want)

@@ -25,7 +25,7 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 		}
 		s, left := g.Status(), 0
 		for _, v := range s.Voters {
-			if r := m.reports.get(v); v != id && r != nil && !r.Starting && !r.Full && r.Stalled < slowDisk.Milliseconds() && (v == s.Leader || m.reports.holds(shard, v)) {
+			if v != id && m.reports.get(v).state().counts() && (v == s.Leader || m.reports.holds(shard, v)) {
 				left++
 			}
 		}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"slices"
+	"strconv"
 	"syscall"
 )
 
@@ -16,6 +19,9 @@ type Addresses struct {
 	// Toward is another node's address. The route to it shows which local address other
 	// nodes can reach.
 	Toward string
+	// Seeds are the addresses of all nodes. The one that leads here is the default of Advertise:
+	// a name stays valid when the machine gets another IP address.
+	Seeds []string
 }
 
 // ErrNoAddress is returned if no listen address is configured and there is no other
@@ -36,6 +42,9 @@ func (f *Folder) Listen(ctx context.Context, a Addresses) (net.Listener, error) 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if a.Advertise == "" {
+		a.Advertise = ownSeed(ctx, a.Seeds, l.Addr().(*net.TCPAddr).AddrPort())
 	}
 	if at := l.Addr().String(); a.Advertise == "" && at == f.Bound && f.Advertise != "" {
 		return l, nil // keep the previous advertised address
@@ -75,6 +84,34 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 		l, err = lc.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	}
 	return l, err
+}
+
+// ownSeed returns the first seed that leads to a listener on this machine, "" if none does.
+func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
+	for _, seed := range seeds {
+		host, port, err := net.SplitHostPort(seed)
+		if err != nil || port != strconv.Itoa(int(bound.Port())) {
+			continue
+		}
+		one, cancel := context.WithTimeout(ctx, seedTime)
+		ips, _ := net.DefaultResolver.LookupNetIP(one, "ip", host) // another node's name may not exist yet
+		cancel()
+		for _, ip := range ips {
+			if ip = ip.Unmap(); ip == bound.Addr().Unmap() || bound.Addr().IsUnspecified() && isLocal(ip) {
+				return seed
+			}
+		}
+	}
+	return ""
+}
+
+// isLocal reports whether an IP address is one of this machine's.
+func isLocal(ip netip.Addr) bool {
+	own, _ := net.InterfaceAddrs() // without them, loopback is all that is known
+	return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		n, ok := a.(*net.IPNet)
+		return ok && n.IP.Equal(ip.AsSlice())
+	})
 }
 
 // ownHost returns the address of this machine from which it reaches another one.

@@ -20,11 +20,52 @@ type Status struct {
 // NodeStatus is the status of one node.
 type NodeStatus struct {
 	*member.Node
-	Alive   bool
+	State   State
 	Version string
 	Stalled int64 // ms
 	// Leads and Keeps count the groups that it leads and has a replica of.
 	Leads, Keeps int
+}
+
+// Reachable reports whether the node has sent a report lately.
+func (n *NodeStatus) Reachable() bool { return n.State != Unreachable }
+
+// State is what a node's latest report says of it.
+type State string
+
+// The states. Only a node that is alive or drained counts toward a majority.
+const (
+	Alive       State = "alive"
+	Drained     State = "drained"
+	Starting    State = "starting"
+	DiskFull    State = "disk full"
+	SlowDisk    State = "slow disk"
+	Unreachable State = "unreachable"
+)
+
+// troubles words the states in which a node does not count toward a majority.
+var troubles = map[State]string{
+	Starting: "is starting", DiskFull: "has a full disk", SlowDisk: "has a slow disk", Unreachable: "cannot be reached",
+}
+
+// counts reports whether a node in this state can acknowledge entries.
+func (s State) counts() bool { return troubles[s] == "" }
+
+// state returns the state of the report's node. r is nil if there is no recent report.
+func (r *report) state() State {
+	switch {
+	case r == nil:
+		return Unreachable
+	case r.Full:
+		return DiskFull
+	case r.Stalled >= slowDisk.Milliseconds():
+		return SlowDisk
+	case r.Starting:
+		return Starting
+	case r.Draining:
+		return Drained
+	}
+	return Alive
 }
 
 // ShardStatus is the status of one group.
@@ -60,9 +101,10 @@ func (m *Manager) Status() Status {
 		s.Shards = append(s.Shards, shard)
 	}
 	for _, n := range members.Nodes() {
-		node := NodeStatus{Node: n, Leads: leads[n.ID], Keeps: keeps[n.ID]}
-		if r := m.reports.get(n.ID); r != nil {
-			node.Alive, node.Version, node.Stalled = true, r.Version, r.Stalled
+		r := m.reports.get(n.ID)
+		node := NodeStatus{Node: n, State: r.state(), Leads: leads[n.ID], Keeps: keeps[n.ID]}
+		if r != nil {
+			node.Version, node.Stalled = r.Version, r.Stalled
 		}
 		s.Nodes = append(s.Nodes, node)
 	}
@@ -82,19 +124,16 @@ func (s *Status) Health() (health, why string) {
 	if s.Alone || len(s.Nodes) == 1 {
 		return HealthAlone, ""
 	}
-	var dead []string
-	alive := map[record.NodeID]bool{}
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if alive[n.ID] = n.Alive; !n.Alive {
-			dead = append(dead, fmt.Sprint(n.ID))
+	counts := map[record.NodeID]bool{}
+	var troubled []string
+	for _, n := range s.Nodes {
+		if counts[n.ID] = n.State.counts(); !counts[n.ID] {
+			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
 		}
 	}
 	lost := ""
-	if len(dead) == 1 {
-		lost = ": node " + dead[0] + " cannot be reached"
-	} else if dead != nil {
-		lost = ": nodes " + strings.Join(dead, ", ") + " cannot be reached"
+	if troubled != nil {
+		lost = ": " + strings.Join(troubled, ", ")
 	}
 	if led := slices.DeleteFunc(slices.Clone(s.Shards), func(x ShardStatus) bool { return x.Leader == 0 }); len(led) < len(s.Shards) {
 		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", len(s.Shards)-len(led), len(s.Shards), lost)
@@ -104,7 +143,7 @@ func (s *Status) Health() (health, why string) {
 		shard := &s.Shards[i]
 		up := 0
 		for _, v := range shard.Voters {
-			if alive[v] {
+			if counts[v] {
 				up++
 			}
 		}

@@ -30,7 +30,8 @@ func TestVerdicts(t *testing.T) {
 	cluster := func(alive ...bool) string {
 		s := membership.Status{Shards: []membership.ShardStatus{{Leader: 1, Voters: []record.NodeID{1, 2, 3}}}}
 		for i, is := range alive {
-			s.Nodes = append(s.Nodes, membership.NodeStatus{Node: &member.Node{ID: record.NodeID(i + 1)}, Alive: is})
+			state := map[bool]membership.State{true: membership.Alive, false: membership.Unreachable}[is]
+			s.Nodes = append(s.Nodes, membership.NodeStatus{Node: &member.Node{ID: record.NodeID(i + 1)}, State: state})
 		}
 		return line(checkCluster(s))
 	}

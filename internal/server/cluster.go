@@ -118,7 +118,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 // gather joins the cluster of the seeds, or is the one that begins it.
 func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	c := &s.opts.Config.Cluster
-	seeds := strings.Split(c.Seeds, ",")
+	seeds := s.peerAddresses().Seeds
 	l, err := s.listenForNodes(ctx, e.folder, seeds[0])
 	if err != nil {
 		return err
@@ -141,7 +141,8 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 // peerAddresses returns the configured addresses for other nodes.
 func (s *Server) peerAddresses() membership.Addresses {
 	c := &s.opts.Config.Cluster
-	return membership.Addresses{Listen: c.Listen, Advertise: c.Advertise}
+	seeds := strings.FieldsFunc(c.Seeds, func(r rune) bool { return r == ',' })
+	return membership.Addresses{Listen: c.Listen, Advertise: c.Advertise, Seeds: seeds}
 }
 
 func (s *Server) listenForNodes(ctx context.Context, f *membership.Folder, toward string) (net.Listener, error) {

@@ -145,7 +145,7 @@ func writeCluster(s *scrape) {
 		switch {
 		case n.ID == own:
 			stalled = float64(n.Stalled) / 1000
-		case n.Alive:
+		case n.Reachable():
 			alive++
 		default:
 			unreachable++

@@ -139,7 +139,7 @@ func (s *scrape) replication() (shards map[record.ShardID]replicas, nodes int) {
 	status := s.server.Members().Status()
 	alive := map[record.NodeID]bool{s.broker.NodeID(): true}
 	for _, n := range status.Nodes {
-		if n.Alive {
+		if n.Reachable() {
 			alive[n.ID] = true
 		}
 	}
