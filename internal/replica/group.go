@@ -265,6 +265,9 @@ func (g *Group) receive(from record.NodeID, m Message) {
 	case m.Raft.GetType() == raftpb.MsgHeartbeat:
 		g.raiseReplicated(record.LogTime(m.Raft.GetIndex()))
 		g.stepRaft(m.Raft)
+	case m.Raft.GetType() == raftpb.MsgPreVoteResp && m.Raft.GetReject():
+		g.learnCommit(m.Raft)
+		g.stepRaft(m.Raft)
 	case m.Raft != nil:
 		g.stepRaft(m.Raft)
 	case m.Snapshot != nil:

@@ -195,6 +195,25 @@ func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 // joint reports whether a joint change has not ended.
 func (g *Group) joint() bool { return len(g.conf.GetVotersOutgoing()) > 0 }
 
+// learnCommit takes the commit index from a refusal to vote, during a joint change.
+//
+// A leader that commits its own removal may step down before any remaining voter has heard of
+// that commit. These then still need the votes of the removed members, who refuse if their
+// logs are longer, and who cannot campaign themselves. So a refusal names an entry that its
+// sender has applied. Raft takes a commit index only from a leader: it is given a heartbeat
+// of the current term, and then told to forget the sender.
+func (g *Group) learnCommit(refusal *raftpb.Message) {
+	s, commit := g.node.BasicStatus(), refusal.GetCommit()
+	if !g.joint() || s.RaftState != raft.StatePreCandidate || commit <= s.GetCommit() ||
+		!g.logHolds(record.Index(commit), record.Term(refusal.GetLogTerm())) {
+		return
+	}
+	g.stepRaft(&raftpb.Message{
+		Type: raftpb.MsgHeartbeat.Enum(), From: new(refusal.GetFrom()), To: new(uint64(g.self)), Term: new(s.GetTerm()), Commit: new(commit),
+	})
+	g.stepRaft(&raftpb.Message{Type: raftpb.MsgForgetLeader.Enum()})
+}
+
 // changed advances the pending change after a configuration entry was applied.
 func (g *Group) changed(mark []byte) {
 	if c := &g.members; c.done != nil && !c.applied && bytes.Equal(mark, c.mark) {

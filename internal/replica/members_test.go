@@ -305,6 +305,34 @@ func TestAHandOverEndsWhenItsHeirIsRemoved(t *testing.T) {
 	c.must(l.propose(1, 1, 10))
 }
 
+// TestTheLastVoterLearnsOfTheRemoval: a leader commits its own removal and steps down before
+// the remaining voter hears of the commit. The removed members have longer logs, so they
+// refuse their votes, and they cannot campaign themselves.
+func TestTheLastVoterLearnsOfTheRemoval(t *testing.T) {
+	c := newCluster(t, 31, 3)
+	l := c.leader()
+	last := c.others(l)[0]
+	one := c.of([]record.NodeID{last.id})
+	var leave uint64 // the index of the entry that ends the joint change
+	c.drop = func(_, to record.NodeID, m Message) bool {
+		entries := m.Raft.GetEntries()
+		if n := len(entries); n > 0 && leave == 0 && l.group().joint() && entries[n-1].GetType() == raftpb.EntryConfChangeV2 {
+			leave = entries[n-1].GetIndex()
+			l.propose(1, 1, 10)
+		}
+		later := len(entries) > 0 && entries[len(entries)-1].GetIndex() > leave
+		return to == last.id && l.group().isLeader && leave > 0 && (later || m.Raft.GetCommit() >= leave)
+	}
+	l.group().Post(func() {
+		changes, _ := one.next(l.group().conf)
+		if err := l.group().node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes}); err != nil {
+			t.Error(err)
+		}
+	})
+	c.until("the leader has left", func() bool { return !l.group().isLeader })
+	c.until("the remaining member leads", func() bool { return last.group().IsLeader() })
+}
+
 // TestALeaderThatIsToGoHandsOver: nobody who asks for something meanwhile is left
 // without knowing whether it was done.
 func TestALeaderThatIsToGoHandsOver(t *testing.T) {

@@ -151,6 +151,8 @@ func (g *Group) sendRaft(m *raftpb.Message) {
 		g.offer(m)
 	case raftpb.MsgHeartbeat:
 		m.Index = new(uint64(g.replicated.until))
+	case raftpb.MsgPreVoteResp: // see learnCommit
+		m.Commit, m.LogTerm = new(uint64(g.Applied())), new(uint64(g.appliedTerm))
 	default:
 	}
 	g.host.send(MemberID(m.GetTo()).Node(), Message{Group: g.id, Raft: m})
