@@ -372,6 +372,11 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendPages && m.Snapshot.Last {
 		w.cover.Snapshots++
 	}
+	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendData {
+		id := m.Snapshot.Range.Partition
+		floor, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
+		w.servedFloors[id] = max(w.servedFloors[id], floor)
+	}
 	copies := 1
 	if !w.healed && w.net.Float64() < w.o.Duplicate {
 		copies = 2

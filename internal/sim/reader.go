@@ -129,18 +129,8 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 // happens if its snapshot came from a member with a higher floor. The gap is harmless:
 // the node's floor passes it before the node can lead.
 func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
-	if p := partitionAt(n.broker, l.topic.name, l.number); p == nil || p.Leader() == n.id {
-		return false
-	}
-	for _, o := range w.nodes {
-		if o == n || o.down {
-			continue
-		}
-		if start, _, err := o.store.Bounds(l.id); err == nil && start >= first {
-			return true
-		}
-	}
-	return false
+	p := partitionAt(n.broker, l.topic.name, l.number)
+	return p != nil && p.Leader() != n.id && w.servedFloors[l.id] >= first
 }
 
 // check checks batches against what is known and returns the offset behind them

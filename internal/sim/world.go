@@ -33,26 +33,28 @@ type world struct {
 
 	trace
 	history
-	elections   elections
-	promises    map[replica.MemberID]*replica.Promises
-	queues      queueHistory
-	shares      *shareHistory // nil in a run without a share group
-	reshards    *resharding   // nil without putters
-	cover       Coverage
-	actors      []actor
-	connections connections
-	sessions    uint64 // of connections
-	planned     *reconfiguration
-	growing     bool
-	fastest     time.Duration // that any clock has ever been ahead
-	slowest     time.Duration // and behind, negative
-	newest      record.NodeID // the latest node's id
-	variant     variant
-	plan        []plannedFault
-	healed      bool // no fault any more
-	loss        float64
-	disturbed   time.Duration // until when; see disturb
-	failure     error
+	elections elections
+	promises  map[replica.MemberID]*replica.Promises
+	queues    queueHistory
+	shares    *shareHistory // nil in a run without a share group
+	reshards  *resharding   // nil without putters
+	// servedFloors has, by partition, the highest floor of any member that sent a snapshot's data.
+	servedFloors map[record.PartitionID]record.Offset
+	cover        Coverage
+	actors       []actor
+	connections  connections
+	sessions     uint64 // of connections
+	planned      *reconfiguration
+	growing      bool
+	fastest      time.Duration // that any clock has ever been ahead
+	slowest      time.Duration // and behind, negative
+	newest       record.NodeID // the latest node's id
+	variant      variant
+	plan         []plannedFault
+	healed       bool // no fault any more
+	loss         float64
+	disturbed    time.Duration // until when; see disturb
+	failure      error
 	// unrepeatable says that Pebble's files were made to fail.
 	unrepeatable bool
 }
@@ -128,7 +130,7 @@ func newWorld(o Options) *world {
 	w := &world{
 		o: o, clock: clock.NewVirtual(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)),
 		cut: map[[2]record.NodeID]bool{}, connections: connections{}, loss: o.Loss,
-		promises: map[replica.MemberID]*replica.Promises{},
+		promises: map[replica.MemberID]*replica.Promises{}, servedFloors: map[record.PartitionID]record.Offset{},
 	}
 	for i, r := range []**rand.Rand{&w.net, &w.disks, &w.clients, &w.faults, &w.secrets} {
 		*r = rand.New(rand.NewPCG(o.Seed, uint64(i)+100))
