@@ -38,6 +38,24 @@ func TestKafkaClientsSeeTheReplicas(t *testing.T) {
 	eventually(t, "the third is offline", shows([]int32{1, 2}, []int32{3}))
 }
 
+// TestEveryReplicaDescribesProducers: kafka-transactions.sh find-hanging asks one broker about
+// all partitions that it keeps, also those that it does not lead.
+func TestEveryReplicaDescribesProducers(t *testing.T) {
+	t.Parallel()
+	servers := three(t)
+	client, err := kgo.NewClient(kgo.SeedBrokers(servers[1].Kafka()), kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	check(t, err)
+	defer client.Close()
+	check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	for id := range servers {
+		eventually(t, "a replica knows the producer", func() bool {
+			asked := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+			answer, err := asked.RequestWith(t.Context(), client.Broker(int(id)))
+			return err == nil && len(answer.Topics[0].Partitions[0].ActiveProducers) == 1
+		})
+	}
+}
+
 // TestOnlyLiveBrokersAreListed: a node that is alone lists all, so that its clients can
 // find the others if it is the one that is cut off.
 func TestOnlyLiveBrokersAreListed(t *testing.T) {

@@ -15,7 +15,7 @@ type PartitionProducer struct {
 }
 
 // Producers answers with the idempotent producers that are remembered in a
-// partition, ordered by id.
+// partition, ordered by id. Any replica answers, with what it has applied.
 func (p *Partition) Producers(done func([]PartitionProducer, error)) {
 	s := p.shard
 	if s.Closed() {
@@ -23,10 +23,6 @@ func (p *Partition) Producers(done func([]PartitionProducer, error)) {
 		return
 	}
 	s.Post(func() {
-		if !s.Leads() {
-			done(nil, replica.ErrNotLeader)
-			return
-		}
 		if p.state == nil {
 			done(nil, topic.ErrUnknownPartition)
 			return
