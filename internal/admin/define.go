@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -160,6 +161,7 @@ var statuses = []struct {
 	{broker.ErrNotScheduled, http.StatusNotFound},
 	{member.ErrUnknownNode, http.StatusNotFound},
 	{member.ErrTooMany, http.StatusConflict},
+	{membership.ErrNoSuccessor, http.StatusConflict},
 	{broker.ErrReserved, http.StatusForbidden},
 	{broker.ErrDefaultTenant, http.StatusForbidden},
 	{broker.ErrInvalidArgument, http.StatusBadRequest},

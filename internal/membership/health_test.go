@@ -20,6 +20,19 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	}
 }
 
+// TestHealthOfACopy: a node without a vote never campaigns, so it still knows its leader.
+func TestHealthOfACopy(t *testing.T) {
+	for state, want := range map[State]string{Alive: HealthCopying, Unreachable: HealthDegraded} {
+		s := Status{
+			Shards: []ShardStatus{{Leader: 1, Voters: []record.NodeID{1}, Learners: []record.NodeID{2}}},
+			Nodes:  []NodeStatus{{Node: &member.Node{ID: 1}, State: state}, {Node: &member.Node{ID: 2}, State: Alive}},
+		}
+		if got, _ := s.Health(); got != want {
+			t.Errorf("the voter is %s: %s, want %s", state, got, want)
+		}
+	}
+}
+
 func TestHealthNamesWhatIsLost(t *testing.T) {
 	for _, c := range []struct {
 		states []State

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -67,13 +68,27 @@ func (m *Manager) Drain(ctx context.Context) error {
 	}
 }
 
-// DrainNode is Drain for any node.
+// ErrNoSuccessor is returned for a node that leads a shard which no other node can lead.
+var ErrNoSuccessor = errors.New("no other node can take over")
+
+// DrainNode is Drain for any node. After member.ErrUnknownNode and ErrNoSuccessor nothing
+// has changed.
 func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
-	if id == m.broker.NodeID() {
-		return m.Drain(ctx)
-	}
-	if n := m.members().Node(id); n == nil || n.Retired {
+	self := m.broker.NodeID()
+	if n := m.members().Node(id); id != self && (n == nil || n.Retired) {
 		return fmt.Errorf("%w: %d", member.ErrUnknownNode, id)
+	}
+	mayLead := func(v record.NodeID) bool {
+		r := m.reports.get(v)
+		return v != id && r != nil && r.rank() > 0
+	}
+	for _, shard := range m.Status().Shards {
+		if shard.Leader == id && !slices.ContainsFunc(shard.Voters, mayLead) {
+			return fmt.Errorf("%w from node %d: it takes one that votes, is healthy and is not drained", ErrNoSuccessor, id)
+		}
+	}
+	if id == self {
+		return m.Drain(ctx)
 	}
 	if !m.Work(id, 0, 0, []byte{sayDrain}) {
 		return fmt.Errorf("node %d cannot be reached", id)

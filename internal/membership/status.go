@@ -150,6 +150,8 @@ func (s *Status) Health() (health, why string) {
 		switch n := len(shard.Voters); {
 		case n > 1 && up-1 <= n/2:
 			return HealthDegraded, "no further node can be lost" + lost
+		case up == 0:
+			return HealthDegraded, "the only node that votes does not work" + lost
 		case n == 1, shard.Joint:
 			copying = true
 		}

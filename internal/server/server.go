@@ -40,6 +40,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/shovel"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/tracing"
 )
@@ -368,6 +369,8 @@ func (s *Server) runLinks() {
 func (s *Server) fail(err error) {
 	if errors.Is(err, cluster.ErrLevel) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "start this node with the version that the others run"}
+	} else if errors.Is(err, cluster.ErrRetired) || errors.Is(err, member.ErrRetired) {
+		err = &Refusal{Setting: "data.dir", Err: err, Way: "the cluster no longer needs this folder; the machine can join again with an empty one"}
 	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/test/harness"
@@ -20,6 +21,9 @@ func TestGrowsUnderLoad(t *testing.T) {
 	second := join(t, invite(t, first, "--listen", harness.Reserve(t)))
 	l.progress(20)
 	until(t, second, "a node with a copy", func(s *status) bool { return s.Health == "copying" && len(s.Nodes) == 2 })
+	if _, errs, code := first.CLI("", "cluster", "drain", "1"); code == 0 || !strings.Contains(errs, "no other node can take over") {
+		t.Errorf("draining the only voter ends with %d: %s", code, errs)
+	}
 	third := join(t, invite(t, first))
 	until(t, third, "healthy", healthy)
 	t.Logf("the longest pause while it grew: %s", l.progress(20))
