@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"weak"
 
 	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/osfs"
@@ -68,7 +69,13 @@ func (s *Store) openCheckpoint(used bool) (err error) {
 	if err != nil {
 		return fmt.Errorf("listing segments: %w", err)
 	}
-	s.db, err = checkpoint.Open(osfs.Insist(s.o.FS, s.makeRoom), s.stateDir(), s.o.Logger, !used && len(segments) == 0)
+	// A Pebble that has failed cannot be closed. It must not keep the whole store in memory.
+	self := weak.Make(s)
+	makeRoom := func() bool {
+		s := self.Value()
+		return s != nil && s.makeRoom()
+	}
+	s.db, err = checkpoint.Open(osfs.Insist(s.o.FS, makeRoom), s.stateDir(), s.o.Logger, !used && len(segments) == 0)
 	return s.explain(err)
 }
 
