@@ -68,15 +68,20 @@ func (t *txn) find(topic record.TopicID, partition int32) (int, bool) {
 	return slices.BinarySearchFunc(t.offsets, 0, func(o pendingOffset, _ int) int { return o.compare(topic, partition) })
 }
 
-func (s *State) enlist(now record.LogTime, c *Enlist) error {
-	g := s.groups[c.Group]
-	switch {
-	case g != nil:
-	case len(s.groups) >= MaxGroups:
-		return ErrTooManyGroups
-	default:
-		g = s.create(c.Group, now)
+// groupOfTxn returns a group, and creates it if there is none. It returns nil at MaxGroups.
+func (s *State) groupOfTxn(now record.LogTime, id string) *group {
+	g := s.groups[id]
+	if g == nil && len(s.groups) < MaxGroups {
+		g = s.create(id, now)
 		s.schedule(g)
+	}
+	return g
+}
+
+func (s *State) enlist(now record.LogTime, c *Enlist) error {
+	g := s.groupOfTxn(now, c.Group)
+	if g == nil {
+		return ErrTooManyGroups
 	}
 	if t := g.txns[c.Producer]; t != nil {
 		switch {
@@ -156,7 +161,9 @@ func (s *State) commitTxn(now record.LogTime, c *TxnCommit) error {
 }
 
 func (s *State) resolve(now record.LogTime, c *Resolve) {
-	g := s.groups[c.Group]
+	// The Enlist that would create the group may still be on its way from another node. If
+	// the decision were not kept, that would open a transaction which nobody ends.
+	g := s.groupOfTxn(now, c.Group)
 	if g == nil {
 		return
 	}
