@@ -193,7 +193,7 @@ func (h *queueHistory) deliveredTo(who string, d *broker.Delivery, receive int, 
 	switch {
 	case m.refused:
 		h.w.fail("%s is given message %d, which was refused", who, id)
-	case m.cancelled:
+	case m.cancelled && d.Lease.Term >= m.latest: // a deposed leader has not heard that it came back and was cancelled
 		h.w.fail("%s is given message %d, which was cancelled", who, id)
 	case m.accepted && d.Lease.Term >= m.acceptedAt:
 		h.w.fail("%s is given message %d again, which is settled", who, id)
