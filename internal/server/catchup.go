@@ -17,8 +17,8 @@ func (s *Server) awaitShards(ctx context.Context) error {
 	defer ticker.Stop()
 	w := startWait{log: s.log, ticks: ticker.C, failure: s.failure, fetched: s.host.Fetched}
 	// A node that has just joined has nothing to serve, and one on its own waits for nobody.
-	_, _, _, hasData := s.store.Applied(record.MetadataShard)
-	err := w.until(ctx, s.Broker().Ready(), hasData && s.members.Address() != "")
+	applied, _, _, _ := s.store.Applied(record.MetadataShard)
+	err := w.until(ctx, s.Broker().Ready(), applied > 0 && s.members.Address() != "")
 	if errors.Is(err, errNoProgress) {
 		s.log.Warn("the node serves, though not every shard has a leader: is a majority of the nodes up?")
 		return nil

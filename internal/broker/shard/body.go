@@ -45,6 +45,10 @@ const (
 	KindSetting   Kind = 41 // dynamic.Alter, in the metadata group
 )
 
+// ofMetadata reports whether commands of this kind are for the metadata group. All others are
+// for data shards.
+func (k Kind) ofMetadata() bool { return k == KindCatalog || k >= KindRoute }
+
 const (
 	commandHeader = 5 // kind, length
 	appendHeader  = 3 // flags, number of targets

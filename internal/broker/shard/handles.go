@@ -44,5 +44,6 @@ func (n *Node) PublishSlots(c *topic.Catalog) {
 	n.slots.Store(&slots)
 }
 
-// Home returns the shard that a group id or transactional id hashes to.
+// Home returns the shard that a group id or transactional id hashes to. On a node that has
+// no catalog yet, that is the metadata group, whose Seat refuses the command.
 func (n *Node) Home(key string) record.ShardID { return n.slots.Load()[topic.SlotOf("", key)] }

@@ -1,6 +1,9 @@
 package shard
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
 
 // Seat submits commands to a group, wherever it is led. All commands for other shards
 // go through it.
@@ -24,8 +27,17 @@ func (m *Member) Seat() Seat { return seat{m} }
 
 type seat struct{ m *Member }
 
+// takes reports whether the group can apply a kind of command. One that it cannot would stop
+// every member for good. A newcomer may lead a shard before it has the catalog, and until
+// then Home names the metadata group: such a command is refused, and its sender retries.
+func (s seat) takes(kind Kind) bool { return kind.ofMetadata() == (s.m.id == record.MetadataShard) }
+
 // Propose implements Seat.
 func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) {
+	if !s.takes(kind) {
+		done(nil, replica.ErrNotLeader)
+		return
+	}
 	if !s.m.usesLane() {
 		s.m.Propose(kind, body, done)
 		return
@@ -40,6 +52,10 @@ func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) 
 
 // ProposeOwn implements Seat.
 func (s seat) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
+	if !s.takes(kind) {
+		done(nil, replica.ErrNotLeader)
+		return
+	}
 	if !s.m.usesLane() {
 		s.m.ProposeOwn(kind, body, done)
 		return
