@@ -55,8 +55,8 @@ type node struct {
 	revision uint32
 	// stalled is the time until which connections to it deliver nothing.
 	stalled time.Duration
-	// metadataOnly drops the Raft messages of data shards that are sent to it.
-	metadataOnly bool
+	// deafTo lists the groups whose Raft messages do not reach it.
+	deafTo []record.ShardID
 }
 
 // process is one run of the server on a node, from a start to a crash.
@@ -393,7 +393,7 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 			delay = upTo(w.net, maxLateness)
 		}
 		w.after(delay, func() {
-			if dst := w.node(to); dst != nil && !dst.down && (!dst.metadataOnly || m.Group == record.MetadataShard) {
+			if dst := w.node(to); dst != nil && !dst.down && !slices.Contains(dst.deafTo, m.Group) {
 				dst.receive(n.id, arriving)
 			}
 		})

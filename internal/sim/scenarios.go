@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
 // A scenario is a short run of three nodes with few clients. Instead of random faults
@@ -24,6 +25,7 @@ var scenarios = []scenario{
 	{"paused-coordinator", func(o *Options) { o.Queues, o.Safety = 0, 90*time.Second }, (*world).pauseCoordinators},
 	{"full-leader", func(o *Options) { o.Safety = 20 * time.Second }, func(w *world) { w.after(11*time.Second, w.fillLeader) }},
 	{"deposed-leader", func(o *Options) { o.Safety = 25 * time.Second }, func(w *world) { w.after(11*time.Second, w.declareBehindLeader) }},
+	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
 	{"lost-resend", busy, func(w *world) { w.after(11*time.Second, w.floodUnheard) }},
 	{"busy-shrink", busy, func(w *world) {
@@ -123,7 +125,7 @@ func (w *world) fillLeader() {
 // learns of the queue before it learns that it was deposed, and must not deny the queue.
 func (w *world) declareBehindLeader() {
 	old := w.leader(1)
-	old.paused, old.metadataOnly = true, true
+	old.paused, old.deafTo = true, []record.ShardID{1}
 	late := &queuePlan{name: "late", settings: broker.DefaultQueueSettings(), lends: 4000}
 	creator := &queueCreator{w: w, left: []broker.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
 	w.after(3*time.Second, func() { creator.createAt(w.leader(1)) })
@@ -136,9 +138,41 @@ func (w *world) declareBehindLeader() {
 		})
 	}
 	w.after(6*time.Second, func() {
-		if old.metadataOnly = false; !asked {
+		if old.deafTo = nil; !asked {
 			w.fail("the deposed leader was never asked for the new queue")
 		}
+	})
+}
+
+// leadWithoutMetadata lets a newcomer lead the data shard before it has any metadata, for so
+// long that an open transaction times out and its decision is due at a group.
+func (w *world) leadWithoutMetadata() {
+	s := &incarnation{x: &txnProducer{w: w, id: "txn"}}
+	w.after(11*time.Second, func() {
+		s.try("begins", func(b *broker.Broker, done answer) {
+			c := &txn.Init{ID: s.x.id, Timeout: int32(txnTimeout.Milliseconds()), Producer: -1, Epoch: -1}
+			b.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
+		}, func() { s.add(nil, true, func() {}) })
+	})
+	w.after(15*time.Second, func() {
+		w.replace(w.nodes[2], "it is lost")
+		newcomer := w.nodes[2]
+		newcomer.deafTo = []record.ShardID{record.MetadataShard}
+		led := time.Duration(0)
+		w.every(100*time.Millisecond, func() {
+			switch l := w.leader(1); {
+			case l == newcomer:
+				led += 100 * time.Millisecond
+			case l != nil && newcomer.deafTo != nil:
+				l.broker.HandOver(1, newcomer.id, func(error) {})
+				l.touch()
+			}
+		})
+		w.after(40*time.Second, func() {
+			if newcomer.deafTo = nil; led <= txnTimeout {
+				w.fail("the newcomer has led for only %v", led)
+			}
+		})
 	})
 }
 
