@@ -201,7 +201,7 @@ func (w *world) heal() {
 	clear(w.cut)
 	for _, n := range w.nodes {
 		n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
-		n.disk.capacity = 0
+		n.disk.capacity, n.deafTo = 0, nil
 		n.disk.before = nil
 		n.resume()
 		n.restart()

@@ -36,6 +36,7 @@ const (
 	rolledBack
 	drained
 	stalledLinks
+	laggingGroup
 	faultKinds
 )
 
@@ -44,7 +45,7 @@ func (k faultKind) String() string {
 		"power cut", "power cut at an operation", "power cut everywhere", "pause", "one-way cut", "isolation", "lossy network",
 		"slow disk", "failing disk", "full disk", "clock jump", "leader transfer", "bit flip", "power cut after a vote",
 		"lost member", "kill", "stop", "failing reads", "rolled-back disk", "drain and restart",
-		"stalled connections",
+		"stalled connections", "lagging group",
 	}[k]
 }
 
@@ -187,6 +188,8 @@ func (w *world) injectInCluster(f *plannedFault, n *node, until func(func())) bo
 		w.drain(n, f.lasts)
 	case stalledLinks:
 		w.stall(f, cmp.Or(w.strictConsumer(), n))
+	case laggingGroup:
+		w.lag(f, n)
 	case bitFlip:
 		return n.flipBit()
 	case memberLost:
@@ -354,6 +357,19 @@ func (w *world) stall(f *plannedFault, n *node) {
 		w.disturb(stallPause)
 		w.after(stallPause, n.resume)
 	})
+}
+
+// lag keeps one group's messages from a node, mostly the metadata's, and lets that node lead
+// the other groups: it then acts on state of different ages.
+func (w *world) lag(f *plannedFault, n *node) {
+	g := record.MetadataShard
+	if f.b%3 == 0 {
+		g = record.ShardID(1 + f.a%w.o.Shards)
+	}
+	n.deafTo = []record.ShardID{g}
+	w.after(f.lasts/4, func() { w.transfer(n.id) })
+	w.after(2*f.lasts, func() { n.deafTo = nil })
+	w.disturb(2 * f.lasts)
 }
 
 // strictConsumer returns the node of a patient worker whose strict queue is led elsewhere, or nil.
