@@ -50,22 +50,22 @@ func (p *Peers) Serve(l net.Listener) error {
 			if !pause(p.ctx, firstRedial) {
 				return nil
 			}
-		case !p.enter():
+		case !p.enter(conn):
 			_ = conn.Close()
-		default:
-			p.running.Go(func() { p.serveConn(conn) })
 		}
 	}
 }
 
-// enter counts a new unidentified connection, or returns false at the limit.
-func (p *Peers) enter() bool {
+// enter begins to serve a new connection. It returns false at the limit of unidentified ones,
+// and after Close, which would not wait for it.
+func (p *Peers) enter(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.unidentified >= maxUnidentified {
+	if p.unidentified >= maxUnidentified || p.ctx.Err() != nil {
 		return false
 	}
 	p.unidentified++
+	p.running.Go(func() { p.serveConn(conn) })
 	return true
 }
 
