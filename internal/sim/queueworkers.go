@@ -361,22 +361,35 @@ func (h *queueHistory) asked(v broker.Verdict, some []*ownership) (ids []broker.
 func (h *queueHistory) confirmed(v broker.Verdict, some []*ownership, asked time.Duration) {
 	for _, o := range some {
 		m := &h.messages[o.id]
+		term := max(o.lease.Term, h.w.leadingTerm(m.queue)) // a later leader may have adopted the lease
 		switch v {
 		case broker.Accept:
-			m.accepted, m.acceptedAt = true, max(m.acceptedAt, o.lease.Term)
+			m.accepted, m.acceptedAt = true, max(m.acceptedAt, term)
 		case broker.Reject:
-			m.rejected, m.rejectedAt = true, max(m.rejectedAt, o.lease.Term)
+			m.rejected, m.rejectedAt = true, max(m.rejectedAt, term)
 		case broker.ReleaseCounted:
 			if m.owner != o || !m.queue.counts() { // somebody has had it since
 				continue
 			}
-			m.returned, m.returnedAt = m.returned+1, max(m.returnedAt, o.lease.Term)
+			m.returned, m.returnedAt = m.returned+1, max(m.returnedAt, term)
 			if r := m.queue.settings.Retry; r.First > 0 && m.hurried < asked {
 				wait := time.Duration(r.First*int64(1000-r.Jitter)/1000) * time.Millisecond
 				m.notBefore = asked + slow(wait)
 			}
 		}
 	}
+}
+
+// leadingTerm returns the latest term in which a node leads a queue, 0 if none does.
+func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
+	w.alive(func(n *node) {
+		if t := n.broker.Topic(p.name); t != nil {
+			if leader, term := n.host.Group(t.Partitions[0].Shard()).Leader(); leader == n.id {
+				latest = max(latest, term)
+			}
+		}
+	})
+	return latest
 }
 
 // counts reports whether returns are counted.
