@@ -105,6 +105,10 @@ func (h *history) ends(l *partitionLog, o record.Offset, how string) {
 	}
 }
 
+// seen returns how far the partition is known to reach. A member may have read beyond high,
+// at a node that had just stopped leading.
+func (l *partitionLog) seen() record.Offset { return max(l.high, record.Offset(len(l.cells))) }
+
 func (l *partitionLog) grow(o record.Offset) {
 	for int(o) >= len(l.cells) {
 		l.cells = append(l.cells, cell{})

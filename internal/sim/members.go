@@ -302,8 +302,8 @@ func (w *world) committed(id string, t *topicPlan, part int32, n *node, then fun
 				}
 				o := os[0].Offset
 				w.linear.fetched(op, o)
-				if l := w.logs[number]; l != nil && o > l.high {
-					w.fail("group %s has committed %d for %s, which was only seen to reach %d", id, o, l.name, l.high)
+				if l := w.logs[number]; l != nil && o > l.seen() {
+					w.fail("group %s has committed %d for %s, which was only seen to reach %d", id, o, l.name, l.seen())
 				}
 				then(o)
 			})
