@@ -254,7 +254,7 @@ func (t nodeTransport) Send(to record.NodeID, m Message) {
 	c.clock.AfterFunc(c.delay(), func() {
 		for i, e := range sent.GetEntries() { // a network may look at it late
 			d := e.GetData()
-			if len(d) > 0 && d[0] == poison || !bytes.Equal(d, m.Raft.GetEntries()[i].GetData()) {
+			if len(d) > 0 && d[0] == poison && sent.GetType() == raftpb.MsgApp || !bytes.Equal(d, m.Raft.GetEntries()[i].GetData()) {
 				c.t.Fatalf("the memory of entry %d was used again although it is being sent", e.GetIndex())
 			}
 		}

@@ -37,7 +37,7 @@ func (g *Group) addRead(done func(error)) {
 	switch {
 	case g.stopped:
 		done(ErrStopped)
-	case g.lead == 0 || g.installing():
+	case g.lead == 0 || g.installing() || g.commitUnknown():
 		done(NotLeaderError{})
 	case len(g.reads.waiting) >= maxReads:
 		done(ErrBusy)
@@ -48,6 +48,14 @@ func (g *Group) addRead(done func(error)) {
 		}
 		g.reads.waiting = append(g.reads.waiting, read{question: g.reads.asked, index: lastEntry, done: done})
 	}
+}
+
+// commitUnknown reports whether this member is the only voter and has yet to commit an entry
+// of its term. Raft would answer a read at once then, with a commit index that a crash may
+// have set back.
+func (g *Group) commitUnknown() bool {
+	voters := g.conf.GetVoters()
+	return !g.isReady && len(voters) == 1 && voters[0] == uint64(g.self) && len(g.conf.GetVotersOutgoing()) == 0
 }
 
 // askReads sends this step's read request to Raft.

@@ -114,3 +114,42 @@ func TestReadIndexAlone(t *testing.T) {
 		t.Fatalf("answered %d times, %v", a.times, a.err)
 	}
 }
+
+// TestReadIndexOfASoleVoter crashes a voter that has only a learner. It leads again before it
+// knows what it had committed.
+func TestReadIndexOfASoleVoter(t *testing.T) {
+	c := newCluster(t, 28, 1)
+	voter, learner := c.leader(), c.addNode(2)
+	c.place(c.of([]record.NodeID{1}, 2))
+	c.converge()
+	c.isolate(learner)
+	c.must(voter.propose(1, 10, 10))
+	committed := voter.group().Applied()
+	voter.mem().queue = nil // the commit index is not synced
+	voter.crash()
+	c.heal()
+	voter.start()
+	voter.slow = true
+	c.until("a vote", voter.store.Flush) // its first entry is not written
+	c.run(300 * time.Millisecond)
+	answers := 0
+	read := func() {
+		for _, n := range []*node{voter, learner} {
+			n.group().ReadIndex(func(err error) {
+				if err != nil {
+					return
+				}
+				if answers++; n.group().Applied() < committed {
+					t.Errorf("node %d reads at entry %d, and %d was acknowledged", n.id, n.group().Applied(), committed)
+				}
+			})
+		}
+		c.run(300 * time.Millisecond)
+	}
+	read()
+	voter.slow = false
+	c.converge()
+	if read(); answers < 2 {
+		t.Errorf("%d reads are answered", answers)
+	}
+}

@@ -39,12 +39,9 @@ func (m *Member) readBarrier(deadline time.Duration, done func(error)) {
 			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(deadline, done) })
 		}
 	}
-	switch {
-	case fault.On(fault.SkipBarrier), !g.Shared() && m.Leads():
+	if fault.On(fault.SkipBarrier) || !g.Shared() && m.Leads() {
 		done(nil)
-	case g.Shared():
-		g.ReadIndex(answered)
-	default: // Raft answers a lone voter at once, even before it has replayed its log
-		answered(replica.ErrNotLeader)
+		return
 	}
+	g.ReadIndex(answered)
 }
