@@ -93,10 +93,11 @@ func (s *Store) HasRoom(entryBytes int) bool {
 }
 
 // TakesEntries reports whether this node should accept replicated entries. It should
-// not while writes fail for lack of space, or free space is below half the full
-// threshold: a follower can catch up later, but a blocked write stalls all groups.
+// not while writes fail for lack of space, the WAL has used half of the last file that it
+// can get, or free space is below half the full threshold: a follower can catch up later,
+// but a blocked write stalls all groups.
 func (s *Store) TakesEntries() bool {
-	if s.short.Load() {
+	if sp := s.lane.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
 		return false
 	}
 	s.disk.mu.Lock()

@@ -40,7 +40,8 @@ func TestJudge(t *testing.T) {
 // TestTakesEntries: a member that can catch up later leaves the last room to what must be
 // written.
 func TestTakesEntries(t *testing.T) {
-	s := &Store{o: Options{FullBelow: 1000}}
+	s := newCrowded(t).s
+	s.o.FullBelow = 1000
 	for _, c := range []struct {
 		free, total uint64
 		short, want bool
@@ -50,5 +51,30 @@ func TestTakesEntries(t *testing.T) {
 		if got := s.TakesEntries(); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
+	}
+}
+
+// TestEntriesEndBeforeTheLastFile fills the WAL of a follower whose disk has free space, but
+// too little for another file.
+func TestEntriesEndBeforeTheLastFile(t *testing.T) {
+	c := newCrowded(t)
+	u, err := c.fs.GetDiskUsage("data")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.fs.SetQuota(int64(u.UsedBytes) + 100<<10)
+	for n := 0; c.s.TakesEntries(); n++ {
+		if err := c.put(50 << 10); err != nil || n > 1000 {
+			t.Fatalf("entry %d: %v", n, err)
+		}
+		for c.s.Fill() {
+		}
+	}
+	if left := c.s.lane.Space().Active; c.s.short.Load() || left < c.o.WALFileSize/4 {
+		t.Errorf("entries are taken until a write finds no room, or %d bytes are left", left)
+	}
+	c.fs.SetQuota(0)
+	if c.refill(); !c.s.TakesEntries() {
+		t.Error("entries are refused although there is room again")
 	}
 }
