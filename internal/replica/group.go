@@ -258,6 +258,8 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		g.offered(from, m.Raft)
 	case m.Raft != nil && g.node == nil:
 		// Of who is a member no more: it has no say (alone.go).
+	case m.Raft.GetType() == raftpb.MsgReadIndex && g.commitUnknown():
+		// The learner asks again.
 	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
 		// A heartbeat commits no further than this member has acknowledged.
 		g.host.fail(fmt.Errorf("group %d: %w", g.id, ErrRolledBack))
@@ -268,10 +270,23 @@ func (g *Group) receive(from record.NodeID, m Message) {
 	case m.Raft.GetType() == raftpb.MsgPreVoteResp && m.Raft.GetReject():
 		g.learnCommit(m.Raft)
 		g.stepRaft(m.Raft)
+	case m.Raft.GetType() == raftpb.MsgApp:
+		g.countFetched(m.Raft)
+		g.stepRaft(m.Raft)
 	case m.Raft != nil:
 		g.stepRaft(m.Raft)
 	case m.Snapshot != nil:
 		g.receiveSnapshot(from, m.Snapshot)
+	}
+}
+
+// countFetched adds the entries of an append that are committed already to Host.Fetched.
+func (g *Group) countFetched(m *raftpb.Message) {
+	for _, e := range m.GetEntries() {
+		if e.GetIndex() > m.GetCommit() {
+			return
+		}
+		g.host.fetched.Add(uint64(len(e.GetData())))
 	}
 }
 

@@ -77,7 +77,7 @@ type Host struct {
 	pages    pageSessions
 	moves    pace
 
-	// installed counts snapshots of groups, fetched the bytes of them that were stored.
+	// installed counts snapshots of groups, fetched the bytes of Fetched.
 	installed, fetched atomic.Uint64
 	warned             atomic.Int64 // monotonic time of the latest warning of a step, +1
 	groupsMu           struct {
@@ -166,8 +166,9 @@ func (h *Host) Group(id record.ShardID) *Group {
 // since New. Any goroutine may call it.
 func (h *Host) Installed() uint64 { return h.installed.Load() }
 
-// Fetched returns how many bytes of snapshots were received and stored since New, also of
-// those that are not complete. Any goroutine may call it.
+// Fetched returns how many bytes were received to catch up since New: of snapshots, also
+// incomplete ones, and of entries that were committed without this node. Any goroutine may
+// call it.
 func (h *Host) Fetched() uint64 { return h.fetched.Load() }
 
 // HasRoom reports whether a proposal of so many bytes would not be refused with ErrNoRoom.

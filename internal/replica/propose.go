@@ -367,7 +367,8 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 }
 
 // landed returns the proposals of the oldest entry in flight, which has been
-// committed.
+// committed. Its bytes are released before it is applied: what its apply causes to be
+// proposed would otherwise be refused because of it, and would be so on every retry.
 func (g *Group) landed() *batch {
 	if len(g.inFlight) == 0 {
 		return nil
@@ -377,7 +378,8 @@ func (g *Group) landed() *batch {
 	g.inFlight[n] = nil
 	g.inFlight = g.inFlight[:n]
 	g.flying -= b.size
-	g.stuck = 0
+	g.release(b.bytes)
+	b.bytes, g.stuck = 0, 0
 	return b
 }
 

@@ -79,6 +79,21 @@ func TestEntriesHaveABound(t *testing.T) {
 	c.must(n.propose(100, 1, 5000)) // more than an entry gathers, but alone it goes
 }
 
+// TestProposalCausedByALargeOne proposes while an entry is applied that has used up the budget.
+func TestProposalCausedByALargeOne(t *testing.T) {
+	c := newCluster(t, 1, 3, func(c *cluster) { c.tune.groupBytes = 10_000 })
+	n := c.leader()
+	var caused []*command
+	m, remember := n.machine(), n.machine().onApply
+	m.onApply = func(e Entry, cs []appliedCommand) {
+		if remember(e, cs); caused == nil && len(cs) > 0 {
+			caused = n.propose(2, 1, 10)
+		}
+	}
+	c.must(n.propose(1, 1, 20_000))
+	c.must(caused)
+}
+
 func TestBackPressureByBytes(t *testing.T) {
 	c := newCluster(t, 1, 1, func(c *cluster) { c.tune.groupBytes = 10_000 })
 	n := c.leader()
@@ -419,5 +434,19 @@ func TestCatchUp(t *testing.T) {
 	c.settle()
 	if caught != 2 || n.group().waiting != 0 {
 		t.Fatalf("%d calls returned, %d proposals wait", caught, n.group().waiting)
+	}
+}
+
+// TestFetchedCountsTheLog lets a follower catch up without a snapshot.
+func TestFetchedCountsTheLog(t *testing.T) {
+	c := newCluster(t, 1, 3)
+	l := c.leader()
+	behind, current := c.others(l)[0], c.others(l)[1]
+	c.isolate(behind)
+	c.must(l.propose(1, 10, 1000))
+	c.heal()
+	c.converge()
+	if got := behind.host.Fetched(); got < 10_000 || behind.host.Installed() > 0 || current.host.Fetched() > 0 {
+		t.Errorf("%d bytes are counted, and %d at the follower that was never behind", got, current.host.Fetched())
 	}
 }
