@@ -49,14 +49,14 @@ type startWait struct {
 	log     *slog.Logger
 	ticks   <-chan time.Time // every progressEvery
 	failure <-chan error
-	// fetched returns the bytes of snapshots that have arrived so far.
+	// fetched returns the bytes that have arrived so far for catching up.
 	fetched func() uint64
 }
 
-// until waits for done and logs the progress of copying. If limited is set, it returns
-// errNoProgress once nothing was copied for shardTime.
+// until waits for done and logs the progress of copying, in MiB. After shardTime without any
+// it returns errNoProgress if limited is set, and otherwise logs that it goes on waiting.
 func (w *startWait) until(ctx context.Context, done <-chan struct{}, limited bool) error {
-	bytes, idle := w.fetched(), time.Duration(0)
+	copied, idle := w.fetched()>>20, time.Duration(0)
 	for {
 		select {
 		case <-done:
@@ -67,11 +67,16 @@ func (w *startWait) until(ctx context.Context, done <-chan struct{}, limited boo
 			return ctx.Err()
 		case <-w.ticks:
 		}
-		if now := w.fetched(); now > bytes {
-			w.log.Info("copying data from the other nodes", "MiB", now>>20)
-			bytes, idle = now, 0
-		} else if idle += progressEvery; limited && idle >= shardTime {
+		idle += progressEvery
+		switch now := w.fetched() >> 20; {
+		case now > copied:
+			w.log.Info("copying data from the other nodes", "MiB", now)
+			copied, idle = now, 0
+		case idle >= shardTime && limited:
 			return errNoProgress
+		case idle >= shardTime:
+			w.log.Warn("the node is not ready yet; in a cluster, see that the other nodes are up and can reach it")
+			idle = 0
 		}
 	}
 }

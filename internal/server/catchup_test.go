@@ -29,3 +29,19 @@ func TestStartWait(t *testing.T) {
 		t.Errorf("%d reports of progress:\n%s", n, &log)
 	}
 }
+
+// TestStartWaitWithoutData checks that a newcomer which gets nothing says so, and goes on waiting.
+func TestStartWaitWithoutData(t *testing.T) {
+	ticks, done := make(chan time.Time), make(chan struct{})
+	go func() {
+		defer close(done)
+		for range 2 * shardTime / progressEvery {
+			ticks <- time.Time{}
+		}
+	}()
+	var log bytes.Buffer
+	w := startWait{log: slog.New(slog.NewTextHandler(&log, nil)), ticks: ticks, fetched: func() uint64 { return 0 }}
+	if err := w.until(t.Context(), done, false); err != nil || strings.Count(log.String(), "not ready yet") != 2 {
+		t.Errorf("the wait ends with %v after:\n%s", err, &log)
+	}
+}
