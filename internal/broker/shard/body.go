@@ -18,7 +18,7 @@ const BodyVersion = 1
 // numbers are logged: they never change their meaning.
 type Kind uint8
 
-// The kinds of commands.
+// The kinds of commands. New ones are below 32 for data shards, and above for the metadata group.
 const (
 	KindAppend   Kind = 1 // record batches for partitions
 	KindTopic    Kind = 2 // topic.ShardCommand

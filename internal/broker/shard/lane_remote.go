@@ -71,7 +71,10 @@ func (m *Member) repeatNext(node record.NodeID) {
 // proposeRemote proposes a command of another node.
 func (m *Member) proposeRemote(v *remoteLane, x *peerMessage) {
 	p := &laneCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, remote: v}
-	if x.refusal == accepted && x.kind == KindAppend {
+	if p.refusal == accepted && !m.takes(p.kind) {
+		p.refusal = refusedLate
+	}
+	if p.refusal == accepted && p.kind == KindAppend {
 		if p.shard = m.node.Shard(m.id); !p.decodePublish() {
 			return
 		}

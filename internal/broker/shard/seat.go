@@ -30,11 +30,11 @@ type seat struct{ m *Member }
 // takes reports whether the group can apply a kind of command. One that it cannot would stop
 // every member for good. A newcomer may lead a shard before it has the catalog, and until
 // then Home names the metadata group: such a command is refused, and its sender retries.
-func (s seat) takes(kind Kind) bool { return kind.ofMetadata() == (s.m.id == record.MetadataShard) }
+func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == record.MetadataShard) }
 
 // Propose implements Seat.
 func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) {
-	if !s.takes(kind) {
+	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
 	}
@@ -52,7 +52,7 @@ func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) 
 
 // ProposeOwn implements Seat.
 func (s seat) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
-	if !s.takes(kind) {
+	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
 	}

@@ -58,6 +58,9 @@ func newShard(n *Node, id record.ShardID) *Shard {
 	}
 	for _, c := range s.components {
 		for _, k := range c.Kinds() {
+			if k.ofMetadata() {
+				panic(fmt.Sprintf("shard: a component has kind %d, which is the metadata group's", k))
+			}
 			s.owners[k] = c
 		}
 		if t, ok := c.(PeerHandler); ok {
