@@ -132,12 +132,15 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 	if !s.Founded() {
 		return nil, &cluster.Refusal{Reason: "the node is not in a cluster yet", Later: true}
 	}
-	if refusal := m.refusePlace(s, r); refusal != nil {
-		return nil, refusal
-	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
 	if !r.Vouched {
 		cmd.Secret = sha256.Sum256(r.Secret)
+	}
+	if refusal := m.refusePlace(s, r); refusal != nil {
+		if !r.Vouched && !s.Invited(cmd.Secret) { // a stranger learns nothing about the nodes
+			refusal = &cluster.Refusal{Reason: member.ErrInvitation.Error()}
+		}
+		return nil, refusal
 	}
 	joined, err := m.command(ctx, cmd)
 	if err != nil {

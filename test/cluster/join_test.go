@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +12,20 @@ import (
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
+
+// withAnotherSecret returns a token that is well-formed, and that the cluster has not given.
+func withAnotherSecret(t *testing.T, token string) string {
+	t.Helper()
+	const prefix, secretAt, checksumSize = "polylog1-", 48, 4
+	b, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, prefix))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b = b[:len(b)-checksumSize]
+	b[secretAt]++
+	sum := sha256.Sum256(b)
+	return prefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:checksumSize]...))
+}
 
 // TestALostNodeIsReplaced: its disk is gone, and a new node takes its place.
 func TestALostNodeIsReplaced(t *testing.T) {
@@ -25,6 +41,10 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	refused = harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t))
 	if !strings.Contains(refused, "has three nodes") || !strings.Contains(refused, "--cluster-replace") {
 		t.Errorf("a fourth node is not told to replace one: %s", refused)
+	}
+	refused = harness.Refuses(t, "--cluster-join", withAnotherSecret(t, token), "--cluster-listen", harness.Reserve(t))
+	if !strings.Contains(refused, "invitation is unknown") {
+		t.Errorf("who has no invitation is told about the nodes: %s", refused)
 	}
 	servers[2].Kill()
 	lost := until(t, servers[1], "degraded", func(s *status) bool { return !s.Nodes[1].Alive }).Nodes[1]

@@ -133,6 +133,15 @@ type Snapshot struct {
 	level     uint32
 	nodes     map[record.NodeID]*Node
 	places    map[record.ShardID]*Placement
+	// invitations are keyed by the hash of their secret.
+	invitations map[[32]byte]invitation
+}
+
+// Invited reports whether an invitation was given whose secret has this hash. It may have
+// been used, or have run out recently.
+func (s *Snapshot) Invited(hash [32]byte) bool {
+	_, ok := s.invitations[hash]
+	return ok
 }
 
 // Founded reports whether there is a cluster that others can join.

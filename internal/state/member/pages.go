@@ -82,7 +82,7 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		p := now.places[record.ShardID(k.id)]
 		return p.appendTo(dst), true
 	default:
-		i, ok := s.invitations[k.hash]
+		i, ok := s.snapshot.invitations[k.hash]
 		return codec.AppendUvarint(codec.AppendVarint(dst, i.until), i.node), ok
 	}
 }
@@ -147,7 +147,7 @@ func (s *State) RestorePage(key, value []byte) error {
 		}
 		next.places[record.ShardID(k.id)] = readPlacement(&r)
 	case pageInvitation:
-		s.invitations[k.hash] = invitation{record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), readNode(&r)}
+		s.snapshot.invitations[k.hash] = invitation{record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), readNode(&r)}
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("restoring a page of members: %w", err)

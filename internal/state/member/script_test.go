@@ -171,7 +171,7 @@ func (w *world) String() string {
 		}
 	}
 	var open []string
-	for h, i := range w.s.invitations {
+	for h, i := range w.s.snapshot.invitations {
 		open = append(open, fmt.Sprintf("invitation %s until %d by %d", bytes.TrimRight(h[:], "\x00"), i.until, i.node))
 	}
 	slices.Sort(open)

@@ -12,9 +12,8 @@ import (
 // State is who belongs to the cluster. It is not safe for concurrent use: it belongs
 // to the loop of the metadata group.
 type State struct {
-	snapshot    *Snapshot
-	invitations map[[32]byte]invitation
-	pages       *page.Set[pageKey]
+	snapshot *Snapshot
+	pages    *page.Set[pageKey]
 }
 
 // invitation is an open or used one, until it runs out.
@@ -35,7 +34,7 @@ type Result struct {
 
 // New returns the state of a node on its own. The pages of a checkpoint may follow.
 func New() *State {
-	s := &State{snapshot: &Snapshot{}, invitations: map[[32]byte]invitation{}}
+	s := &State{snapshot: &Snapshot{invitations: map[[32]byte]invitation{}}}
 	s.pages = page.New(s.encodePage)
 	return s
 }
@@ -113,11 +112,12 @@ func (s *State) found(cmd *Found) error {
 func isKey(b []byte) bool { return len(b) > 0 && len(b) <= MaxKeyLen }
 
 func (s *State) invite(now record.LogTime, cmd *Invite) error {
+	invitations := s.editInvitations()
 	for _, hash := range s.outdated(now) {
 		s.pages.Touch(pageKey{kind: pageInvitation, hash: hash})
-		delete(s.invitations, hash)
+		delete(invitations, hash)
 	}
-	if len(s.invitations) >= MaxInvitations {
+	if len(invitations) >= MaxInvitations {
 		return fmt.Errorf("%w invitations are open: %d", ErrTooMany, MaxInvitations)
 	}
 	s.setInvitation(cmd.Secret, invitation{until: now + InvitationTime})
@@ -126,12 +126,20 @@ func (s *State) invite(now record.LogTime, cmd *Invite) error {
 
 func (s *State) setInvitation(hash [32]byte, i invitation) {
 	s.pages.Touch(pageKey{kind: pageInvitation, hash: hash})
-	s.invitations[hash] = i
+	s.editInvitations()[hash] = i
+}
+
+// editInvitations gives the state a new snapshot, and returns its invitations to be changed.
+func (s *State) editInvitations() map[[32]byte]invitation {
+	next := *s.snapshot
+	next.invitations = maps.Clone(next.invitations)
+	s.snapshot = &next
+	return next.invitations
 }
 
 // outdated returns the invitations that have run out, in an order that does not vary.
 func (s *State) outdated(now record.LogTime) (hashes [][32]byte) {
-	for hash, i := range s.invitations {
+	for hash, i := range s.snapshot.invitations {
 		if i.until <= now {
 			hashes = append(hashes, hash)
 		}
@@ -147,7 +155,7 @@ func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
 		}
 		return Result{Node: n.ID}, nil
 	}
-	open, ok := s.invitations[cmd.Secret]
+	open, ok := s.snapshot.invitations[cmd.Secret]
 	switch {
 	case !cmd.Vouched && (!ok || open.node != 0 || open.until <= now):
 		return Result{}, ErrInvitation
