@@ -8,8 +8,8 @@ import (
 
 // Limits of what the state holds and of what its decoders accept.
 const (
-	// maxSeats is how many nodes keep the shards, not counting those that replace one.
-	maxSeats = 3
+	// maxPositions is how many nodes keep the shards, not counting those that replace one.
+	maxPositions = 3
 	// MaxNodes bounds those that are no longer retired.
 	MaxNodes = 1024
 	// MaxNodeID is the largest id of a node: Kafka's clients keep it in 31 bits.

@@ -21,17 +21,17 @@ type Facts struct {
 //
 // Of one or two nodes the first alone has votes: if one of two voters were lost, the
 // other could decide nothing. A third node lets both newcomers vote, once they hold
-// all shards: until then to lose them costs nothing. A node that finds the three seats
+// all shards: until then to lose them costs nothing. A node that finds the three positions
 // taken, and replaces nobody, is retired.
 //
-// A seat is a node, or, while others replace it, that node and those: the latest of
+// A position is a node, or, while others replace it, that node and those: the latest of
 // them takes it over shard by shard, in each as soon as it holds it.
 func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	if !s.Founded() {
 		return nil, nil
 	}
-	voters, learners := s.seats(f.Shards)
-	seated := slices.Concat(voters, learners)
+	voters, learners := s.positions(f.Shards)
+	placed := slices.Concat(voters, learners)
 	if (len(voters)+len(learners))%2 == 1 && s.whole(f, learners) {
 		voters, learners = append(voters, learners...), nil
 	}
@@ -46,20 +46,20 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 		return places, nil
 	}
 	for _, n := range s.Nodes() {
-		if (s.heir(n.ID) != n.ID || !slices.Contains(seated, s.seat(n.ID))) && s.free(n.ID) {
+		if (s.heir(n.ID) != n.ID || !slices.Contains(placed, s.position(n.ID))) && s.free(n.ID) {
 			retire = append(retire, n.ID)
 		}
 	}
 	return nil, retire
 }
 
-// Full reports whether all seats are taken, so that a further node must replace one.
+// Full reports whether all positions are taken, so that a further node must replace one.
 func (s *Snapshot) Full() bool {
-	voters, learners := s.seats(nil)
-	return len(voters)+len(learners) == maxSeats
+	voters, learners := s.positions(nil)
+	return len(voters)+len(learners) == maxPositions
 }
 
-// line returns the nodes of a seat that are not retired, by id: the first is the one that is
+// line returns the nodes of a position that are not retired, by id: the first is the one that is
 // being replaced, the last its heir. Retired nodes still link those before and after them.
 func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
 	origin := func(id record.NodeID) record.NodeID {
@@ -77,8 +77,8 @@ func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
 	return line
 }
 
-// seat returns the node whose seat this one takes, or itself.
-func (s *Snapshot) seat(id record.NodeID) record.NodeID {
+// position returns the node whose position this one takes, or itself.
+func (s *Snapshot) position(id record.NodeID) record.NodeID {
 	return slices.Min(append(s.line(id), id))
 }
 
@@ -88,19 +88,19 @@ func (s *Snapshot) heir(id record.NodeID) record.NodeID {
 	return slices.Max(append(s.line(id), id))
 }
 
-// seats returns which vote, and which have a copy on the way to a vote.
-func (s *Snapshot) seats(shards []record.ShardID) (voters, learners []record.NodeID) {
+// positions returns which vote, and which have a copy on the way to a vote.
+func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record.NodeID) {
 	for _, id := range shards {
 		p := s.Placement(id)
 		if len(p.Voters) > len(voters) { // who votes in one shard is to vote in all
 			voters = voters[:0]
 			for _, n := range p.Voters {
-				voters = append(voters, s.seat(n))
+				voters = append(voters, s.position(n))
 			}
 		}
 	}
 	add := func(n record.NodeID) {
-		if n = s.seat(n); len(voters)+len(learners) < maxSeats && !slices.Contains(voters, n) && !slices.Contains(learners, n) {
+		if n = s.position(n); len(voters)+len(learners) < maxPositions && !slices.Contains(voters, n) && !slices.Contains(learners, n) {
 			learners = append(learners, n)
 		}
 	}
@@ -115,12 +115,12 @@ func (s *Snapshot) seats(shards []record.ShardID) (voters, learners []record.Nod
 	return voters, learners
 }
 
-// whole reports whether the heirs of these seats hold all shards.
-func (s *Snapshot) whole(f Facts, seats []record.NodeID) bool {
+// whole reports whether the heirs of these positions hold all shards.
+func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
 	for _, id := range f.Shards {
 		p := s.Placement(id)
-		for _, seat := range seats {
-			if heir := s.heir(seat); !slices.Contains(p.Voters, heir) && !(slices.Contains(p.Learners, heir) && f.Holds(id, heir)) {
+		for _, position := range positions {
+			if heir := s.heir(position); !slices.Contains(p.Voters, heir) && !(slices.Contains(p.Learners, heir) && f.Holds(id, heir)) {
 				return false
 			}
 		}
@@ -128,27 +128,27 @@ func (s *Snapshot) whole(f Facts, seats []record.NodeID) bool {
 	return true
 }
 
-// fill says who has the seats in one shard. An heir has a copy first.
+// fill says who has the positions in one shard. An heir has a copy first.
 func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.NodeID) (next Placement) {
 	now := s.Placement(id)
-	take := func(seat record.NodeID) record.NodeID {
-		heir := s.heir(seat)
-		if heir == seat || slices.Contains(now.Voters, heir) || slices.Contains(now.Learners, heir) && f.Holds(id, heir) {
+	take := func(position record.NodeID) record.NodeID {
+		heir := s.heir(position)
+		if heir == position || slices.Contains(now.Voters, heir) || slices.Contains(now.Learners, heir) && f.Holds(id, heir) {
 			return heir
 		}
 		next.Learners = append(next.Learners, heir)
 		for _, n := range slices.Concat(now.Voters, now.Learners) {
-			if n != heir && s.seat(n) == seat {
+			if n != heir && s.position(n) == position {
 				return n
 			}
 		}
-		return seat
+		return position
 	}
-	for _, seat := range voters {
-		next.Voters = append(next.Voters, take(seat))
+	for _, position := range voters {
+		next.Voters = append(next.Voters, take(position))
 	}
-	for _, seat := range learners {
-		if n := take(seat); !slices.Contains(next.Learners, n) {
+	for _, position := range learners {
+		if n := take(position); !slices.Contains(next.Learners, n) {
 			next.Learners = append(next.Learners, n)
 		}
 	}
