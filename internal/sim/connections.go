@@ -131,6 +131,9 @@ func (w *world) linked(n *node) map[*connection]uint64 {
 	return all
 }
 
+// awaitTimeout is how long a change of definitions waits for a node that does not apply it.
+const awaitTimeout = 5500 * time.Millisecond
+
 // known checks that a topic whose creation a node has just confirmed exists on every node
 // that it stayed connected to.
 func (w *world) known(linked map[*connection]uint64, topic string) {

@@ -101,14 +101,14 @@ func (f *topicCreator) next() {
 	t := f.todo[0]
 	again := func() { f.w.after(around(f.w.clients, 500*time.Millisecond), f.next) }
 	n := f.w.randomNode()
-	linked := f.w.linked(n)
+	linked, asked := f.w.linked(n), f.w.clock.Mono()
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
 		b.CreateTopics([]broker.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
 			func(r []broker.TopicResult) {
 				reply(func() {
 					switch err := r[0].Err; {
 					case err == nil, is(err, broker.ErrTopicExists):
-						if err == nil {
+						if err == nil && f.w.clock.Mono()-asked < awaitTimeout {
 							f.w.known(linked, t.name)
 						}
 						f.todo = f.todo[1:]
