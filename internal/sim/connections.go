@@ -39,8 +39,19 @@ func (n *node) silent(since time.Duration) bool {
 // connections are keyed by sender and receiver.
 type connections map[[2]record.NodeID]*connection
 
-// Work implements broker.Links.
-func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
+// connectAll dials from a node that has started to all others, and back. Like real nodes,
+// they connect before they have anything to send.
+func (n *node) connectAll() {
+	for _, o := range n.w.nodes {
+		if o != n && o.process != nil {
+			n.connect(o.id)
+			o.connect(n.id)
+		}
+	}
+}
+
+// connect returns the connection to a node, and dials unless this process has done so.
+func (p *process) connect(to record.NodeID) *connection {
 	w, key := p.n.w, [2]record.NodeID{p.n.id, to}
 	x := w.connections[key]
 	if x == nil {
@@ -52,6 +63,12 @@ func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 		x.session = 0
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
+	return x
+}
+
+// Work implements broker.Links.
+func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
+	w, x := p.n.w, p.connect(to)
 	if x.session == 0 || p.over() {
 		return false
 	}

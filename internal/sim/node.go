@@ -142,6 +142,7 @@ func (n *node) start() error {
 		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
 	}
 	p.broker.Connect(p, uint64(n.lives))
+	n.connectAll()
 	n.w.note("node %d starts, life %d", n.id, n.lives)
 	n.touch()
 	return nil
