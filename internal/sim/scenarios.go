@@ -85,7 +85,8 @@ func (w *world) stallConsumer() {
 }
 
 // pauseCoordinators adds a consumer group and pauses its coordinator again and again, for so
-// long that the group commits at another node meanwhile.
+// long that the group commits at another node meanwhile. When it goes on, it is asked for
+// offsets before it hears that it was deposed.
 func (w *world) pauseCoordinators() {
 	log := w.topicPlans()[0]
 	creator := &topicCreator{w: w, todo: []*topicPlan{log}}
@@ -96,8 +97,9 @@ func (w *world) pauseCoordinators() {
 	creator.begin()
 	w.every(12*time.Second, func() {
 		if n := w.leader(1); n != nil && !w.healed {
-			n.paused = true
+			n.paused, n.deafTo = true, []record.ShardID{1}
 			w.after(8*time.Second, n.resume)
+			w.after(9*time.Second, func() { n.deafTo = nil })
 		}
 	})
 }
