@@ -71,7 +71,7 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it still blocks its group
 		l.cursor = f.Offset + 1
 		if _, known := d.groups.of[f.Offset]; !known {
-			d.groupAcquire(f.Group, f.Offset)
+			d.groupBlock(f.Group, f.Offset)
 		}
 		return true
 	}
@@ -108,6 +108,17 @@ func (d *Dispatcher) groupAcquire(key uint64, o record.Offset) {
 	if d.groups.receive != 0 {
 		d.groups.same = key
 	}
+}
+
+// groupBlock counts a held record for its group. The receive under way has not got it, and
+// so gets no more of the group.
+func (d *Dispatcher) groupBlock(key uint64, o record.Offset) {
+	if key == 0 {
+		return
+	}
+	g := d.groups.group(key)
+	g.inFlight++
+	g.receive, d.groups.of[o] = 0, key
 }
 
 // Gone reports that a record will not be delivered again, which unblocks its group.
@@ -179,7 +190,7 @@ func (d *Dispatcher) unready(o record.Offset) *group {
 // had the last one from.
 func (d *Dispatcher) sameGroup() (Want, bool) {
 	g := d.groups.all[d.groups.same]
-	if d.groups.receive == 0 || g == nil {
+	if d.groups.receive == 0 || g == nil || g.receive != d.groups.receive {
 		return Want{}, false
 	}
 	for len(g.parked) > 0 {
