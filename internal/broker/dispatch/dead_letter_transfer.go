@@ -25,6 +25,10 @@ type deadLetterTransfer struct {
 	err        error
 }
 
+// errTargetUndefined keeps dead letters from a queue that its shard does not have yet. Apply
+// would take it for deleted, and drop them.
+var errTargetUndefined = errors.New("a target is still being created")
+
 // transferDead begins the next transfer, unless one is under way.
 func (d *dispatcher) transferDead() {
 	if d.transferring || d.closed || d.Set().Dying() == 0 || !d.q.shard.Leads() {
@@ -50,7 +54,10 @@ func (d *dispatcher) transferDead() {
 	if len(t.deaths) == 0 {
 		return
 	}
-	d.transferring = true
+	if d.transferring = true; t.err != nil {
+		t.retry(t.err)
+		return
+	}
 	t.send()
 }
 
@@ -74,6 +81,9 @@ func (t *deadLetterTransfer) add(dead lease.Dead) (int, error) {
 		return 0, err
 	}
 	for _, q := range targets {
+		if q.part.Undefined() {
+			t.err = errTargetUndefined
+		}
 		m := t.own
 		if id := q.part.Shard(); id != d.part.Shard() {
 			if m = t.moves[id]; m == nil {

@@ -157,11 +157,14 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 }
 
 // apply puts a command from elsewhere through an entry.
-func (f *fakeShard) apply(kind shard.Kind, command []byte) {
+func (f *fakeShard) apply(kind shard.Kind, command []byte) { f.entry(bodyOf(kind, command), nil) }
+
+// bodyOf returns the body of an entry with one command.
+func bodyOf(kind shard.Kind, command []byte) []byte {
 	body := shard.BeginCommand([]byte{shard.BodyVersion}, kind)
 	body = append(body, command...)
 	shard.EndCommand(body, 1)
-	f.entry(body, nil)
+	return body
 }
 
 func (f *fakeShard) entry(body []byte, batch []replica.Proposal) {
@@ -314,6 +317,18 @@ func TestStrictQueueAsksWhetherItLeads(t *testing.T) {
 	c.want(t, "with fresh proof", "a")
 }
 
+// defineElsewhere lets the other shard apply the creation of the dead-letter queue.
+func (f *fakeShard) defineElsewhere() {
+	settings, err := topic.NewSettings(nil)
+	if err != nil {
+		f.tb.Fatal(err)
+	}
+	define := topic.Define{Revision: 2, Topics: []topic.Definition{{
+		Topic: 2, Revision: 2, Settings: settings, Partitions: []topic.PartitionDefinition{{ID: elsewhere}},
+	}}}
+	f.queues.node.Shard(2).Apply(replica.Entry{Index: 1, Term: 3, Data: bodyOf(shard.KindTopic, define.AppendTo(nil))}, nil)
+}
+
 // TestDeadLettersAreSentAgain: a record that has died stays in its queue until the shard
 // of its dead-letter queue has it, whatever happens on the way.
 func TestDeadLettersAreSentAgain(t *testing.T) {
@@ -325,6 +340,12 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 	f.commit()
 	f.clock.Advance(reportDelay)
 	f.commit()
+	if len(f.sent) > 0 {
+		t.Fatalf("sent to a shard that does not have the queue yet: %+v", f.sent)
+	}
+	f.defineElsewhere()
+	f.clock.Advance(shard.ResendDelay)
+	f.run()
 	for _, err := range []error{replica.ErrNotLeader, replica.ErrUnknown, nil} {
 		if len(f.sent) != 1 || f.sent[0].to != 2 || f.sent[0].kind != shard.KindMove {
 			t.Fatalf("under way: %+v", f.sent)

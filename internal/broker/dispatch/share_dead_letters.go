@@ -36,6 +36,10 @@ func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, do
 			return
 		}
 		for _, p := range l.To {
+			if p.Undefined() {
+				done(errTargetUndefined)
+				return
+			}
 			if moves[p.Shard()] == nil {
 				moves[p.Shard()] = &move{source: source}
 			}

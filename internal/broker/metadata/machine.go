@@ -256,15 +256,18 @@ func (m *machine) NextDeadline() (record.LogTime, bool) {
 func (m *machine) LeaderChanged(self bool, leader record.NodeID, term record.Term) {
 	m.SetLeader(self, leader, term)
 	m.leadership++
-	if m.Group() == nil || !m.Group().Shared() { // if replicated, the log completes waiters under any leader
+	alone := m.Group() == nil || !m.Group().Shared()
+	if alone { // if replicated, the log completes waiters under any leader
 		m.failWaiters(replica.ErrUnknown)
 	}
 	m.sending = map[record.ShardID]bool{}
 	m.sendAll()
-	if self {
-		for _, t := range m.catalog.Unsettled() { // the previous leader may have acknowledged it
+	if self && alone {
+		for _, t := range m.catalog.Unsettled() { // it may have been acknowledged before the restart
 			m.publishLive(t)
 		}
+	}
+	if self {
 		m.registerIncarnation()
 		m.startPolicyPass(nil)
 	} else if leader != 0 {

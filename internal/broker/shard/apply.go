@@ -24,8 +24,9 @@ func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 		s.locals.nextAppend()
 	}
 	s.locals.checkTargets(targets.len())
+	var local *appendProposal
 	for i := range targets.len() {
-		a := appender{s: s, e: e, target: targets.at(i), info: info, answers: i == 0}
+		a := appender{s: s, e: e, target: targets.at(i), info: info, answers: i == 0, local: local}
 		a.encodedConds, a.hasConds = codec.NewReader(conds), len(conds) > 0
 		if p := s.parts[a.target.Partition]; p != nil && !p.state.Dropped() {
 			a.part = p
@@ -34,6 +35,7 @@ func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 		if err := a.appendAll(batches); err != nil {
 			return err
 		}
+		local = a.local
 	}
 	return nil
 }
@@ -53,6 +55,9 @@ type appender struct {
 	part         *Partition // nil if it is not defined here
 	// answers is set for the first target, whose results answer the batches' proposals.
 	answers bool
+	// local is the proposal of the current batch, nil for one from elsewhere. A command with
+	// several targets has one batch.
+	local *appendProposal
 	// pos is where the next batch lies in the stored entry.
 	pos uint32
 	// run collects the batches that were appended since the last one that was
@@ -87,17 +92,28 @@ func (a *appender) appendAll(batches []byte) error {
 	return nil
 }
 
+// failMissing answers for a target that the shard does not have. A publish to a deleted queue
+// succeeds, so one to a queue that is yet to come must be told apart.
+func (a *appender) failMissing() {
+	switch {
+	case a.local == nil:
+	case a.local.owner == nil && a.s.node.undefined(a.target.Partition):
+		a.local.fail(errUndefined)
+	case a.answers:
+		a.local.fail(topic.ErrUnknownPartition)
+	}
+}
+
 // appendOne checks a batch, appends it if it passes, and records the result.
 func (a *appender) appendOne(h *record.Header, batch []byte) {
 	var local *appendProposal
 	if a.answers {
 		local = a.s.locals.nextAppend()
+		a.local = local
 	}
 	p := a.part
 	if p == nil {
-		if local != nil {
-			local.fail(topic.ErrUnknownPartition)
-		}
+		a.failMissing()
 		return
 	}
 	var d dedup.Batch

@@ -28,6 +28,14 @@ func (n *Node) ShardOf(id record.PartitionID) *Shard {
 	return nil
 }
 
+// undefined is Partition.Undefined by id; false once the catalog has deleted the partition.
+func (n *Node) undefined(id record.PartitionID) bool {
+	n.handles.Lock()
+	defer n.handles.Unlock()
+	p := n.handles.byID[id]
+	return p != nil && p.Undefined()
+}
+
 // Forget drops a deleted partition's handle.
 func (n *Node) Forget(id record.PartitionID) {
 	n.handles.Lock()

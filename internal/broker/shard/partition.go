@@ -267,6 +267,10 @@ func (p *Partition) Topic() *Topic { return p.topic.Load() }
 // Deleted reports whether the partition is gone.
 func (p *Partition) Deleted() bool { return p.dropped.Load() }
 
+// Undefined reports whether this node has yet to apply the partition's creation. A topic can
+// be visible before that: after a restart, or where the shard lags behind the metadata.
+func (p *Partition) Undefined() bool { return p.settings.Load() == nil && !p.Deleted() }
+
 // Queue returns the partition as a queue, which is made on first use.
 func (p *Partition) Queue(create func() Listener) Listener {
 	if q := p.queue.Load(); q != nil {

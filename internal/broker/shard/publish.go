@@ -125,6 +125,9 @@ func (p *appendProposal) notifyGates(err error) {
 	}
 }
 
+// errUndefined refuses what is meant for a queue that its shard does not have yet.
+var errUndefined = fmt.Errorf("%w: a queue is still being created", replica.ErrBusy)
+
 // failPublish records a target's error. A deleted queue counts as success.
 func (p *appendProposal) failPublish(err error) {
 	if !errors.Is(err, topic.ErrUnknownPartition) {

@@ -461,3 +461,31 @@ func BenchmarkShard(b *testing.B) {
 		})
 	}
 }
+
+// A publish to a deleted queue succeeds. One to a queue that is visible before its shard has
+// it must not, wherever it stands among the targets.
+func TestPublishToAMissingQueue(t *testing.T) {
+	const present, deleted, undefined = 1, 2, 9
+	x := newFixture(t)
+	x.define(2, nil, deleted)
+	x.s.node.Handle(undefined, x.s)
+	for _, c := range []struct {
+		targets []Target
+		want    error
+	}{
+		{[]Target{{Partition: deleted}}, nil},
+		{[]Target{{Partition: present}, {Partition: deleted}}, nil},
+		{[]Target{{Partition: undefined}}, errUndefined},
+		{[]Target{{Partition: undefined}, {Partition: present}}, errUndefined},
+		{[]Target{{Partition: present}, {Partition: undefined}}, errUndefined},
+	} {
+		by := &recordingPublisher{}
+		x.entry(&appendProposal{
+			partition: &Partition{id: c.targets[0].Partition, shard: x.s}, batch: batchOf(t, 1, -1, 0),
+			publishState: publishState{publisher: by, info: BatchInfo{TTL: -1}, targets: c.targets},
+		})
+		if by.n != 1 || !errors.Is(by.err, c.want) {
+			t.Errorf("%v: answered %d times, with %v; want %v", c.targets, by.n, by.err, c.want)
+		}
+	}
+}
