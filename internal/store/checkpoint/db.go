@@ -365,10 +365,11 @@ func (l *logger) Errorf(format string, args ...any) {
 
 // background handles errors of Pebble's background work. Once the database has failed
 // it ends the goroutine, because Pebble would retry a damaged table in a tight loop. A
-// full disk during Open counts as a failure for the same reason, and so does any error
-// during Ingest, which waits for a flush.
+// failing disk, and a full one during Open, count as failures for the same reason, and so
+// does any error during Ingest, which waits for a flush.
 func (l *logger) background(err error) {
-	if l.opening.Load() && osfs.IsFull(err) || l.ingesting.Load() {
+	failing := errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS)
+	if failing || l.opening.Load() && osfs.IsFull(err) || l.ingesting.Load() {
 		l.fail(fmt.Errorf("%w: %w", ErrFailed, err))
 	}
 	if l.hasFailed() {
