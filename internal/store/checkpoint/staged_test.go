@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -100,6 +101,25 @@ func TestIngestDoesNotWaitForAFailingFlush(t *testing.T) {
 	mustCommit(t, d, &Cut{})
 	failing.Store(true)
 	if _, err := d.Commit(&Cut{Groups: []GroupCut{{Staged: mustStage(t, d, 0)}}}); !errors.Is(err, ErrFailed) {
+		t.Fatalf("commit: %v", err)
+	}
+}
+
+// TestCommitDoesNotWaitForAFailingDisk lets Pebble's log work and its flushes fail, until
+// commits would have to wait for one.
+func TestCommitDoesNotWaitForAFailingDisk(t *testing.T) {
+	d := mustOpen(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".sst") {
+			return syscall.EIO
+		}
+		return nil
+	})))
+	defer d.Close()
+	var err error
+	for n := 0; err == nil && n < 100; n++ {
+		_, err = d.Commit(&Cut{Groups: []GroupCut{{Pages: []Page{{[]byte{byte(n)}, make([]byte, memTableBytes/4)}}}}})
+	}
+	if !errors.Is(err, ErrFailed) || !errors.Is(err, syscall.EIO) {
 		t.Fatalf("commit: %v", err)
 	}
 }
