@@ -22,7 +22,11 @@ func (w *world) grow() {
 	w.growing = true
 	victim := w.add()
 	w.add()
-	p := &reconfiguration{voters: w.ids(), then: w.grown}
+	p := &reconfiguration{voters: w.ids(), then: func() {
+		if victim.lost == "" { // otherwise the growth ends with its successor
+			w.grown()
+		}
+	}}
 	if w.faults.IntN(2) == 0 {
 		p.stepped = func(g *replica.Group) { w.loseNewcomer(g, victim) }
 	}
