@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 )
 
 // elections checks Raft's messages: nobody votes twice in a term, and no term has two
@@ -16,10 +17,11 @@ type elections struct {
 	leaders map[term]record.NodeID
 }
 
-// ballot is the vote of a node in a term of a group.
+// ballot is the vote of a member in a term of a group. A node that returns without its data
+// is another member, with another Raft id.
 type ballot struct {
 	term
-	node record.NodeID
+	member replica.MemberID
 }
 
 type term struct {
@@ -51,7 +53,7 @@ func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 }
 
 func (e *elections) vote(n *node, t term, who uint64) {
-	b := ballot{t, n.id}
+	b := ballot{t, n.member()}
 	if other := e.votes[b]; other != 0 && other != who {
 		e.w.fail("node %d votes for %d and for %d in term %d of group %d", n.id, other, who, t.term, t.group)
 	}
