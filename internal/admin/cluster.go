@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // drainTime is how long others may take to lead what a node led.
@@ -23,7 +24,7 @@ func (d definitions) getCluster(c *call) (any, error) {
 	status := d.s.Members().Status()
 	answer := adminapi.Cluster{
 		ID: uuid.UUID(c.b.ClusterID()).String(), Node: uint64(c.b.NodeID()), Leader: uint64(c.b.Controller()),
-		Level: c.b.Members().Level(), Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
+		Level: c.b.Level(), HighestLevel: member.HighestLevel, Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()
 	for i := range status.Nodes {
@@ -68,6 +69,14 @@ func (d definitions) invite(c *call) (any, error) {
 		return nil, err
 	}
 	return adminapi.Invitation{Token: token.String()}, nil
+}
+
+// finishUpgrade makes an upgrade final, and answers like getCluster.
+func (d definitions) finishUpgrade(c *call) (any, error) {
+	if err := d.s.Members().FinishUpgrade(c.Context()); err != nil {
+		return nil, err
+	}
+	return d.getCluster(c)
 }
 
 // nodeOf reads the id of a node in a path.

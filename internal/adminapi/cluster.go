@@ -19,8 +19,11 @@ type Cluster struct {
 	// none is known.
 	Node   uint64 `json:"node" yaml:"node"`
 	Leader uint64 `json:"leader" yaml:"leader"`
-	// Level is the lowest that a program must know to be a member.
-	Level uint32 `json:"level" yaml:"level"`
+	// Level is the logged feature level, which a program must support to be a member.
+	// HighestLevel is the highest that the answering node supports: an upgrade is not final
+	// while it is above Level.
+	Level        uint32 `json:"level" yaml:"level"`
+	HighestLevel uint32 `json:"highestLevel" yaml:"highestLevel"`
 	// Health is "alone", "copying", "ok" or "degraded"; Why explains it.
 	Health string         `json:"health" yaml:"health"`
 	Why    string         `json:"why,omitempty" yaml:"why,omitempty"`

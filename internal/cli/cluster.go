@@ -15,7 +15,8 @@ import (
 )
 
 func (a *App) clusterCommand() *cobra.Command {
-	return noun("cluster", "Let other nodes join, and see how they are", a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterSafe(), a.clusterRecover())
+	return noun("cluster", "Let other nodes join, and see how they are",
+		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
 }
 
 func (a *App) clusterInvite() *cobra.Command {
@@ -95,6 +96,24 @@ func (a *App) clusterSafe() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
+func (a *App) clusterFinishUpgrade() *cobra.Command {
+	var c adminClient
+	cmd := &cobra.Command{
+		Use: "finish-upgrade", Short: "Make an upgrade final now, so that its new features can be used", Args: arguments(0, 0),
+		Long: "Raise the feature level to that of the new version, without waiting for --cluster-upgrade-after.\n\n" +
+			"All nodes must be reachable and run the new version. Afterwards no node can go back to an older one.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s adminapi.Cluster
+			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/finish-upgrade", nil, &s); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintf(a.Out, "the upgrade is final: feature level %d\n", s.Level)
+			return err
+		},
+	}
+	return a.adminFlags(cmd, &c)
+}
+
 // healthMeanings explains the kinds of health for which the server gives no reason.
 var healthMeanings = map[string]string{
 	"alone": "there is one node; 'polylog cluster invite' lets another one join",
@@ -105,6 +124,9 @@ func showCluster(w io.Writer, s *adminapi.Cluster, wide bool) error {
 	fmt.Fprintf(w, "cluster %s: %s\n", s.ID, s.Health)
 	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
 		fmt.Fprintf(w, "  %s\n", why)
+	}
+	if len(s.Nodes) > 0 && s.Level < s.HighestLevel {
+		fmt.Fprintf(w, "  the upgrade is not final (feature level %d of %d); see 'polylog cluster finish-upgrade --help'\n", s.Level, s.HighestLevel)
 	}
 	if len(s.Nodes) > 0 {
 		fmt.Fprintln(w)

@@ -41,6 +41,8 @@ type Admission struct {
 	// Nodes holds the addresses of all nodes; Shards lists the data shards.
 	Nodes  map[record.NodeID]string `json:"nodes"`
 	Shards []record.ShardID         `json:"shards"`
+	// Level is the cluster's feature level; 0 from a node that supports only level 1.
+	Level uint32 `json:"level,omitempty"`
 	// SecretsKey encrypts the secrets of access keys; nil if the operator distributes it.
 	SecretsKey []byte `json:"secretsKey,omitempty"`
 	// Proof is the replying node's own proof, if the request had one.

@@ -196,7 +196,7 @@ func (f *Folder) founded() error {
 // info returns the node's description of itself.
 func (f *Folder) info(of func(peers string) member.Info) member.Info {
 	i := of(f.Advertise)
-	i.Peers, i.Level = f.Advertise, Level()
+	i.Peers, i.Level = f.Advertise, member.HighestLevel
 	return i
 }
 

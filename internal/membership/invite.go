@@ -81,6 +81,9 @@ func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
 	if err != nil {
 		return err
 	}
+	if err := m.o.Data.RaiseFormat(member.HighestLevel); err != nil { // a cluster starts at its founder's level
+		return fmt.Errorf("founding a cluster: %w", err)
+	}
 	_, err = m.command(ctx, &member.Found{Node: f.Node, Key: public, Authority: a, Info: f.info(m.o.Info)})
 	if err != nil && !errors.Is(err, member.ErrFounded) {
 		return fmt.Errorf("founding a cluster: %w", err)
@@ -153,7 +156,7 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", r.Info.Peers)
 	a := &cluster.Admission{
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
-		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{},
+		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.Level(),
 	}
 	if m.o.SecretsKey != nil {
 		a.SecretsKey = m.o.SecretsKey()
@@ -168,6 +171,9 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 func (m *Manager) refusePlace(s *member.Snapshot, r *cluster.Request) *cluster.Refusal {
 	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
 		return nil
+	}
+	if r.Info.Level < s.Level() {
+		return &cluster.Refusal{Reason: cluster.ErrLevel.Error(), Way: "start this node with the version that the others run"}
 	}
 	if old := s.Node(r.Replaces); old != nil && !old.Retired {
 		if m.reports.get(old.ID) == nil {

@@ -27,6 +27,8 @@ type Joining struct {
 	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
 	// as a member.
 	KeepSecretsKey func(key []byte) error
+	// Data is raised to the format of the cluster's feature level, also before that.
+	Data DataFormat
 }
 
 // ErrNobody is returned when no node that can let others in has answered.
@@ -63,6 +65,9 @@ func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*cluste
 	a, err := x.Join(ctx, address)
 	if err == nil && a.SecretsKey != nil {
 		err = j.KeepSecretsKey(a.SecretsKey)
+	}
+	if err == nil {
+		err = j.Data.RaiseFormat(a.Level)
 	}
 	return a, err
 }

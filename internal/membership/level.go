@@ -1,42 +1,133 @@
 package membership
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// level is text so that the linker can set it: the test of rolling upgrades needs a build
-// that is one level ahead.
-var level = "1"
+// An upgrade becomes final in two steps. First the node that finishes it asks all nodes, in
+// its reports, to raise their data format. When all have reported that, it logs the level.
+// So no folder holds anything new while an older program would still open it.
 
-// Level returns the highest level that this program knows; see member.SetLevel.
-func Level() uint32 {
-	n, err := strconv.ParseUint(level, 10, 32)
-	if err != nil {
-		panic(fmt.Sprintf("built with level %q", level))
-	}
-	return uint32(n)
+// upgrade is the part of a report that is about the feature level.
+type upgrade struct {
+	// Format is the data format of the node's folder, Logged the feature level that the node
+	// has applied.
+	Format uint32 `json:"format,omitempty"`
+	Logged uint32 `json:"logged,omitempty"`
+	// Finishing is the level that the node is about to log, 0 if none.
+	Finishing uint32 `json:"finishing,omitempty"`
 }
 
-// raiseLevel logs the highest level that all nodes support, once all have run with it
-// for Options.UpgradeAfter. Until then each node can be downgraded.
-func (m *Manager) raiseLevel(s *member.Snapshot) {
-	common := Level()
-	for _, n := range s.Nodes() {
-		r := m.reports.get(n.ID)
-		if r == nil || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
-			return
-		}
-		common = min(common, r.Level)
+// DataFormat is the version of a node's data folder; see store.Store.
+type DataFormat interface {
+	Format() uint32
+	RaiseFormat(version uint32) error
+}
+
+// ErrNotUpgraded refuses to finish an upgrade while a node is unreachable or runs an older
+// version.
+var ErrNotUpgraded = errors.New("the upgrade cannot be finished")
+
+// FinishUpgrade raises the feature level to that of this program without waiting for
+// Options.UpgradeAfter. It returns once every node has applied the level. After
+// ErrNotUpgraded nothing has changed; after other errors some nodes may have raised their
+// data format, and the call can be repeated.
+func (m *Manager) FinishUpgrade(ctx context.Context) error {
+	s := m.members()
+	if !s.Founded() {
+		done := make(chan error, 1)
+		m.broker.RequireLevel(member.HighestLevel, func(err error) { done <- err })
+		return <-done
 	}
-	if common <= s.Level() || m.planning.Swap(true) {
+	if s.Level() >= member.HighestLevel {
+		return nil
+	}
+	if err := m.allUpgraded(s); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	defer cancel()
+	m.finishing.Add(1)
+	defer m.finishing.Add(-1)
+	m.again()
+	if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
+		return err
+	}
+	if _, err := m.command(ctx, &member.SetLevel{Level: member.HighestLevel}); err != nil {
+		return err
+	}
+	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", member.HighestLevel)
+	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) uint32 { return u.Logged })
+}
+
+// allUpgraded returns nil if all nodes are reachable and support this program's level.
+func (m *Manager) allUpgraded(s *member.Snapshot) error {
+	for _, n := range s.Nodes() {
+		switch r := m.reports.get(n.ID); {
+		case r == nil:
+			return fmt.Errorf("%w: node %d cannot be reached; start it with the new version, or replace it", ErrNotUpgraded, n.ID)
+		case r.Level < member.HighestLevel:
+			return fmt.Errorf("%w: node %d runs version %s; upgrade it first", ErrNotUpgraded, n.ID, r.Version)
+		}
+	}
+	return nil
+}
+
+// awaitAll waits until field has reached the program's level in the reports of all nodes.
+func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade) uint32) error {
+	for _, n := range m.members().Nodes() {
+		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < member.HighestLevel; r = m.reports.get(n.ID) {
+			if wait(ctx, drainLook); ctx.Err() != nil {
+				return fmt.Errorf("node %d has not %s; its log may say why: %w", n.ID, what, ctx.Err())
+			}
+		}
+	}
+	return nil
+}
+
+// finishUpgradeWhenDue finishes the upgrade once all nodes have run a newer program for
+// Options.UpgradeAfter. Until then each node can be downgraded.
+func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) {
+	if s.Level() >= member.HighestLevel || m.finishing.Load() > 0 {
 		return
 	}
-	m.broker.ChangeMembers(&member.SetLevel{Level: common}, func(_ member.Result, err error) {
-		if m.planning.Store(false); err == nil {
-			m.o.Logger.Info("the upgrade is final: older programs are refused from now on", "level", common)
+	for _, n := range s.Nodes() {
+		if r := m.reports.get(n.ID); r == nil || r.Level < member.HighestLevel || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
+			return
+		}
+	}
+	m.serving.Go(func() {
+		if err := m.FinishUpgrade(ctx); err != nil && ctx.Err() == nil {
+			m.o.Logger.Warn("the upgrade is not final yet", "error", err)
 		}
 	})
+}
+
+// followUpgrade raises this node's data format if the cluster has a higher level, or a
+// node is about to log one.
+func (m *Manager) followUpgrade(s *member.Snapshot) {
+	level := max(s.Level(), m.upgrade(s).Finishing)
+	for _, n := range s.Nodes() {
+		if r := m.reports.get(n.ID); r != nil && r.Finishing <= member.HighestLevel {
+			level = max(level, r.Finishing)
+		}
+	}
+	err := m.o.Data.RaiseFormat(level)
+	if err != nil && !m.formatFailed {
+		m.o.Logger.Error("the upgrade waits for this node", "error", err)
+	}
+	m.formatFailed = err != nil
+}
+
+// upgrade returns what this node reports about the feature level.
+func (m *Manager) upgrade(s *member.Snapshot) upgrade {
+	u := upgrade{Format: m.o.Data.Format(), Logged: s.Level()}
+	if m.finishing.Load() > 0 {
+		u.Finishing = member.HighestLevel
+	}
+	return u
 }

@@ -27,6 +27,8 @@ type Broker interface {
 	WatchMembers() (*member.Snapshot, <-chan struct{})
 	// ChangeMembers proposes a command; this node must lead the metadata group.
 	ChangeMembers(cmd member.Command, done func(member.Result, error))
+	// RequireLevel logs a feature level on a node that is in no cluster.
+	RequireLevel(level uint32, done func(error))
 	// Shards returns the data shards.
 	Shards() []record.ShardID
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
@@ -46,6 +48,7 @@ type Broker interface {
 // Options holds a Manager's dependencies.
 type Options struct {
 	Folder *Folder
+	Data   DataFormat
 	// Addresses are those of the node's settings. An invitation may name others.
 	Addresses Addresses
 	// Info returns the node's description, given its address for peers.
@@ -84,6 +87,7 @@ type Manager struct {
 	wake      chan struct{}
 	asks      asks
 	reports   reports
+	finishing atomic.Int32 // calls of FinishUpgrade under way
 
 	// These belong to Run.
 	told     map[record.NodeID]string // the addresses last passed to Peers.Know
@@ -98,6 +102,8 @@ type Manager struct {
 	// greet says that a connection has come or gone, which is reported without delay.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
+	// formatFailed is set while the data format cannot be raised, which is logged once.
+	formatFailed bool
 	// began is when the process started, wholeAt when it last reached all live nodes,
 	// troubledAt when it was last unfit to lead.
 	began, wholeAt, troubledAt time.Time
@@ -110,7 +116,7 @@ func New(o Options) *Manager {
 	m.asks.waiting = map[uint64]chan answer{}
 	m.reports.of = map[record.NodeID]*report{}
 	m.Peers = cluster.New(cluster.Options{
-		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: Level(), Secret: o.Secret,
+		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: member.HighestLevel, Secret: o.Secret,
 		Refused: m.turnAway,
 	})
 	o.Calls.manager.Store(m)
@@ -236,11 +242,12 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 		m.foundAgain(ctx)
 		return
 	}
+	m.followUpgrade(s)
 	m.report(s)
 	if m.broker.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
 		m.endLives()
-		m.raiseLevel(s)
+		m.finishUpgradeWhenDue(ctx, s)
 	} else {
 		clear(m.absent)
 	}

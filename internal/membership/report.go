@@ -17,6 +17,7 @@ type report struct {
 	// Leads are the groups that it leads.
 	Leads map[record.ShardID]led `json:"leads,omitempty"`
 	condition
+	upgrade
 	// Reaches are the other nodes that it has reports of.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
 	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
@@ -117,11 +118,12 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	now, last := m.condition(members), m.reports.get(m.broker.NodeID())
-	if !m.greet.Swap(false) && last != nil && last.condition == now && time.Since(last.at) < reportEvery {
+	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) && time.Since(last.at) < reportEvery {
 		return
 	}
 	r := &report{Version: m.o.Version, Leads: map[record.ShardID]led{}, condition: now, Stalled: m.host.Stalled().Milliseconds()}
-	r.Level, r.Uptime = Level(), time.Since(m.began).Milliseconds()
+	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
+	r.upgrade = m.upgrade(members)
 	for id := range m.told {
 		if m.reports.get(id) != nil {
 			r.Reaches = append(r.Reaches, id)

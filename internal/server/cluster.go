@@ -42,7 +42,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 		return nil, err
 	}
 	s.members = membership.New(membership.Options{
-		Folder: f, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
+		Folder: f, Data: st, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
 		Addresses: s.peerAddresses(), Calls: &s.calls, UpgradeAfter: c.UpgradeAfter,
 		SecretsKey: s.sharedVaultKey,
 	})
@@ -102,7 +102,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	}
 	err = e.folder.Join(ctx, &membership.Joining{
 		Token: token, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
-		KeepSecretsKey: s.keepVaultKey,
+		KeepSecretsKey: s.keepVaultKey, Data: s.store,
 	})
 	if err == nil {
 		s.log.Info("joined a cluster", "node", uint64(e.folder.Node))
@@ -129,7 +129,7 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	s.log.Info("looking for a cluster", "seeds", c.Seeds)
 	e.founds, err = e.folder.Gather(ctx, &membership.Joining{
 		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
-		KeepSecretsKey: s.keepVaultKey,
+		KeepSecretsKey: s.keepVaultKey, Data: s.store,
 	})
 	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
 		way := cmp.Or(refusal.Way, "all nodes need the same --cluster-seeds and --cluster-secret-file")

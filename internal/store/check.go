@@ -32,7 +32,7 @@ func Check(fs vfs.FS, dir string) error {
 		return err
 	}
 	if _, err = fs.Stat(fs.PathJoin(dir, formatName)); err == nil {
-		err = checkFormat(&Options{FS: fs, Dir: dir})
+		_, err = checkFormat(&Options{FS: fs, Dir: dir})
 	}
 	if err = errors.Join(err, lock.Close()); err != nil && !oserror.IsNotExist(err) {
 		return dirError(dir, err)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/cockroachdb/errors/oserror"
@@ -17,15 +15,11 @@ import (
 
 // The data directory.
 const (
-	lockName      = "LOCK"
-	formatName    = "FORMAT"
-	formatTemp    = "FORMAT.new"
-	ballastName   = "BALLAST"
-	walName       = "wal"
-	segmentName   = "segment"
-	stateName     = "checkpoint"
-	formatVersion = 1
-	formatPrefix  = "polylog data format "
+	lockName    = "LOCK"
+	ballastName = "BALLAST"
+	walName     = "wal"
+	segmentName = "segment"
+	stateName   = "checkpoint"
 
 	dirMode = 0o755
 )
@@ -33,23 +27,23 @@ const (
 const category vfs.DiskWriteCategory = "polylog-store"
 
 // claim creates the data directory if need be, locks it, and checks that this
-// version can read it.
-func claim(o *Options) (io.Closer, error) {
+// version can read it. It returns the lock and the directory's data format.
+func claim(o *Options) (io.Closer, uint32, error) {
 	if err := makePath(o.FS, o.Dir); err != nil {
-		return nil, dirError(o.Dir, err)
+		return nil, 0, dirError(o.Dir, err)
 	}
 	lock, err := lockDir(o.FS, o.Dir)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	err = checkFormat(o)
+	version, err := checkFormat(o)
 	if err == nil {
 		err = makeDirs(o)
 	}
 	if err != nil {
-		return nil, errors.Join(dirError(o.Dir, err), lock.Close())
+		return nil, 0, errors.Join(dirError(o.Dir, err), lock.Close())
 	}
-	return lock, nil
+	return lock, version, nil
 }
 
 func lockDir(files vfs.FS, dir string) (io.Closer, error) {
@@ -118,72 +112,6 @@ func syncDir(fs vfs.FS, dir string) error {
 		return fmt.Errorf("syncing directory %s: %w", dir, err)
 	}
 	return nil
-}
-
-const formatHint = "if this is no Polylog data directory, choose another; otherwise restore the file"
-
-// checkFormat reads the format version, or writes it into a new directory.
-func checkFormat(o *Options) error {
-	path := o.FS.PathJoin(o.Dir, formatName)
-	f, err := o.FS.Open(path)
-	if oserror.IsNotExist(err) {
-		// It is written before anything else.
-		if _, err := o.FS.Stat(o.FS.PathJoin(o.Dir, stateName)); err == nil {
-			return &DamageError{Path: path, Reason: "it is missing, but there is data", Hint: formatHint}
-		}
-		return writeFormat(o, path)
-	}
-	if err != nil {
-		return err
-	}
-	b, err := io.ReadAll(io.LimitReader(f, 256))
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return err
-	}
-	text, ok := strings.CutPrefix(strings.TrimSpace(string(b)), formatPrefix)
-	found, err := strconv.Atoi(text)
-	if !ok || err != nil || found < 1 {
-		return &DamageError{Path: path, Reason: "it does not tell a data format", Hint: formatHint}
-	}
-	if found > formatVersion {
-		return &NewerFormatError{Path: o.Dir, Found: found, Known: formatVersion}
-	}
-	state := o.FS.PathJoin(o.Dir, stateName)
-	found, known, err := checkpoint.Format(o.FS, state)
-	if err == nil && found > known {
-		err = &NewerFormatError{Path: state, Found: found, Known: known}
-	}
-	return err
-}
-
-func writeFormat(o *Options, path string) error {
-	// The process that created the path may have exited without syncing it. That is
-	// likely only for the last components, so errors are ignored.
-	for at, up := o.Dir, o.FS.PathDir(o.Dir); up != at; at, up = up, o.FS.PathDir(up) {
-		_ = syncDir(o.FS, up)
-	}
-	temp := o.FS.PathJoin(o.Dir, formatTemp)
-	f, err := o.FS.Create(temp, category)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(f, "%s%d\n", formatPrefix, formatVersion)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = o.FS.Rename(temp, path)
-	}
-	if err == nil {
-		err = syncDir(o.FS, o.Dir)
-	}
-	return err
 }
 
 func (s *Store) walDir() string     { return s.o.FS.PathJoin(s.o.Dir, walName) }

@@ -86,6 +86,7 @@ func (o *Options) defaults() error {
 type Store struct {
 	o      Options
 	lock   io.Closer
+	format format
 	db     *checkpoint.DB
 	lane   *wal.Lane
 	cache  *cache.Cache
@@ -146,7 +147,7 @@ func Open(o Options) (*Store, error) {
 	if err := o.defaults(); err != nil {
 		return nil, err
 	}
-	lock, err := claim(&o)
+	lock, version, err := claim(&o)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +167,7 @@ func Open(o Options) (*Store, error) {
 		},
 		wake: make(chan struct{}, 1),
 	}
+	s.format.version.Store(version)
 	s.weigh()
 	if err := s.recover(); err != nil {
 		return nil, fmt.Errorf("recovering %s: %w", o.Dir, errors.Join(err, s.close()))

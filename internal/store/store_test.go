@@ -190,9 +190,9 @@ func TestOpenRefuses(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, fs, "data/FORMAT", "polylog data format 2\n")
+	writeFile(t, fs, "data/FORMAT", "polylog data format 3\n")
 	var newer *NewerFormatError
-	if _, err := Open(o); !errors.Is(err, ErrNewerFormat) || !errors.As(err, &newer) || newer.Found != 2 || newer.Known != 1 {
+	if _, err := Open(o); !errors.Is(err, ErrNewerFormat) || !errors.As(err, &newer) || newer.Found != 3 || newer.Known != 2 {
 		t.Errorf("a newer format: %v", err)
 	}
 	if err := Check(fs, "data"); !errors.Is(err, ErrNewerFormat) {

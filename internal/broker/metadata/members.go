@@ -28,6 +28,7 @@ func (x *Metadata) publishMembers(s *member.Snapshot) {
 	if old != nil && old.Snapshot == s {
 		return
 	}
+	x.node.PublishLevel(s)
 	x.members.Store(&members{s, make(chan struct{})})
 	if old != nil {
 		close(old.changed)

@@ -68,6 +68,7 @@ type Node struct {
 	dedupKeys   atomic.Int64 // deduplication keys in all shards; see Conditions.Once
 	elections   atomic.Int64 // that this node has won
 	randMu      sync.Mutex
+	level       featureLevel
 
 	metadata *Member
 	shards   map[record.ShardID]*Shard // fixed once the node is open

@@ -71,6 +71,8 @@ func (n *recordingStore) FindID(_ record.PartitionID, _, limit record.Offset, _ 
 	return limit, nil
 }
 
+func (n *recordingStore) RaiseFormat(uint32) error { return nil }
+
 func (n *recordingStore) FindMaxTime(record.PartitionID, record.Offset, record.Offset) (store.Found, bool, error) {
 	return store.Found{}, false, nil
 }

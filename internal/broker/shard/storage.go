@@ -21,4 +21,5 @@ type Storage interface {
 	FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error)
 	FindMaxTime(p record.PartitionID, from, limit record.Offset) (store.Found, bool, error)
 	Health() store.Health
+	RaiseFormat(version uint32) error
 }

@@ -67,19 +67,22 @@ type (
 	// others are lost for good. ErrUnknownNode, ErrRetired.
 	Abandon struct{ Keeper record.NodeID }
 
-	// SetLevel has all replicas apply what follows by another level, never a lower
-	// one. ErrInvalid.
+	// SetLevel raises a cluster's feature level. ErrInvalid for a lower one.
 	SetLevel struct{ Level uint32 }
+
+	// SetLevelAlone is SetLevel for a node that is in no cluster. ErrFounded, ErrInvalid.
+	SetLevelAlone struct{ Level uint32 }
 )
 
-func (*Found) command()    {}
-func (*Invite) command()   {}
-func (*Join) command()     {}
-func (*Start) command()    {}
-func (*Place) command()    {}
-func (*Retire) command()   {}
-func (*SetLevel) command() {}
-func (*Abandon) command()  {}
+func (*Found) command()         {}
+func (*Invite) command()        {}
+func (*Join) command()          {}
+func (*Start) command()         {}
+func (*Place) command()         {}
+func (*Retire) command()        {}
+func (*SetLevel) command()      {}
+func (*Abandon) command()       {}
+func (*SetLevelAlone) command() {}
 
 // The first byte of a logged command. They are part of the log's format: never
 // change one, and give a new form a new number.
@@ -92,6 +95,8 @@ const (
 	kindRetire   = 6
 	kindSetLevel = 7
 	kindAbandon  = 8
+
+	kindSetLevelAlone = 9 // since feature level 2
 )
 
 func (i *Info) appendTo(dst []byte) []byte {
@@ -185,6 +190,11 @@ func (c *Abandon) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(append(dst, kindAbandon), c.Keeper)
 }
 
+// AppendTo implements Command.
+func (c *SetLevelAlone) AppendTo(dst []byte) []byte {
+	return codec.AppendUvarint(append(dst, kindSetLevelAlone), c.Level)
+}
+
 // DecodeCommand reads what AppendTo of a command wrote, whatever its fields hold:
 // nonsense is refused by Apply, on every replica alike, and must not look like
 // damage to the log. It keeps nothing of b.
@@ -206,6 +216,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &Retire{readNode(&r)}
 	case kindSetLevel:
 		cmd = &SetLevel{uint32(r.Uvarint(math.MaxUint32))}
+	case kindSetLevelAlone:
+		cmd = &SetLevelAlone{uint32(r.Uvarint(math.MaxUint32))}
 	case kindAbandon:
 		cmd = &Abandon{readNode(&r)}
 	default:

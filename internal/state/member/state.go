@@ -45,12 +45,16 @@ func (s *State) Snapshot() *Snapshot { return s.snapshot }
 // Apply carries out a command at a log time, or changes nothing and returns one of
 // the errors of this package.
 func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
-	if _, founds := cmd.(*Found); !founds && !s.snapshot.Founded() {
-		return Result{}, ErrNotFounded
-	}
 	switch cmd := cmd.(type) {
 	case *Found:
 		return Result{}, s.found(cmd)
+	case *SetLevelAlone:
+		return Result{}, s.setLevelAlone(cmd.Level)
+	}
+	if !s.snapshot.Founded() {
+		return Result{}, ErrNotFounded
+	}
+	switch cmd := cmd.(type) {
 	case *Invite:
 		return Result{}, s.invite(now, cmd)
 	case *Join:
@@ -64,10 +68,7 @@ func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
 	case *Abandon:
 		return Result{}, s.abandon(cmd)
 	case *SetLevel:
-		if cmd.Level < s.snapshot.Level() {
-			return Result{}, fmt.Errorf("%w: level %d after %d", ErrInvalid, cmd.Level, s.snapshot.Level())
-		}
-		s.root(func(next *Snapshot) { next.level = cmd.Level })
+		return Result{}, s.setLevel(cmd.Level)
 	}
 	return Result{}, nil
 }

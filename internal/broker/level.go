@@ -1,0 +1,16 @@
+package broker
+
+import "github.com/polylog-mq/polylog/internal/broker/shard"
+
+// ErrUpgradeUnfinished refuses an operation that needs a higher feature level than the
+// cluster has; nothing happened.
+var ErrUpgradeUnfinished = shard.ErrUpgradeUnfinished
+
+// Level returns the logged feature level, which may be lower than the program's. It takes
+// no lock.
+func (b *Broker) Level() uint32 { return b.node.Level() }
+
+// RequireLevel calls done(nil) once the feature level is at least level. A node on its own
+// logs the level first; a cluster whose upgrade is not final answers ErrUpgradeUnfinished.
+// See shard.Node.RequireLevel.
+func (b *Broker) RequireLevel(level uint32, done func(error)) { b.node.RequireLevel(level, done) }

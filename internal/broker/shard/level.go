@@ -1,0 +1,114 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// ErrUpgradeUnfinished refuses an operation that needs a higher feature level than the
+// cluster has; nothing happened.
+var ErrUpgradeUnfinished = errors.New("this needs the new data format: upgrade all nodes, then finish the upgrade with 'polylog cluster finish-upgrade'")
+
+// featureLevel is a node's view of the logged feature level.
+type featureLevel struct {
+	members atomic.Pointer[member.Snapshot]
+	// raising is set from the first waiter until the last one is answered, so that no
+	// later call overtakes them. mu guards waiters and changes of raising.
+	raising atomic.Bool
+	mu      sync.Mutex
+	waiters []levelWaiter
+}
+
+type levelWaiter struct {
+	level uint32
+	done  func(error)
+}
+
+// PublishLevel makes the feature level of s readable from any goroutine. The metadata
+// group's loop calls it.
+func (n *Node) PublishLevel(s *member.Snapshot) { n.level.members.Store(s) }
+
+// Level returns the logged feature level, which may be lower than the program's. It takes
+// no lock. A data shard's apply must not read it, because replicas learn it at different
+// times.
+func (n *Node) Level() uint32 {
+	if s := n.level.members.Load(); s != nil {
+		return s.Level()
+	}
+	return 1
+}
+
+// RequireLevel calls done(nil) once the feature level is at least level; call it before
+// proposing a command of that level. A node on its own raises its data format and logs the
+// level first. A cluster whose upgrade is not final answers ErrUpgradeUnfinished, and so
+// does a node that cannot write its new format. Other errors are those of Seat.Propose.
+//
+// Calls are answered in their order, on any goroutine and possibly before RequireLevel
+// returns. done must not block.
+func (n *Node) RequireLevel(level uint32, done func(error)) {
+	l := &n.level
+	s := l.members.Load()
+	switch {
+	case s != nil && s.Level() >= level && !l.raising.Load():
+		done(nil)
+		return
+	case s == nil || s.Level() < level && s.Founded():
+		done(ErrUpgradeUnfinished)
+		return
+	}
+	l.mu.Lock()
+	l.waiters = append(l.waiters, levelWaiter{level, done})
+	first := !l.raising.Swap(true)
+	l.mu.Unlock()
+	if first {
+		n.raiseLevel()
+	}
+}
+
+// raiseLevel takes a node on its own to the program's level, and answers the waiters.
+func (n *Node) raiseLevel() {
+	if n.Level() >= member.HighestLevel {
+		n.answerLevelWaiters(ErrUpgradeUnfinished)
+		return
+	}
+	n.RunInBackground(func() {
+		if err := n.Store.RaiseFormat(member.HighestLevel); err != nil {
+			n.answerLevelWaiters(fmt.Errorf("%w (%w)", ErrUpgradeUnfinished, err))
+			return
+		}
+		cmd := &member.SetLevelAlone{Level: member.HighestLevel}
+		n.Seat(record.MetadataShard).Propose(KindMember, cmd.AppendTo(nil), func(_ any, err error) {
+			if err == nil || errors.Is(err, member.ErrFounded) { // the logged level decides
+				err = ErrUpgradeUnfinished
+			}
+			n.answerLevelWaiters(err)
+		})
+	})
+}
+
+// answerLevelWaiters answers all waiters: with refusal if their level is not logged.
+func (n *Node) answerLevelWaiters(refusal error) {
+	l := &n.level
+	for {
+		l.mu.Lock()
+		waiters := l.waiters
+		l.waiters = nil
+		l.raising.Store(len(waiters) > 0)
+		l.mu.Unlock()
+		if len(waiters) == 0 {
+			return
+		}
+		for _, w := range waiters {
+			if n.Level() >= w.level {
+				w.done(nil)
+			} else {
+				w.done(refusal)
+			}
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package brokertest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// A node on its own stays at level 1 and format 1 until something needs more. It then
+// answers all callers in order, and keeps both over a crash and a checkpoint.
+func TestLevelOfASingleNode(t *testing.T) {
+	n := Start(t, Options{})
+	n.MustAppend(n.Create("orders", 1).Partitions[0], Batch("a"))
+	if n.Level() != 1 || n.Store.Format() != 1 {
+		t.Fatalf("level %d and format %d before anything new was used", n.Level(), n.Store.Format())
+	}
+	var answered []int
+	for i := range 3 {
+		n.RequireLevel(member.Level2, func(err error) {
+			if err != nil || n.Level() != 2 || n.Store.Format() != 2 {
+				t.Errorf("call %d: %v at level %d and format %d", i, err, n.Level(), n.Store.Format())
+			}
+			answered = append(answered, i)
+		})
+	}
+	n.Settle()
+	if !slices.Equal(answered, []int{0, 1, 2}) {
+		t.Errorf("answered %v", answered)
+	}
+	n = n.Crash(false)
+	n.Settle()
+	if n.Level() != 2 || n.Store.Format() != 2 {
+		t.Errorf("level %d and format %d after a crash", n.Level(), n.Store.Format())
+	}
+	if n = n.Restart(); n.Level() != 2 || n.Members().Founded() {
+		t.Errorf("level %d after a restart; in a cluster: %t", n.Level(), n.Members().Founded())
+	}
+}

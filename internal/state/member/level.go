@@ -1,0 +1,30 @@
+package member
+
+import "fmt"
+
+// A feature level says which commands, pages and peer messages a cluster may use. It is
+// logged in the metadata group and never falls. A data folder that may hold something of
+// level n has data format n.
+const (
+	// Level2 is the first level above that of commit 2fcfbc7.
+	Level2 = 2
+	// HighestLevel is the highest level that this program supports.
+	HighestLevel = Level2
+)
+
+// setLevel raises the feature level, or leaves it as it is.
+func (s *State) setLevel(level uint32) error {
+	if level < s.snapshot.Level() {
+		return fmt.Errorf("%w: level %d after %d", ErrInvalid, level, s.snapshot.Level())
+	}
+	s.root(func(next *Snapshot) { next.level = level })
+	return nil
+}
+
+// setLevelAlone is setLevel for a node that is in no cluster.
+func (s *State) setLevelAlone(level uint32) error {
+	if s.snapshot.Founded() {
+		return ErrFounded
+	}
+	return s.setLevel(level)
+}
