@@ -94,6 +94,7 @@ type component struct {
 	mu        sync.RWMutex
 	state     *item.State
 	holdUntil record.LogTime // nothing expires before this time
+	indexes   map[tableID]map[string]*index
 }
 
 // Kinds implements shard.Component.
@@ -107,6 +108,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	}
 	c.mu.Lock()
 	i, err := c.state.Apply(e.Now, cmd)
+	c.markStale(cmd.Key)
 	c.mu.Unlock()
 	if local != nil {
 		local.Result, local.Err = i, err
@@ -144,7 +146,7 @@ func (c *component) LeaderChanged(bool, record.NodeID, record.Term) {}
 func (c *component) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.state = item.New()
+	c.state, c.indexes = item.New(), nil
 }
 
 // Sections implements shard.Component.
@@ -167,6 +169,7 @@ func (r lockedSection) EncodePages(emit func(key, value []byte), more func() boo
 func (r lockedSection) RestorePage(key, value []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.indexes = nil // a lookup may have seen a part of the pages
 	return r.state.RestorePage(key, value)
 }
 

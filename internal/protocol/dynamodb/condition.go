@@ -2,6 +2,7 @@ package dynamodb
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -23,6 +24,7 @@ func (p *parser) or() condition {
 	if !p.take("OR") {
 		return a
 	}
+	p.branches = true
 	b := p.or()
 	return func(r row) bool { return a(r) || b(r) }
 }
@@ -39,6 +41,7 @@ func (p *parser) and() condition {
 func (p *parser) term() condition {
 	switch {
 	case p.take("NOT"):
+		p.branches = true
 		c := p.term()
 		return func(r row) bool { return !c(r) }
 	case p.take("("):
@@ -52,6 +55,9 @@ func (p *parser) term() condition {
 	case p.take("begins_with"):
 		name, prefix := p.arguments()
 		return func(r row) bool { return beginsWith(r[name], prefix(r)) }
+	case p.takeFunction("contains"):
+		name, part := p.arguments()
+		return func(r row) bool { return contains(r[name], part(r)) }
 	}
 	return p.comparison()
 }
@@ -82,41 +88,44 @@ func ordered(wanted ...int) func(a, b *value) bool {
 }
 
 func (p *parser) comparison() condition {
+	left := p.peek()
 	a := p.operand()
-	compare := comparators[p.peek()]
+	switch {
+	case p.take("BETWEEN"):
+		low := p.operand()
+		p.expect("AND")
+		high := p.operand()
+		return func(r row) bool { return between(a(r), low(r), high(r)) }
+	case p.take("IN"):
+		return p.in(a)
+	}
+	sign := p.peek()
+	compare := comparators[sign]
 	if compare == nil {
 		p.unexpected()
 	}
-	p.take(p.peek())
+	if p.take(sign); sign == "=" {
+		p.noteEquality(left, p.peek())
+		p.noteEquality(p.peek(), left)
+	}
 	b := p.operand()
 	return func(r row) bool { return compare(a(r), b(r)) }
 }
 
-// expectations are a condition in the form from before expressions, in which KCL states
-// those on leases: each attribute has a value, or does not exist.
-type expectations map[string]struct {
-	Value  *value
-	Exists *bool
+// noteEquality records the comparison of two tokens if the second is a value of the request.
+func (p *parser) noteEquality(attribute, placeholder string) {
+	if v := p.ExpressionAttributeValues[placeholder]; v != nil && strings.HasPrefix(placeholder, ":") {
+		p.equalities[cmp.Or(p.ExpressionAttributeNames[attribute], attribute)] = v
+	}
 }
 
-func (all expectations) condition() (condition, error) {
-	for name, e := range all {
-		if exists := e.Exists == nil || *e.Exists; exists != (e.Value != nil) {
-			return nil, errValidation.Say("Expected must have either a Value or Exists set to false for attribute %s.", name)
-		}
-		if e.Value == nil {
-			continue
-		}
-		if err := e.Value.normalize(0); err != nil {
-			return nil, err
-		}
+// in reads the list after IN.
+func (p *parser) in(a operand) condition {
+	var list []operand
+	p.expect("(")
+	for more := true; more; more = p.take(",") {
+		list = append(list, p.operand())
 	}
-	return func(r row) bool {
-		for name, e := range all {
-			if (e.Value != nil || r[name] != nil) && !equal(e.Value, r[name]) {
-				return false
-			}
-		}
-		return true
-	}, nil
+	p.expect(")")
+	return func(r row) bool { return slices.ContainsFunc(list, func(b operand) bool { return equal(a(r), b(r)) }) }
 }

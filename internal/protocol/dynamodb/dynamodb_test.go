@@ -41,7 +41,10 @@ func (c *client) Authorize(access.Principal, access.Action, access.Resource) err
 }
 
 func (c *client) ask(operation, members string) string {
-	if operation != "ListTables" {
+	switch {
+	case strings.HasSuffix(operation, "Resource"):
+		members = `"ResourceArn":"arn:aws:dynamodb:us-east-1:000000000000:table/leases"` + members
+	case operation != "ListTables":
 		members = `"TableName":"leases"` + members
 	}
 	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(c.t.Context(), http.MethodPost, "/", strings.NewReader("{"+members+"}"))
@@ -144,6 +147,7 @@ func TestExpressions(t *testing.T) {
 	ph, r := example()
 	for text, want := range map[string]bool{
 		"#n > :9": true, "n <= :9": false, "s > :9": false, "x <> :9": true, "x = y": false, "begins_with(s, :ab)": true,
+		"n BETWEEN :9 AND n AND n = n": true, "s BETWEEN :9 AND n": false, "n IN (:9, n)": true, "n IN (:9)": false, "contains(s, :ab)": true,
 		"n = n or n = :9 AND n = :9": true, "(n = n OR n = :9) AND n = :9": false, "NOT n = :9 AND attribute_exists(x)": false,
 	} {
 		if holds, err := ph.conditionOf(text); err != nil || holds(r) != want {

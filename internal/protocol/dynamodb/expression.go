@@ -18,6 +18,10 @@ type parser struct {
 	*placeholders
 	tokens []string
 	err    error
+	// equalities are the values that attributes are compared with by "=". Unless the
+	// expression branches, with OR or NOT, each of them is required.
+	equalities row
+	branches   bool
 }
 
 var (
@@ -33,7 +37,7 @@ func parse[T any](ph *placeholders, text string, rule func(*parser) T) (result T
 	if err := ph.ExpressionAttributeValues.normalize(0); err != nil {
 		return result, err
 	}
-	p := &parser{placeholders: ph, tokens: tokenPattern.FindAllString(text, -1)}
+	p := &parser{placeholders: ph, tokens: tokenPattern.FindAllString(text, -1), equalities: row{}}
 	if result = rule(p); len(p.tokens) > 0 {
 		p.unexpected()
 	}
@@ -70,6 +74,12 @@ func (p *parser) take(token string) bool {
 	}
 	p.tokens = p.tokens[1:]
 	return true
+}
+
+// takeFunction takes the next token if it is this name and "(" follows. Otherwise the name
+// is that of an attribute.
+func (p *parser) takeFunction(name string) bool {
+	return len(p.tokens) > 1 && p.tokens[1] == "(" && p.take(name)
 }
 
 func (p *parser) expect(token string) {

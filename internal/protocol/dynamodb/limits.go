@@ -1,15 +1,33 @@
 package dynamodb
 
-// Amazon's limits; sizes are in bytes, of JSON where it is a row or a key.
+// Amazon's limits.
 const (
-	maxRow        = 400 << 10
-	maxKey        = 3 << 10
-	maxPage       = 1 << 20
+	// maxRow bounds an item, in bytes of JSON.
+	maxRow = 400 << 10
+	// maxKey bounds the key of an item, in bytes of JSON.
+	maxKey = 3 << 10
+	// maxPage is the size, in bytes of JSON, at which a page of a Scan or a Query ends.
+	maxPage = 1 << 20
+	// maxExpression bounds an expression, in bytes.
 	maxExpression = 4 << 10
-	maxDepth      = 32
-	maxDigits     = 38
-	maxIndexes    = 20
+	// maxOperands bounds the values of the comparison operator IN.
+	maxOperands = 100
+	// maxDepth bounds the levels of nested lists and maps.
+	maxDepth = 32
+	// maxDigits bounds the significant digits of a number.
+	maxDigits = 38
+	// maxIndexes bounds the global secondary indexes of a table.
+	maxIndexes = 20
+	// tablesPerPage bounds the tables in one answer of ListTables.
 	tablesPerPage = 100
+	// maxTags bounds the tags of a table.
+	maxTags = 50
+	// maxTagKey bounds the key of a tag, in characters.
+	maxTagKey = 128
+	// maxTagValue bounds the value of a tag, in characters.
+	maxTagValue = 256
+	// maxRecoveryDays bounds the period of point-in-time recovery, in days.
+	maxRecoveryDays = 35
 )
 
 // Our own.

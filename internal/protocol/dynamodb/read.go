@@ -1,9 +1,6 @@
 package dynamodb
 
-import (
-	"hash/crc32"
-	"slices"
-)
+import "hash/crc32"
 
 // readInput is what all reads have.
 type readInput struct {
@@ -37,9 +34,10 @@ func (r *request) getItem(in *getItemInput) (*getItemOutput, error) {
 type pageInput struct {
 	readInput
 	placeholders
-	FilterExpression  string
-	ExclusiveStartKey row
-	Limit             *int
+	FilterExpression    string
+	ConditionalOperator string
+	ExclusiveStartKey   row
+	Limit               *int
 }
 
 // page is the answer of a Scan or a Query.
@@ -53,20 +51,17 @@ type page struct {
 	bytes  int
 }
 
-// beginPage returns an empty page, and the table with all its rows.
-func (r *request) beginPage(in *pageInput) (p *page, t *table, all []stored, err error) {
+// beginPage returns an empty page, and the table. filter is the legacy form of the filter.
+func (r *request) beginPage(in *pageInput, filter comparisons) (p *page, t *table, err error) {
 	if in.Limit != nil && *in.Limit < 1 {
-		return nil, nil, nil, errValidation.Say("Limit must be at least 1.")
+		return nil, nil, errValidation.Say("Limit must be at least 1.")
 	}
 	p = &page{Items: []row{}, limit: in.Limit}
-	if p.filter, err = in.conditionOf(in.FilterExpression); err != nil {
-		return nil, nil, nil, err
+	if p.filter, err = in.either(in.FilterExpression, filter, in.ConditionalOperator); err != nil {
+		return nil, nil, err
 	}
-	if t, err = r.table(); err != nil {
-		return nil, nil, nil, err
-	}
-	all, err = r.list(t.rows())
-	return p, t, all, err
+	t, err = r.table()
+	return p, t, err
 }
 
 // add takes a row of a size, and reports whether there is room for another. Limits count
@@ -85,6 +80,7 @@ func (p *page) add(r row, size int, keys []string) bool {
 type scanInput struct {
 	pageInput
 	Segment, TotalSegments uint32
+	ScanFilter             comparisons
 }
 
 func (r *request) scan(in *scanInput) (*page, error) {
@@ -92,11 +88,15 @@ func (r *request) scan(in *scanInput) (*page, error) {
 	if in.Segment >= segments {
 		return nil, errValidation.Say("Segment must be less than TotalSegments.")
 	}
-	p, t, all, err := r.beginPage(&in.pageInput)
+	p, t, err := r.beginPage(&in.pageInput, in.ScanFilter)
 	after := ""
 	if err == nil && len(in.ExclusiveStartKey) > 0 {
 		after, err = t.nameOf(in.ExclusiveStartKey)
 	}
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.list(t.rows())
 	if err != nil {
 		return nil, err
 	}
@@ -110,69 +110,4 @@ func (r *request) scan(in *scanInput) (*page, error) {
 		}
 	}
 	return p, nil
-}
-
-type queryInput struct {
-	pageInput
-	IndexName              string
-	KeyConditionExpression string
-}
-
-// keyCondition returns which rows the query has yet to return, in the order of keys.
-func (in *queryInput) keyCondition(keys []string) (condition, error) {
-	if in.KeyConditionExpression == "" {
-		return nil, errValidation.Say("KeyConditionExpression must be specified.")
-	}
-	after := in.ExclusiveStartKey
-	if err := after.normalize(0); err != nil {
-		return nil, err
-	}
-	holds, err := in.conditionOf(in.KeyConditionExpression)
-	return func(r row) bool { return holds(r) && (len(after) == 0 || compareBy(keys, r, after) > 0) }, err
-}
-
-func (r *request) query(in *queryInput) (*page, error) {
-	p, t, all, err := r.beginPage(&in.pageInput)
-	if err != nil {
-		return nil, err
-	}
-	x, err := t.index(in.IndexName)
-	if err != nil {
-		return nil, err
-	}
-	keys := slices.Concat(x.KeySchema, t.KeySchema).names()
-	wanted, err := in.keyCondition(keys)
-	if err != nil {
-		return nil, err
-	}
-	type match struct {
-		row  row
-		size int
-	}
-	var matches []match
-	for _, s := range all {
-		found, err := decode[row](s.Item)
-		if err != nil {
-			return nil, err
-		}
-		if t.hasKey(found, x.KeySchema) && wanted(found) {
-			matches = append(matches, match{x.project(found, keys), len(s.Value)})
-		}
-	}
-	slices.SortFunc(matches, func(a, b match) int { return compareBy(keys, a.row, b.row) })
-	for _, m := range matches {
-		if !p.add(m.row, m.size, keys) {
-			break
-		}
-	}
-	return p, nil
-}
-
-func compareBy(keys []string, a, b row) int {
-	for _, key := range keys {
-		if n, _ := order(a[key], b[key]); n != 0 {
-			return n
-		}
-	}
-	return 0
 }

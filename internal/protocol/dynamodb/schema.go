@@ -1,12 +1,13 @@
 package dynamodb
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 )
 
-// ignored is a parameter that is accepted because it changes nothing here: capacity and
-// billing, tags, and the wish for a consistent read.
+// ignored is a parameter that is accepted because it changes nothing here, such as the
+// wish for a consistent read.
 type ignored = json.RawMessage
 
 // The states of tables and indexes.
@@ -24,13 +25,14 @@ type schema struct {
 	DeletionProtectionEnabled bool
 }
 
-// table is the definition of a table, as it is stored and described.
+// table is the definition of a table, as it is stored.
 type table struct {
 	schema
 	// TableID is new for every creation, so that no row outlives its table into the next.
 	TableID          string `json:"TableId"`
 	TableStatus      string
-	CreationDateTime int64 // s since the Unix epoch
+	CreationDateTime int64    // s since the Unix epoch
+	Settings         settings `json:",omitzero"`
 }
 
 type attributeDefinition struct{ AttributeName, AttributeType string }
@@ -45,7 +47,8 @@ func (k keySchema) names() (names []string) {
 	return names
 }
 
-// index is a global secondary index. Nothing is stored for it: a query reads the table.
+// index is a global secondary index. Nothing is logged for it: each node indexes the rows in
+// memory when they are first queried.
 type index struct {
 	IndexName  string
 	KeySchema  keySchema
@@ -53,8 +56,62 @@ type index struct {
 		ProjectionType   string
 		NonKeyAttributes []string `json:",omitempty"`
 	}
-	IndexStatus           string
-	ProvisionedThroughput ignored `json:",omitempty"`
+	IndexStatus string
+	indexCapacity
+}
+
+// indexCapacity is stored and reported, and has no effect.
+type indexCapacity struct {
+	ProvisionedThroughput capacity
+	OnDemandThroughput    *onDemand       `json:",omitempty"`
+	WarmThroughput        *warmThroughput `json:",omitempty"`
+}
+
+// indexUpdate has one of its members.
+type indexUpdate struct {
+	Create *index
+	Delete *struct{ IndexName string }
+	Update *struct {
+		IndexName string
+		indexCapacity
+	}
+}
+
+// updateIndex creates, changes or deletes an index.
+func (s *schema) updateIndex(u indexUpdate) error {
+	var name string
+	switch {
+	case u.Create != nil:
+		return s.addIndex(*u.Create)
+	case u.Delete != nil:
+		name = u.Delete.IndexName
+	case u.Update != nil:
+		name = u.Update.IndexName
+	}
+	i := slices.IndexFunc(s.GlobalSecondaryIndexes, func(x index) bool { return x.IndexName == name })
+	if i < 0 {
+		return errNotFound.Say("Requested resource not found: Index %.255s not found", name)
+	}
+	if u.Delete == nil {
+		c := &s.GlobalSecondaryIndexes[i].indexCapacity
+		c.ProvisionedThroughput = cmp.Or(u.Update.ProvisionedThroughput, c.ProvisionedThroughput)
+		c.OnDemandThroughput = cmp.Or(u.Update.OnDemandThroughput, c.OnDemandThroughput)
+		c.WarmThroughput = cmp.Or(u.Update.WarmThroughput, c.WarmThroughput)
+		return nil
+	}
+	s.GlobalSecondaryIndexes = slices.Delete(s.GlobalSecondaryIndexes, i, i+1)
+	return nil
+}
+
+// dropUnusedAttributes removes the definitions of attributes that are part of no key.
+func (s *schema) dropUnusedAttributes() {
+	used := s.KeySchema.names()
+	for _, x := range s.GlobalSecondaryIndexes {
+		used = append(used, x.KeySchema.names()...)
+	}
+	s.AttributeDefinitions = slices.DeleteFunc(s.AttributeDefinitions, func(d attributeDefinition) bool {
+		return !slices.Contains(used, d.AttributeName)
+	})
 }
 
 // project returns what the index has of a row.
@@ -108,7 +165,7 @@ func (s *schema) checkKey(k keySchema) error {
 		return errValidation.Say("A KeySchema has one HASH key, which may be followed by one RANGE key.")
 	}
 	for _, part := range k {
-		if !slices.Contains([]string{"S", "N", "B"}, s.typeOf(part.AttributeName)) {
+		if !slices.Contains(scalars, s.typeOf(part.AttributeName)) {
 			return errValidation.Say("The key attribute %.255s must be in AttributeDefinitions, with type S, N or B.", part.AttributeName)
 		}
 	}

@@ -32,14 +32,21 @@ func New(opts Options) aws.Service {
 			on(o, "CreateTable", access.Consume, (*request).createTable),
 			on(o, "DeleteItem", access.Consume, (*request).deleteItem),
 			on(o, "DeleteTable", access.Delete, (*request).deleteTable),
+			on(o, "DescribeContinuousBackups", access.Describe, (*request).describeContinuousBackups),
 			on(o, "DescribeTable", access.Describe, (*request).describeTable),
+			on(o, "DescribeTimeToLive", access.Describe, (*request).describeTimeToLive),
 			on(o, "GetItem", access.Consume, (*request).getItem),
 			aws.OnJSON("ListTables", o.listTables), // asks for each table
+			on(o, "ListTagsOfResource", access.Describe, (*request).listTagsOfResource),
 			on(o, "PutItem", access.Consume, (*request).putItem),
 			on(o, "Query", access.Consume, (*request).query),
 			on(o, "Scan", access.Consume, (*request).scan),
+			on(o, "TagResource", access.Consume, (*request).tagResource),
+			on(o, "UntagResource", access.Consume, (*request).untagResource),
+			on(o, "UpdateContinuousBackups", access.Consume, (*request).updateContinuousBackups),
 			on(o, "UpdateItem", access.Consume, (*request).updateItem),
 			on(o, "UpdateTable", access.Consume, (*request).updateTable),
+			on(o, "UpdateTimeToLive", access.Consume, (*request).updateTimeToLive),
 		},
 	}
 }
@@ -56,7 +63,7 @@ type request struct {
 // tableRef is how requests name their table.
 type tableRef struct{ TableName string }
 
-func (in *tableRef) table() string { return in.TableName }
+func (in *tableRef) table(*aws.Call) string { return in.TableName }
 
 var validName = regexp.MustCompile(`^[a-zA-Z0-9_.-]{3,255}$`)
 
@@ -67,13 +74,13 @@ func (r *request) resource(table string) access.Resource {
 // on returns an operation on the table that a request names.
 func on[In, Out any, P interface {
 	*In
-	table() string
+	table(*aws.Call) string
 }](o *Options, name string, needs access.Action, do func(*request, P) (*Out, error),
 ) aws.Operation {
 	return aws.OnJSON(name, func(c *aws.Call, in *In) (*Out, error) {
-		r := &request{Call: c, Options: o, name: P(in).table()}
+		r := &request{Call: c, Options: o, name: P(in).table(c)}
 		if !validName.MatchString(r.name) {
-			return nil, errValidation.Say("TableName must match %s.", validName)
+			return nil, errValidation.Say("A table must be of the caller's account, and its name must match %s.", validName)
 		}
 		if err := c.Authorize(o.Access, needs, r.resource(r.name)); err != nil {
 			return nil, aws.ErrAccessDenied.Say("%v", err)

@@ -21,19 +21,21 @@ func (r *request) noTable() error {
 }
 
 type description struct {
-	*table
+	table
+	settingsOutput
 	TableArn                  string
 	ItemCount, TableSizeBytes int
-	// ProvisionedThroughput is zero, by which KCL knows a table without a fixed capacity.
-	ProvisionedThroughput struct{ ReadCapacityUnits, WriteCapacityUnits int }
 }
 
 func (r *request) describe(t *table) (description, error) {
-	all, err := r.list(t.rows())
-	d := description{table: t, TableArn: "arn:aws:dynamodb:" + r.Region + ":" + r.Account + ":table/" + r.name, ItemCount: len(all)}
-	for _, s := range all {
-		d.TableSizeBytes += len(s.Value)
+	d := description{table: *t, settingsOutput: t.Settings.describe(), TableArn: "arn:aws:dynamodb:" + r.Region + ":" + r.Account + ":table/" + r.name}
+	d.Settings = settings{} // DynamoDB has no such member
+	for i := range d.GlobalSecondaryIndexes {
+		x := &d.GlobalSecondaryIndexes[i]
+		x.WarmThroughput = new(x.WarmThroughput.described())
 	}
+	err := r.fresh(t.rows())
+	d.ItemCount, d.TableSizeBytes = r.Broker.TableSize(r.Caller.Tenant, t.rows())
 	return d, err
 }
 
@@ -62,12 +64,13 @@ func (r *request) define(change func(*table) (*table, error)) (*changeOutput, er
 
 type createTableInput struct {
 	schema
-	BillingMode, ProvisionedThroughput, Tags ignored
+	settingsInput
+	Tags []tag
 }
 
 func (r *request) createTable(in *createTableInput) (*changeOutput, error) {
 	t := &table{schema: in.schema, TableID: r.RequestID, TableStatus: active, CreationDateTime: r.Clock.Now().Unix()}
-	if err := t.checkKey(t.KeySchema); err != nil {
+	if err := cmp.Or(t.checkKey(t.KeySchema), t.Settings.set(&in.settingsInput), t.Settings.tag(in.Tags)); err != nil {
 		return nil, err
 	}
 	t.GlobalSecondaryIndexes = nil
@@ -86,10 +89,10 @@ func (r *request) createTable(in *createTableInput) (*changeOutput, error) {
 
 type updateTableInput struct {
 	tableRef
-	AttributeDefinitions               []attributeDefinition
-	GlobalSecondaryIndexUpdates        []struct{ Create index }
-	DeletionProtectionEnabled          *bool
-	BillingMode, ProvisionedThroughput ignored
+	AttributeDefinitions        []attributeDefinition
+	GlobalSecondaryIndexUpdates []indexUpdate
+	DeletionProtectionEnabled   *bool
+	settingsInput
 }
 
 func (r *request) updateTable(in *updateTableInput) (*changeOutput, error) {
@@ -106,14 +109,15 @@ func (r *request) updateTable(in *updateTableInput) (*changeOutput, error) {
 			}
 		}
 		for _, u := range in.GlobalSecondaryIndexUpdates {
-			if err := t.addIndex(u.Create); err != nil {
+			if err := t.updateIndex(u); err != nil {
 				return nil, err
 			}
 		}
+		t.dropUnusedAttributes()
 		if in.DeletionProtectionEnabled != nil {
 			t.DeletionProtectionEnabled = *in.DeletionProtectionEnabled
 		}
-		return t, nil
+		return t, t.Settings.set(&in.settingsInput)
 	})
 }
 

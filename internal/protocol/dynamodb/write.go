@@ -11,6 +11,7 @@ type writeInput struct {
 	placeholders
 	ConditionExpression                 string
 	Expected                            expectations
+	ConditionalOperator                 string
 	ReturnValues                        string
 	ReturnValuesOnConditionCheckFailure string
 	ReturnConsumedCapacity              ignored
@@ -27,15 +28,14 @@ const (
 )
 
 func (in *writeInput) condition() (condition, error) {
-	switch {
-	case !slices.Contains([]string{"", "NONE", allOld, allNew}, in.ReturnValues):
+	if !slices.Contains([]string{"", "NONE", allOld, allNew}, in.ReturnValues) {
 		return nil, errValidation.Say("ReturnValues must be NONE, ALL_OLD or ALL_NEW. %s", subset)
-	case len(in.Expected) == 0:
-		return in.conditionOf(in.ConditionExpression)
-	case in.ConditionExpression != "":
-		return nil, errValidation.Say("Expected and ConditionExpression cannot be used together.")
 	}
-	return in.Expected.condition()
+	expected, err := in.Expected.comparisons()
+	if err != nil {
+		return nil, err
+	}
+	return in.either(in.ConditionExpression, expected, in.ConditionalOperator)
 }
 
 // failed returns the error for a row that does not fulfil the condition.

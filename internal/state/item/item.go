@@ -69,6 +69,7 @@ func (k Key) table() table { return table{k.Tenant, k.Table} }
 // State is the items of a shard. It belongs to the shard's loop.
 type State struct {
 	tables map[table]map[string]*entry // none is empty
+	sizes  map[table]int               // of each table's values, in bytes
 	count  int                         // of all tables
 	due    due.Queue[*entry]
 	last   uint64 // version that was given last
@@ -77,7 +78,7 @@ type State struct {
 
 // New returns a state without items.
 func New() *State {
-	s := &State{tables: map[table]map[string]*entry{}}
+	s := &State{tables: map[table]map[string]*entry{}, sizes: map[table]int{}}
 	s.pages = page.New(s.encodePage)
 	return s
 }
@@ -97,6 +98,12 @@ func (s *State) Each(tenant, name string, visit func(name string, i *Item)) {
 	for k, e := range s.tables[table{tenant, name}] {
 		visit(k, e.Item)
 	}
+}
+
+// Size returns how many items a table has, and the size of their values in bytes.
+func (s *State) Size(tenant, name string) (count, bytes int) {
+	t := table{tenant, name}
+	return len(s.tables[t]), s.sizes[t]
 }
 
 // Deletions returns the commands that delete a tenant's items, in no order.
@@ -186,6 +193,7 @@ func (s *State) add(e *entry) {
 		s.tables[t] = map[string]*entry{}
 	}
 	s.tables[t][e.key.Name] = e
+	s.sizes[t] += len(e.Value)
 	s.count++
 	if e.Ends > 0 {
 		s.due.Set(e)
@@ -199,8 +207,10 @@ func (s *State) remove(e *entry) {
 	s.pages.Touch(e.key)
 	s.due.Remove(e)
 	t := e.key.table()
+	s.sizes[t] -= len(e.Value)
 	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
 		delete(s.tables, t)
+		delete(s.sizes, t)
 	}
 	s.count--
 }
