@@ -54,7 +54,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 		return nil, err
 	}
 	c.Account = AccountOf(key.Tenant)
-	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User, Host: c.Caller.Host}
+	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User, Host: c.Caller.Host, AccessKey: sig.key}
 	return sig, nil
 }
 

@@ -36,7 +36,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no random numbers", http.StatusInternalServerError)
 		return
 	}
-	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: r.URL.Path, Origin: originOf(r)}
+	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r)}
 	result, err := x.serve()
 	x.audit(err)
 	if err != nil {
@@ -122,7 +122,7 @@ func (x *exchange) byTarget(target string) error {
 // request was signed for, or of the first one that has it.
 func (x *exchange) byAction(sig *signature) error {
 	all, err := parseForm(nil, []byte(x.r.URL.RawQuery))
-	if err == nil && !strings.HasPrefix(x.r.Header.Get("Content-Type"), "application/x-amz-") {
+	if err == nil && hasFormBody(x.r) {
 		all, err = parseForm(all, x.in.b)
 	}
 	if err != nil {

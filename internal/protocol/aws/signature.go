@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,12 +112,36 @@ func (s *signature) verify(r *http.Request, body [sha256.Size]byte, secret []byt
 	case at.UTC().Format(shortDate) != s.date:
 		return ErrBadSignature.Say("The date in Credential is not that of the signature.")
 	}
+	if name := s.unsignedSelector(r); name != "" {
+		return ErrBadSignature.Say("The header %s decides what the request does, so it must be one of the SignedHeaders.", name)
+	}
 	toSign := s.stringToSign(at, s.canonical(r, body))
 	given, err := hex.DecodeString(s.sum)
 	if err != nil || !hmac.Equal(given, s.sign(secret, toSign)) {
 		return ErrBadSignature.Say("The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method.")
 	}
 	return nil
+}
+
+// unsignedSelector returns a header that is not signed although it chooses the operation or its
+// arguments, "" if there is none. Otherwise the holder of a presigned URL could add one.
+func (s *signature) unsignedSelector(r *http.Request) string {
+	name := ""
+	switch {
+	case r.Header.Get("X-Amz-Target") != "":
+		name = "X-Amz-Target"
+	case r.ContentLength != 0 && !hasFormBody(r): // it would hide the parameters in the body
+		name = "Content-Type"
+	}
+	if slices.ContainsFunc(s.headers, func(signed string) bool { return strings.EqualFold(signed, name) }) {
+		return ""
+	}
+	return name
+}
+
+// hasFormBody reports whether the body of a Query request holds parameters.
+func hasFormBody(r *http.Request) bool {
+	return !strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-amz-")
 }
 
 func (s *signature) stringToSign(at time.Time, canonical []byte) []byte {
@@ -143,12 +168,8 @@ func mac(key, text []byte) []byte {
 
 // canonical returns the request in the one form that is signed.
 func (s *signature) canonical(r *http.Request, body [sha256.Size]byte) []byte {
-	path, _, _ := strings.Cut(r.RequestURI, "?")
-	if r.URL.Scheme != "" { // asked for as a proxy is
-		path = r.URL.EscapedPath()
-	}
 	b := append([]byte(r.Method), '\n')
-	b = append(appendPath(b, path), '\n')
+	b = append(appendPath(b, normalPath(r)), '\n')
 	b = append(appendCanonicalQuery(b, r.URL.RawQuery), '\n')
 	for _, name := range s.headers {
 		b = append(append(b, name...), ':')
@@ -159,24 +180,34 @@ func (s *signature) canonical(r *http.Request, body [sha256.Size]byte) []byte {
 	return hex.AppendEncode(b, body[:])
 }
 
-// appendPath appends a path as it was sent, without dots and double slashes, encoded
-// once more, as every service but S3 has it.
-func appendPath(dst []byte, path string) []byte {
-	var kept []string
-	for part := range strings.SplitSeq(path, "/") {
-		switch part {
-		case "", ".":
-		case "..":
-			kept = kept[:max(0, len(kept)-1)]
-		default:
-			kept = append(kept, part)
-		}
+// normalPath returns a request's path as it is signed: still escaped, and without dot segments
+// and repeated slashes.
+func normalPath(r *http.Request) string {
+	sent, _, _ := strings.Cut(r.RequestURI, "?")
+	if r.URL.Scheme != "" || sent == "" { // asked for as a proxy is
+		sent = r.URL.EscapedPath()
 	}
-	for _, part := range kept {
+	clean := path.Clean("/" + sent)
+	if clean != "/" && strings.HasSuffix(sent, "/") {
+		return clean + "/"
+	}
+	return clean
+}
+
+// pathOf returns the path that operations see. It is derived from the signed form, so that two
+// paths with the same signature cannot name different queues.
+func pathOf(r *http.Request) string {
+	normal := normalPath(r)
+	if p, err := url.PathUnescape(normal); err == nil {
+		return p
+	}
+	return normal
+}
+
+// appendPath appends a normal path encoded once more, as every service but S3 signs it.
+func appendPath(dst []byte, normal string) []byte {
+	for part := range strings.SplitSeq(normal[1:], "/") {
 		dst = appendEncoded(append(dst, '/'), part)
-	}
-	if len(kept) == 0 || strings.HasSuffix(path, "/") {
-		dst = append(dst, '/')
 	}
 	return dst
 }

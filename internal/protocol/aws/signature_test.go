@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +101,9 @@ func TestSignatureCovers(t *testing.T) {
 		{"day", "JSON", "/20261221/", "/20261220/"},
 		{"parameter", "presigned", "WaitTimeSeconds=1", "WaitTimeSeconds=2"},
 		{"expiry", "presigned", "Expires=60", "Expires=600"},
+		{"operation", "presigned", "Host:", "X-Amz-Target: AmazonSQS.PurgeQueue\nHost:"},
+		{"operation", "HTTP/2", "Host:", "x-amz-target: Kinesis_20131202.DeleteStream\nHost:"},
+		{"meaning of the body", "HTTP/2", "Host:", "Content-Type: application/x-amz-json-1.0\nHost:"},
 	} {
 		raw := strings.Replace(signedRequests[c.request], c.from, c.to, 1)
 		if raw == signedRequests[c.request] {
@@ -129,5 +133,14 @@ func TestMalformedSignatures(t *testing.T) {
 	raw := strings.Replace(signedRequests["presigned"], "Expires=60", "Expires=604801", 1)
 	if err := verified(t, raw, testSecret, signedAt); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("good for more than a week: %v", err)
+	}
+}
+
+// Paths that have the same signature name the same account and queue.
+func TestOperationsSeeTheSignedPath(t *testing.T) {
+	for _, path := range []string{"/1/jobs", "/1//jobs", "/1/./jobs", "/1/x%2F2/../jobs", "/1/jobs/other/.."} {
+		if got := pathOf(httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?Action=SendMessage", nil)); got != "/1/jobs" {
+			t.Errorf("%s is seen as %s", path, got)
+		}
 	}
 }
