@@ -147,7 +147,16 @@ func (q *request) may(a access.Action, on access.Type, name string) error {
 	}
 	who := q.who
 	who.Tenant = r.Tenant
-	if err := q.b.Authorize(who, a, r); err != nil {
+	// Pages look a topic up by its own name or by its Kafka name, which may be two objects.
+	byKafka := r.Tenant == "" && on == access.Topic && q.b.Topic(name) != nil
+	var err error
+	if !byKafka || q.b.TopicOf(q.vhost, name) != nil {
+		err = q.b.Authorize(who, a, r)
+	}
+	if r.Naming = access.KafkaName; byKafka && err == nil {
+		err = q.b.Authorize(who, a, r)
+	}
+	if err != nil {
 		return statusError{http.StatusForbidden, err}
 	}
 	return nil

@@ -45,12 +45,12 @@ func follow(q *request) {
 	var drawn time.Time
 	for {
 		if time.Since(drawn) >= tick {
-			if drawn = time.Now(); !q.identify() || q.enter() != nil || !q.sendPage(e) {
+			if drawn = time.Now(); !q.stillReads(parts[0].Name()) || !q.sendPage(e) {
 				return
 			}
 		}
 		rows, err := newer(q, b, next)
-		if err != nil || len(rows) > 0 && !q.sendRows(e, "rows", rows) {
+		if err != nil || len(rows) > 0 && (!q.stillReads(parts[0].Name()) || !q.sendRows(e, "rows", rows)) {
 			return
 		}
 		var wanted []broker.Interest
@@ -68,6 +68,11 @@ func follow(q *request) {
 			return
 		}
 	}
+}
+
+// stillReads reports whether the request's login is still valid, and may still read a topic.
+func (q *request) stillReads(name string) bool {
+	return q.identify() && q.enter() == nil && q.mayRead(name) == nil
 }
 
 // newer returns what has come since next, which it moves on.

@@ -348,6 +348,7 @@ func (s *Server) runLinks() {
 	s.federation = federation.New(federation.Options{Broker: s.Broker(), Dialer: dialer, Logger: s.log})
 	ctx, halt := context.WithCancel(context.Background())
 	s.running.Go(func() { s.amqp.CloseOnLapse(ctx) })
+	s.running.Go(func() { s.amqp.CloseOnRevocation(ctx) })
 	ended := make(chan struct{})
 	s.running.Go(func() {
 		defer close(ended)

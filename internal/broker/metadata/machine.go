@@ -186,7 +186,7 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 // publish makes the present state readable from any goroutine.
 func (m *machine) publish() {
 	m.meta.node.Routes.Publish(m.routes.Snapshot())
-	m.meta.users.Store(m.users.Snapshot())
+	m.meta.publishAccess(m.users.Snapshot())
 	m.meta.publishParameters(m.parameters.Snapshot())
 	m.meta.settings.Store(m.settings.Snapshot())
 	m.meta.publishMembers(m.members.Snapshot())

@@ -49,6 +49,8 @@ type Metadata struct {
 	deleted deletions
 	users   atomic.Pointer[access.Snapshot]
 
+	accessChanged shard.Signal
+
 	parameters atomic.Pointer[parameters]
 	settings   atomic.Pointer[dynamic.Snapshot]
 	members    atomic.Pointer[members]

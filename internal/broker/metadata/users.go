@@ -33,6 +33,19 @@ func (x *Metadata) User(name string) *User { return x.users.Load().User(name) }
 // it, so a decision holds for as long as it returns the same pointer. It takes no lock.
 func (x *Metadata) AccessSnapshot() *access.Snapshot { return x.users.Load() }
 
+// WatchAccess returns a channel that is closed by the next change of AccessSnapshot. Readers
+// that wait for messages call it first, and authorize again when it is closed.
+func (x *Metadata) WatchAccess() <-chan struct{} { return x.accessChanged.Watch() }
+
+// publishAccess makes a snapshot current. A change also counts as one of the routes, so that
+// readers which wait for a topic to appear or change need only one channel.
+func (x *Metadata) publishAccess(s *access.Snapshot) {
+	if x.users.Swap(s) != s {
+		x.accessChanged.Notify()
+		x.node.Routes.Change()
+	}
+}
+
 // Users returns all users, sorted by name.
 func (x *Metadata) Users() []*User { return x.users.Load().Users() }
 
@@ -46,13 +59,6 @@ func (x *Metadata) Authenticate(name, password string, loopback bool) bool {
 // lock.
 func (x *Metadata) MayEnter(user, tenant string) bool {
 	return x.users.Load().MayEnter(user, shard.TenantKey(tenant))
-}
-
-// AuthorizeUser returns nil if the user's permissions allow action a on r, otherwise an
-// error wrapping access.ErrDenied.
-func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
-	r.Tenant = shard.TenantKey(r.Tenant)
-	return x.users.Load().Authorize(who, a, r)
 }
 
 // AuthorizeKey returns nil if a user may publish (Produce) or bind (Consume) with a

@@ -30,6 +30,7 @@ func basicConsume(ch *channel, m *wire.BasicConsume) error {
 	if name == replyQueue {
 		return ch.consumeReplies(tag, m)
 	}
+	ch.consumed.Store(true)
 	if err := ch.allows(access.Consume, access.Topic, name); err != nil {
 		return err
 	}

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // consumeState is what a connection keeps for its consumers and their deliveries.
@@ -19,6 +21,8 @@ type consumeState struct {
 	partitionsCheckedAt int64
 	turn                int           // of the partitions, for basic.get
 	ack                 wire.BasicAck // the one that is being read
+	// consumed is set by the first basic.consume. Any goroutine may read it.
+	consumed atomic.Bool
 }
 
 // consumer is a consumer of a channel. What changes in it is guarded by the
@@ -39,6 +43,10 @@ type consumer struct {
 	average   int // of the sizes of its messages, in bytes
 	requested bool
 	ended     bool
+
+	// allowedBy is the snapshot that the consumer was last authorized against; see revokedLocked.
+	allowedBy *access.Snapshot
+	revoked   bool
 
 	convert converter
 
@@ -121,7 +129,7 @@ func (c *consumer) deliver(ds []broker.Delivery) {
 	ch := c.ch
 	ch.mu.Lock()
 	c.credit -= len(ds)
-	if ch.closed {
+	if ch.closed || c.revokedLocked() {
 		ch.mu.Unlock()
 		return
 	}

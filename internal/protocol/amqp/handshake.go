@@ -97,6 +97,7 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 			"For details see the broker logfile.", m.Mechanism)
 	}
 	s.principal.Name, s.mechanism = user, string(m.Mechanism)
+	s.principal.Stored = s.server.opts.Broker.User(user) != nil
 	s.phase = tuning
 	s.out.method(0, &wire.ConnectionTune{ChannelMax: offerChannelMax, FrameMax: offerFrameMax, Heartbeat: offerHeartbeat})
 	return nil

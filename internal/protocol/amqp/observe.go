@@ -147,7 +147,7 @@ func (s *Server) endVhost(vhost string) {
 // endUser closes the connections of a user who was deleted, with CONNECTION_FORCED:
 // otherwise their consumers would keep receiving messages. In-process connections stay.
 func (s *Server) endUser(user string) {
-	reason := fmt.Sprintf("user '%s' was deleted", user)
+	reason := userDeleted(user)
 	for _, c := range s.gate.Open() {
 		c.session.post(func() {
 			if c.session.principal.Name == user && !c.session.inProcess {

@@ -138,6 +138,9 @@ func (c *consumer) serve() (more bool) {
 	if c.ended || ch.closed {
 		return true // to be closed
 	}
+	if c.revokedLocked() {
+		return false // closing the channel requeues the consumer
+	}
 	ch.out.append(func(b []byte) []byte {
 		for begin := len(b); credit > 0 && len(b)-begin < streamQuantum; {
 			r := s.reader.Take()

@@ -36,10 +36,8 @@ func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 		RebalanceTimeout: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex,
 		Assignor: orEmpty(req.ServerAssignor), Owned: ownedPartitions(req.Topics),
 	}
-	guard, who := c.server.opts.Access, c.principal // sees outlives the call
-	sees := func(name string) bool {
-		return guard.Authorize(who, access.Describe, access.Resource{Tenant: who.Tenant, Type: access.Topic, Name: name}) == nil
-	}
+	server, who := c.server, c.principal // sees outlives the call
+	sees := func(name string) bool { return server.authorizeAs(who, access.Describe, access.Topic, name) == nil }
 	c.server.opts.Broker.GroupHeartbeatAs(h, sees, func(r group.HeartbeatReply) {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(r.Err), messageOf(r.Err)
 		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.Member), r.Epoch, r.Interval

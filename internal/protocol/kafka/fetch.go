@@ -35,6 +35,8 @@ type fetchCall struct {
 	maxBytes    int
 	charged     int // bytes that the server's budget counts for this call
 
+	rights *access.Snapshot // as of the latest authorization
+
 	// The methods below, bound once.
 	answerFn, resumeFn step
 	releaseFn          func()
@@ -87,6 +89,7 @@ func fetch(c *call) {
 	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
 	f.began = c.server.opts.Clock.Mono()
 	f.deadline = f.began + wait
+	f.rights = c.server.opts.Broker.AccessSnapshot()
 	f.open()
 	if f.code != errNone || f.read() || wait == 0 || c.pipe.stopped() {
 		c.then(f.answerFn)
@@ -322,7 +325,10 @@ func (f *fetchCall) wait(timeout time.Duration) {
 // resume retries the fetch after a wait. During shutdown it does not wait again.
 func (f *fetchCall) resume(c *call, out *wire.Output) bool {
 	left := f.deadline - f.server.opts.Clock.Mono()
-	if !f.read() && left > 0 && !f.pipe.stopped() {
+	ready := f.read()
+	if f.refuseRevoked() { // after the read, so that nothing written after a revocation is sent
+		f.read()
+	} else if !ready && left > 0 && !f.pipe.stopped() {
 		f.wait(left)
 		return false
 	}
@@ -458,7 +464,7 @@ func (f *fetchCall) recycle() {
 	}
 	f.charge(0)
 	pool := &f.server.fetchCalls
-	f.call, f.incremental = nil, nil
+	f.call, f.incremental, f.rights = nil, nil, nil
 	if cap(f.parts) <= maxPooledParts {
 		f.parts = f.parts[:0]
 		pool.Put(f)

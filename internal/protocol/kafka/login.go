@@ -60,7 +60,7 @@ func (c *call) logIn(who *identity) (lifetime int64, err error) {
 		return 0, fmt.Errorf("a connection stays with its user: it is that of '%s'", c.principal.Name)
 	}
 	l.done, l.dialogue, l.bare, l.until = true, nil, false, time.Time{}
-	c.principal.Name = who.name
+	c.principal.Name, c.principal.Stored = who.name, c.server.opts.Broker.User(who.name) != nil
 	c.known()
 	now := c.server.opts.Clock.Now()
 	if d := c.server.opts.LoginLifetime; d > 0 {
@@ -93,7 +93,7 @@ func (s *Server) certified(who access.Principal, name string) access.Principal {
 	if name == "" || s.opts.Policy.Trusts(who) && s.opts.Broker.User(name) == nil && s.opts.Broker.RulesOf(name) == nil {
 		return who
 	}
-	who.Name = name
+	who.Name, who.Stored = name, s.opts.Broker.User(name) != nil
 	return who
 }
 

@@ -120,8 +120,14 @@ func (s *Server) Shutdown(ctx context.Context) {
 
 // authorize asks whether the caller may do a to a resource.
 func (s *Server) authorize(c *call, a access.Action, t access.Type, name string) error {
-	err := s.opts.Access.Authorize(c.principal, a, access.Resource{Tenant: c.principal.Tenant, Type: t, Name: name})
-	if err != nil && s.opts.AllowWithoutRules && c.principal.Name != "" && !s.opts.Broker.UserSnapshot().HasRuleFor(t, name) {
+	return s.authorizeAs(c.principal, a, t, name)
+}
+
+// authorizeAs is authorize for a question that may outlive its call.
+func (s *Server) authorizeAs(who access.Principal, a access.Action, t access.Type, name string) error {
+	r := access.Resource{Tenant: who.Tenant, Type: t, Name: name, Naming: access.KafkaName}
+	err := s.opts.Access.Authorize(who, a, r)
+	if err != nil && s.opts.AllowWithoutRules && s.opts.Broker.AllowsWithoutRules(who, r) {
 		return nil
 	}
 	return err

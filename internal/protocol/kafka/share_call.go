@@ -35,6 +35,8 @@ type shareCall struct {
 	charged  int           // bytes that the server's budget counts for this call
 	deadline time.Duration // of the wait, on the monotonic clock
 	rounds   int           // of exchanges
+
+	rights *access.Snapshot // as of the latest authorization
 }
 
 // sharePart is one partition of a shareCall.
@@ -51,13 +53,14 @@ type sharePart struct {
 
 // beginShare returns the state of a call, or the code that refuses it.
 func (c *call) beginShare(group, member *string, epoch int32) (*shareCall, int16) {
+	rights := c.server.opts.Broker.AccessSnapshot()
 	switch {
 	case group == nil || member == nil:
 		return nil, errInvalidRequest
 	case !c.allows(access.Consume, access.Group, *group):
 		return nil, errGroupAuthorizationFailed
 	}
-	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.GroupConfig(*group)}, errNone
+	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.GroupConfig(*group), rights: rights}, errNone
 }
 
 func (p *sharePart) acknowledges() bool { return len(p.acks) > 0 || p.ackErr != nil }
@@ -144,7 +147,10 @@ func (s *shareCall) prepare(*call, *wire.Output) bool {
 }
 
 func (s *shareCall) exchange(*call, *wire.Output) bool {
-	s.rounds++
+	if s.rounds++; s.rounds > 1 && s.refuseRevoked() {
+		s.then(s.answer)
+		return false
+	}
 	if s.pipe.stopped() { // what it acquired would be released at once, and counted
 		s.req.MaxRecords = 0
 	}

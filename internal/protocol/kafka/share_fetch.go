@@ -80,7 +80,7 @@ func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 // there is nothing to say.
 func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 	s.named = slices.DeleteFunc(s.named, func(p sharePart) bool {
-		return s.epoch != initialEpoch && !p.acknowledges() && p.part != nil && p.part.Err == nil && len(p.part.Acquired) == 0
+		return s.epoch != initialEpoch && !p.acknowledges() && p.refused == errNone && p.part.Err == nil && len(p.part.Acquired) == 0
 	})
 	topics := 0
 	for range s.topics() {

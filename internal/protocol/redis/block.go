@@ -69,6 +69,10 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	defer w.leave()
 	for ; ; w.woken = true {
 		routes := s.server.opts.Broker.WatchRoutes() // before the look at what there is
+		rights := s.server.opts.Broker.WatchAccess()
+		if s.accessChanged() && s.refused(s.denial(s.answering, x.keys)) {
+			return
+		}
 		w.parts, w.groups, w.missing, w.pause = w.parts[:0], w.groups[:0], false, forever
 		if try(&w) {
 			return
@@ -79,7 +83,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 			return
 		}
 		if !w.missing {
-			routes = nil
+			routes = rights
 		}
 		if w.lineUp(s.rouse); !w.woken {
 			if !s.peer.flush() {

@@ -104,7 +104,7 @@ func (s *session) login(user, password string) bool {
 		return false
 	}
 	s.settle() // what was asked for before was asked by who the client was
-	s.principal.Name = user
+	s.principal.Name, s.principal.Stored = user, true
 	s.about.set(func(a *about) { a.user = user })
 	return true
 }

@@ -21,6 +21,8 @@ type session struct {
 	about     about
 	principal access.Principal
 	tenant    string // "" is the default
+	// authorizedAt is the broker's AccessVersion when a command was last authorized.
+	authorizedAt uint64
 
 	// aborted is closed when the connection is given up.
 	aborted chan struct{}
@@ -148,7 +150,7 @@ func (s *session) run(c *command, args [][]byte) {
 	}
 	s.track(c)
 	s.streak.calls++
-	if s.answering = c; !s.failed(s.refresh(c, args)) {
+	if s.answering = c; !s.failed(s.refresh(c, args)) && s.stillMay(c, args) {
 		c.run(s, args)
 	}
 }
@@ -163,17 +165,9 @@ func (s *session) refuse(c *command, args [][]byte) string {
 		return s.server.table.unknown(args)
 	case c.arity > 0 && len(args) != c.arity, len(args) < -c.arity:
 		return "ERR wrong number of arguments for '" + c.full + "' command"
-	case c.cluster != 0 && !s.allows(c.cluster, access.Cluster, ""):
-		return refusal(s.principal, c.full, false)
 	}
-	if c.needs != 0 {
-		for _, key := range c.keysOf(args) {
-			if !s.allows(c.needs, access.Topic, string(key)) {
-				return refusal(s.principal, c.full, true)
-			}
-		}
-	}
-	return ""
+	s.authorizedAt = s.server.opts.Broker.AccessVersion()
+	return s.denial(c, c.keysOf(args))
 }
 
 // known reports whether it is clear who the client is, or does not matter.
@@ -182,7 +176,7 @@ func (s *session) known() bool {
 }
 
 func (s *session) authorize(a access.Action, t access.Type, name string) error {
-	return s.server.opts.Access.Authorize(s.principal, a, access.Resource{Tenant: s.tenant, Type: t, Name: name})
+	return s.server.opts.Access.Authorize(s.principal, a, access.Resource{Tenant: s.tenant, Type: t, Name: name, Naming: access.RedisKey})
 }
 
 // alsoMay reports whether the client has a second permission, which a command needs for some

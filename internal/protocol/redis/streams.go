@@ -1,11 +1,9 @@
 package redis
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
@@ -46,7 +44,7 @@ const (
 // find returns what a key holds, and the stream if it is one.
 func (s *session) find(key []byte) (*stream, kind) {
 	if st := s.streams[string(key)]; st != nil {
-		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (len(t.Partitions) == 1) == st.alone {
+		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (len(t.Partitions) == 1) == st.alone && !s.shadowed(st, key) {
 			return st, isStream
 		}
 		delete(s.streams, string(key))
@@ -80,13 +78,8 @@ func (s *Server) find(tenant string, key []byte) (*stream, kind) {
 
 // findPartition returns what topic:{number} stands for.
 func (s *Server) findPartition(tenant string, key []byte) (*stream, kind) {
-	at := bytes.LastIndex(key, []byte(":{"))
-	if at < 0 || key[len(key)-1] != '}' {
-		return nil, nothing
-	}
-	n, ok := resp.Uint(key[at+2 : len(key)-1])
-	t := s.opts.Broker.TopicOf(tenant, string(key[:at]))
-	if !ok || t == nil || len(t.Partitions) < 2 || n >= uint64(len(t.Partitions)) {
+	t, n := s.opts.Broker.PartitionByKey(tenant, string(key))
+	if t == nil {
 		return nil, nothing
 	}
 	return &stream{topic: t, part: t.Partitions[n]}, isStream
@@ -129,7 +122,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	s.changed(access.Topic, string(key))
-	if s.failed(s.refreshKey(key)) {
+	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // it has a Kafka name only now
 		return nil, false
 	}
 	st, ok := s.infoStream(key) // it may be deleted already

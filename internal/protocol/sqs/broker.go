@@ -245,13 +245,31 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 		Owner: spec.Attempt, Again: spec.Attempt != "", Max: spec.Max, For: spec.For, Wait: time.Duration(spec.Wait) * time.Millisecond,
 		Done: func(got []broker.Delivery, err error) { done <- answer{got, err} },
 	})
-	select {
-	case a := <-done:
-		return a.got, a.err
-	case <-ctx.Done():
+	var a answer
+	var denied error
+	answered := false
+	for {
+		rights := q.e.b.WatchAccess()
+		if spec.Authorize != nil {
+			denied = spec.Authorize()
+		}
+		if answered && denied == nil {
+			return a.got, a.err
+		}
+		if denied != nil || ctx.Err() != nil {
+			break
+		}
+		select {
+		case a = <-done:
+			answered = true
+		case <-rights:
+		case <-ctx.Done():
+		}
 	}
-	cancel()
-	a := <-done
+	if !answered {
+		cancel()
+		a = <-done
+	}
 	if len(a.got) > 0 { // they came when nobody waited any more
 		leases := make([]broker.LeaseID, len(a.got))
 		for i := range a.got {
@@ -259,7 +277,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 		}
 		q.q.SettleLent(broker.Release, true, leases, func([]error, error) {})
 	}
-	return nil, nil
+	return nil, denied
 }
 
 func (q *queue) Accept(leases []broker.LeaseID, strict bool) []error {

@@ -95,6 +95,9 @@ type Receive struct {
 	// Attempt, if it is not "", names the receive: within five minutes the same one gets
 	// the same messages.
 	Attempt string
+	// Authorize, if not nil, is called when rights change during the wait and when it ends. An
+	// error ends the receive and is returned; messages that it had got stay in the queue.
+	Authorize func() error
 }
 
 // Extension is a new end for a lease.

@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
@@ -36,6 +37,7 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 		}
 		spec.Attempt = string(in.AttemptID)
 	}
+	spec.Authorize = func() error { return r.allowed(access.Consume, r.queue.Name()) }
 	got, err := r.queue.Receive(r.Context, &spec)
 	if err != nil {
 		return nil, err

@@ -75,7 +75,19 @@ type Resource struct {
 	Tenant string // "" is the default tenant
 	Type   Type
 	Name   string
+	// Naming says how Name identifies a Topic. Other types have one name only.
+	Naming Naming
 }
+
+// Naming is the way in which a protocol names topics, queues and streams.
+type Naming uint8
+
+// The namings. Each also accepts the name that the object was created with.
+const (
+	OwnName   Naming = iota // only that name
+	KafkaName               // also the alias of a stream whose own name Kafka cannot spell
+	RedisKey                // also topic:{n}, for one partition of a topic that has several
+)
 
 // String returns tenant/type/name.
 func (r Resource) String() string { return r.Tenant + "/" + r.Type.String() + "/" + r.Name }
@@ -89,6 +101,12 @@ type Principal struct {
 	Loopback bool
 	// Host is the address that it comes from, "" if that is not known.
 	Host string
+	// Stored says that Name was a stored user at login, and not only a name from a token or a
+	// certificate. The principal loses every right when that user is deleted.
+	Stored bool
+	// AccessKey is the id of the key that signed the request, "" for none. The principal loses
+	// every right when that key is deleted.
+	AccessKey string
 }
 
 // String returns the name, or "anonymous".

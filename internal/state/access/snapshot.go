@@ -102,21 +102,42 @@ var rights = [...]right{
 // defaultExchange is by which name patterns know the default exchange.
 const defaultExchange = "amq.default"
 
-// Authorize returns nil if who may do a to r, else an error in RabbitMQ's
-// words that wraps ErrDenied. It allocates nothing when it allows. What is about the
-// cluster, administrators may do whatever rules say: nobody can lock them out.
-func (s *Snapshot) Authorize(who Principal, a Action, r Resource) error {
+// Authorize returns nil if who may do a to r, else an error in RabbitMQ's words that wraps
+// ErrDenied. aliases are the other names of the same object: a right under any name allows, and
+// a denial under any name wins. Only r.Name can allow Create, since it may name a new object.
+// Administrators may manage the cluster whatever the rules say, so that nobody can lock them
+// out. It allocates nothing when it allows.
+func (s *Snapshot) Authorize(who Principal, a Action, r Resource, aliases ...string) error {
 	u := s.User(who.Name)
-	global := a == Admin || r.Type == Cluster
-	if global && u != nil && u.HasTag(AdministratorTag) {
+	if !s.isCurrent(who, u) {
+		return &refusal{who, a, r}
+	}
+	if (a == Admin || r.Type == Cluster) && u != nil && u.HasTag(AdministratorTag) {
 		return nil
 	}
-	switch allowed, denied := s.judge(who, a, r); {
-	case denied:
-	case allowed, u != nil && u.permits(a, r):
-		return nil
+	allowed, denied := s.judge(who, a, r)
+	allowed = allowed || u != nil && u.permits(a, r)
+	for _, name := range aliases {
+		alias := Resource{Tenant: r.Tenant, Type: r.Type, Name: name}
+		yes, no := s.judge(who, a, alias)
+		allowed = allowed || a != Create && (yes || u != nil && u.permits(a, alias))
+		denied = denied || no
 	}
-	return &refusal{who, a, r}
+	if denied || !allowed {
+		return &refusal{who, a, r}
+	}
+	return nil
+}
+
+// IsCurrent reports whether the user and the access key that who logged in with still exist.
+func (s *Snapshot) IsCurrent(who Principal) bool { return s.isCurrent(who, s.User(who.Name)) }
+
+func (s *Snapshot) isCurrent(who Principal, u *User) bool {
+	if who.AccessKey == "" {
+		return u != nil || !who.Stored
+	}
+	k := s.AccessKey(who.AccessKey)
+	return k != nil && k.User == who.Name
 }
 
 // permits reports whether the permissions of the user let it do a to r.
