@@ -185,6 +185,10 @@ var statuses = []struct {
 	{broker.ErrLocked, http.StatusConflict},
 	{broker.ErrExclusive, http.StatusConflict},
 	{broker.ErrRejected, http.StatusConflict},
+	{broker.ErrInvalidRecord, http.StatusConflict},
+	{broker.ErrInvalidTimestamp, http.StatusConflict},
+	{broker.ErrTooLarge, http.StatusConflict},
+	{broker.ErrListTooLarge, http.StatusConflict},
 }
 
 // fail answers with an error.

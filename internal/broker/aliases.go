@@ -35,6 +35,7 @@ type (
 
 type (
 	ShareOffset  = shares.Offset
+	ShareRefusal = shares.Refusal
 	SharePart    = shares.Part
 	ShareRequest = shares.Request
 	ShareSession = shares.Session

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // QueueSpec describes a queue to declare.
@@ -89,6 +90,17 @@ func (b *Broker) DeleteQueue(q *Queue, ifUnused, ifEmpty bool, done func(message
 			b.definitions.DeleteQueue(t, func(err error) { done(stats.Ready, err) })
 		}
 	})
+}
+
+// EmptyQueue deletes all messages of a queue, also those in flight or scheduled. For a topic
+// that was not declared as a queue it is Queue.Purge: no queue operation removes records
+// from a log that other protocols read.
+func (b *Broker) EmptyQueue(q *Queue, done func(error)) {
+	if d := q.Definition(); d == nil || d.IsStream() {
+		q.Purge(func(_ int64, err error) { done(err) })
+		return
+	}
+	q.Partition().DeleteRecords(-1, func(_ record.Offset, err error) { done(err) })
 }
 
 // deleteQueueError says in RabbitMQ's words why a queue is not deleted.

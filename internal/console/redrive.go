@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -185,9 +186,10 @@ func (x *job) choose(ctx context.Context, next record.Offset, most int) (some []
 // move sends records to their target, and takes those out of the queue that have arrived:
 // after a crash in between they are in both, never in none.
 func (x *job) move(ctx context.Context, some []record.Record) error {
+	var refused error
 	if x.to != nil {
-		if err := x.send(ctx, some); err != nil {
-			return err
+		if some, refused = x.send(ctx, some); len(some) == 0 {
+			return refused
 		}
 	}
 	offsets, sizes := make([]record.Offset, len(some)), make([]int, len(some))
@@ -201,39 +203,53 @@ func (x *job) move(ctx context.Context, some []record.Record) error {
 	if err == nil && n < int64(len(some)) && x.to == nil {
 		return fmt.Errorf("a consumer holds %s: close its connection first", count(int64(len(some))-n, "message"))
 	}
-	return err
+	return cmp.Or(refused, err)
 }
 
-// send publishes the records and waits until all are there.
-func (x *job) send(ctx context.Context, some []record.Record) error {
-	answers := make(chan error, len(some))
-	for i := range some {
-		rec := some[i]
-		switch {
-		case x.value != nil:
-			rec.Value = x.value
-		case x.changes != nil:
-			changed, err := apply(rec.Value, x.changes)
-			if err != nil {
-				return fmt.Errorf("the message at offset %d cannot be changed: %w", rec.Offset, err)
-			}
-			rec.Value = changed
-		}
-		if err := publish(x.b, x.to, &rec, func(err error) { answers <- err }); err != nil {
-			return err
-		}
+// send publishes the records, and returns those that have arrived and why others have not.
+func (x *job) send(ctx context.Context, some []record.Record) (arrived []record.Record, failed error) {
+	type answer struct {
+		index int
+		err   error
 	}
-	for range some {
+	answers := make(chan answer, len(some))
+	sent := 0
+	for i, rec := range some {
+		if rec.Value, failed = x.editedValue(&rec); failed != nil {
+			break
+		}
+		if failed = publish(x.b, x.to, &rec, func(err error) { answers <- answer{i, err} }); failed != nil {
+			break
+		}
+		sent++
+	}
+	for range sent {
 		select {
-		case err := <-answers:
-			if err != nil {
-				return err
+		case a := <-answers:
+			if failed = cmp.Or(failed, a.err); a.err == nil {
+				arrived = append(arrived, some[a.index])
 			}
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
-	return nil
+	slices.SortFunc(arrived, func(a, b record.Record) int { return cmp.Compare(a.Offset, b.Offset) })
+	return arrived, failed
+}
+
+// editedValue returns the value that a record is sent with.
+func (x *job) editedValue(rec *record.Record) ([]byte, error) {
+	switch {
+	case x.value != nil:
+		return x.value, nil
+	case x.changes == nil:
+		return rec.Value, nil
+	}
+	changed, err := apply(rec.Value, x.changes)
+	if err != nil {
+		return nil, fmt.Errorf("the message at offset %d cannot be changed: %w", rec.Offset, err)
+	}
+	return changed, nil
 }
 
 // publish sends a record to a queue or a topic.

@@ -172,16 +172,19 @@ func checkLag(ctx context.Context, c *checkup) (status, message string) {
 }
 
 func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {
+	found, err := refusedLetters(ctx, c.server.Broker(), c.Name)
+	if err != nil {
+		return warning, "checking dead letters: " + err.Error()
+	}
 	queues := ParkingQueues(ctx, c.server.Broker())
 	if c.Name != "" {
-		if queues = slices.DeleteFunc(queues, func(q *broker.Queue) bool { return q.Name() != c.Name }); len(queues) == 0 {
+		if queues = slices.DeleteFunc(queues, func(q *broker.Queue) bool { return q.Name() != c.Name }); len(queues)+len(found) == 0 {
 			return warning, fmt.Sprintf("there is no dead-letter queue %q", c.Name)
 		}
 	}
 	if err := Recount(ctx, queues); err != nil {
 		return warning, "counting dead letters: " + err.Error()
 	}
-	var found []finding
 	var total int64
 	for _, q := range queues {
 		n := q.Stats().Ready

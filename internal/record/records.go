@@ -29,6 +29,12 @@ type Headers struct {
 // Len returns the number of headers.
 func (h Headers) Len() int { return h.n }
 
+// MaxSize returns an upper bound of the bytes that the record takes in an uncompressed batch.
+func (r *Record) MaxSize() int {
+	const fixed = 1 + binary.MaxVarintLen64 + 5*binary.MaxVarintLen32 // attributes, timestamp, offset and four lengths
+	return fixed + len(r.Key) + len(r.Value) + len(r.Headers.raw)
+}
+
 // Clone returns a record with the same bytes in memory of its own.
 func (r *Record) Clone() Record {
 	c := *r

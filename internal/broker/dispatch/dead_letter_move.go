@@ -35,14 +35,13 @@ type movedLetter struct {
 	at int
 }
 
-// add adds a target to the last dead letter, or to a new one if number differs.
-// batch is rec as it is appended to the target.
-func (m *move) add(number uint64, rec *record.Record, batch []byte, to shard.Target) {
+// add adds one of a dead letter's targets, in which it has the given priority.
+func (m *move) add(number uint64, letter *checkedLetter, to *Queue, level uint8) {
 	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
-		m.letters = append(m.letters, movedLetter{number: number, bodySize: int64(len(rec.Value)), batch: batch})
+		m.letters = append(m.letters, movedLetter{number: number, bodySize: letter.bodySize, batch: letter.batch})
 	}
 	l := &m.letters[len(m.letters)-1]
-	l.targets = append(l.targets, to)
+	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Level: to.level(level)})
 }
 
 // appendTo appends the logged form, drawn in docs/format/entry.md.

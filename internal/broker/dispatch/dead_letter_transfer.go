@@ -3,6 +3,7 @@ package dispatch
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -40,13 +41,17 @@ func (d *dispatcher) transferDead() {
 	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true}}
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
-		n, err := t.add(dead)
+		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
 		if err != nil {
 			d.q.log.Error("a dead letter cannot be read", "partition", d.part.ID(), "offset", dead.Offset, "reason", err)
 			d.retryPending(rereadDelay)
 			break
 		}
-		if total += n; total > transferBytes {
+		n, err := t.add(dead, rec)
+		if err != nil && len(t.deaths) == 0 {
+			d.holdRefused(dead.Offset, err)
+		}
+		if total += n; err != nil || total > transferBytes {
 			break
 		}
 	}
@@ -54,33 +59,31 @@ func (d *dispatcher) transferDead() {
 	if len(t.deaths) == 0 {
 		return
 	}
-	if d.transferring = true; t.err != nil {
+	if d.transferring, d.refusalLogged = true, false; t.err != nil {
 		t.retry(t.err)
 		return
 	}
 	t.send()
 }
 
-// add takes a dead letter into the transfer and returns how large it is.
-func (t *deadLetterTransfer) add(dead lease.Dead) (int, error) {
-	d := t.d
-	rec, err := d.readDead(dead.Offset)
-	if err != nil {
-		return 0, err
-	}
-	t.deaths = append(t.deaths, dead)
-	t.sizes = append(t.sizes, 0)
-	if rec == nil { // compacted away
+// add takes a dead letter into the transfer and returns its size, or why it is refused.
+// rec is nil if the log no longer has the record.
+func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, error) {
+	if rec == nil {
+		t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, 0)
 		return 0, nil
 	}
-	if dead.Reason == lease.DeliveryLimit {
-		t.sizes[len(t.sizes)-1] = int64(len(rec.record.Value))
-	}
-	batch, targets, err := d.buildDeadLetter(rec, dead)
+	d := t.d
+	letter, err := d.buildDeadLetter(&rec.record, dead.Reason)
 	if err != nil {
 		return 0, err
 	}
-	for _, q := range targets {
+	var size int64
+	if dead.Reason == lease.DeliveryLimit {
+		size = int64(len(rec.record.Value))
+	}
+	t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, size)
+	for _, q := range letter.targets {
 		if q.part.Undefined() {
 			t.err = errTargetUndefined
 		}
@@ -91,24 +94,22 @@ func (t *deadLetterTransfer) add(dead lease.Dead) (int, error) {
 				t.moves[id] = m
 			}
 		}
-		m.add(dead.Number, &rec.record, batch, q.target(deadletter.LevelOf(&rec.record, rec.level)))
+		m.add(dead.Number, letter, q, deadletter.LevelOf(&rec.record, rec.level))
 	}
-	return len(batch), nil
+	return len(letter.batch), nil
 }
 
-// buildDeadLetter builds the dead letter for a record and finds its targets.
-func (d *dispatcher) buildDeadLetter(rec *bufferedRecord, dead lease.Dead) (batch []byte, targets []*Queue, err error) {
-	if dead.Reason == lease.Moved {
-		out, targets := d.drainedRecord(&rec.record)
-		batch, err = batchOf(out)
-		return batch, targets, err
+// buildDeadLetter builds the dead letter for a record, finds its targets and checks it
+// against them.
+func (d *dispatcher) buildDeadLetter(rec *record.Record, why lease.Reason) (*checkedLetter, error) {
+	if why == lease.Moved {
+		return d.drainedRecord(rec)
 	}
-	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), &rec.record, dead.Reason, d.q.now)
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, why, d.q.now)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	batch, err = batchOf(out)
-	return batch, targets, err
+	return checkLetter(&out, targets)
 }
 
 // deadLetter returns the record that a dead-letter exchange is given in place of one that
@@ -183,16 +184,16 @@ func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Rout
 	return router.RouteAll(exchange, keys, a.Headers)
 }
 
-// readDead reads one record, whatever its level; nil if it does not exist.
-func (d *dispatcher) readDead(o record.Offset) (*bufferedRecord, error) {
-	f, known := d.deadRead.seek(o)
+// readOne reads one record through a buffer, whatever its level; nil if it does not exist.
+func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, error) {
+	f, known := buffer.seek(o)
 	if !known {
-		d.deadRead.release()
-		l := readRequest{from: o, limit: d.part.HighWatermark(), size: 1}
-		if err := l.readInto(&d.deadRead, d.queue); err != nil {
+		buffer.release()
+		l := readRequest{from: o, limit: q.part.HighWatermark(), size: 1}
+		if err := l.readInto(buffer, q); err != nil {
 			return nil, err
 		}
-		f, _ = d.deadRead.seek(o)
+		f, _ = buffer.seek(o)
 	}
 	if f != nil && f.record.Offset != o {
 		f = nil
@@ -250,8 +251,13 @@ func (t *deadLetterTransfer) answered(err error) {
 func (t *deadLetterTransfer) retry(err error) {
 	d := t.d
 	d.q.log.Debug("dead letters will be sent again", "partition", d.part.ID(), "reason", err)
+	d.retryTransfer(shard.ResendDelay)
+}
+
+// retryTransfer ends the current transfer after a delay, which starts the next one.
+func (d *dispatcher) retryTransfer(after time.Duration) {
 	d.notifyAllWaiters()
-	d.q.clock.AfterFunc(shard.ResendDelay, func() {
+	d.q.clock.AfterFunc(after, func() {
 		d.q.shard.Post(func() {
 			d.transferring = false
 			d.workNow()
@@ -267,12 +273,11 @@ func (d *dispatcher) Rejected(batch []byte) {
 	if d.closed || !settings.DeadLetter || settings.Overflow != lease.RejectPublishDeadLetter {
 		return
 	}
-	dead := lease.Dead{Reason: lease.MaxLength}
 	err := record.Records(batch, func(rec record.Record) error {
-		letter, targets, err := d.buildDeadLetter(&bufferedRecord{record: rec}, dead)
-		if err == nil && len(targets) > 0 {
+		letter, err := d.buildDeadLetter(&rec, lease.MaxLength)
+		if err == nil && len(letter.targets) > 0 {
 			d.q.all.Publish(&Publish{
-				Batch: letter, Targets: targets, Info: BatchInfo{Bytes: int64(len(rec.Value))}, Done: func(*Publish) {},
+				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Done: func(*Publish) {},
 			})
 		}
 		return err

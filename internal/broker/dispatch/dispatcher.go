@@ -38,6 +38,8 @@ type dispatcher struct {
 	transferring bool
 	deadRouter   *Router
 	deadWaiters  []deadWaiter
+	// refusalLogged is set while the oldest dead letter is refused by a target.
+	refusalLogged bool
 	// withOutput are the consumers that have deliveries to be handed over.
 	withOutput []*Consumer
 

@@ -14,7 +14,7 @@ const (
 	// Drained: no drain is configured, or no record is left to move.
 	Drained Draining = iota
 	DrainRuns
-	// DrainStuck: the queue that the next record is to go to does not exist.
+	// DrainStuck: the queue that the next record is to go to does not exist, or refuses it.
 	DrainStuck
 )
 
@@ -75,7 +75,7 @@ func (d *dispatcher) markForDrain(s *lease.Drain) (n int) {
 			d.expired(w, f, at)
 			continue
 		}
-		if d.drainTarget(&f.record) == nil {
+		if d.drainLetter(&f.record) == nil {
 			d.drainState = DrainStuck
 			return n
 		}
@@ -110,12 +110,23 @@ func (d *dispatcher) drainTarget(r *record.Record) *Queue {
 	return d.q.all.ofTopic(t, r.Key)
 }
 
-// drainedRecord returns the record to publish for a moved one, and its target. If the target
-// was deleted, the record goes to the end of its own queue.
-func (d *dispatcher) drainedRecord(r *record.Record) (record.Record, []*Queue) {
+// drainLetter returns a record as it is moved, nil if its target does not exist or refuses it.
+func (d *dispatcher) drainLetter(r *record.Record) *checkedLetter {
 	to := d.drainTarget(r)
 	if to == nil {
-		to = d.queue
+		return nil
 	}
-	return deadletter.WithOrigin(r, d.part.ID(), r.Offset), []*Queue{to}
+	out := deadletter.WithOrigin(r, d.part.ID(), r.Offset)
+	letter, _ := checkLetter(&out, []*Queue{to}) // nil if refused
+	return letter
+}
+
+// drainedRecord returns the letter for a record that was marked to be moved. If its target
+// has been deleted or changed since, the record goes to the end of its own queue.
+func (d *dispatcher) drainedRecord(r *record.Record) (*checkedLetter, error) {
+	if letter := d.drainLetter(r); letter != nil {
+		return letter, nil
+	}
+	out := deadletter.WithOrigin(r, d.part.ID(), r.Offset)
+	return checkLetter(&out, []*Queue{d.queue})
 }

@@ -1,8 +1,10 @@
 package dispatch
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -158,8 +160,13 @@ func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
 	}
 }
 
-// Purge settles all records that are ready, and answers how many there were.
+// Purge settles all records that are ready, and answers how many there were. A topic that
+// is consumed as a queue keeps them for its other readers. ErrNotQueue for a stream.
 func (q *Queue) Purge(done func(n int64, err error)) {
+	if q.IsStream() {
+		done(0, fmt.Errorf("%w: %q is a stream, which is trimmed by its retention", shard.ErrNotQueue, q.Name()))
+		return
+	}
 	if !q.owner.shard.Shared() {
 		q.purge(done)
 		return

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,8 @@ type Publish struct {
 	// of them answered: ErrRejected (the queue is full), ErrNotLeader,
 	// ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed, ErrTooLarge.
 	// Other queues may have the batch. It is ErrUnknownFate if one answered that:
-	// then the batch may yet be written, and its memory must not be changed.
+	// then the batch may yet be written, and its memory must not be changed. If a
+	// target's settings refuse the batch (shard.Partition.CheckWrite), no queue has it.
 	Err error
 	// Answer is the first target's result, if Err is nil and that queue still exists.
 	shard.Answer
@@ -64,13 +66,9 @@ type Publish struct {
 
 // publishState is the part of a Publish that the broker works on.
 type publishState struct {
-	left    atomic.Int32
-	quiet   bool
-	mu      sync.Mutex // guards Err while several shards answer
-	logged  shard.BatchInfo
-	one     shard.Publication // of the first shard; more has the others
-	more    []*shard.Publication
-	targets []shard.Target // of one
+	left atomic.Int32
+	mu   sync.Mutex        // guards Err while several shards answer
+	one  shard.Publication // of the first target's shard
 }
 
 // Publish appends a batch to queues. It never blocks. What one goroutine
@@ -82,66 +80,61 @@ func (x *Queues) Publish(p *Publish) { x.publish(p, false) }
 func (x *Queues) PublishQuietly(p *Publish) { x.publish(p, true) }
 
 func (x *Queues) publish(p *Publish, quiet bool) {
-	p.Err, p.quiet = nil, quiet
-	p.logged = p.Info.logged()
-	p.more = p.more[:0]
+	p.Err = nil
 	p.left.Store(1) // for this function
-	var first *Queue
-	several := false
-	p.targets = p.targets[:0]
-	for _, q := range p.Targets {
-		switch {
-		case p.Info.Delay > 0 && q.Settings() == nil:
-			(*publisher)(p).Fail(shard.ErrNotQueue) // a log without a lease set cannot hold a record back
-		case first == nil || q.owner == first.owner:
-			if first == nil {
-				first = q
+	some, others, err := p.addTargets()
+	if err == nil && some {
+		p.submit(&p.one, quiet)
+		if others != nil {
+			for _, id := range shard.SortedKeys(others) {
+				p.submit(others[id], quiet)
 			}
-			p.targets = append(p.targets, q.target(p.Info.Level))
-		default:
-			several = true
 		}
 	}
-	if first != nil {
-		p.publishTo(&p.one, first, p.targets)
-	}
-	if several {
-		p.publishToOthers(first.owner)
-	}
-	(*publisher)(p).Finish(nil)
+	(*publisher)(p).Finish(err)
 }
 
-// publishToOthers publishes to the targets that are not in the first shard.
-func (p *Publish) publishToOthers(first *shardQueues) {
-	byShard := map[record.ShardID][]shard.Target{}
-	queues := map[record.ShardID]*Queue{}
+// addTargets checks the batch against all targets before any of them gets it. It adds those
+// in the first one's shard to p.one, and returns a publication for each other shard.
+func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publication, err error) {
+	p.one.Reset(p.Batch)
+	var first *shardQueues
 	for _, q := range p.Targets {
-		if q.owner != first && (p.Info.Delay <= 0 || q.Settings() != nil) {
-			id := q.part.Shard()
-			byShard[id] = append(byShard[id], q.target(p.Info.Level))
-			queues[id] = q
+		if p.Info.Delay > 0 && q.Settings() == nil {
+			(*publisher)(p).Fail(shard.ErrNotQueue) // a log without a lease set cannot hold a record back
+			continue
+		}
+		a := &p.one
+		if first = cmp.Or(first, q.owner); q.owner != first {
+			if others == nil {
+				others = map[record.ShardID]*shard.Publication{}
+			}
+			if a = others[q.part.Shard()]; a == nil {
+				a = new(shard.Publication)
+				a.Reset(p.Batch)
+				others[q.part.Shard()] = a
+			}
+		}
+		if err := a.Add(q.part, q.level(p.Info.Level)); err != nil {
+			return false, nil, err
 		}
 	}
-	for _, id := range shard.SortedKeys(byShard) {
-		a := &shard.Publication{}
-		p.more = append(p.more, a)
-		p.publishTo(a, queues[id], byShard[id])
-	}
+	return first != nil, others, nil
 }
 
-// target returns the queue as the target of an append at a level.
-func (q *Queue) target(level uint8) shard.Target {
+// level returns the priority that a record has in this queue if it asks for the given one.
+func (q *Queue) level(asked uint8) uint8 {
 	if s := q.Settings(); s != nil {
-		return shard.Target{Partition: q.part.ID(), Level: min(level, s.MaxPriority)}
+		return min(asked, s.MaxPriority)
 	}
-	return shard.Target{Partition: q.part.ID()}
+	return 0
 }
 
-// publishTo hands the batch to the shard of a queue.
-func (p *Publish) publishTo(a *shard.Publication, q *Queue, targets []shard.Target) {
+// submit hands the batch to one shard.
+func (p *Publish) submit(a *shard.Publication, quiet bool) {
 	p.left.Add(1)
 	a.Conditions = p.Conditions
-	if err := q.part.Publish(a, (*publisher)(p), p.Batch, targets, p.logged, p.quiet); err != nil {
+	if err := a.Publish((*publisher)(p), p.Info.logged(), quiet); err != nil {
 		(*publisher)(p).Finish(err)
 	}
 }

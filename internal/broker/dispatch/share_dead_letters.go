@@ -24,18 +24,33 @@ func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record
 	return l, err
 }
 
+// CheckLetter returns why one of a dead letter's targets refuses it, or nil.
+func (h Hooks) CheckLetter(l *shard.Letter) error {
+	_, err := h.checkLetter(l)
+	return err
+}
+
+func (h Hooks) checkLetter(l *shard.Letter) (*checkedLetter, error) {
+	targets := make([]*Queue, len(l.To))
+	for i, p := range l.To {
+		targets[i] = h.x.of(p)
+	}
+	return checkLetter(&l.Record, targets)
+}
+
 // SendLetters appends up to shard.MaxLetters dead letters of one source to
 // their partitions. After an error they are to be sent again, before any later
-// ones: each arrives once.
+// ones: each arrives once. None is sent if CheckLetter fails for one.
 func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, done func(error)) {
 	moves := map[record.ShardID]*move{}
 	for _, l := range letters {
-		batch, err := batchOf(l.Record)
+		letter, err := h.checkLetter(&l)
 		if err != nil {
 			done(err)
 			return
 		}
-		for _, p := range l.To {
+		for _, q := range letter.targets {
+			p := q.part
 			if p.Undefined() {
 				done(errTargetUndefined)
 				return
@@ -43,7 +58,7 @@ func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, do
 			if moves[p.Shard()] == nil {
 				moves[p.Shard()] = &move{source: source}
 			}
-			moves[p.Shard()].add(l.Number, &l.Record, batch, h.x.of(p).target(deadletter.LevelOf(&l.Record, 0)))
+			moves[p.Shard()].add(l.Number, letter, q, deadletter.LevelOf(&l.Record, 0))
 		}
 	}
 	arrived := shard.Gather(len(moves), done)

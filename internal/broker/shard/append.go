@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"fmt"
-
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -109,14 +107,9 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if err != nil {
 		return err
 	}
-	now := record.LogTime(p.shard.node.Clock.Now().UnixMilli())
-	if err := settings.Check(now, len(a.Batch), h.BaseTimestamp, h.MaxTimestamp); err != nil {
+	w := p.shard.node.newWrite(a.Batch, &h, false)
+	if err := w.check(p, settings); err != nil {
 		return err
-	}
-	if settings.Compact {
-		if err := requireKeys(a.Batch); err != nil {
-			return err
-		}
 	}
 	if c := settings.Codec; settings.Recompress && c != h.Codec() {
 		if a.proposal.batch, err = record.Recompress(nil, a.Batch, c, settings.CompressionLevel); err != nil {
@@ -132,19 +125,6 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	}
 	a.proposal.spliced = a.Lent && !settings.LogAppendTime && len(a.proposal.batch) >= minSpliceBytes
 	return p.shard.node.Admit(a.proposal.Size())
-}
-
-// requireKeys refuses a batch with a record that has no key: compaction could
-// not tell what it replaces.
-func requireKeys(batch []byte) error {
-	n := 0
-	return record.Records(batch, func(r record.Record) error {
-		if r.Key == nil {
-			return fmt.Errorf("%w: record %d has no key, and the topic is compacted", record.ErrInvalid, n)
-		}
-		n++
-		return nil
-	})
 }
 
 // appendProposal is the part of an Append that the shard works on.

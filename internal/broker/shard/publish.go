@@ -14,14 +14,41 @@ import (
 // ErrRejected reports that a queue is full and refuses publishes.
 var ErrRejected = errors.New("a queue is full")
 
-// Publication is one batch on its way into one or more partitions of one shard. The
-// zero value is ready for Publish; it may be pooled and used again once the publisher
+// Publication is one batch on its way into one or more partitions of one shard: Reset it,
+// Add the partitions, and Publish it. It may be pooled and used again once the publisher
 // has been answered.
 type Publication struct {
 	// Conditions are evaluated per target.
 	Conditions Conditions
 
+	write    write
+	first    *Partition // nil until a target is added
+	targets  []Target
 	proposal appendProposal
+}
+
+// Reset starts a publication of batch, without targets. The batch must not change before
+// the publisher is answered; a large one is spliced into the log, not copied.
+func (a *Publication) Reset(batch []byte) {
+	a.write, a.first, a.targets = write{batch: batch}, nil, a.targets[:0]
+	a.proposal.result = Answer{}
+}
+
+// Add adds a target with the priority that the records have there. All targets must be in
+// one shard. It fails as CheckWrite does if the partition refuses the batch.
+func (a *Publication) Add(p *Partition, level uint8) error {
+	if a.first == nil {
+		h, err := record.ParseHeader(a.write.batch)
+		if err != nil {
+			return err
+		}
+		a.write, a.first = p.shard.node.newWrite(a.write.batch, &h, true), p
+	}
+	if err := a.write.checkPublish(p); err != nil {
+		return err
+	}
+	a.targets = append(a.targets, Target{Partition: p.id, Level: level})
+	return nil
 }
 
 // Answer returns the first target's result, after a successful publish.
@@ -62,16 +89,16 @@ type publishState struct {
 	refusedBy []Gate
 }
 
-// Publish appends a batch to partitions of one shard, logging it once; p is the first
-// target. Unless it returns an error, the publisher is answered after the commit. With
-// quiet, the caller must call replica.Host.Help after its last publish. batch and
-// targets must not change before the answer; a large batch is spliced, not copied.
-func (p *Partition) Publish(a *Publication, by Publisher, batch []byte, targets []Target, f BatchInfo, quiet bool) error {
-	s, x := p.shard, &a.proposal
+// Publish appends the batch to its targets, of which there must be one, and logs it once.
+// Unless it returns an error, the publisher is answered after the commit. With quiet, the
+// caller must call replica.Host.Help after its last publish.
+func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
+	s, x, batch := a.first.shard, &a.proposal, a.write.batch
+	a.write.batch = nil // a pooled publication must not keep it alive
 	shared := s.usesLane()
 	*x = appendProposal{
-		partition: p, batch: batch, spliced: len(batch) >= minSpliceBytes && !shared,
-		publishState: publishState{publisher: by, info: f, conds: a.Conditions, targets: targets},
+		partition: a.first, batch: batch, spliced: len(batch) >= minSpliceBytes && !shared,
+		publishState: publishState{publisher: by, info: f, conds: a.Conditions, targets: a.targets},
 	}
 	if err := s.admitPublish(x); err != nil {
 		return err
@@ -94,9 +121,6 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 		return replica.ErrNotLeader
 	}
 	if err := s.node.health.get().refusal(); err != nil {
-		return err
-	}
-	if _, err := record.ParseHeader(a.batch); err != nil {
 		return err
 	}
 	if a.conds.Once != (dedup.OnceKey{}) && s.node.dedupKeys.Load() >= maxDedupKeys {

@@ -53,7 +53,10 @@ func (h *handle) source() record.PartitionID {
 func (t *transfer) run() {
 	var letters []shard.Letter
 	for size := 0; len(letters) < len(t.deaths) && size < transferBytes; {
-		l, err := t.letter(t.deaths[len(letters)])
+		l, err := t.checkedLetter(t.deaths[len(letters)])
+		if err != nil && len(letters) > 0 {
+			break // those before it can leave
+		}
 		if err != nil {
 			t.end(err)
 			return
@@ -90,6 +93,15 @@ func (t *transfer) end(err error) {
 		return
 	}
 	next()
+}
+
+// checkedLetter is letter, and fails if a target refuses the result.
+func (t *transfer) checkedLetter(dead lease.Dead) (shard.Letter, error) {
+	l, err := t.letter(dead)
+	if err == nil {
+		err = t.c.Letters.CheckLetter(&l)
+	}
+	return l, err
 }
 
 // letter returns the letter of a record; it has no target if there is nothing to send.

@@ -31,6 +31,7 @@ type Groups interface {
 // Letters routes and moves dead letters; see dispatch.Hooks.
 type Letters interface {
 	RouteLetter(from *shard.Partition, s *lease.Settings, rec *record.Record, dead lease.Dead) (shard.Letter, error)
+	CheckLetter(l *shard.Letter) error
 	SendLetters(source record.PartitionID, letters []shard.Letter, done func(error))
 }
 

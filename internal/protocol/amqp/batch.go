@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -16,7 +17,8 @@ type batch struct {
 	ch      *channel
 	builder record.Builder // backs Publish.Batch
 	spans   []uint64       // of the channel's confirms, none if it is not in confirm mode
-	single  bool           // one message: each is taken or refused by itself
+	single  bool           // takes no more messages: it is accepted or refused as it is
+	limit   int            // bytes of the largest batch that all targets accept
 	stage   atomic.Int32
 	// onResult, if set, receives the result instead of the channel's confirms.
 	onResult func(error)
@@ -37,16 +39,26 @@ func (ch *channel) newBatchFor(queues []*broker.Queue, f broker.BatchInfo) *batc
 	b := ch.server.newBatch()
 	b.ch, b.Targets, b.Info, b.spans = ch, queues, f, b.spans[:0]
 	b.single = slices.ContainsFunc(queues, (*broker.Queue).Refuses)
-	b.Info.Bytes = 0
+	b.Info.Bytes, b.limit = 0, math.MaxInt
+	for _, q := range queues {
+		b.limit = min(b.limit, q.Partition().MaxPublishBytes())
+	}
 	b.builder.Reset(record.Template(record.None))
 	return b
 }
 
-// add appends the channel's message.
-func (b *batch) add(ch *channel, body []byte) {
+// add appends the channel's message. If it might take the batch over a topic's size limit,
+// add closes the batch instead and returns false, so that the limit applies to single messages.
+func (b *batch) add(ch *channel, body []byte) bool {
 	c := &ch.content
-	b.builder.Add(ch.convert.toRecord(c.exchange, c.key, c.properties, &ch.props, body, ch.now()))
+	r := ch.convert.toRecord(c.exchange, c.key, c.properties, &ch.props, body, ch.now())
+	if b.builder.Count() > 0 && b.builder.Size()+r.MaxSize() > b.limit {
+		b.single = true
+		return false
+	}
+	b.builder.Add(r)
 	b.Info.Bytes += int64(len(body))
+	return true
 }
 
 // accepts reports whether a message for these queues and with this BatchInfo can join the batch.
@@ -83,8 +95,11 @@ func (ch *channel) enqueue(queues []*broker.Queue, f broker.BatchInfo, body []by
 			ch.touch()
 		}
 	}
+	if !p.latest.add(ch, body) {
+		ch.enqueue(queues, f, body) // into a new batch
+		return
+	}
 	p.run++
-	p.latest.add(ch, body)
 	if b := &p.latest.builder; b.Count() >= maxBatchCount || b.Size() >= maxBatchBytes {
 		ch.flushBatches()
 	}

@@ -110,6 +110,7 @@ var codes = []struct {
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrTooLarge, codePreconditionFailed},
 	{broker.ErrListTooLarge, codePreconditionFailed},
+	{broker.ErrInvalidRecord, codePreconditionFailed},
 	{broker.ErrInvalidTimestamp, codePreconditionFailed},
 	{broker.ErrOffsetOutOfRange, codePreconditionFailed},
 	{record.ErrTooLarge, codePreconditionFailed},

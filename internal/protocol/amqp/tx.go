@@ -57,7 +57,9 @@ func (t *transaction) publish(ch *channel, queues []*broker.Queue, f broker.Batc
 		t.batches = append(t.batches, ch.newBatchFor(queues, f))
 		n++
 	}
-	t.batches[n-1].add(ch, body)
+	if !t.batches[n-1].add(ch, body) {
+		return t.publish(ch, queues, f, body) // into a new batch
+	}
 	t.count++
 	t.bytes += len(body) + len(ch.content.properties)
 	return t.check()

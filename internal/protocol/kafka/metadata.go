@@ -81,7 +81,7 @@ func (m *metadataCall) topics() (missing []broker.NewTopic) {
 	}
 	for i := range m.req.Topics {
 		asked := &m.req.Topics[i]
-		if asked.Topic == nil {
+		if namedByID(m.req, asked) {
 			m.add(m.byID(asked.TopicID))
 			continue
 		}
@@ -93,6 +93,12 @@ func (m *metadataCall) topics() (missing []broker.NewTopic) {
 		m.add(t)
 	}
 	return missing
+}
+
+// namedByID reports whether a topic is asked for by its id. The Java client sends an empty
+// name with it, others a null one. From version 12 on, Kafka prefers the id to any name.
+func namedByID(req *kmsg.MetadataRequest, asked *kmsg.MetadataRequestTopic) bool {
+	return asked.Topic == nil || asked.TopicID != [16]byte{} && (*asked.Topic == "" || req.Version >= 12)
 }
 
 func (m *metadataCall) add(t kmsg.MetadataResponseTopic) {

@@ -16,7 +16,7 @@ func dropRepeats(req kmsg.Request) {
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
 		r.Topics = distinct(r.Topics, func(t kmsg.MetadataRequestTopic) string {
-			if t.Topic != nil {
+			if !namedByID(r, &t) {
 				return *t.Topic
 			}
 			return string(t.TopicID[:])

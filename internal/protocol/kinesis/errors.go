@@ -36,6 +36,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrInvalidPartitions, errArgument},
 	{broker.ErrInvalidConfig, errArgument},
 	{broker.ErrInvalidRecord, errArgument},
+	{broker.ErrInvalidTimestamp, errArgument},
 	{broker.ErrTooLarge, errArgument},
 	{broker.ErrListTooLarge, errArgument},
 	{broker.ErrPolicy, errLimit},

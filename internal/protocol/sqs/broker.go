@@ -77,6 +77,9 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 		done <- answer{q, created, err}
 	})
 	a := <-done
+	if t := e.b.TopicOf(tenant, name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
+		return nil, false, nameOfLog(name)
+	}
 	if a.err != nil {
 		return nil, false, a.err
 	}
@@ -118,6 +121,8 @@ func (q *queue) Tenant() string {
 	return aws.TenantOf(aws.AccountOf(q.q.Tenant()))
 }
 func (q *queue) ID() record.PartitionID { return q.q.ID() }
+
+func (q *queue) IsTopic() bool { return q.q.Definition() == nil }
 
 func (q *queue) Config() *Config {
 	c, _ := q.q.Topic().ReadNotes(broker.NotesOfSQS, readConfig).(*Config)
@@ -174,7 +179,7 @@ func (q *queue) Delete() error {
 
 func (q *queue) Purge() error {
 	done := make(chan error, 1)
-	q.q.Partition().DeleteRecords(-1, func(_ record.Offset, err error) { done <- err })
+	q.e.b.EmptyQueue(q.q, func(err error) { done <- err })
 	return <-done
 }
 

@@ -20,7 +20,7 @@ type Engine interface {
 	// Queues iterates over them, sorted by name.
 	Queues(tenant string) iter.Seq[Queue]
 	// Create creates a queue, and the tenant if need be, unless there is one of this
-	// name already, which is returned.
+	// name already, which is returned. It refuses the name of a topic or a stream.
 	Create(tenant, name string, c *Config) (q Queue, created bool, err error)
 }
 
@@ -30,13 +30,16 @@ type Queue interface {
 	Tenant() string
 	// ID is never reused.
 	ID() record.PartitionID
+	// IsTopic reports whether it is a topic or a Kinesis stream that is consumed as a queue.
+	IsTopic() bool
 	// Config returns what SQS alone must know. It is shared: read only.
 	Config() *Config
 	// Change changes it. fn gets a copy that it may change; it is called again if
 	// somebody else was faster. An error of fn is returned, and nothing happens.
 	Change(fn func(*Config) error) error
 	Delete() error
-	// Purge deletes every message that was sent before, also those in flight.
+	// Purge deletes every message that was sent before, also those in flight. Of a topic it
+	// only skips those that are visible, and removes no record.
 	Purge() error
 	Counts() Counts
 

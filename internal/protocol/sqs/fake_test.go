@@ -240,4 +240,6 @@ func (q *memoryQueue) Extend(all []Extension) (errs []error) {
 	return errs
 }
 
+func (q *memoryQueue) IsTopic() bool { return false }
+
 func (q *memoryQueue) Progress() Progress { return Progress{Running: true} }

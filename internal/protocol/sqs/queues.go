@@ -19,6 +19,9 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 	}
 	out := &queueURLOutput{r.urlOf(name)}
 	if q := r.engine.Queue(r.tenant, name); q != nil {
+		if q.IsTopic() {
+			return nil, nameOfLog(name)
+		}
 		return out, r.same(q, in)
 	}
 	c, err := r.newConfig(in)
@@ -33,6 +36,11 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 		err = r.same(q, in)
 	}
 	return out, err
+}
+
+// nameOfLog refuses to create a queue with the name of a topic or a stream.
+func nameOfLog(name string) error {
+	return errQueueExists.Say("The name %s is that of a topic or a stream, and queues share their names with those. Choose another name.", name)
 }
 
 // newConfig returns what a queue begins with.

@@ -144,15 +144,10 @@ func overDefaults(config []Config) (*Settings, error) {
 	return s, nil
 }
 
-// Check judges a batch by the settings before it is proposed, at wall or log
-// time now: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp. Timestamps are
-// not judged if the topic stamps them itself. minTimestamp and maxTimestamp
-// are the smallest and largest timestamps of the batch, in ms; -1 (a record
-// without) is always accepted.
-func (s *Settings) Check(now record.LogTime, size int, minTimestamp, maxTimestamp int64) error {
-	if err := s.CheckSize(size); err != nil {
-		return err
-	}
+// CheckTimestamps returns ErrInvalidTimestamp if the smallest or the largest timestamp of a
+// batch, in ms, is too far from now. A topic that stamps records itself accepts any, and so
+// does every topic -1, which is a record without one.
+func (s *Settings) CheckTimestamps(now record.LogTime, minTimestamp, maxTimestamp int64) error {
 	if s.LogAppendTime {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -124,7 +125,7 @@ func TestCheck(t *testing.T) {
 		{"as new as can be", s, 1, now, math.MaxInt64, ErrInvalidTimestamp},
 		{"stamped here", stamped, 1, math.MinInt64, math.MaxInt64, nil},
 	} {
-		if err := c.s.Check(now, c.size, c.min, c.max); !errors.Is(err, c.want) || (err == nil) != (c.want == nil) {
+		if err := cmp.Or(c.s.CheckSize(c.size), c.s.CheckTimestamps(now, c.min, c.max)); !errors.Is(err, c.want) || (err == nil) != (c.want == nil) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -1,0 +1,118 @@
+package shard
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Every record passes write.check before it is proposed. There are three ways into a
+// partition, and each calls it:
+//
+//	Append, Bundle.Append   Kafka, Kinesis, Redis
+//	Publication.Add         AMQP (with shovels, federation and the management API), SQS,
+//	                        scheduled messages, redrive, the console
+//	Partition.CheckWrite    dead letters of queues and share groups, SQS move tasks
+//
+// The check runs before the log, on the node that received the write. Apply never repeats
+// it, so a change of the rules cannot make replicas differ.
+
+// write is one batch that is about to be proposed.
+type write struct {
+	batch                       []byte
+	baseTimestamp, maxTimestamp int64
+	now                         record.LogTime
+	// published is set for a Publication or a dead letter; see limitsSize.
+	published bool
+}
+
+func (n *Node) newWrite(batch []byte, h *record.Header, published bool) write {
+	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published}
+}
+
+// check returns why a partition with these settings refuses the write, or nil.
+func (w *write) check(p *Partition, s *topic.Settings) (err error) {
+	if p.limitsSize(s, w.published) {
+		err = s.CheckSize(len(w.batch))
+	}
+	if err == nil {
+		err = s.CheckTimestamps(w.now, w.baseTimestamp, w.maxTimestamp)
+	}
+	if err == nil && s.Compact {
+		err = requireKeys(w.batch)
+	}
+	if err == nil {
+		return nil
+	}
+	if t := p.Topic(); t != nil {
+		return fmt.Errorf("%q refuses the write: %w", t.Name, err)
+	}
+	return err
+}
+
+// limitsSize reports whether max.message.bytes and segment.bytes apply to a write. They do
+// not to a message that is published to a declared queue or stream: its limit is that of the
+// protocol which received it, such as amqp.max-message-size.
+func (p *Partition) limitsSize(s *topic.Settings, published bool) bool {
+	if !published {
+		return true
+	}
+	t := p.Topic()
+	return s.Lease == "" && (t == nil || t.Definition == nil)
+}
+
+// requireKeys refuses a batch with a record that has no key: compaction would remove it.
+func requireKeys(batch []byte) error {
+	n := 0
+	return record.Records(batch, func(r record.Record) error {
+		if r.Key == nil {
+			return fmt.Errorf("%w: record %d has no key, and the topic is compacted", record.ErrInvalid, n)
+		}
+		n++
+		return nil
+	})
+}
+
+// publishSettings returns the settings that a publish is checked against. While this node's
+// replica lags behind the metadata they are the topic's. It returns nil for a deleted
+// partition, which drops what is published to it.
+func (p *Partition) publishSettings() *topic.Settings {
+	if s := p.settings.Load(); s != nil {
+		return s
+	}
+	if t := p.Topic(); t != nil && !p.Deleted() {
+		return t.Settings
+	}
+	return nil
+}
+
+// checkPublish is check for a Publication or a dead letter.
+func (w *write) checkPublish(p *Partition) error {
+	if s := p.publishSettings(); s != nil {
+		return w.check(p, s)
+	}
+	return nil
+}
+
+// CheckWrite returns why the partition refuses a batch that the broker itself moves there,
+// or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord.
+func (p *Partition) CheckWrite(batch []byte) error {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return err
+	}
+	w := p.shard.node.newWrite(batch, &h, true)
+	return w.checkPublish(p)
+}
+
+// MaxPublishBytes returns the size of the largest batch that can be published to the
+// partition. A publisher that packs messages must stay below it, or valid messages are
+// refused together with the one that is too large.
+func (p *Partition) MaxPublishBytes() int {
+	if s := p.publishSettings(); s != nil && p.limitsSize(s, true) {
+		return int(min(s.MaxMessageBytes, s.SegmentBytes))
+	}
+	return math.MaxInt
+}
