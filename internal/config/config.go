@@ -68,8 +68,10 @@ type Config struct {
 		Replace      int
 	}
 	Disk struct {
-		WarnFree   Size
-		RefuseFree Size
+		WarnFree      Size
+		RefuseFree    Size
+		ScrubRate     Size
+		ScrubInterval time.Duration
 	}
 	Memory struct {
 		RefuseAbove Amount
@@ -129,6 +131,8 @@ func Default() Config {
 	c.Redis.Listen = DefaultRedis
 	c.HTTP.Listen = "localhost:15672"
 	c.HTTP.MaxConnections = 10_000
+	c.Disk.ScrubRate = 8 << 20
+	c.Disk.ScrubInterval = 24 * time.Hour
 	c.Memory.RefuseAbove = "60%"
 	c.Memory.Cache = "50%"
 	c.Log.Level = "info"

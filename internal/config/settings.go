@@ -270,6 +270,14 @@ var settings = []setting{
 		func(c *Config) any { return &c.Disk.RefuseFree }, nil,
 	},
 	{
+		"disk.scrub-rate", "how much stored data is read per second in the background, to find damage early; 0: none",
+		func(c *Config) any { return &c.Disk.ScrubRate }, nil,
+	},
+	{
+		"disk.scrub-interval", "least time from the start of one such pass over all data to the start of the next",
+		func(c *Config) any { return &c.Disk.ScrubInterval }, atMost(365 * 24 * time.Hour),
+	},
+	{
 		"memory.refuse-above", "refuse produces, and nothing else, while the process has more memory than this, its cache aside: a size, or a share of the machine's or the container's (RabbitMQ: vm_memory_high_watermark); 100% of it: never",
 		func(c *Config) any { return &c.Memory.RefuseAbove }, amount,
 	},

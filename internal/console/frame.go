@@ -301,6 +301,11 @@ func (q *request) alarms() (all []string) {
 	case store.DiskWarn:
 		all = append(all, fmt.Sprintf("The disk fills up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
 	}
+	if h.Unreadable {
+		all = append(all, "Stored data is damaged and cannot be read on this node. A cluster repairs it from the other nodes; a single node needs a backup. The log names the file.")
+	} else if h.Damaged > 0 {
+		all = append(all, "A stored file is damaged and is being repaired. Check this node's disk; the log names the file.")
+	}
 	if h.Memory.Low {
 		all = append(all, fmt.Sprintf("The server has %s of memory, more than the %s that it may: messages are refused until it has less.", size(h.Memory.Used), size(h.Memory.Limit)))
 	}

@@ -30,6 +30,12 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full, or will be within six hours."
           description: Shorten retention, delete topics or enlarge the disk.
+      - alert: PolylogDamage
+        expr: polylog_damaged_files > 0 or increase(polylog_damage_found_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged data."
+          description: Check its disk. A cluster repairs the files by itself; a single node needs a backup.
       - alert: PolylogMemoryLow
         expr: polylog_memory_low == 1
         for: 1m

@@ -24,6 +24,12 @@ const (
 	// SkipChecksum delivers sealed records without a look at their checksum
 	// (store).
 	SkipChecksum
+	// BlindScrubber ignores the damage that it reads (store).
+	BlindScrubber
+	// RepairDropsRun leaves out some of the records that it copies (replica).
+	RepairDropsRun
+	// MixCompacted repairs a compacted partition from two members' copies (replica).
+	MixCompacted
 	// BelowFloor delivers records that were deleted (broker, store).
 	BelowFloor
 	// SkipDedup appends repeated batches of idempotent producers again (broker).
@@ -170,6 +176,7 @@ const (
 
 var names = [...]string{
 	"none", "ack-before-sync", "drop-tail", "lose-log", "recycle-early", "checkpoint-ahead", "skip-checksum",
+	"blind-scrubber", "repair-drops-run", "mix-compacted",
 	"below-floor", "skip-dedup", "forget-dedup", "reorder-batches", "low-watermark", "high-watermark", "lose-offset",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",

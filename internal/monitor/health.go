@@ -97,6 +97,10 @@ func checkDisk(h broker.Health) (status, message string) {
 		return critical, fmt.Sprintf("the storage has failed: %v", h.Err)
 	case h.State == store.DiskFull:
 		return critical, free + ": messages are refused"
+	case h.Unreadable:
+		return critical, fmt.Sprintf("data in %s is damaged and cannot be read (damaged files: %d); see docs/guide/damage.md", h.FirstDamaged, h.Damaged)
+	case h.Damaged > 0:
+		return warning, fmt.Sprintf("%s is damaged and is being repaired (damaged files: %d); check the disk", h.FirstDamaged, h.Damaged)
 	case h.State == store.DiskWarn:
 		return warning, free + ": messages will be refused below " + size(h.FullBelow)
 	case h.Total == 0:

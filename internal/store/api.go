@@ -125,6 +125,11 @@ type Health struct {
 	// Debt is the size of the files awaiting a rewrite, as a fraction of the limit. At 1
 	// or more, record appends must wait.
 	Debt float64
+	// Damaged counts the files that Store.Damage lists. FirstDamaged is the path of one of them,
+	// and Unreadable says that it holds data that is needed and cannot be read.
+	Damaged      int
+	FirstDamaged string
+	Unreadable   bool
 }
 
 // Found is a record that FindTime found.

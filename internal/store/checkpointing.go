@@ -343,6 +343,7 @@ func (s *Store) commit(c *cut) error {
 	s.durableMu.Lock()
 	s.durable = c.groups
 	s.durableMu.Unlock()
+	s.walFrom.Store(c.WALFrom)
 	for i := range c.Groups {
 		if g := &c.Groups[i]; c.restarts {
 			s.Log(g.ID).restart(&g.Group)
@@ -363,6 +364,7 @@ func (s *Store) commit(c *cut) error {
 		return s.die(fmt.Errorf("freeing wal files: %w", err))
 	}
 	s.stats.FilesFreed.Add(uint64(len(c.free)))
+	s.forgetDamage()
 	s.weigh()
 	s.wakeRewriter() // files may have become ready for a rewrite
 	return nil

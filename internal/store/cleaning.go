@@ -304,7 +304,7 @@ func (j *job) thinRun(it *item, body []byte) (changed bool, err error) {
 		if err != nil {
 			return changed, fmt.Errorf("at offset %d: %w", base, err)
 		}
-		changed = changed || less
+		changed, j.purges = changed || less, j.purges || less && j.clean.expired
 		switch {
 		case j.dry && changed:
 			return true, nil
@@ -362,35 +362,44 @@ func (j *job) put(run *Run) {
 
 // install replaces the job's input spans with its output; s.cutting is held.
 func (j *job) install() {
-	s, c := j.s, j.clean
-	spans := []span{}
-	left := int64(0)
-	for _, d := range j.done {
+	s, p := j.s, j.clean.p
+	gone := max(j.taken-s.exchange(chainKey{p, 0}, j.lo, j.hi, j.done), 0)
+	s.stats.Compacted.Add(uint64(gone))
+	s.since.dead.Add(gone)
+	if j.purges {
+		p.mu.Lock()
+		p.compaction.purges++
+		p.mu.Unlock()
+	}
+}
+
+// exchange replaces a chain's runs in [lo, hi) with those of finished files, and returns the
+// bytes of these; s.cutting is held.
+func (s *Store) exchange(k chainKey, lo, hi record.Offset, done []*finished) (left int64) {
+	var spans []span
+	for _, d := range done {
 		s.files.add(d.file)
 		for i := range d.spans {
 			spans = append(spans, newSpan(d.file, &d.spans[i]))
 			left += int64(d.spans[i].Bytes)
 		}
 	}
-	for _, g := range c.p.compacted(j.lo, j.hi, spans) {
-		s.moved(c.p.id, &g)
+	for _, g := range k.p.exchange(k.level, lo, hi, spans) {
+		s.moved(k, &g)
 	}
-	gone := max(j.taken-left, 0)
-	s.stats.Compacted.Add(uint64(gone))
-	s.since.dead.Add(gone)
+	return left
 }
 
-// moved records that a partition's runs (priority level 0) have left a file; s.cutting
-// is held.
-func (s *Store) moved(p record.PartitionID, g *gap) {
+// moved records that a chain's runs have left a file; s.cutting is held.
+func (s *Store) moved(k chainKey, g *gap) {
 	f := g.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// Copy, because a checkpoint in progress may hold the old list.
 	list := slices.DeleteFunc(slices.Clone(f.info.Moved), func(m checkpoint.Moved) bool {
-		return m.Partition == p && m.Level == 0 && m.From >= g.from && m.Below <= g.below
+		return m.Partition == k.p.id && m.Level == k.level && m.From >= g.from && m.Below <= g.below
 	})
-	f.info.Moved = append(list, checkpoint.Moved{Partition: p, From: g.from, Below: g.below})
+	f.info.Moved = append(list, checkpoint.Moved{Partition: k.p.id, Level: k.level, From: g.from, Below: g.below})
 	if f.info.Gen > 0 { // otherwise no checkpoint lists the file
 		s.pending.files[f.id()] = f.info
 	}

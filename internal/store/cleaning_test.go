@@ -225,11 +225,11 @@ func TestGapsOfAFile(t *testing.T) {
 	p := &partition{id: 1}
 	c := p.makeChain(0)
 	c.spans = []span{{file: f, first: 0, last: 9}, {file: g, first: 10, last: 19}, {file: f, first: 20, last: 29}, {file: f, first: 30, last: 39}}
-	got := p.compacted(20, 30, []span{{file: h, first: 22, last: 22}})
+	got := p.exchange(0, 20, 30, []span{{file: h, first: 22, last: 22}})
 	if want := []gap{{f, 10, 30}}; !slices.Equal(got, want) {
 		t.Fatalf("gaps %v, want %v", got, want)
 	}
-	if got, want := p.compacted(30, 40, nil), []gap{{f, 10, 40}}; !slices.Equal(got, want) {
+	if got, want := p.exchange(0, 30, 40, nil), []gap{{f, 10, 40}}; !slices.Equal(got, want) {
 		t.Fatalf("gaps %v, want %v", got, want)
 	}
 	info := checkpoint.File{Moved: []checkpoint.Moved{{Partition: 1, From: 10, Below: 40}}}

@@ -107,6 +107,8 @@ type compaction struct {
 	cleaned                 record.Offset
 	// broken is set after damage was found, which a retry would hit again.
 	broken bool
+	// purges counts the changes that end a compaction epoch; see Store.CompactionEpoch.
+	purges uint64
 }
 
 func (c *compaction) put(i record.Index, v *Compaction) {
@@ -302,15 +304,15 @@ type gap struct {
 	from, below record.Offset
 }
 
-// compacted replaces the runs of priority level 0 in [lo, hi) with spans, and returns
+// exchange replaces the runs of a priority level in [lo, hi) with spans, and returns
 // the gaps left in the old files.
-func (p *partition) compacted(lo, hi record.Offset, spans []span) (gaps []gap) {
+func (p *partition) exchange(level uint8, lo, hi record.Offset, spans []span) (gaps []gap) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.drop.dropped && p.drop.durable {
 		return nil
 	}
-	c := p.makeChain(0)
+	c := p.makeChain(level)
 	low := max(p.floor.durable, c.floor.durable)
 	kept := c.spans[:0:0]
 	ends := map[*file]record.Offset{} // per file, the end of the last span kept

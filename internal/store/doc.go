@@ -37,6 +37,17 @@
 // invariants of compaction apply; a partition's last record and transaction markers are
 // kept.
 //
+// # Damage
+//
+// Damage lists the files in which a reader, a rewrite, Scrub or Open has found damage. A
+// damaged file is never patched; it is emptied and freed (ADR 39):
+//
+//  1. Rewrite inspects the file, and lists the spans that cannot be read as DamagedRanges.
+//  2. The caller replaces each of them through a Repair.
+//  3. Rewrite moves the remaining spans to a new file.
+//  4. A checkpoint frees the file. For a WAL file the caller first calls RetireDamaged and
+//     compacts its logs as far as CompactAtLeast says.
+//
 // # Order
 //
 // A file is live while it holds an entry above its group's durable checkpoint or

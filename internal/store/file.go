@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
+
+	"github.com/cockroachdb/errors/oserror"
 
 	"github.com/polylog-mq/polylog/internal/store/cache"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
@@ -46,7 +49,7 @@ type file struct {
 	// The file's record in the current or next checkpoint.
 	info    checkpoint.File
 	index   *segment.Index
-	damaged bool // a read failed: rewriting would fail too
+	damaged bool // only an evacuation may rewrite it
 }
 
 // chainKey names a level of a partition.
@@ -165,12 +168,27 @@ func (s *Store) readError(f *file, off int64, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, wal.ErrNoFile) || errors.Is(err, segment.ErrGone):
+	case errors.Is(err, wal.ErrNoFile) || errors.Is(err, segment.ErrGone) && !s.uses(f.id()):
 		return errGone
+	case errors.Is(err, segment.ErrGone) || oserror.IsNotExist(err):
+		return s.damage(s.pathOf(f), 0, "the file is missing")
+	case errors.Is(err, syscall.EIO):
+		return s.damage(s.pathOf(f), off, err.Error())
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		return s.damage(s.pathOf(f), off, "the file ends too early")
 	}
 	return s.explain(fmt.Errorf("reading records: %w", err))
+}
+
+// indexError translates an error of reading x, the current index of f.
+func (s *Store) indexError(f *file, x *segment.Index, err error) error {
+	switch {
+	case errors.Is(err, segment.ErrGone) && s.files.get(f.id()) == f:
+		return s.damage(x.Path, 0, "the file is missing")
+	case errors.Is(err, syscall.EIO):
+		return s.damage(x.Path, 0, err.Error())
+	}
+	return s.explain(err)
 }
 
 // looked reports whether at least half of the n bytes at off in a WAL file were already
@@ -261,12 +279,6 @@ func (s *Store) explain(err error) error {
 	}
 	return err
 }
-
-func (s *Store) damage(path string, off int64, reason string) error {
-	return &DamageError{Path: path, Offset: off, Reason: reason, Hint: damageHint}
-}
-
-const damageHint = "restore this file from a backup, or replace this node by one with an empty data directory and a new node id"
 
 // errGone reports that a run's file was replaced since it was looked up.
 var errGone = errors.New("the file was replaced")

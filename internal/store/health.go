@@ -120,6 +120,12 @@ func (s *Store) Health() Health {
 	h.Free, h.Total = s.disk.free, s.disk.total
 	s.disk.mu.Unlock()
 	h.FullBelow = s.o.fullBelow(h.Total)
+	for _, d := range s.Damage() {
+		unreadable := d.Checkpoint || len(d.Ranges) > 0
+		if h.Damaged++; h.Damaged == 1 || unreadable && !h.Unreadable {
+			h.FirstDamaged, h.Unreadable = d.Path, unreadable
+		}
+	}
 	return h
 }
 

@@ -159,13 +159,13 @@ func (it *runIter) fill(want int) error {
 		var err error
 		s := segment.Span{Partition: it.p.id, Level: it.level, First: it.in.first, Last: it.in.last, Block: it.in.block}
 		if it.cur, err = it.s.reader.Seek(it.in.file.final.Load(), &s, it.from); err != nil {
-			return it.s.explain(err)
+			return it.s.indexError(it.in.file, it.in.file.final.Load(), err)
 		}
 	}
 	for size := 0; len(it.buf) < fillRuns && (size < want || size == 0); {
 		r, err := it.cur.Next()
 		if err != nil {
-			return it.s.explain(err)
+			return it.s.indexError(it.in.file, it.in.file.final.Load(), err)
 		}
 		if r == nil {
 			it.from, it.cur, it.in = it.in.last+1, nil, span{}

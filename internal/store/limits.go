@@ -103,6 +103,13 @@ const (
 
 	rewriteStep = 2 << 20 // bytes that Run rewrites between checks for produce traffic
 
+	// scrubBytes is the most that the scrubber reads at once, in bytes.
+	scrubBytes = 1 << 20
+	// scrubDelay is the longest time from a start to the scrubber's first pass.
+	scrubDelay = time.Minute
+	// maxLogBytes is how far back in the WAL a group keeps entries for other members, in bytes.
+	maxLogBytes = 1 << 30
+
 	// roomInterval is the retry delay for a write on a full disk.
 	roomInterval = 250 * time.Millisecond
 

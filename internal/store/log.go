@@ -150,7 +150,7 @@ func (l *Log) Entries(lo, hi record.Index, maxBytes int) ([]Entry, error) {
 	}
 	if cold >= 0 {
 		if err := l.s.readEntries(found, out, cold); err != nil {
-			if errors.Is(err, wal.ErrNoFile) { // compacted and freed in the meantime
+			if errors.Is(err, errGone) { // compacted and freed in the meantime
 				return nil, ErrCompacted
 			}
 			return nil, err
@@ -200,7 +200,7 @@ func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 		}
 		buf := make([]byte, end-start)
 		if _, err := s.lane.ReadAt(first.File, buf, start); err != nil {
-			return fmt.Errorf("reading log entries: %w", err)
+			return s.readError(&file{num: uint64(first.File)}, start, err)
 		}
 		for ; i < n; i++ {
 			at := found[i].at

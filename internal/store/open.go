@@ -47,13 +47,23 @@ func (s *Store) recover() error {
 		return err
 	}
 	s.giveUpSpare.Store(nil)
+	s.walFrom.Store(st.WALFrom)
+	var skipped []*wal.CorruptionError
 	if s.lane, err = wal.Open(wal.Options{
 		FS: s.o.FS, Dir: s.walDir(), FileSize: s.o.WALFileSize, From: wal.FileNum(st.WALFrom),
 		End:    wal.Position{File: wal.FileNum(st.End.File), Offset: st.End.Offset},
 		Accept: func() error { s.plantLoss(); return s.checkLogs(st) },
-		Cache:  s.cache, MakeRoom: s.makeRoom, Salt: s.o.Salt, Logger: s.o.Logger,
+		Skip: func(g record.ShardID, i record.Index, damage *wal.CorruptionError) bool {
+			skipped = append(skipped, damage)
+			return s.dispensable(g, i)
+		},
+		Cache: s.cache, MakeRoom: s.makeRoom, Salt: s.o.Salt, Logger: s.o.Logger,
 	}, s.visit); err != nil {
 		return err
+	}
+	s.damaged.open.Store(true)
+	for _, damage := range skipped {
+		_ = s.explain(damage) // lists and logs it
 	}
 	giveUp = s.lane.GiveUp
 	s.giveUpSpare.Store(&giveUp)

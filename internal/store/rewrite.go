@@ -45,6 +45,7 @@ type job struct {
 	// that starts at or above stop.
 	clean        *cleaning
 	dry          bool
+	purges       bool // it removes a tombstone or commit marker
 	lo, stop, hi record.Offset
 	mem          [][]memRun // the span's remaining runs, if its index is not final
 	bytes, taken int64      // of the spans, and of the runs taken from them
@@ -70,6 +71,9 @@ func (s *Store) Rewrite(budget int) (bool, error) {
 	defer s.rewriting.Unlock()
 	if err := s.Err(); err != nil {
 		return false, err
+	}
+	if s.inspect(budget) {
+		return true, nil
 	}
 	if s.job == nil {
 		if did, err := s.beginJob(budget); s.job == nil {
@@ -99,8 +103,14 @@ func (s *Store) Rewrite(budget int) (bool, error) {
 }
 
 // beginJob starts a rewrite or compaction job, alternating between them, or runs a
-// compaction step that needs no job.
+// compaction step that needs no job. Damaged files come first.
 func (s *Store) beginJob(budget int) (bool, error) {
+	if j, err := s.newEvacuation(); err != nil {
+		return false, err
+	} else if j != nil {
+		s.job = j
+		return true, nil
+	}
 	if s.cleanFirst {
 		if did, err := s.clean(budget); did || err != nil {
 			return did, err
@@ -175,7 +185,7 @@ func (s *Store) newJob() (*job, error) {
 		}
 		_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
 		if err != nil {
-			return nil, j.markDamaged(f, s.explain(err))
+			return nil, j.markDamaged(f, s.indexError(f, f.index, err))
 		}
 		j.old[f] = true
 		for k := range spans {
@@ -203,8 +213,15 @@ func (j *job) markDamaged(f *file, err error) error {
 		f.mu.Lock()
 		f.damaged = true
 		f.mu.Unlock()
+		j.s.damaged.reinspect(f.id())
 	}
 	return err
+}
+
+// indexFailed handles an error of reading the index of the span j.in.
+func (j *job) indexFailed(err error) error {
+	f := j.in.file
+	return j.markDamaged(f, j.s.indexError(f, f.final.Load(), err))
 }
 
 // begin starts on the level keys[0].
@@ -235,7 +252,7 @@ func (j *job) take(k chainKey) {
 			between = true
 			continue
 		}
-		j.spans = append(j.spans, *s)
+		j.spans = append(j.spans, s.detached())
 		j.cuts = append(j.cuts, between)
 		between = false
 	}
@@ -256,7 +273,7 @@ func (j *job) next() (it item, ok bool, err error) {
 		}
 		r, err := j.fromSpan()
 		if err != nil {
-			return it, false, j.markDamaged(j.in.file, j.s.explain(err))
+			return it, false, j.indexFailed(err)
 		}
 		if r == nil {
 			continue
@@ -286,7 +303,7 @@ func (j *job) enter() error {
 	j.in, j.cut = j.spans[0], j.cut || j.cuts[0]
 	j.spans, j.cuts = j.spans[1:], j.cuts[1:]
 	if err := j.open(); err != nil {
-		return j.markDamaged(j.in.file, j.s.explain(err))
+		return j.indexFailed(err)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Run drives the WAL's pool, the cache's growth, rewrites, read-ahead and disk checks
+// Run drives the WAL's pool, the cache's growth, rewrites, read-ahead, scrubbing and disk checks
 // until ctx is done. It returns the store's fatal error, if any. Flushing is left to the appender
 // (replica.Host.Run), which knows best when to block on the disk. When idle, Run wakes
 // only to poll a full disk.
@@ -18,6 +18,9 @@ func (s *Store) Run(ctx context.Context) error {
 	filler.Go(func() { s.runCacheGrowth(ctx) })
 	for range aheadReads {
 		filler.Go(func() { s.runReadAhead(ctx) })
+	}
+	if s.o.ScrubRate > 0 {
+		filler.Go(func() { s.runScrubber(ctx) })
 	}
 	s.runRewriter(ctx)
 	cancel()
@@ -69,7 +72,9 @@ func (s *Store) runRewriter(ctx context.Context) {
 			s.clearNoRoom()
 		}
 		if err := s.rewriteAll(ctx); err != nil && s.Err() == nil {
-			s.o.Logger.Warn("a rewrite was given up; it will be tried again", "error", err)
+			if !IsReported(err) {
+				s.o.Logger.Warn("a rewrite was given up; it will be tried again", "error", err)
+			}
 			if again == nil { // a full disk is polled sooner
 				again = s.after(retryInterval)
 			}

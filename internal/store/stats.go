@@ -23,6 +23,11 @@ type Stats struct {
 	Compactions, Compacted atomic.Uint64
 	// Settled is the bytes of settled records that rewrites have dropped.
 	Settled atomic.Uint64
+	// DamageFound counts the files in which damage was found. RepairFetched is the record bytes
+	// that other members have sent for repairs, Scrubbed the bytes that the scrubber has read.
+	DamageFound, RepairFetched, Scrubbed atomic.Uint64
+	// LastScrub is when the scrubber last completed a pass, in ms since the Unix epoch; 0: not yet.
+	LastScrub atomic.Int64
 	// LastCompaction is when the last one was finished, in ms since the Unix
 	// epoch; 0: none yet. DirtyPermille is the largest share of uncompacted bytes
 	// that any compacted partition had, in thousandths, as of the last look.

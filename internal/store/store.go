@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -46,6 +47,13 @@ type Options struct {
 	// Rewriting says when level 0 files are rewritten.
 	Rewriting Rewriting
 
+	// ScrubRate is how many bytes per second Run verifies; 0 for none. ScrubInterval is the
+	// least time from the start of one pass over all files to the start of the next.
+	ScrubRate     int64
+	ScrubInterval time.Duration
+	// Replicated reports whether a group with the given GroupCut.Conf has other members. Open
+	// then survives damage in entries that the checkpoint covers. Default: no group has.
+	Replicated func(conf []byte) bool
 	// Salt yields random bytes for file salts; default crypto/rand. A
 	// simulator injects its own.
 	Salt io.Reader
@@ -81,8 +89,8 @@ func (o *Options) defaults() error {
 // Store is the open log of one node. All methods may be called from any
 // goroutine unless they say otherwise.
 //
-// Lock order: rewriting; cutting; partition; file; then the leaf locks of the tables,
-// the tail, the logs and the disk state. Only the first two are held during file I/O.
+// Lock order: scrubber; rewriting; cutting; partition; file; then the leaf locks of the tables,
+// the tail, the logs and the disk state. Only the first three are held during file I/O.
 type Store struct {
 	o      Options
 	lock   io.Closer
@@ -135,9 +143,15 @@ type Store struct {
 	nextSegment atomic.Uint64
 	job         *job
 	cleaning    *cleaning
+	inspection  *inspection
 	cleanFirst  bool // it is compaction's turn
 	surveyed    atomic.Bool
 	wake        chan struct{}
+
+	damaged  damagedFiles
+	scrubber scrubber
+	walFrom  atomic.Uint64 // the first WAL file that recovery would read
+	opened   uint64        // ns since the Unix epoch; see CompactionEpoch
 }
 
 // Open opens or creates the data directory and recovers it: the checkpoint,
@@ -165,7 +179,8 @@ func Open(o Options) (*Store, error) {
 			files:      map[checkpoint.FileID]checkpoint.File{},
 			partitions: map[record.PartitionID]checkpoint.Partition{},
 		},
-		wake: make(chan struct{}, 1),
+		wake:   make(chan struct{}, 1),
+		opened: uint64(o.Clock.Now().UnixNano()),
 	}
 	s.format.version.Store(version)
 	s.weigh()

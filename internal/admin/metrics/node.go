@@ -109,6 +109,7 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_disk_free_bytes", "Free space of the disk that holds the data folder.", float64(h.Free))
 	s.one(gauge, "polylog_disk_total_bytes", "Size of the disk that holds the data folder.", float64(h.Total))
 	s.one(gauge, "polylog_disk_state", "0 ok, 1 filling up, 2 full (produces are refused), 3 failed.", float64(h.State))
+	s.one(gauge, "polylog_damaged_files", "Files with damage that is not repaired yet.", float64(h.Damaged))
 	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
 	s.one(gauge, "polylog_memory_limit_bytes", "Above this much produces are refused; 0: never.", float64(h.Memory.Limit))
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
@@ -131,6 +132,10 @@ func writeStore(s *scrape) {
 	s.one(gauge, "polylog_compaction_last_timestamp_seconds", "When the last compaction was finished; 0: none since the start.", float64(n.LastCompaction.Load())/1000)
 	s.one(gauge, "polylog_compaction_max_dirty_ratio", "The largest share of uncompacted bytes among compacted partitions.", float64(n.DirtyPermille.Load())/1000)
 	s.one(counter, "polylog_files_freed_total", "Files given back for reuse.", float64(n.FilesFreed.Load()))
+	s.one(counter, "polylog_damage_found_total", "Files in which damage was found.", float64(n.DamageFound.Load()))
+	s.one(counter, "polylog_repair_fetched_bytes_total", "Record bytes fetched from other nodes to repair damage.", float64(n.RepairFetched.Load()))
+	s.one(counter, "polylog_scrubbed_bytes_total", "Bytes that the scrubber has verified.", float64(n.Scrubbed.Load()))
+	s.one(gauge, "polylog_scrub_last_timestamp_seconds", "When the scrubber last completed a pass; 0: not since the start.", float64(n.LastScrub.Load())/1000)
 	s.by(gauge, "polylog_files", "Files of the store.", "kind", map[string]float64{"wal": float64(u.WALFiles), "segment": float64(u.SegmentFiles)})
 	s.by(gauge, "polylog_file_bytes", "Size of the store's files.", "kind",
 		map[string]float64{"wal": float64(u.WALBytes), "segment": float64(u.SegmentBytes), "index": float64(u.IndexBytes)})

@@ -170,10 +170,13 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 
 // readFailed logs a read error that stalls the queue, and schedules another attempt.
 func (d *dispatcher) readFailed(o record.Offset, err error) {
-	if !errors.Is(err, replica.ErrStopped) {
-		d.q.log.Error("a queue cannot be read", "partition", d.part.ID(), "offset", o, "reason", err)
-		d.retryPending(rereadDelay)
+	if errors.Is(err, replica.ErrStopped) {
+		return
 	}
+	if !store.IsReported(err) {
+		d.q.log.Error("a queue cannot be read", "partition", d.part.ID(), "offset", o, "reason", err)
+	}
+	d.retryPending(rereadDelay)
 }
 
 // rereadDelay is the pause before a failed read is repeated.

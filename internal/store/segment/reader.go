@@ -127,6 +127,16 @@ func (r *Reader) blockTable(x *Index) ([]blockRef, error) {
 	if v := r.cache.get(k); v != nil {
 		return v.table, nil
 	}
+	refs, err := r.readTable(x)
+	if err != nil {
+		return nil, err
+	}
+	r.cache.put(&cached{key: k, table: refs})
+	return refs, nil
+}
+
+// readTable decodes the block table, past the cache.
+func (r *Reader) readTable(x *Index) ([]blockRef, error) {
 	b := make([]byte, x.table.len)
 	if err := r.files.readAt(x.Path, b, int64(x.table.off)); err != nil {
 		return nil, err
@@ -135,7 +145,6 @@ func (r *Reader) blockTable(x *Index) ([]blockRef, error) {
 	if crc32.Checksum(b, castagnoli) != x.table.crc || !ok {
 		return nil, damaged(x.Path, int64(x.table.off), "the checksum of the block table does not match")
 	}
-	r.cache.put(&cached{key: k, table: refs})
 	return refs, nil
 }
 

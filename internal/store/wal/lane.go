@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/osfs"
@@ -37,6 +38,9 @@ type Options struct {
 	// modifies anything. Its error fails Open.
 	Accept func() error
 
+	// Skip, if set, is asked about an entry before End whose header is intact and whose body
+	// is damaged. If it returns true, recovery visits the entry as it is and goes on.
+	Skip func(g record.ShardID, i record.Index, damage *CorruptionError) bool
 	// PoolTarget is how many files Fill keeps ready (default 2), of which
 	// PoolReserve (default 1) serve only batches with Reserve. Freed files
 	// beyond PoolMax (default 8) are deleted. A negative value means 0.
@@ -311,14 +315,20 @@ func (l *Lane) Free(nums ...FileNum) error {
 	}
 	for _, n := range nums {
 		next := spare{id: l.pool.newID()}
-		f := l.files.retire(n, func() { l.recycle(next) })
+		missing := false
+		f := l.files.retire(n, func() {
+			if !missing {
+				l.recycle(next)
+			}
+		})
 		if f == nil {
 			continue
 		}
 		next.written = roundUp(f.info.Length)
 		// Released, and with that reused, only when the new name is durable.
 		defer l.files.release(f)
-		if err := osfs.Insist(l.o.FS, l.makeRoom).Rename(f.path, l.pool.path(next.id)); err != nil {
+		err := osfs.Insist(l.o.FS, l.makeRoom).Rename(f.path, l.pool.path(next.id))
+		if missing = oserror.IsNotExist(err); err != nil && !missing {
 			return l.die(fmt.Errorf("rename a freed wal file: %w", err))
 		}
 	}

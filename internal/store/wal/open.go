@@ -225,6 +225,11 @@ func (l *Lane) scan(h fileHeader, next uint64, visit func(pos Position, f Frame)
 		return nil, err
 	}
 	s := newScan(f, path, h, next)
+	s.survives = func(fh *header, damage *CorruptionError) bool {
+		end := l.o.End
+		durable := h.num < end.File || h.num == end.File && damage.Offset < end.Offset
+		return l.o.Skip != nil && durable && fh.kind == KindEntry && l.o.Skip(fh.group, fh.index, damage)
+	}
 	err = s.run(func(pos Position, f *Frame) error {
 		if f.Kind == KindHardState {
 			if len(f.Body) > MaxHardState {

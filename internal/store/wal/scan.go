@@ -56,6 +56,8 @@ type scan struct {
 	path string
 	h    fileHeader
 	next uint64 // the sequence that the following file begins with; 0 in the newest
+	// survives, if set, reports whether the scan may go on after a frame with a damaged body.
+	survives func(h *header, damage *CorruptionError) bool
 
 	off      int64  // where the next frame begins; at the end, where the log does
 	sequence uint64 // of that frame
@@ -75,6 +77,8 @@ func newScan(f io.ReaderAt, path string, h fileHeader, next uint64) *scan {
 
 // errBad says why there is no good frame at some place.
 type errBad string
+
+const badBody = "the body's checksum is wrong"
 
 func (e errBad) Error() string { return string(e) }
 
@@ -141,10 +145,15 @@ func (s *scan) frame() (header, []byte, error) {
 	if err != nil {
 		return h, nil, err
 	}
-	if len(body) < int(h.length) || checksum(s.chain, body) != h.chain {
-		return h, nil, errBad("the body's checksum is wrong")
+	whole := len(body) == int(h.length)
+	if whole && checksum(s.chain, body) == h.chain {
+		return h, body, nil
 	}
-	return h, body, nil
+	damage := &CorruptionError{File: s.h.num, Path: s.path, Offset: s.off, Reason: badBody, Hint: hintDamage}
+	if whole && s.survives != nil && s.survives(&h, damage) {
+		return h, body, nil
+	}
+	return h, nil, errBad(badBody)
 }
 
 // decode parses a header, rejecting stale ones from the file's previous use.

@@ -1,0 +1,251 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store/checkpoint"
+	"github.com/polylog-mq/polylog/internal/store/wal"
+)
+
+// Damage is a file in which a reader, a rewrite, the scrubber or recovery has found damage.
+// It is listed until the store no longer uses the file, or is closed.
+type Damage struct {
+	// Path, Offset (in bytes) and Reason describe the first finding.
+	Path   string
+	Offset int64
+	Reason string
+	// Ranges hold the records that cannot be read. There are none until the file has been
+	// inspected, nor if only bytes that are no longer needed were hit.
+	Ranges []DamagedRange
+	// Checkpoint is set for damage in the checkpoint's database, which cannot be repaired.
+	Checkpoint bool
+}
+
+// DamagedRange is the part of one priority level of a partition that lies in one file, if
+// some of its records cannot be read. It is comparable.
+type DamagedRange struct {
+	Partition   record.PartitionID
+	Level       uint8
+	First, Last record.Offset // inclusive
+	file        *file
+}
+
+// damagedFiles lists the damaged files. Its lock is a leaf.
+type damagedFiles struct {
+	mu     sync.Mutex
+	files  []*damagedFile // in the order in which they were found
+	notify func()
+	open   atomic.Bool // recovery has got far enough for damage to be survivable
+}
+
+// damagedFile is a damaged data file, or one with a damaged index. damagedFiles.mu guards
+// the fields; Ranges is replaced, never modified.
+type damagedFile struct {
+	Damage
+	id        checkpoint.FileID // zero for the checkpoint
+	inspected bool              // Ranges is up to date
+}
+
+// OnDamage sets a function that is called, from any goroutine, whenever another file is
+// found damaged. It must not block or call the store.
+func (s *Store) OnDamage(notify func()) {
+	s.damaged.mu.Lock()
+	defer s.damaged.mu.Unlock()
+	s.damaged.notify = notify
+}
+
+// Damage returns the damaged files, in the order in which they were found.
+func (s *Store) Damage() []Damage {
+	var all []Damage
+	for _, d := range s.damaged.list() {
+		d.Ranges = s.stillThere(d.Ranges)
+		all = append(all, d.Damage)
+	}
+	return all
+}
+
+// list returns a copy of the table.
+func (t *damagedFiles) list() (all []damagedFile) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, d := range t.files {
+		all = append(all, *d)
+	}
+	return all
+}
+
+// find returns a file's entry, or nil; t.mu is held.
+func (t *damagedFiles) find(id checkpoint.FileID) *damagedFile {
+	if i := slices.IndexFunc(t.files, func(d *damagedFile) bool { return d.id == id }); i >= 0 {
+		return t.files[i]
+	}
+	return nil
+}
+
+// stillThere returns the ranges that have not been repaired or deleted.
+func (s *Store) stillThere(ranges []DamagedRange) []DamagedRange {
+	return slices.DeleteFunc(slices.Clone(ranges), func(r DamagedRange) bool {
+		_, ok := s.spanOf(r)
+		return !ok
+	})
+}
+
+// spanOf returns the span that holds a damaged range now.
+func (s *Store) spanOf(r DamagedRange) (span, bool) {
+	p := s.partitions.get(r.Partition)
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	c := p.chain(r.Level)
+	if i := c.find(r.Last); i < len(c.spans) && c.spans[i].file == r.file && c.spans[i].first <= r.Last {
+		return c.spans[i], true
+	}
+	return span{}, false
+}
+
+// damage returns the error for damage at an offset of a file. Every finding passes through
+// here, so that it is reported whichever reader meets it.
+func (s *Store) damage(path string, off int64, reason string) error {
+	if id, ok := s.fileAt(path); s.damaged.open.Load() && (ok && s.uses(id) || path == s.stateDir()) {
+		s.noteDamage(id, Damage{Path: path, Offset: off, Reason: reason, Checkpoint: !ok})
+	}
+	return &DamageError{Path: path, Offset: off, Reason: reason, Hint: damageHint}
+}
+
+const damageHint = "restore this file from a backup, or replace this node by one with an empty data directory and a new node id"
+
+// fileAt returns the data file that a path names, or whose index it names.
+func (s *Store) fileAt(path string) (id checkpoint.FileID, ok bool) {
+	digits, kind, _ := strings.Cut(s.o.FS.PathBase(path), ".")
+	num, err := strconv.ParseUint(digits, 10, 64)
+	if err != nil {
+		return id, false
+	}
+	if id.Num = num; strings.HasPrefix(kind, "seg") {
+		id.Level = 1
+	}
+	return id, true
+}
+
+// uses reports whether runs point into a data file or recovery would read it.
+func (s *Store) uses(id checkpoint.FileID) bool { return s.files.get(id) != nil || s.replays(id) }
+
+// replays reports whether recovery would read a data file.
+func (s *Store) replays(id checkpoint.FileID) bool {
+	return id.Level == 0 && id.Num >= max(s.walFrom.Load(), 1)
+}
+
+// noteDamage lists and reports a file, unless it is listed already.
+func (s *Store) noteDamage(id checkpoint.FileID, found Damage) {
+	t := &s.damaged
+	t.mu.Lock()
+	known, notify := t.find(id), t.notify
+	if known == nil {
+		t.files = append(t.files, &damagedFile{Damage: found, id: id})
+	} else if len(known.Ranges) == 0 {
+		known.inspected = false // records may have been hit since
+	}
+	t.mu.Unlock()
+	if !found.Checkpoint {
+		s.wakeRewriter() // it inspects the file
+	}
+	if known != nil {
+		return
+	}
+	s.stats.DamageFound.Add(1)
+	s.o.Logger.Error("stored data is damaged: check this node's disk, and see docs/guide/damage.md",
+		"file", found.Path, "offset", found.Offset, "reason", found.Reason)
+	if notify != nil {
+		notify()
+	}
+}
+
+// reinspect has a file inspected again, and reports whether it is listed as damaged.
+func (t *damagedFiles) reinspect(id checkpoint.FileID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d := t.find(id)
+	if d != nil {
+		d.inspected = false
+	}
+	return d != nil
+}
+
+// forgetDamage unlists the files that a checkpoint has freed.
+func (s *Store) forgetDamage() {
+	for _, d := range s.damaged.list() {
+		if d.Checkpoint || s.uses(d.id) {
+			continue
+		}
+		s.damaged.mu.Lock()
+		s.damaged.files = slices.DeleteFunc(s.damaged.files, func(o *damagedFile) bool { return o.id == d.id })
+		s.damaged.mu.Unlock()
+		s.o.Logger.Info("damage is repaired: the file is no longer in use", "file", d.Path)
+		for _, p := range s.partitions.toCompact() {
+			p.mu.Lock()
+			p.compaction.broken = false
+			p.mu.Unlock()
+		}
+	}
+}
+
+// RetireDamaged prepares damaged files for their removal: it seals the active WAL file if
+// that is one. It reports whether a checkpoint would bring a removal closer. It may block on
+// the disk.
+func (s *Store) RetireDamaged() (checkpointDue bool) {
+	for _, d := range s.damaged.list() {
+		if d.Checkpoint {
+			continue
+		}
+		if s.replays(d.id) && s.lane.Seal(wal.FileNum(d.id.Num)) != nil {
+			continue // the disk is full or has failed, which is reported elsewhere
+		}
+		f := s.files.get(d.id)
+		checkpointDue = checkpointDue || s.replays(d.id) || f == nil || f.spans.Load() == 0
+	}
+	return checkpointDue
+}
+
+// CompactAtLeast returns the index up to which a group should compact its log, as far as it
+// has applied it, even if another member still needs the entries. Recovery reads every WAL
+// file from the oldest entry of any group on, and none of those files can be freed. So no
+// group may keep entries in or before a damaged file, nor more than maxLogBytes back.
+func (s *Store) CompactAtLeast(g record.ShardID) (to record.Index) {
+	active := uint64(s.lane.Active())
+	last := active - min(active, uint64(max(maxLogBytes/s.o.WALFileSize, 1))+1)
+	for _, d := range s.damaged.list() {
+		if d.id.Level == 0 {
+			last = max(last, d.id.Num)
+		}
+	}
+	if last < s.walFrom.Load() {
+		return 0
+	}
+	for _, f := range s.lane.Sealed() {
+		i, ok := slices.BinarySearchFunc(f.MaxIndex, g, func(m wal.GroupIndex, g record.ShardID) int { return cmp.Compare(m.Group, g) })
+		if ok && uint64(f.Num) <= last {
+			to = max(to, f.MaxIndex[i].Index)
+		}
+	}
+	return to
+}
+
+// dispensable reports whether recovery can do without the data of an entry: the checkpoint
+// covers it, and another member has its records.
+func (s *Store) dispensable(g record.ShardID, i record.Index) bool {
+	d, ok := s.durable[g]
+	return ok && i <= d.Applied && s.o.Replicated != nil && s.o.Replicated(d.Conf)
+}
+
+// IsReported reports whether err is damage that the store has logged itself, so that
+// readers need not log it with every attempt.
+func IsReported(err error) bool {
+	_, ok := errors.AsType[*DamageError](err)
+	return ok
+}

@@ -1,0 +1,198 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/errors/oserror"
+
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/store/checkpoint"
+	"github.com/polylog-mq/polylog/internal/store/segment"
+	"github.com/polylog-mq/polylog/internal/store/wal"
+)
+
+// scrubber is the state of a pass, which verifies every WAL file, level 1 file and run index
+// that existed when it began.
+type scrubber struct {
+	mu    sync.Mutex
+	queue []checkpoint.FileID // still to verify
+	// For queue[0], once its index is verified:
+	f    *file
+	data verifier
+	off  int64
+}
+
+// verifier checks a data file that it is given piece by piece; see wal.Verifier.
+type verifier interface {
+	Check(b []byte) error
+	Size() int64
+	Done() bool
+}
+
+// Scrub verifies one run index or up to scrubBytes of a data file, and lists the damage that it
+// finds. It returns the bytes that it has read, and whether that completed a pass; the next
+// call then begins another. Calls are serialized. Run does this in the background.
+func (s *Store) Scrub() (bytes int64, passed bool) {
+	c := &s.scrubber
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.queue) == 0 {
+		c.queue = s.toScrub()
+	}
+	var err error
+	more := false
+	switch id := c.queue[0]; {
+	case !s.uses(id):
+	case s.damaged.reinspect(id): // the damage may have spread, or have been a passing I/O error
+		s.wakeRewriter()
+	case c.data == nil:
+		bytes, err = s.scrubIndex(c, id)
+		more = err == nil
+	default:
+		bytes, err = s.scrubData(c)
+		more = err == nil && !c.data.Done()
+	}
+	if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, errGone) {
+		s.o.Logger.Warn("the scrubber skips a file", "error", err)
+	}
+	s.stats.Scrubbed.Add(uint64(bytes))
+	if !more {
+		c.queue, c.f, c.data, c.off = c.queue[1:], nil, nil, 0
+	}
+	if len(c.queue) == 0 {
+		s.stats.LastScrub.Store(s.o.Clock.Now().UnixMilli())
+	}
+	return bytes, len(c.queue) == 0
+}
+
+// toScrub lists all data files. The first one depends on the time, so that a node that
+// restarts often does not verify the same files again and again.
+func (s *Store) toScrub() []checkpoint.FileID {
+	var ids []checkpoint.FileID
+	for _, w := range s.lane.Sealed() {
+		ids = append(ids, checkpoint.FileID{Num: uint64(w.Num)})
+	}
+	ids = append(ids, checkpoint.FileID{Num: uint64(s.lane.Active())})
+	for _, f := range s.files.all() {
+		if f.level > 0 {
+			ids = append(ids, f.id())
+		}
+	}
+	first := uint64(s.o.Clock.Now().UnixMilli()) % uint64(len(ids))
+	return slices.Concat(ids[first:], ids[:first])
+}
+
+// scrubIndex verifies the index of a data file, and prepares c for the file itself.
+func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err error) {
+	var x *segment.Index
+	if c.f = s.files.get(id); c.f == nil {
+		c.f = &file{level: id.Level, num: id.Num} // it holds log entries, but no records
+	}
+	current := func() *segment.Index {
+		c.f.mu.Lock()
+		defer c.f.mu.Unlock()
+		return c.f.index
+	}
+	var end int64
+	if x = current(); x != nil {
+		bytes = x.Size
+		// A checkpoint may replace and remove an index that is not final.
+		if end, err = s.reader.VerifyIndex(x); err != nil && current() == x {
+			return bytes, s.indexError(c.f, x, err)
+		}
+	}
+	switch {
+	case id.Level == 0:
+		c.data = s.lane.NewVerifier(wal.FileNum(id.Num), max(end, s.durableLength(wal.FileNum(id.Num))))
+	case x == nil:
+		return 0, errGone
+	default:
+		c.data = segment.NewVerifier(c.f.path, x)
+	}
+	return bytes, nil
+}
+
+// durableLength returns where the durable frames of a WAL file end, or 0 for an old file
+// that recovery has not read.
+func (s *Store) durableLength(n wal.FileNum) int64 {
+	if end := s.lane.End(); end.File == n {
+		return end.Offset
+	}
+	sealed := s.lane.Sealed()
+	if i, ok := slices.BinarySearchFunc(sealed, n, func(w wal.FileInfo, n wal.FileNum) int { return cmp.Compare(w.Num, n) }); ok {
+		return sealed[i].Length
+	}
+	return 0
+}
+
+// scrubData verifies the next piece of a data file. WAL files are read with direct I/O, which
+// checks the disk itself and leaves the page cache to the readers.
+func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
+	bytes = wal.PageSize // the header of a WAL file says how long it is
+	if size := c.data.Size(); size > 0 {
+		bytes = min(size-c.off, scrubBytes, s.pieces.size)
+	}
+	if bytes <= 0 {
+		return 0, s.damage(s.pathOf(c.f), c.off, "its index names records beyond its end")
+	}
+	b := getRead(int(bytes))
+	defer putRead(b)
+	if c.f.level == 0 {
+		_, err = s.lane.ReadDirect(wal.FileNum(c.f.num), *b, c.off)
+	} else {
+		err = s.reader.ReadData(c.f.path, *b, c.off)
+	}
+	if err != nil {
+		return bytes, s.readError(c.f, c.off, err)
+	}
+	c.off += bytes
+	if err := c.data.Check(*b); err != nil && !fault.On(fault.BlindScrubber) {
+		return bytes, s.explain(err)
+	} else if err != nil {
+		return bytes, errGone
+	}
+	if c.data.Done() {
+		return bytes, s.checkLength(c.f, c.data.Size())
+	}
+	return bytes, nil
+}
+
+// checkLength checks what an open handle does not show, but the next start would refuse:
+// that a data file still has its name and its length.
+func (s *Store) checkLength(f *file, size int64) error {
+	st, err := s.o.FS.Stat(s.pathOf(f))
+	switch {
+	case oserror.IsNotExist(err):
+		return s.damage(s.pathOf(f), 0, "the file is missing")
+	case err != nil:
+		return fmt.Errorf("checking the length of a file: %w", err)
+	case st.Size() < size || f.level > 0 && st.Size() != size:
+		return s.damage(s.pathOf(f), st.Size(), fmt.Sprintf("its length is %d bytes, not %d", st.Size(), size))
+	}
+	return nil
+}
+
+// runScrubber drives Scrub at Options.ScrubRate until ctx is done.
+func (s *Store) runScrubber(ctx context.Context) {
+	for pause, began := min(s.o.ScrubInterval, scrubDelay), time.Duration(-1); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.after(pause):
+		}
+		if began < 0 {
+			began = s.o.Clock.Mono()
+		}
+		bytes, passed := s.Scrub()
+		pause = time.Duration(max(bytes, wal.PageSize) * int64(time.Second) / s.o.ScrubRate)
+		if passed {
+			pause, began = max(pause, began+s.o.ScrubInterval-s.o.Clock.Mono()), -1
+		}
+	}
+}
