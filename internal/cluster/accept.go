@@ -33,6 +33,7 @@ type inboundConn struct {
 	hello *hello
 	alive chan struct{} // signals a pong; closed when the connection ends
 	past  *past
+	guard *stallGuard // of a work connection
 }
 
 // Serve accepts other nodes, and those that want to join, until the listener or the
@@ -108,10 +109,12 @@ func (p *Peers) serveConn(raw net.Conn) {
 		return
 	}
 	known()
+	socket.from = watched{raw}
 	if v.hello.lane == work {
+		v.guard = &stallGuard{from: socket.from, began: time.Now()}
+		socket.from = v.guard
 		defer p.arrived(v)()
 	}
-	socket.from = watched{raw}
 	if v.hello.lane != urgent {
 		socket.from = bufio.NewReaderSize(socket.from, maxFrame)
 	}

@@ -26,8 +26,11 @@ const (
 	// their own, which keep them far below.
 	maxWork = 512 << 20
 	// beatEvery is how often each connection is probed; it ends after silenceTime without a byte.
-	beatEvery   = time.Second
+	beatEvery   = 500 * time.Millisecond
 	silenceTime = 5 * time.Second
+	// stallTime is the longest gap in a work connection after which its messages are still
+	// delivered. The broker relies on it (shard.MaxDelay).
+	stallTime = 2 * time.Second
 
 	// dialTime bounds connecting, progressTime the write of one frame, and handshakeTime
 	// how long a dialling node may take to identify itself.

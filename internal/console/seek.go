@@ -202,7 +202,7 @@ func (q *request) commit(name string, moves []move) error {
 		t := &commit.Topics[len(commit.Topics)-1]
 		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Number, Offset: record.Offset(m.Target), Epoch: -1})
 	}
-	return wait(q, func(done func(error)) { q.b.CommitOffsets(commit, done) })
+	return wait(q, func(done func(error)) { q.b.ResetOffsets(commit, done) })
 }
 
 // moveShares moves a share group, partition by partition.

@@ -171,6 +171,10 @@ const (
 	TrimPending
 	// SkipBarrier reads a node's own state without asking the majority (broker).
 	SkipBarrier
+	// ResendAbandoned forwards clients' commands after a network cut, however old they are (broker).
+	ResendAbandoned
+	// ForwardCommit forwards a transaction's offsets from a node that is not their coordinator (broker).
+	ForwardCommit
 	end
 )
 
@@ -191,6 +195,7 @@ var names = [...]string{
 	"skip-fence",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",
+	"resend-abandoned", "forward-commit",
 }
 
 // String returns the bug's name.

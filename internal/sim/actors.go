@@ -1,6 +1,9 @@
 package sim
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // makeActors makes the clients; the first one makes the topics and lets the
 // others begin.
@@ -52,6 +55,7 @@ func (w *world) makeActors() {
 		t := planOf(plans, []string{"ledger", "balances"}[w.clients.IntN(2)])
 		w.actors = append(w.actors, &txnProducer{
 			w: w, id: fmt.Sprintf("txn-%d", i), topic: t, input: plans[0], bumps: w.clients.IntN(2) == 0,
+			timeout: []time.Duration{3 * time.Second, 7 * time.Second}[(w.o.Seed+uint64(i))%2],
 		}, &committedReader{w: w, topic: t})
 	}
 	w.makeStreamActors()

@@ -82,6 +82,12 @@ func (p *process) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 	return true
 }
 
+// Silent implements broker.Links.
+func (p *process) Silent(node record.NodeID) bool {
+	x := p.n.w.connections[[2]record.NodeID{node, p.n.id}]
+	return x == nil || x.session == 0 || x.broken()
+}
+
 // arrive delivers a message, unless the connection breaks with it.
 func (x *connection) arrive(session uint64, body []byte) {
 	switch {

@@ -26,6 +26,9 @@ var scenarios = []scenario{
 	{"full-leader", func(o *Options) { o.Safety = 20 * time.Second }, func(w *world) { w.after(11*time.Second, w.fillLeader) }},
 	{"deposed-leader", func(o *Options) { o.Safety = 25 * time.Second }, func(w *world) { w.after(11*time.Second, w.declareBehindLeader) }},
 	{"leader-without-metadata", func(o *Options) { o.Safety = 70 * time.Second }, (*world).leadWithoutMetadata},
+	{"abandoned-write", withoutQueues, (*world).abandonWrites},
+	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
+	{"lost-majority", withoutQueues, (*world).loseMajority},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
 	{"lost-resend", busy, func(w *world) { w.after(11*time.Second, w.floodUnheard) }},
 	{"busy-shrink", busy, func(w *world) {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -23,6 +24,8 @@ type txnProducer struct {
 	// bumps says that it takes a new epoch with every transaction (KIP-890), and
 	// does not say ahead what is part of one.
 	bumps bool
+	// timeout is how long it waits for an answer before it asks again, perhaps another node.
+	timeout time.Duration
 
 	now    *incarnation
 	before *transaction // its latest transaction
@@ -230,7 +233,7 @@ func (s *incarnation) tryAt(at func() *node, what string, do func(*broker.Broker
 	if s.dead {
 		return
 	}
-	x.w.ask(at(), 7*time.Second, func(b *broker.Broker, reply func(func())) {
+	x.w.ask(at(), cmp.Or(x.timeout, 7*time.Second), func(b *broker.Broker, reply func(func())) {
 		do(b, func(err error, learn func()) {
 			reply(func() {
 				switch {

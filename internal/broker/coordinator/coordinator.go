@@ -90,7 +90,9 @@ func (h Hooks) TopicDeleted(id record.TopicID) {
 }
 
 // Join implements shard.Transactions.
-func (h Hooks) Join(c *txn.Add, done func(number uint64, err error)) { h.c.join(c, done) }
+func (h Hooks) Join(c *txn.Add, done func(number uint64, err error)) {
+	h.c.join(h.c.node.Seat(h.c.node.Home(c.ID)), c, done)
+}
 
 // EndWaits fails all waiting requests, mainly joins and syncs, with ErrClosed, so that
 // shutdown need not wait for them. It returns at once and does not affect later

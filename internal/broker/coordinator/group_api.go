@@ -75,9 +75,17 @@ func (co *Coordinator) groupWait(key memberKey, c group.Command, done func(group
 	return gw
 }
 
-// groupCommand proposes a command that is answered once it is applied.
+// groupCommand proposes a command at the group's coordinator, whichever node that is, and
+// answers once it is applied.
 func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.Reply, error)) {
 	proposeGroup(co.node.Seat(co.node.Home(id)), c, done)
+}
+
+// localGroupCommand is groupCommand, but fails with ErrNotLeader unless this node is the
+// coordinator. Kafka's clients send their requests there, and after any timeout to the next
+// coordinator; a forwarded request could take effect after those.
+func (co *Coordinator) localGroupCommand(id string, c group.Command, done func(group.Reply, error)) {
+	proposeGroup(co.node.Shard(co.node.Home(id)), c, done)
 }
 
 // proposeGroup checks a command and proposes it at a seat.
@@ -92,21 +100,21 @@ func proposeGroup(at shard.Seat, c group.Command, done func(group.Reply, error))
 	})
 }
 
-// LeaveGroup takes members out of a group. The errors are one per member.
+// LeaveGroup takes members out of a group. The errors are one per member. ErrNotLeader
+// unless this node is the coordinator.
 func (co *Coordinator) LeaveGroup(l *group.Leave, done func(each []error, err error)) {
-	co.groupCommand(l.Group, l, func(r group.Reply, err error) { done(r.Each, err) })
+	co.localGroupCommand(l.Group, l, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
-// CommitOffsets commits offsets: all of them or none. A member's commit fails with
-// ErrNotLeader unless this node is the coordinator: forwarded, it could take effect after
-// later ones that the member has sent to the next coordinator, and set its offsets back.
+// CommitOffsets commits offsets: all of them or none. ErrNotLeader unless this node is the
+// coordinator.
 func (co *Coordinator) CommitOffsets(c *group.Commit, done func(error)) {
-	home := co.node.Home(c.Group)
-	at := co.node.Seat(home)
-	if c.Member != "" {
-		at = co.node.Shard(home)
-	}
-	proposeGroup(at, c, func(_ group.Reply, err error) { done(err) })
+	co.localGroupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) })
+}
+
+// ResetOffsets is CommitOffsets for an operator, who may ask any node.
+func (co *Coordinator) ResetOffsets(c *group.Commit, done func(error)) {
+	co.groupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) })
 }
 
 // DeleteGroup deletes an empty group with its offsets.
@@ -115,9 +123,9 @@ func (co *Coordinator) DeleteGroup(id string, done func(error)) {
 }
 
 // DeleteOffsets deletes offsets of topics that the group is not subscribed to.
-// The errors are one per topic.
+// The errors are one per topic. ErrNotLeader unless this node is the coordinator.
 func (co *Coordinator) DeleteOffsets(d *group.DeleteOffsets, done func(each []error, err error)) {
-	co.groupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
+	co.localGroupCommand(d.Group, d, func(r group.Reply, err error) { done(r.Each, err) })
 }
 
 // onLeader runs fn on the loop of a group's shard, or calls refused if this node is closing

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -61,14 +62,14 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 	}
 }
 
-// join adds partitions and groups to a transaction at its coordinator. done gets the
-// transaction's number, for the marks that enlist the producer.
-func (co *Coordinator) join(c *txn.Add, done func(number uint64, err error)) {
+// join adds partitions and groups to a transaction through a seat of its coordinator.
+// done gets the transaction's number, for the marks that enlist the producer.
+func (co *Coordinator) join(at shard.Seat, c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
 		return
 	}
-	co.node.Seat(co.node.Home(c.ID)).Propose(shard.KindTxn, c.AppendTo(nil), func(result any, err error) {
+	at.Propose(shard.KindTxn, c.AppendTo(nil), func(result any, err error) {
 		r, _ := result.(txn.Reply)
 		done(r.Number, err)
 	})
@@ -76,9 +77,10 @@ func (co *Coordinator) join(c *txn.Add, done func(number uint64, err error)) {
 
 // AddToTransaction makes partitions and groups part of the transaction of a
 // producer, which it begins if need be, and lets the producer write there. The
-// errors are one per partition, then one per group; err is about all of them.
+// errors are one per partition, then one per group; err is about all of them, and
+// ErrNotLeader unless this node is the coordinator; see localGroupCommand.
 func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err error)) {
-	co.join(c, func(number uint64, err error) {
+	co.join(co.node.Shard(co.node.Home(c.ID)), c, func(number uint64, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -87,17 +89,13 @@ func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err 
 		e.enlistPartitions(co, c, number)
 		for i, g := range c.Groups {
 			e.add()
-			co.enlistGroup(g, c.Producer, c.Epoch, number, func(err error) {
+			enlist := &group.Enlist{Group: g, Producer: c.Producer, Epoch: c.Epoch, Number: number}
+			co.groupCommand(g, enlist, func(_ group.Reply, err error) {
 				e.answered([]int{len(c.Partitions) + i}, []error{err}, nil)
 			})
 		}
 		e.answered(nil, nil, nil)
 	})
-}
-
-func (co *Coordinator) enlistGroup(id string, producer int64, epoch int16, number uint64, done func(error)) {
-	c := &group.Enlist{Group: id, Producer: producer, Epoch: epoch, Number: number}
-	co.groupCommand(id, c, func(_ group.Reply, err error) { done(err) })
 }
 
 // targetErrors collects one error per partition or group of a transaction from their
@@ -205,10 +203,14 @@ func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts
 
 // CommitInTransaction commits offsets as part of a transaction. With a
 // transactional id, the group is made part of it first (KIP-890); without, it has
-// been. Errors: those of state/txn and state/group, ErrNotLeader, ErrUnknownFate,
-// ErrBusy, ErrClosed.
+// been. Errors: those of state/txn and state/group, ErrUnknownFate, ErrBusy, ErrClosed, and
+// ErrNotLeader unless this node is the group's coordinator; see localGroupCommand.
 func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done func(error)) {
-	commit := func() { co.groupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) }) }
+	propose := co.localGroupCommand
+	if fault.On(fault.ForwardCommit) {
+		propose = co.groupCommand
+	}
+	commit := func() { propose(c.Group, c, func(_ group.Reply, err error) { done(err) }) }
 	if id == "" {
 		commit()
 		return
@@ -217,14 +219,24 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 		done(err)
 		return
 	}
+	home := co.node.Shard(co.node.Home(c.Group))
+	term := home.Term()
+	if !home.Leads() {
+		done(replica.ErrNotLeader)
+		return
+	}
 	add := &txn.Add{ID: id, Producer: c.Producer, Epoch: c.Epoch, Bumps: true, Groups: []string{c.Group}}
-	co.join(add, func(number uint64, err error) {
+	co.join(co.node.Seat(co.node.Home(id)), add, func(number uint64, err error) {
+		if err == nil && home.Term() != term { // another coordinator may have taken later commits
+			err = replica.ErrNotLeader
+		}
 		if err != nil {
 			done(err)
 			return
 		}
 		// The commit follows in the same log, and fails if enlisting does.
-		co.enlistGroup(c.Group, c.Producer, c.Epoch, number, func(error) {})
+		enlist := &group.Enlist{Group: c.Group, Producer: c.Producer, Epoch: c.Epoch, Number: number}
+		propose(c.Group, enlist, func(group.Reply, error) {})
 		commit()
 	})
 }

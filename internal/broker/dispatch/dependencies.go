@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"time"
+
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -48,6 +50,10 @@ type Log interface {
 	// SendToPeer sends a message to the queues of the same shard on another node, in order.
 	// It reports false, and sends nothing, if there is no connection.
 	SendToPeer(to record.NodeID, body []byte) bool
+	// Unavailable and Overdue say when a client's request stops waiting for the leader; see
+	// shard.Member.
+	Unavailable() bool
+	Overdue(since time.Duration) bool
 	// ConfirmLead asks the majority whether this node leads.
 	ConfirmLead(done func(error))
 	// Submit submits a proposal that must not be refused. Its Done calls ProposalDone,

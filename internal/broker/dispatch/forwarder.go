@@ -51,7 +51,15 @@ type call struct {
 	// once is set if the call must not run twice, sent if it may already have
 	// run.
 	once, sent bool
-	since      time.Duration
+	// patient is set if no client waits for the call, which then outlasts a lost majority.
+	patient bool
+	since   time.Duration
+}
+
+// harmsWhenLate reports whether the call must not run after its client has given up. The
+// others are limited to one session's leases, or wait by design.
+func (c *call) harmsWhenLate() bool {
+	return c.typ != reqSettle && c.typ != reqCancel && c.typ != reqCloseSession && c.typ != reqReceive
 }
 
 // post runs a call on the shard's loop. Any goroutine may call it.
@@ -112,6 +120,9 @@ func (f *forwarder) reattach() {
 		c := f.calls[n]
 		switch {
 		case c == nil: // answered meanwhile
+		case c.harmsWhenLate() && f.q.shard.Overdue(c.since):
+			delete(f.calls, n)
+			c.done(nil, shard.UnavailableError(c.sent))
 		case c.once && c.sent:
 			delete(f.calls, n)
 			c.done(nil, replica.ErrUnknown)
@@ -119,7 +130,7 @@ func (f *forwarder) reattach() {
 			delete(f.calls, n)
 			c.local()
 		default:
-			c.sent = f.send(c.typ, n, c.body)
+			c.sent = f.send(c.typ, n, c.body) || c.sent
 		}
 	}
 	for _, n := range shard.SortedKeys(f.consumers) {
@@ -138,7 +149,12 @@ func (f *forwarder) arm() {
 		f.q.shard.Post(func() {
 			f.armed = false
 			for _, n := range shard.SortedKeys(f.calls) {
-				if c := f.calls[n]; c != nil && (f.q.clock.Mono()-c.since > callTimeout || f.q.shard.Closed()) {
+				switch c := f.calls[n]; {
+				case c == nil: // answered meanwhile
+				case !c.patient && f.q.shard.Unavailable():
+					delete(f.calls, n)
+					c.done(nil, shard.UnavailableError(c.sent))
+				case f.q.clock.Mono()-c.since > callTimeout || f.q.shard.Closed():
 					delete(f.calls, n)
 					c.done(nil, replica.ErrUnknown)
 				}
@@ -188,6 +204,21 @@ func (f *forwarder) attach(c *Consumer) {
 		f.sendClock()
 	}
 	f.send(reqConsume, c.number, body)
+	f.watchAttach(c)
+}
+
+// watchAttach fails a new consumer if the shard becomes unavailable before a leader has
+// accepted it. Consumers that were attached before wait for the next leader.
+func (f *forwarder) watchAttach(c *Consumer) {
+	switch done := c.onAttach; {
+	case done == nil || f.consumers[c.number] != c:
+	case f.q.shard.Unavailable():
+		f.unregister(c)
+		c.onAttach = nil
+		done(nil, shard.UnavailableError(false))
+	default:
+		f.q.clock.AfterFunc(callCheckInterval, func() { f.q.shard.Post(func() { f.watchAttach(c) }) })
+	}
 }
 
 // attached handles the result of attaching a consumer, or its later

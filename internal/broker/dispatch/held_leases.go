@@ -77,6 +77,7 @@ func (f *forwarder) settle(s *Session, v Verdict, ids []LeaseID, done func(error
 		}
 	}
 	c := &call{typ: reqSettle, body: appendLeases(codec.AppendBool(append(codec.AppendUvarint(nil, s.number), byte(v)), done != nil), ids)}
+	c.patient = done == nil
 	c.done = func(_ *codec.Reader, err error) {
 		if f.drop(s, ids); done != nil {
 			done(err)

@@ -59,7 +59,7 @@ func (m *machine) annotate(t *shard.Topic, c *QueueChange, done func(error)) {
 		done(err)
 		return
 	}
-	m.Seat().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrStale):
 			m.annotate(t, c, done)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -24,7 +25,7 @@ type barrierWaiter struct {
 }
 
 // readBarrier calls do once this node has applied every acknowledged change, or with an
-// error if that cannot be confirmed. do runs on the group's loop, in the order of the
+// error if that cannot be confirmed in time. do runs on the group's loop, in the order of the
 // calls. Safe from any goroutine.
 func (m *machine) readBarrier(fn func(error)) {
 	m.Post(func() {
@@ -50,18 +51,44 @@ func (m *machine) requestReadIndex() {
 	c.inFlight = true
 	m.Group().ReadIndex(func(err error) {
 		c.inFlight = false
-		late := m.meta.node.Clock.Mono()-c.waiting[0].since > changeTimeout || m.meta.node.Closed()
-		if err != nil && !late && !errors.Is(err, replica.ErrStopped) {
-			m.meta.node.Clock.AfterFunc(changeRetryDelay, func() { m.Post(m.requestReadIndex) })
-			return
+		if err != nil && !errors.Is(err, replica.ErrStopped) {
+			switch {
+			case m.meta.node.Closed():
+				err = replica.ErrStopped
+			case m.Unavailable() || m.meta.node.Clock.Mono()-c.waiting[0].since > changeTimeout:
+				err = shard.UnavailableError(false)
+			default:
+				m.meta.node.Clock.AfterFunc(changeRetryDelay, func() { m.Post(m.requestReadIndex) })
+				return
+			}
 		}
 		ready := c.waiting[:n:n]
 		c.waiting = c.waiting[n:]
 		for _, x := range ready {
+			if err == nil && m.Overdue(x.since) {
+				x.fn(shard.UnavailableError(false))
+				continue
+			}
 			x.fn(err)
 		}
 		m.requestReadIndex()
 	})
+}
+
+// AwaitDefinitions returns once this node has applied every acknowledged change of the
+// definitions. It must not be called on a loop. ErrUnavailable, ErrClosed.
+func (x *Metadata) AwaitDefinitions() error {
+	if !x.machine.Shared() {
+		return nil
+	}
+	asked, answer := x.node.Clock.Mono(), make(chan error, 1)
+	x.node.ReadBarrier(x.machine.ID(), func(err error) {
+		if err == nil {
+			x.confirmContact(asked)
+		}
+		answer <- err
+	})
+	return <-answer
 }
 
 // awaitReplicas calls done when all reachable nodes have applied this node's latest entry. It

@@ -30,7 +30,9 @@ const (
 type contact struct {
 	// confirmed is the monotonic time at which the latest successful ReadIndex began.
 	confirmed atomic.Int64
-	lapsed    shard.Signal
+	// regained is the monotonic time at which contact last returned after shard.MaxDelay or more.
+	regained atomic.Int64
+	lapsed   shard.Signal
 }
 
 // KeepContact starts polling the majority. It is called once, when the node gets a transport.
@@ -44,15 +46,40 @@ func (x *Metadata) pollMajority() {
 	if x.sinceContact() > sessionLapse {
 		c.lapsed.Notify()
 	}
-	if x.sinceContact() > changeTimeout || x.node.Closed() {
+	if x.node.Closed() {
 		m.failWaiters(replica.ErrUnknown)
+	} else if m.Unavailable() || x.sinceContact() > changeTimeout {
+		m.failWaiters(shard.UnavailableError(true))
 	}
 	m.Group().ReadIndex(func(err error) {
 		if err == nil {
-			c.confirmed.Store(max(c.confirmed.Load(), int64(asked)))
+			x.confirmContact(asked)
 		}
 	})
 	x.node.Clock.AfterFunc(contactInterval, func() { m.Post(x.pollMajority) })
+}
+
+// confirmContact records a successful ReadIndex that began at the given monotonic time.
+func (x *Metadata) confirmContact(asked time.Duration) {
+	c := &x.contact
+	if x.OutOfContact() {
+		c.regained.Store(int64(x.node.Clock.Mono()))
+	}
+	c.confirmed.Store(max(c.confirmed.Load(), int64(asked)))
+}
+
+// OutOfContact reports whether this node has not heard from a majority for shard.MaxDelay,
+// because it is cut off, was frozen, or an election takes long.
+func (x *Metadata) OutOfContact() bool { return x.sinceContact() > shard.MaxDelay }
+
+// Interrupted reports whether this node is OutOfContact, or was so recently that requests
+// from that time may still be unread. It takes no lock.
+func (x *Metadata) Interrupted() bool {
+	if x.OutOfContact() { // first, since regained is stored before confirmed
+		return true
+	}
+	regained := time.Duration(x.contact.regained.Load())
+	return regained != 0 && x.node.Clock.Mono()-regained < shard.MaxDelay
 }
 
 func (x *Metadata) sinceContact() time.Duration {

@@ -248,9 +248,15 @@ func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created 
 // ErrUnknownQueue.
 func (x *Metadata) DeleteQueue(t *shard.Topic, done func(error)) { x.machine.deleteQueue(t, done) }
 
-// EndExclusive deletes the queues that are exclusive to the session of this number.
+// EndExclusive deletes the queues that are exclusive to the session of this number. If the
+// cluster is unavailable it calls done all the same, and deletes them later.
 func (x *Metadata) EndExclusive(session uint64, done func()) {
-	x.machine.proposeRoute(&route.EndSession{Session: x.owner(session)}, func(routeResult, error) { done() })
+	x.machine.proposeRoute(&route.EndSession{Session: x.owner(session)}, func(_ routeResult, err error) {
+		if errors.Is(err, shard.ErrUnavailable) {
+			x.node.Clock.AfterFunc(contactInterval, func() { x.EndExclusive(session, func() {}) })
+		}
+		done()
+	})
 }
 
 // declaration is a queue that is being declared.
@@ -348,7 +354,7 @@ func (m *machine) createQueue(d *declaration) {
 		return
 	}
 	changes := m.policyPass.changes
-	m.Seat().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrTopicExists): // declared twice at once
 			m.declare(d)

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/fault"
@@ -17,26 +16,29 @@ func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Sh
 // ReadBarrier calls done once this node has applied everything that a group had committed
 // when it was called, whichever node leads: a read that follows misses no acknowledged
 // write. It waits out elections. done runs on any goroutine, possibly before ReadBarrier
-// returns, and must not block. ErrBusy if no majority answers in time, ErrStopped.
+// returns, and must not block. ErrUnavailable if no majority answers in time or the caller is
+// Overdue, ErrStopped.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
-	n.member(id).readBarrier(n.Clock.Mono()+barrierTimeout, done)
+	n.member(id).readBarrier(n.Clock.Mono(), done)
 }
 
-// barrierTimeout is for how long ReadBarrier asks again: enough for several elections.
+// barrierTimeout is for how long ReadBarrier asks a group that has a leader.
 const barrierTimeout = 10 * time.Second
 
-func (m *Member) readBarrier(deadline time.Duration, done func(error)) {
+func (m *Member) readBarrier(since time.Duration, done func(error)) {
 	n, g := m.node, m.group
 	answered := func(err error) {
 		switch {
+		case err == nil && m.Overdue(since): // the read may precede a write
+			done(UnavailableError(false))
 		case err == nil, errors.Is(err, replica.ErrStopped):
 			done(err)
 		case n.Closed():
 			done(replica.ErrStopped)
-		case n.Clock.Mono() >= deadline:
-			done(fmt.Errorf("%w: no majority of shard %d answers", replica.ErrBusy, g.ID()))
+		case m.Unavailable() || n.Clock.Mono()-since >= barrierTimeout:
+			done(UnavailableError(false))
 		default:
-			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(deadline, done) })
+			n.Clock.AfterFunc(ResendDelay, func() { m.readBarrier(since, done) })
 		}
 	}
 	if fault.On(fault.SkipBarrier) || !g.Shared() && m.Leads() {

@@ -14,7 +14,8 @@ import (
 // this node. Each command has a sequence number that is logged with it (dedup.Lanes).
 // The lane keeps a command until this node has applied it, which also yields its
 // result. After any failure, commands are resent in order and applied once, so callers
-// see a leader change only as a pause.
+// see a leader change only as a pause. A client's command that waits too long is withdrawn
+// (lane_expiry.go).
 type lane struct {
 	m *Member
 	// used is set by the first command, so that a node without peers never takes mu.
@@ -40,6 +41,9 @@ type lane struct {
 	inFlight int
 	failed   bool
 
+	// lastOpen is the latest monotonic time at which the lane was seen to be open.
+	lastOpen time.Duration
+
 	armed   bool
 	waiters []laneWaiter
 }
@@ -51,8 +55,12 @@ type laneWaiter struct {
 	done  func()
 }
 
-// submit sends a command.
+// submit sends a command. A client's command fails at once while the group is unavailable.
 func (l *lane) submit(p *laneCommand) {
+	if !p.own && l.m.Unavailable() {
+		p.complete(UnavailableError(false))
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p.m, p.from, p.incarnation, p.seq = l.m, l.m.node.ID, l.m.node.incarnation.Load(), l.next
@@ -101,6 +109,7 @@ func (l *lane) resendFrom(seq uint64) {
 		return
 	}
 	l.open, l.sent, l.sentBytes = true, int(seq-first), 0
+	l.lastOpen = l.m.node.Clock.Mono()
 	for _, p := range l.pending[:l.sent] {
 		l.sentBytes += p.Size()
 	}
@@ -130,12 +139,17 @@ func (l *lane) requestOpen() {
 	l.requested = l.m.node.send(l.leader, l.m.id, &peerMessage{typ: msgLaneOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment})
 }
 
-// handleNext handles the leader's reply to requestOpen.
+// handleNext handles the leader's reply to requestOpen. It is called on the group's loop.
 func (l *lane) handleNext(from record.NodeID, x *peerMessage) {
+	var callbacks []func()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	if from == l.leader && x.attachment == l.attachment {
+		callbacks = l.withdrawOverdue(x.number)
 		l.resendFrom(x.number)
+	}
+	l.mu.Unlock()
+	for _, answer := range callbacks {
+		answer()
 	}
 }
 
@@ -275,39 +289,6 @@ func (l *lane) check() {
 	}
 }
 
-// expire returns callbacks that answer the callers that have timed out. A command that was
-// never sent keeps its number but is not executed; the others may still be. mu is held.
-func (l *lane) expire() (callbacks []func()) {
-	now, timeout := l.m.node.Clock.Mono(), laneTimeout
-	if l.m.node.Closed() {
-		timeout = laneCheckInterval
-	}
-	for _, p := range l.pending {
-		if now-p.since < timeout {
-			break
-		}
-		local := p.local
-		if local == nil {
-			continue
-		}
-		p.local = nil
-		if !p.sent {
-			p.refusal, p.body, p.pub = refusedLate, nil, nil
-			callbacks = append(callbacks, func() { local.Done(replica.ErrBusy) })
-			continue
-		}
-		if p.pub != nil { // its memory is the caller's
-			own := *p.pub
-			p.pub = &own
-		}
-		callbacks = append(callbacks, func() { local.Done(replica.ErrUnknown) })
-	}
-	for ; len(l.waiters) > 0 && now-l.waiters[0].since >= timeout; l.waiters = l.waiters[1:] {
-		callbacks = append(callbacks, l.waiters[0].done)
-	}
-	return callbacks
-}
-
 // close fails all pending commands and wakes all waiters when the node stops.
 func (l *lane) close(err error) {
 	l.mu.Lock()
@@ -330,7 +311,7 @@ const (
 	laneMaxCommands = 1024
 	laneMaxBytes    = 4 << 20
 	// laneCheckInterval is how often a lane with pending commands is checked; laneTimeout is
-	// its callers' timeout.
+	// its callers' timeout while the leader can be reached.
 	laneCheckInterval = 250 * time.Millisecond
 	laneTimeout       = 30 * time.Second
 )

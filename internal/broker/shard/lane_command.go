@@ -27,10 +27,11 @@ type laneCommand struct {
 	shard *Shard
 
 	// On the originating node: the waiting proposal (nil once answered), its start time,
-	// and whether it was ever sent.
+	// whether it was ever sent, and whether it is the broker's own rather than a client's.
 	local replica.Proposal
 	since time.Duration
 	sent  bool
+	own   bool
 	// remote is the leader's state for the originating lane, nil on the originating node.
 	remote *remoteLane
 	// skipped is set if apply skipped it as out of sequence; it is then resent.

@@ -3,6 +3,7 @@ package shard
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
@@ -14,7 +15,7 @@ func TestCommandAfterASkippedOne(t *testing.T) {
 	} {
 		var m Member
 		var locals Locals
-		m.init(&Node{NodeOptions: NodeOptions{ID: 1}}, 1)
+		m.init(&Node{NodeOptions: NodeOptions{ID: 1, Clock: clock.System()}}, 1)
 		own := &Command{kind: KindLease}
 		batch := []replica.Proposal{first, own}
 		body, err := OpenBody(AppendCommands([]byte{BodyVersion}, batch))

@@ -29,6 +29,13 @@ const (
 	// ResendDelay is the retry delay for a command that a shard did not accept.
 	ResendDelay = 100 * time.Millisecond
 
+	// MaxDelay is the age from which a client's request is dropped if a network cut or a
+	// frozen process has held it up.
+	MaxDelay = 2 * time.Second
+	// leaderTimeout is how long clients' requests wait while a group has no leader, or its
+	// leader cannot be reached: enough for an election with a split vote.
+	leaderTimeout = 4 * time.Second
+
 	// ProposalOverhead is what a proposal is charged beside its bytes.
 	ProposalOverhead = 64
 

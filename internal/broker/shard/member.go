@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -32,10 +33,11 @@ type Member struct {
 type leadership struct {
 	leader record.NodeID
 	term   record.Term
+	since  time.Duration // when leader last changed, on the monotonic clock
 }
 
 func (m *Member) init(n *Node, id record.ShardID) {
-	m.leadership.Store(&leadership{})
+	m.leadership.Store(&leadership{since: n.Clock.Mono()})
 	m.node, m.id, m.remoteLanes = n, id, map[record.NodeID]*remoteLane{}
 	m.lane.m, m.lane.next = m, 1
 	m.laneSeqs = dedup.NewLanes()
@@ -90,7 +92,11 @@ func (m *Member) SetLeader(self bool, leader record.NodeID, term record.Term) {
 	if !self {
 		m.leads.Store(false)
 	}
-	m.leadership.Store(&leadership{leader, term})
+	next := &leadership{leader, term, m.node.Clock.Mono()}
+	if last := m.leadership.Load(); last.leader == leader {
+		next.since = last.since
+	}
+	m.leadership.Store(next)
 	if self && !m.leads.Swap(true) {
 		m.node.elections.Add(1)
 	}

@@ -63,7 +63,7 @@ type Node struct {
 	health      *healthCache
 	closed      atomic.Bool
 	links       atomic.Pointer[Links]
-	connected   sync.Map // record.NodeID: whether there is a connection
+	connected   sync.Map // record.NodeID: the monotonic time since which there is a connection
 	incarnation atomic.Uint64
 	dedupKeys   atomic.Int64 // deduplication keys in all shards; see Conditions.Once
 	elections   atomic.Int64 // that this node has won

@@ -15,6 +15,9 @@ type Links interface {
 	// returns false if the message was not queued. It never blocks; any goroutine may
 	// call it, and body is immutable from then on.
 	Work(to record.NodeID, session uint64, stream uint32, body []byte) bool
+	// Silent reports whether nothing has arrived from a node for MaxDelay. What arrives
+	// after such a gap is not delivered; a new connection is reported instead.
+	Silent(node record.NodeID) bool
 }
 
 // Connect sets the transport to other nodes. It must be called before any group gets
@@ -51,7 +54,11 @@ func (s *Shard) Incarnation() uint64 { return s.node.incarnation.Load() }
 // Linked reports a new connection to a node or, with session 0, its loss. Any goroutine
 // may call it.
 func (n *Node) Linked(node record.NodeID, session uint64) {
-	n.connected.Store(node, session != 0)
+	if session != 0 {
+		n.connected.Store(node, n.Clock.Mono())
+	} else {
+		n.connected.Delete(node)
+	}
 	for _, m := range n.members() {
 		m.lane.connectionChanged(node, session != 0)
 		if session == 0 && m.group != nil {
@@ -69,8 +76,8 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 
 // Connected reports whether there is a connection to a node.
 func (n *Node) Connected(node record.NodeID) bool {
-	up, ok := n.connected.Load(node)
-	return ok && up.(bool)
+	_, ok := n.connected.Load(node)
+	return ok
 }
 
 // Received handles a message that another node sent through its Links. Any goroutine may call
@@ -87,7 +94,7 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	switch {
 	case m == nil || m.group == nil: // the sender retries
 	case x.typ == msgLaneNext:
-		m.lane.handleNext(from, x)
+		m.group.Post(func() { m.lane.handleNext(from, x) })
 	case x.typ == msgAwaitApplied || x.typ == msgApplied:
 		m.group.Post(func() { m.handleAwaitMessage(from, x) })
 	default:

@@ -10,11 +10,11 @@ import (
 type Seat interface {
 	// Propose submits a client's command. done is called once, on any loop and possibly
 	// before Propose returns, with apply's result or an error (ErrNotLeader, ErrUnknown,
-	// ErrBusy, ErrStopped).
+	// ErrUnavailable, ErrBusy, ErrStopped). After an error the command is not sent again.
 	Propose(kind Kind, body []byte, done func(result any, err error))
 	// ProposeOwn is Propose for the broker's own commands, which are accepted even while
 	// it is busy or closing. They must be idempotent, since an unknown outcome is
-	// handled by resending.
+	// handled by resending, and harmless when they arrive late.
 	ProposeOwn(kind Kind, body []byte, done func(result any, err error))
 }
 
@@ -52,17 +52,28 @@ func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) 
 
 // ProposeOwn implements Seat.
 func (s seat) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
-	if !s.m.takes(kind) {
+	s.m.forward(kind, body, true, done)
+}
+
+// ProposeAdmitted is Seat.Propose for a command of a client's request that has passed
+// Node.Admit as a whole.
+func (m *Member) ProposeAdmitted(kind Kind, body []byte, done func(result any, err error)) {
+	m.forward(kind, body, false, done)
+}
+
+// forward submits a command without admission checks; own is as in laneCommand.
+func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any, err error)) {
+	if !m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	if !s.m.usesLane() {
-		s.m.ProposeOwn(kind, body, done)
+	if !m.usesLane() {
+		m.ProposeOwn(kind, body, done)
 		return
 	}
-	c := &Command{node: s.m.node, done: done}
-	s.m.node.budget.used.Add(int64(c.Size()))
-	s.m.lane.submit(&laneCommand{kind: kind, body: body, local: c})
+	c := &Command{node: m.node, done: done}
+	m.node.budget.used.Add(int64(c.Size()))
+	m.lane.submit(&laneCommand{kind: kind, body: body, local: c, own: own})
 }
 
 // Shared reports whether commands use lanes: other nodes can lead the group and there

@@ -1,0 +1,60 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// This file decides how long a client's request may wait for the leader of a group. An
+// election is waited out, since no other request succeeds meanwhile. A network cut is not:
+// the client may have given up and continued at another node (ADR 38).
+
+// ErrUnavailable reports that this node cannot reach a majority of its cluster. An error
+// that wraps it also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown
+// if the request may have reached a leader.
+var ErrUnavailable = errors.New("the cluster is unavailable: this node has no contact with a majority of the nodes")
+
+// unavailableError is ErrUnavailable with the outcome of the request.
+type unavailableError struct{ outcome error }
+
+func (e unavailableError) Unwrap() []error { return []error{ErrUnavailable, e.outcome} }
+
+func (e unavailableError) Error() string {
+	if errors.Is(e.outcome, replica.ErrUnknown) {
+		return fmt.Sprintf("%v; the request may have been carried out", ErrUnavailable)
+	}
+	return fmt.Sprintf("%v; try again, or at another node", ErrUnavailable)
+}
+
+// UnavailableError returns ErrUnavailable for a request. sent means that it may have reached
+// a leader.
+func UnavailableError(sent bool) error {
+	if sent {
+		return unavailableError{replica.ErrUnknown}
+	}
+	return unavailableError{replica.ErrNotLeader}
+}
+
+// Unavailable reports whether a replicated group has had no leader for longer than an
+// election takes. Clients' requests then fail instead of waiting.
+func (m *Member) Unavailable() bool {
+	l := m.leadership.Load()
+	return l.leader == 0 && m.node.Clock.Mono()-l.since > leaderTimeout && m.Shared()
+}
+
+// Overdue reports whether a client's request that has waited since the given monotonic time
+// must be dropped instead of being passed to the present leader: it is older than MaxDelay,
+// and this node has not been in contact with that leader all along.
+func (m *Member) Overdue(since time.Duration) bool {
+	n, leader := m.node, m.Leader()
+	links := n.links.Load()
+	if links == nil || leader == 0 || leader == n.ID || n.Clock.Mono()-since <= MaxDelay || fault.On(fault.ResendAbandoned) {
+		return false
+	}
+	connectedAt, ok := n.connected.Load(leader)
+	return !ok || connectedAt.(time.Duration) > since || (*links).Silent(leader)
+}

@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// errStalled ends a work connection whose bytes arrive after a stall.
+var errStalled = errors.New("it was stalled, so its messages may be out of date")
+
+// stallGuard reads a work connection, and fails instead of returning bytes that follow a gap
+// of more than stallTime. TCP delivers what was sent during a network cut, or to a frozen
+// process, when that ends; by then the clients whose commands these are may have given up.
+// After the new connection the sender repeats what is still wanted.
+type stallGuard struct {
+	from  io.Reader
+	began time.Time
+	heard atomic.Int64 // the time from began to the latest read
+}
+
+// stalled reports whether nothing was read for stallTime. Any goroutine may call it.
+func (g *stallGuard) stalled() bool {
+	return time.Since(g.began)-time.Duration(g.heard.Load()) > stallTime
+}
+
+// Read implements io.Reader.
+func (g *stallGuard) Read(b []byte) (int, error) {
+	n, err := g.from.Read(b)
+	if err == nil && g.stalled() {
+		return 0, errStalled
+	}
+	g.heard.Store(int64(time.Since(g.began)))
+	return n, err
+}
+
+// Silent reports whether the work connection from a node is missing or stalled.
+func (p *Peers) Silent(id record.NodeID) bool {
+	n := (*p.known.Load())[id]
+	if n == nil {
+		return true
+	}
+	n.contact.mu.Lock()
+	defer n.contact.mu.Unlock()
+	return n.contact.inbound == nil || n.contact.inbound.guard.stalled()
+}

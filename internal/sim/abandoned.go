@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/txn"
+)
+
+// This file has the scenarios in which a client times out and continues at another node.
+// The request that it has given up must not take effect after the later ones.
+
+func withoutQueues(o *Options) { o.Queues, o.Safety = 0, 70*time.Second }
+
+// register is a committed offset that one client keeps raising.
+type register struct {
+	w     *world
+	topic string
+}
+
+const registerGroup = "register"
+
+// newRegister creates the topic that the offset belongs to.
+func (w *world) newRegister() *register {
+	plan := w.topicPlans()[0]
+	creator := &topicCreator{w: w, todo: []*topicPlan{plan}}
+	w.actors = append(w.actors, creator)
+	creator.begin()
+	return &register{w, plan.name}
+}
+
+// commit returns the command that sets the offset.
+func (r *register) commit(b *broker.Broker, to record.Offset) group.Commit {
+	t := b.Topic(r.topic)
+	return group.Commit{
+		Group: registerGroup, Generation: -1, Retention: -1,
+		Topics: []group.CommitTopic{{Topic: t.ID, Name: t.Name, Partitions: []group.CommitPartition{{Offset: to, Epoch: -1}}}},
+	}
+}
+
+// set sets the offset at any node. It calls then with the answer, or with ErrUnknownFate
+// after the timeout.
+func (r *register) set(n *node, to record.Offset, timeout time.Duration, then func(error)) {
+	r.w.ask(n, timeout, func(b *broker.Broker, reply func(func())) {
+		c := r.commit(b, to)
+		b.ResetOffsets(&c, func(err error) { reply(func() { then(err) }) })
+	}, func() { then(broker.ErrUnknownFate) })
+}
+
+// expect fails the run unless the offset has the value that was last acknowledged.
+func (r *register) expect(want record.Offset) {
+	w := r.w
+	w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) {
+		b.FetchOffsets(registerGroup, []broker.GroupPartition{{Topic: b.Topic(r.topic).ID}}, func(got []group.Offset, err error) {
+			if err != nil || got[0].Offset != want {
+				w.fail("offset %d was acknowledged last, but the group has %+v (%v)", want, got, err)
+			}
+			reply(func() {})
+		})
+	}, func() { w.fail("the offset cannot be read") })
+}
+
+// other returns a node that is not n.
+func (w *world) other(n *node) *node { return w.nodes[(slices.Index(w.nodes, n)+1)%len(w.nodes)] }
+
+// cutOff isolates a node for a time. Its connections end with the cut, as real ones do after
+// a stall.
+func (w *world) cutOff(n *node, lasts time.Duration) {
+	w.disturb(lasts)
+	for _, o := range w.nodes {
+		for _, link := range [][2]record.NodeID{{n.id, o.id}, {o.id, n.id}} {
+			w.cut[link] = true
+			w.after(lasts, func() {
+				delete(w.cut, link)
+				if x := w.connections[link]; x != nil && x.session != 0 {
+					x.reset(50 * time.Millisecond)
+				}
+			})
+		}
+	}
+}
+
+// abandonWrites sends a write to a node that is cut off, a follower or the leader, for cuts
+// that end before and after the node gives up by itself.
+func (w *world) abandonWrites() {
+	r := w.newRegister()
+	for i, lasts := range []time.Duration{3 * time.Second, 4500 * time.Millisecond, 8 * time.Second, 8 * time.Second} {
+		w.after(time.Duration(11+14*i)*time.Second, func() {
+			n, value := w.leader(1), record.Offset(10*i)
+			if i%2 == 0 {
+				n = w.other(n)
+			}
+			w.cutOff(n, lasts)
+			r.set(n, value, 2100*time.Millisecond, func(error) {
+				r.set(w.other(n), value+1, 0, func(err error) {
+					if err != nil {
+						w.fail("the majority refuses a write: %v", err)
+					}
+				})
+			})
+			w.after(lasts+3*time.Second, func() { r.expect(value + 1) })
+		})
+	}
+}
+
+// abandonCommit has a transactional producer send its offsets to a former coordinator, whose
+// connection to the present one is slow. The producer soon gives up, and is in its next
+// transaction when that connection delivers.
+func (w *world) abandonCommit() {
+	r := w.newRegister()
+	s := &incarnation{x: &txnProducer{w: w, id: registerGroup, timeout: 300 * time.Millisecond}}
+	commit := func(to record.Offset) func(*broker.Broker, answer) {
+		return func(b *broker.Broker, done answer) {
+			c := &group.TxnCommit{Commit: r.commit(b, to), Producer: s.producer, Epoch: s.epoch}
+			b.CommitInTransaction("", c, func(err error) { done(err, nil) })
+		}
+	}
+	end := func(b *broker.Broker, done answer) {
+		c := &txn.End{ID: s.x.id, Producer: s.producer, Epoch: s.epoch, Commit: true}
+		b.EndTransaction(c, func(_ txn.Reply, err error) { done(err, nil) })
+	}
+	finished := false
+	second := func() {
+		s.add(nil, true, func() {
+			s.try("commits 30", commit(30), func() {
+				w.after(3*time.Second, func() { s.try("ends it", end, func() { finished = true }) })
+			})
+		})
+	}
+	first := func() {
+		coordinator := w.leader(1)
+		coordinator.stalled = w.clock.Mono() + 1900*time.Millisecond
+		next := w.other(coordinator)
+		s.tryAt(func() (n *node) { n, next = next, coordinator; return n }, "commits 20", commit(20), func() { s.try("ends it", end, second) })
+	}
+	w.after(11*time.Second, func() {
+		s.try("begins", func(b *broker.Broker, done answer) {
+			c := &txn.Init{ID: s.x.id, Timeout: int32(txnTimeout.Milliseconds()), Producer: -1, Epoch: -1}
+			b.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
+		}, func() { s.add(nil, true, first) })
+	})
+	w.after(30*time.Second, func() {
+		if r.expect(30); !finished {
+			w.fail("the second transaction has not ended")
+		}
+	})
+}
+
+// loseMajority checks that a write waits out an election, and that without a majority it is
+// refused as unavailable within seconds, and then at once.
+func (w *world) loseMajority() {
+	r := w.newRegister()
+	expect := func(n *node, within time.Duration, want error) {
+		r.set(n, 1, within, func(err error) {
+			if !is(err, want) {
+				w.fail("a write at node %d: %v after at most %v, not %v", n.id, err, within, want)
+			}
+		})
+	}
+	w.after(11*time.Second, func() {
+		n := w.leader(1)
+		w.cutOff(n, 12*time.Second)
+		expect(w.other(n), 7*time.Second, nil)
+		expect(n, 7*time.Second, broker.ErrUnavailable)
+		w.after(7*time.Second, func() { expect(n, 100*time.Millisecond, broker.ErrUnavailable) })
+		w.after(16*time.Second, func() { expect(n, time.Second, nil) })
+	})
+}
