@@ -16,15 +16,15 @@ const (
 	HeaderDeaths = "polylog.deaths"
 	// HeaderOrigin holds a record's original partition and offset, by which SQS
 	// identifies it: 8 bytes each, big endian.
-	HeaderOrigin = "polylog.origin"
+	HeaderOrigin = record.HeaderOrigin
 	// HeaderExchange and HeaderRoutingKey say how AMQP has routed the record.
 	HeaderExchange   = "amqp.exchange"
 	HeaderRoutingKey = "amqp.routing-key"
 	// HeaderProperties is AMQP's properties as on the wire, flags first, and
 	// HeaderBlindCopies the routing keys of the BCC header, which is not among
 	// them: a JSON array.
-	HeaderProperties  = "amqp.properties"
-	HeaderBlindCopies = "amqp.bcc"
+	HeaderProperties  = record.HeaderAMQPProperties
+	HeaderBlindCopies = record.HeaderAMQPBlindCopies
 )
 
 // Death means that a record has died in a queue for a reason, once or more often. A

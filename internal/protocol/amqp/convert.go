@@ -53,32 +53,46 @@ type converter struct {
 	text    []byte
 	table   wire.Table
 	encoded []byte
+	parsed  wire.Properties
+}
+
+// textProperty is a property that is stored as a header of the same text.
+type textProperty struct {
+	flag uint16
+	name string
+	text *[]byte
+}
+
+func textProperties(p *wire.Properties) [8]textProperty {
+	return [...]textProperty{
+		{wire.HasContentType, headerContentType, &p.ContentType},
+		{wire.HasContentEncoding, headerContentEncoding, &p.ContentEncoding},
+		{wire.HasCorrelationID, headerCorrelationID, &p.CorrelationID},
+		{wire.HasReplyTo, headerReplyTo, &p.ReplyTo},
+		{wire.HasMessageID, headerMessageID, &p.MessageID},
+		{wire.HasType, headerType, &p.Type},
+		{wire.HasUserID, headerUserID, &p.UserID},
+		{wire.HasAppID, headerAppID, &p.AppID},
+	}
 }
 
 // toRecord returns the record of a message. It aliases the converter and what it
 // was given, and is valid until the next call.
 func (c *converter) toRecord(exchange, key, encoded []byte, p *wire.Properties, body []byte, now int64) record.Record {
+	c.setHeaders(exchange, key, encoded, p)
+	return record.Record{Timestamp: now, Value: notNil(body), Headers: c.headers}
+}
+
+// setHeaders sets c.headers to those that a message is stored with.
+func (c *converter) setHeaders(exchange, key, encoded []byte, p *wire.Properties) {
 	h := &c.headers
 	h.Reset()
 	h.Add(headerExchange, notNil(exchange))
 	h.Add(headerRoutingKey, notNil(key))
 	h.Add(headerProperties, encoded)
-	for _, f := range [...]struct {
-		flag uint16
-		name string
-		text []byte
-	}{
-		{wire.HasContentType, headerContentType, p.ContentType},
-		{wire.HasContentEncoding, headerContentEncoding, p.ContentEncoding},
-		{wire.HasCorrelationID, headerCorrelationID, p.CorrelationID},
-		{wire.HasReplyTo, headerReplyTo, p.ReplyTo},
-		{wire.HasMessageID, headerMessageID, p.MessageID},
-		{wire.HasType, headerType, p.Type},
-		{wire.HasUserID, headerUserID, p.UserID},
-		{wire.HasAppID, headerAppID, p.AppID},
-	} {
+	for _, f := range textProperties(p) {
 		if p.Flags&f.flag != 0 {
-			h.Add(f.name, notNil(f.text))
+			h.Add(f.name, notNil(*f.text))
 		}
 	}
 	if p.Flags&wire.HasPriority != 0 {
@@ -90,13 +104,15 @@ func (c *converter) toRecord(exchange, key, encoded []byte, p *wire.Properties, 
 		h.Add(headerTimestamp, c.text)
 	}
 	for name, v := range p.Headers.All() {
+		if record.InternalHeader(name) { // a copy would be taken for the real one
+			continue
+		}
 		c.text = appendText(c.text[:0], v)
 		if string(name) == "BCC" { // for the broker only; the encoded properties omit it
 			name = []byte(broker.HeaderBlindCopies)
 		}
-		h.Add(string(name), c.text)
+		h.Add(string(name), notNil(c.text))
 	}
-	return record.Record{Timestamp: now, Value: notNil(body), Headers: *h}
 }
 
 // notNil keeps what is empty from becoming null.
@@ -111,7 +127,6 @@ func notNil(b []byte) []byte {
 // written to the topic of this name.
 func (c *converter) fromRecord(r *record.Record, topic string) message {
 	m := message{body: r.Value}
-	mine := false
 	for name, value := range r.Headers.All() {
 		switch string(name) {
 		case broker.HeaderDeaths:
@@ -121,11 +136,21 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 		case headerRoutingKey:
 			m.key = value
 		case headerProperties:
-			m.properties, mine = value, len(value) >= 2
+			m.properties = value
 		}
-		if mine { // our other headers precede this one
+		if m.properties != nil { // our other headers precede this one
+			break
+		}
+	}
+	if c.parsed.Parse(m.properties) == nil {
+		c.setHeaders(m.exchange, m.key, m.properties, &c.parsed)
+		if r.Key == nil && r.Headers.Equal(c.headers) {
 			return m
 		}
+		if changed := c.withChanges(c.parsed, r); changed != nil {
+			m.properties = changed
+		}
+		return m
 	}
 	m.exchange, m.key = nil, append(c.text[:0], topic...)
 	c.text = m.key
@@ -143,15 +168,12 @@ func (c *converter) foreign(r *record.Record) []byte {
 	}
 	for name, value := range r.Headers.All() {
 		switch {
-		case string(name) == broker.HeaderDeaths, string(name) == broker.HeaderOrigin:
+		case string(name) == broker.HeaderDeaths, record.InternalHeader(name):
 		case string(name) == headerContentType && len(value) <= maxName:
 			p.Flags |= wire.HasContentType
 			p.ContentType = value
-		case len(name) > maxName:
-		case value == nil:
-			t = t.AppendValue(string(name), wire.Value{Tag: wire.TagVoid})
 		default:
-			t = t.AppendValue(string(name), textValue(value))
+			t = appendHeader(t, name, value, r.Key != nil)
 		}
 	}
 	if c.table = t; len(t) > 0 {
@@ -164,6 +186,26 @@ func (c *converter) foreign(r *record.Record) []byte {
 	}
 	c.encoded = p.AppendTo(c.encoded[:0])
 	return c.encoded
+}
+
+// appendHeader appends a record's header to a headers table, unless its name is too long.
+// keyed says that the record has a key.
+func appendHeader(t wire.Table, name, value []byte, keyed bool) wire.Table {
+	switch {
+	case len(name) > maxName:
+		return t
+	case value == nil:
+		return t.AppendValue(entryName(name, keyed), wire.Value{Tag: wire.TagVoid})
+	}
+	return t.AppendValue(entryName(name, keyed), textValue(value))
+}
+
+// entryName returns the name of a header in the headers table, where it must not hide the key.
+func entryName(name []byte, keyed bool) string {
+	if keyed && string(name) == fieldKey {
+		return record.RenamedPrefix + fieldKey
+	}
+	return string(name)
 }
 
 // persistent is the delivery mode of messages that outlive a restart.

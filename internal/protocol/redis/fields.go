@@ -16,7 +16,7 @@ import (
 
 // headerFields tells how the fields of an entry lie in its record. Without it they are the
 // key, the value and the headers, in this order.
-const headerFields = "redis.fields"
+const headerFields = record.HeaderRedisFields
 
 // The ways in which they can lie, as the first byte of the header.
 const (
@@ -56,7 +56,7 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	if key >= 0 {
 		r.Key = fields[2*key+1]
 	}
-	if natural := key+1 == payload && key <= 0 && string(fields[2*payload]) == payloads[0]; !natural {
+	if !natural(fields, payload, key) {
 		p.layout = append(p.layout[:0], layoutPlaces)
 		p.layout = binary.AppendUvarint(p.layout, uint64(payload))
 		p.layout = binary.AppendUvarint(p.layout, uint64(key+1))
@@ -70,6 +70,19 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	}
 	r.Headers = p.headers
 	return r
+}
+
+// natural reports whether the fields come back from their record without headerFields.
+func natural(fields [][]byte, payload, key int) bool {
+	if key+1 != payload || key > 0 || !bytes.Equal(fields[2*payload], valueField) {
+		return false
+	}
+	for i := 2*payload + 2; i < len(fields); i += 2 {
+		if bytes.Equal(fields[i], valueField) || bytes.Equal(fields[i], keyField) { // it would be renamed
+			return false
+		}
+	}
+	return true
 }
 
 // places returns which field is the value of the record, and which the key, -1 for none.
@@ -243,26 +256,69 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 			dst, ok = unpackList(dst, r.Value)
 		}
 		if ok {
-			return dst
+			return appendAdded(dst, start, r, layout[0] != layoutPlaces)
 		}
 		dst = dst[:start] // somebody else has written the header
 	}
 	if r.Key != nil {
 		dst = append(dst, keyField, r.Key)
 	}
-	if r.Value != nil || r.Key == nil && r.Headers.Len() == 0 {
+	if r.Value != nil {
 		dst = append(dst, valueField, r.Value)
 	}
-	return appendHeaders(dst, r)
+	own := len(dst)
+	dst = appendHeaders(dst, r)
+	for i := own; i < len(dst); i += 2 {
+		if hasField(dst[start:own], dst[i]) {
+			dst[i] = renamed(dst[i])
+		}
+	}
+	if len(dst) == start { // an entry has at least one field
+		dst = append(dst, valueField, nil)
+	}
+	return dst
 }
 
-// appendHeaders appends the headers that are fields: those that tell other protocols what
-// is in other headers too are not.
+// appendAdded appends to the fields dst[start:] of an entry what a program that forwarded its
+// record has added: a key and, if the value holds all fields, any header.
+func appendAdded(dst [][]byte, start int, r *record.Record, inValue bool) [][]byte {
+	if r.Key != nil && !hasField(dst[start:], keyField) {
+		dst = append(dst, keyField, r.Key)
+	}
+	if !inValue || r.Headers.Len() == 1 {
+		return dst
+	}
+	own := len(dst)
+	names := make(map[string]bool, (own-start)/2)
+	for i := start; i < own; i += 2 {
+		names[string(dst[i])] = true
+	}
+	dst = appendHeaders(dst, r)
+	for i := own; i < len(dst); i += 2 {
+		if names[string(dst[i])] {
+			dst[i] = renamed(dst[i])
+		}
+	}
+	return dst
+}
+
+func hasField(fields [][]byte, name []byte) bool {
+	for i := 0; i < len(fields); i += 2 {
+		if bytes.Equal(fields[i], name) {
+			return true
+		}
+	}
+	return false
+}
+
+// renamed returns the name of a header that would hide a field: most clients keep only the
+// last field of a name.
+func renamed(name []byte) []byte { return append([]byte(record.RenamedPrefix), name...) }
+
+// appendHeaders appends the headers of a record as fields, except the internal ones.
 func appendHeaders(dst [][]byte, r *record.Record) [][]byte {
 	for name, value := range r.Headers.All() {
-		switch string(name) {
-		case headerFields, "amqp.properties", "sqs.types":
-		default:
+		if !record.InternalHeader(name) {
 			dst = append(dst, name, value)
 		}
 	}

@@ -99,3 +99,15 @@ func TestForeignRecords(t *testing.T) {
 		}
 	}
 }
+
+// TestForwardedEntries: a key or header that a Kafka program adds is a field, and hides none.
+func TestForwardedEntries(t *testing.T) {
+	var p packer
+	r := stored(t, p.pack([][]byte{[]byte("name"), []byte("Ada"), []byte("age"), []byte("36")}))
+	r.Key = []byte("k")
+	r.Headers.Add("hop", []byte("1"))
+	r.Headers.Add("name", []byte("Bob"))
+	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[name Ada age 36 key k hop 1 header.name Bob]" {
+		t.Errorf("the fields are %s", got)
+	}
+}

@@ -19,7 +19,7 @@ const (
 	headerDeduplication = "sqs.deduplication-id"
 	headerTrace         = "sqs.trace"
 	headerSender        = "sqs.sender"
-	headerTypes         = "sqs.types"
+	headerTypes         = record.HeaderSQSTypes
 
 	// attributeEncoding marks a body that SQS could not carry as it was, attributeKey is
 	// a key that is no group.
@@ -92,9 +92,12 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	var types []string
 	for name, value := range r.Headers.All() {
 		if len(types) > 0 {
-			m.add(string(name), types[0], value)
-			types = types[1:]
-			continue
+			dataType := types[0]
+			if types = types[1:]; len(value) > 0 && isAttributeName(string(name)) && (isBinary(dataType) || isText(value)) {
+				m.add(string(name), dataType, value)
+				continue
+			}
+			types = nil // a program that forwarded the record has changed its headers
 		}
 		switch string(name) {
 		case headerDeduplication:
@@ -115,7 +118,9 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 				m.offset = record.Offset(binary.BigEndian.Uint64(value[8:]))
 			}
 		default:
-			m.foreign(string(name), value)
+			if !record.InternalHeader(name) {
+				m.foreign(string(name), value)
+			}
 		}
 	}
 	return m
@@ -134,8 +139,7 @@ func (m *received) add(name, dataType string, value []byte) {
 // foreign adds a header that another protocol has written, if SQS can name it. AMQP's
 // own are for its own readers.
 func (m *received) foreign(name string, value []byte) {
-	if len(value) == 0 || !consistsOf(name, nameCharacters+".") || !attributeNamed(name) || len(name) > maxAttributeLen ||
-		strings.HasPrefix(name, "amqp.") {
+	if len(value) == 0 || !isAttributeName(name) || strings.HasPrefix(name, "amqp.") {
 		return
 	}
 	for i := range m.attributes {
@@ -148,6 +152,10 @@ func (m *received) foreign(name string, value []byte) {
 	} else {
 		m.add(name, "Binary", value)
 	}
+}
+
+func isAttributeName(name string) bool {
+	return name != "" && len(name) <= maxAttributeLen && consistsOf(name, nameCharacters+".") && attributeNamed(name)
 }
 
 // isID reports whether b can be the id of a group, or of a deduplication: letters,

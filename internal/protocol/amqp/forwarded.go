@@ -1,0 +1,69 @@
+package amqp
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// withChanges returns the properties p of a message that AMQP published, with the key and the
+// headers that were added or changed since, such as by a Kafka program that forwarded its
+// record. It returns nil if there are none. c.headers holds the headers that publishing p
+// stores.
+func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
+	type header struct{ name, value string }
+	published := make(map[header]bool, c.headers.Len())
+	for name, value := range c.headers.All() {
+		published[header{string(name), string(value)}] = true
+	}
+	var added wire.Table
+	changed := r.Key != nil
+	for name, value := range r.Headers.All() {
+		switch string(name) {
+		case headerExchange, headerRoutingKey, broker.HeaderDeaths:
+			continue
+		}
+		if record.InternalHeader(name) || published[header{string(name), string(value)}] {
+			continue
+		}
+		if changed = true; !setProperty(&p, name, value) {
+			added = appendHeader(added, name, value, r.Key != nil)
+		}
+	}
+	if !changed {
+		return nil
+	}
+	replaced := map[string]bool{}
+	for name := range added.All() {
+		replaced[string(name)] = true
+	}
+	t := c.table[:0]
+	if r.Key != nil {
+		t = t.AppendValue(fieldKey, textValue(r.Key))
+	}
+	for name, v := range p.Headers.All() {
+		if shown := entryName(name, r.Key != nil); !replaced[shown] {
+			t = t.AppendValue(shown, v)
+		}
+	}
+	t = append(t, added...)
+	if c.table = t; len(t) > 0 {
+		p.Flags |= wire.HasHeaders
+		p.Headers = t
+	}
+	c.encoded = p.AppendTo(c.encoded[:0])
+	return c.encoded
+}
+
+// setProperty gives a header's value to the text property of its name, and reports whether
+// it did. Except for the content type, the message must have that property already.
+func setProperty(p *wire.Properties, name, value []byte) bool {
+	for _, f := range textProperties(p) {
+		if f.name == string(name) && len(value) <= maxName && (p.Flags|wire.HasContentType)&f.flag != 0 {
+			p.Flags |= f.flag
+			*f.text = value
+			return true
+		}
+	}
+	return false
+}

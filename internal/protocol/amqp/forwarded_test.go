@@ -1,0 +1,52 @@
+package amqp
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// TestForwardedMessages: what a Kafka program changes in the record of a message reaches AMQP.
+func TestForwardedMessages(t *testing.T) {
+	p := wire.Properties{
+		Flags: wire.HasHeaders | wire.HasCorrelationID, CorrelationID: []byte("c"),
+		Headers: wire.Table(nil).AppendBool("flag", true).AppendString("trace", "1").AppendString("key", "own"),
+	}
+	for _, x := range []struct {
+		key     []byte
+		changes map[string]string // of headers that the record has
+		first   string            // a header before all others
+		want    string
+	}{
+		{want: `c [flag:t="\x01" trace:S="1" key:S="own"]`},
+		{changes: map[string]string{"trace": "2", "correlation-id": "d"}, want: `d [flag:t="\x01" key:S="own" trace:S="2"]`},
+		{first: "hop", want: `c [flag:t="\x01" trace:S="1" key:S="own" hop:S="x"]`},
+		{first: "redis.fields", want: `c [flag:t="\x01" trace:S="1" key:S="own"]`},
+		{key: []byte("k"), want: `c [key:S="k" flag:t="\x01" trace:S="1" header.key:S="own"]`},
+	} {
+		var c converter
+		r := record.Record{Key: x.key}
+		if x.first != "" {
+			r.Headers.Add(x.first, []byte("x"))
+		}
+		for name, value := range c.toRecord([]byte("e"), []byte("k"), p.AppendTo(nil), &p, nil, 1).Headers.All() {
+			if changed, ok := x.changes[string(name)]; ok {
+				value = []byte(changed)
+			}
+			r.Headers.Add(string(name), value)
+		}
+		var read wire.Properties
+		if err := read.Parse(c.fromRecord(&r, "topic").properties); err != nil {
+			t.Fatal(err)
+		}
+		var entries []string
+		for name, v := range read.Headers.All() {
+			entries = append(entries, fmt.Sprintf("%s:%c=%q", name, v.Tag, v.Raw))
+		}
+		if got := fmt.Sprintf("%s %s", read.CorrelationID, entries); got != x.want {
+			t.Errorf("got %s, want %s", got, x.want)
+		}
+	}
+}

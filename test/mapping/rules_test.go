@@ -1,0 +1,260 @@
+package mapping
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// This file restates the rules of docs/protocol/mapping.md, without the server's code.
+
+type header = kgo.RecordHeader
+
+// message is what a client wrote. A Redis entry has only headers: its fields.
+type message struct {
+	writer    string
+	key, body []byte
+	headers   []header
+	// stored is the record that a Kafka client read. added is the header that it added when
+	// it forwarded the record.
+	stored *kgo.Record
+	added  []header
+}
+
+func internal(name string) bool {
+	return slices.Contains([]string{"amqp.properties", "amqp.bcc", "sqs.types", "redis.fields", "polylog.origin"}, name)
+}
+
+func named(name string) func(header) bool { return func(h header) bool { return h.Key == name } }
+
+// show tells null from empty.
+func show(b []byte) string {
+	if b == nil {
+		return "null"
+	}
+	return fmt.Sprintf("%q", b)
+}
+
+func showHeaders(headers []header) (list []string) {
+	for _, h := range headers {
+		list = append(list, fmt.Sprintf("%q=%s", h.Key, show(h.Value)))
+	}
+	return list
+}
+
+// showStored shows a record without the encodings in its internal headers. Clients of AMQP and
+// SQS write their headers in any order.
+func showStored(writer string, key, value []byte, headers []header) string {
+	headers = slices.Clone(headers)
+	for i, h := range headers {
+		if writer != "kafka" && internal(h.Key) {
+			headers[i].Value = nil
+		}
+	}
+	if writer == "sqs" { // it depends on the access key
+		headers = slices.DeleteFunc(headers, named("sqs.sender"))
+	}
+	list := showHeaders(headers)
+	if writer == "amqp" || writer == "sqs" {
+		slices.Sort(list)
+	}
+	var object map[string]string
+	if writer == "redis" && json.Unmarshal(value, &object) == nil {
+		value, _ = json.Marshal(object)
+	}
+	return fmt.Sprint(show(key), " ", show(value), " ", list)
+}
+
+// wantStored returns the record that a message is stored as, in the form of showStored.
+func (m *message) wantStored(destination string) string {
+	headers := m.headers
+	switch m.writer {
+	case "amqp":
+		headers = []header{{Key: "amqp.exchange", Value: []byte{}}, {Key: "amqp.routing-key", Value: []byte(destination)}, {Key: "amqp.properties"}}
+		for _, h := range m.headers {
+			if !internal(h.Key) {
+				headers = append(headers, h)
+			}
+		}
+	case "sqs":
+		if len(headers) > 0 {
+			headers = append([]header{{Key: "sqs.types"}}, headers...)
+		}
+	case "redis":
+		key, value, rest := storedEntry(m.headers)
+		return showStored(m.writer, key, value, rest)
+	}
+	return showStored(m.writer, m.key, m.body, headers)
+}
+
+// storedEntry returns the record of a Redis entry.
+func storedEntry(fields []header) (key, value []byte, headers []header) {
+	payload, keyAt := -1, slices.IndexFunc(fields, named("key"))
+	for _, name := range []string{"value", "payload", "body", "data"} {
+		if payload < 0 {
+			payload = slices.IndexFunc(fields, named(name))
+		}
+	}
+	if payload < 0 && len(fields) == 1 {
+		payload, keyAt = 0, -1
+	}
+	if keyAt >= 0 {
+		key = fields[keyAt].Value
+	}
+	layout := []header{{Key: "redis.fields"}}
+	object, list, usable, text := map[string]string{}, []byte{}, true, true
+	for i, f := range fields {
+		usable = usable && utf8.ValidString(f.Key) && !reservedName.MatchString(f.Key)
+		text = text && utf8.Valid(f.Value)
+		object[f.Key] = string(f.Value)
+		list = append(binary.AppendUvarint(list, uint64(len(f.Key))), f.Key...)
+		list = append(binary.AppendUvarint(list, uint64(len(f.Value))), f.Value...)
+		if i != payload && i != keyAt {
+			headers = append(headers, f)
+		}
+	}
+	switch {
+	case !usable, payload < 0 && (!text || len(object) < len(fields)):
+		return key, list, layout
+	case payload < 0:
+		value, _ = json.Marshal(object)
+		return key, value, layout
+	case fields[payload].Key != "value", payload != keyAt+1, keyAt > 0,
+		slices.ContainsFunc(headers, named("key")), slices.ContainsFunc(headers, named("value")):
+		headers = append(layout, headers...)
+	}
+	return key, fields[payload].Value, headers
+}
+
+var (
+	reservedName  = regexp.MustCompile(`^(redis|amqp|sqs|polylog)\..`)
+	attributeName = regexp.MustCompile(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$`)
+	groupID       = regexp.MustCompile(`^[!-~]{1,128}$`)
+)
+
+// wantRedis returns the fields that a Redis client reads.
+func (m *message) wantRedis() string {
+	if m.writer == "redis" {
+		return fmt.Sprint(showHeaders(slices.Concat(m.headers, m.added)))
+	}
+	var fields []header
+	r := m.stored
+	if r.Key != nil {
+		fields = append(fields, header{Key: "key", Value: r.Key})
+	}
+	if r.Value != nil {
+		fields = append(fields, header{Key: "value", Value: r.Value})
+	}
+	for _, h := range r.Headers {
+		if h.Key == "key" && r.Key != nil || h.Key == "value" && r.Value != nil {
+			h.Key = "header." + h.Key
+		}
+		if !internal(h.Key) {
+			fields = append(fields, header{Key: h.Key, Value: append([]byte{}, h.Value...)})
+		}
+	}
+	if len(fields) == 0 {
+		fields = []header{{Key: "value", Value: []byte{}}}
+	}
+	return fmt.Sprint(showHeaders(fields))
+}
+
+func showAMQP(body []byte, contentType string, table amqp.Table) string {
+	return fmt.Sprintf("%q %q %#v", body, contentType, map[string]any(table))
+}
+
+// wantAMQP returns what an AMQP client reads, in the form of showAMQP.
+func (m *message) wantAMQP() string {
+	table, contentType, r := amqp.Table{}, "", m.stored
+	entry := func(b []byte) any {
+		switch {
+		case b == nil:
+			return nil
+		case utf8.Valid(b) && !slices.Contains(b, 0):
+			return string(b)
+		}
+		return b
+	}
+	headers := r.Headers
+	if m.writer == "amqp" {
+		maps.Copy(table, tableOf(m.headers))
+		headers = m.added
+	}
+	if r.Key != nil {
+		table["key"] = entry(r.Key)
+	}
+	for _, h := range headers {
+		switch {
+		case internal(h.Key), len(h.Key) > 255:
+		case h.Key == "content-type" && len(h.Value) <= 255:
+			contentType = string(h.Value)
+		case h.Key == "key" && r.Key != nil:
+			table["header.key"] = entry(h.Value)
+		default:
+			table[h.Key] = entry(h.Value)
+		}
+	}
+	return showAMQP(r.Value, contentType, table)
+}
+
+func tableOf(headers []header) amqp.Table {
+	table := amqp.Table{}
+	for _, h := range headers {
+		table[h.Key] = string(h.Value)
+	}
+	return table
+}
+
+// sqsText reports whether SQS can carry bytes as text.
+func sqsText(b []byte) bool {
+	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && !strings.ContainsRune("\t\n\r", rune(c)) })
+}
+
+func showAttribute(value []byte) string {
+	if sqsText(value) {
+		return "String " + string(value)
+	}
+	return "Binary " + string(value)
+}
+
+// wantSQS returns the body, group and attributes that an SQS client reads.
+func (m *message) wantSQS() string {
+	r, group, attributes := m.stored, "", map[string]string{}
+	body := string(r.Value)
+	if !sqsText(r.Value) {
+		body, attributes["polylog.encoding"] = base64.StdEncoding.EncodeToString(r.Value), "String base64"
+	}
+	if groupID.Match(r.Key) {
+		group = string(r.Key)
+	} else if len(r.Key) > 0 {
+		attributes["polylog.key"] = showAttribute(r.Key)
+	}
+	headers := r.Headers
+	if m.writer == "sqs" {
+		for _, h := range m.headers {
+			attributes[h.Key] = showAttribute(h.Value)
+		}
+		headers = m.added
+	}
+	for _, h := range headers {
+		_, repeated := attributes[h.Key]
+		if !repeated && len(h.Value) > 0 && len(h.Key) <= 255 && attributeName.MatchString(h.Key) && !internal(h.Key) && !strings.HasPrefix(h.Key, "amqp.") {
+			attributes[h.Key] = showAttribute(h.Value)
+		}
+	}
+	return fmt.Sprintf("%q %q %q", body, group, attributes)
+}
+
+// wantKinesis returns the partition key and data that a Kinesis client reads.
+func (m *message) wantKinesis() string {
+	return fmt.Sprintf("%q %q", string([]rune(string(m.stored.Key))), m.stored.Value)
+}
