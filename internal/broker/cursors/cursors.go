@@ -46,6 +46,7 @@ type component struct {
 	shard     *shard.Shard
 	state     *cursor.State
 	log       partitionLog   // see logOf
+	trimLog   entryLog       // see trimLogOf
 	holdUntil record.LogTime // nothing expires before
 }
 
@@ -66,6 +67,8 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 		err = cursor.ErrUnknown
 	case trims && !trimmable(p):
 		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
+	case trims:
+		result, err = c.state.Apply(e.Now, c.trimLogOf(e.Now, p), cmd)
 	default:
 		result, err = c.state.Apply(e.Now, c.logOf(e.Now, p), cmd)
 	}

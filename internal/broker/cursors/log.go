@@ -45,6 +45,35 @@ func (l *partitionLog) Delete(offsets []record.Offset, highest record.EntryID) {
 	l.shard.DeleteEntries(l.now, l.part, offsets, highest)
 }
 
+// entryLog is a partitionLog for trims, once the partition's gaps are logged: it counts only
+// entries, and ends where the gaps are no longer known.
+type entryLog struct{ partitionLog }
+
+// trimLogOf is logOf for a trim.
+func (c *component) trimLogOf(now record.LogTime, p *shard.Partition) cursor.Log {
+	if p.State().Gaps() == nil {
+		return c.logOf(now, p)
+	}
+	c.trimLog = entryLog{partitionLog{c.shard, p, now}}
+	return &c.trimLog
+}
+
+// Ends implements cursor.Log.
+func (l *entryLog) Ends() cursor.Ends {
+	ends, e := l.partitionLog.Ends(), l.part.State().Entries()
+	ends.End, ends.Len = e.End, e.Len()
+	return ends
+}
+
+// Skip implements cursor.Log.
+func (l *entryLog) Skip(from record.Offset, n int64) record.Offset {
+	e := l.part.State().Entries()
+	return e.Skip(from, n)
+}
+
+// Trim implements cursor.Log.
+func (l *entryLog) Trim(to record.Offset) { l.shard.Trim(l.now, l.part, l.Skip(to, 0)) }
+
 // trimmable reports whether the settings of a partition allow trimming: one that is only
 // compacted keeps the last record of every key.
 func trimmable(p *shard.Partition) bool {
@@ -55,7 +84,7 @@ func trimmable(p *shard.Partition) bool {
 // Trim implements shard.Streams.
 func (c *component) Trim(now record.LogTime, p *shard.Partition, t cursor.Trim) {
 	if trimmable(p) {
-		c.state.Trim(p.ID(), c.logOf(now, p), &t)
+		c.state.Trim(p.ID(), c.trimLogOf(now, p), &t)
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 
 // This file is for protocols whose clients name records by entry ids.
 
-// Len returns the number of records, including transaction markers.
+// Len returns the number of records, including transaction markers and aborted records;
+// CountEntries leaves those out.
 func (p *Partition) Len() int64 {
 	return max(int64(p.HighWatermark()-p.Floor())-p.holes.Load().Len(), 0)
 }

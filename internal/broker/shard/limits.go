@@ -46,6 +46,11 @@ const (
 	// maxMarkPartitions bounds the partitions that one mark of a transaction names.
 	maxMarkPartitions = txn.MaxTargets
 
+	// gapSearchOffsets bounds the offsets that one step of a search for gaps covers, and
+	// gapSearchBytes one read of that search, in bytes.
+	gapSearchOffsets = 1 << 18
+	gapSearchBytes   = 256 << 10
+
 	// backgroundWorkers bounds the goroutines that run tasks which may block on disk.
 	backgroundWorkers = 4
 

@@ -168,6 +168,7 @@ func (s *Shard) endTransaction(e *replica.Entry, m *Mark, h *record.Header, p *P
 		a := appender{s: s, e: e, target: Target{Partition: p.id}, part: p, pos: pos}
 		v := s.topics.Append(e.Now, e.Term, p.state, topic.Batch{Offsets: 1, Size: int32(len(m.Batch)), MaxTimestamp: h.MaxTimestamp})
 		marker = v.Base
+		p.gaps.lastMarker.Store(int64(marker))
 		a.extendRun(h, len(m.Batch), v)
 		a.flush()
 		p.txnEnded = true

@@ -43,6 +43,9 @@ type Partition struct {
 	aborted atomic.Pointer[[]topic.Aborted]
 	// holes are the individually deleted records, nil if there never were any.
 	holes atomic.Pointer[topic.Holes]
+	gaps  gapIndex
+	// txnOpen means that an open transaction has written here.
+	txnOpen atomic.Bool
 
 	// written and fetched count bytes; see Traffic.
 	written, fetched atomic.Int64
@@ -84,6 +87,9 @@ func (p *Partition) HighWatermark() record.Offset { return record.Offset(p.highW
 // LastStable returns the first offset that an open transaction may yet decide,
 // or the high watermark. Readers other than read_uncommitted stop here.
 func (p *Partition) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
+
+// InOpenTransaction reports whether an open transaction has written to the partition.
+func (p *Partition) InOpenTransaction() bool { return p.txnOpen.Load() }
 
 // Aborted appends to dst the aborted transactions that have records in [from, limit),
 // where limit is at most LastStable. A read_committed consumer skips each one's
@@ -299,6 +305,12 @@ func (p *Partition) publish() {
 	if b := s.Boundaries(); b != p.boundaries.Load() {
 		p.boundaries.Store(b)
 	}
+	if g := s.Gaps(); g != p.gaps.logged.Load() {
+		p.gaps.logged.Store(g)
+	}
+	if open := s.LastStable() < s.HighWatermark(); open != p.txnOpen.Load() {
+		p.txnOpen.Store(open)
+	}
 	p.floor.Store(int64(s.LogStart()))
 	p.size.Store(s.Bytes())
 	p.highWatermark.Store(int64(visibleWatermark(s)))
@@ -350,6 +362,9 @@ func (p *Partition) publishEpochs() {
 
 // define makes the partition usable under its present settings.
 func (p *Partition) define(s *topic.Partition) {
+	if p.state != s { // created or restored
+		p.gaps.lastMarker.Store(int64(s.LastMarker()))
+	}
 	p.state = s
 	p.txnProducers.reset(s.Transactions())
 	p.epochBase.Store(int32(s.Epoch(0)))

@@ -73,6 +73,10 @@ func (n *recordingStore) FindID(_ record.PartitionID, _, limit record.Offset, _ 
 
 func (n *recordingStore) RaiseFormat(uint32) error { return nil }
 
+func (n *recordingStore) FindMarkers(record.PartitionID, record.Offset, record.Offset) ([]record.Offset, error) {
+	return nil, nil
+}
+
 func (n *recordingStore) FindMaxTime(record.PartitionID, record.Offset, record.Offset) (store.Found, bool, error) {
 	return store.Found{}, false, nil
 }

@@ -19,6 +19,7 @@ type Storage interface {
 	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error
 	FindTime(p record.PartitionID, from, limit record.Offset, ts int64) (store.Found, bool, error)
 	FindID(p record.PartitionID, from, limit record.Offset, id record.EntryID) (record.Offset, error)
+	FindMarkers(p record.PartitionID, from, limit record.Offset) ([]record.Offset, error)
 	FindMaxTime(p record.PartitionID, from, limit record.Offset) (store.Found, bool, error)
 	Health() store.Health
 	RaiseFormat(version uint32) error

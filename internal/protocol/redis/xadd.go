@@ -30,17 +30,22 @@ type trim struct {
 	roughly, limited, referring bool
 }
 
-// prepare completes a trim for its shard.
-func (s *session) prepare(st *stream, t *trim) (err error) {
+// prepare completes a trim for its shard. adding is how many entries the command adds first.
+func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
+	if t.By == cursor.TrimNothing {
+		return nil
+	}
 	if t.roughly {
 		if t.Step = cmp.Or(s.server.tuning.trimStep.Load(), defaultTrimStep); !t.limited {
 			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
 		}
 	}
 	if t.By == cursor.TrimByID {
-		t.Before, err = s.seek(st, t.Least)
+		if t.Before, err = s.seek(st, t.Least); err != nil {
+			return err
+		}
 	}
-	return err
+	return s.logGaps(st, &t.Trim, adding)
 }
 
 // xadd appends an entry.
@@ -71,7 +76,7 @@ func xadd(s *session, args [][]byte) {
 			return
 		}
 	}
-	if !s.failed(s.prepare(st, &a.trim)) {
+	if !s.failed(s.prepare(st, &a.trim, 1)) {
 		s.add(st, a.fields, &broker.Conditions{ID: a.id, AnySeq: a.anySeq, Trim: a.trim.Trim, Message: a.message()}, a.explicit || a.names != nil)
 	}
 }
@@ -91,7 +96,8 @@ func xtrim(s *session, args [][]byte) {
 		s.Int(0)
 		return
 	}
-	if !s.failed(s.prepare(st, &a.trim)) {
+	// The barrier shows this node the transactions that have ended at other nodes.
+	if !s.failed(s.barrier(st.part.Shard())) && !s.failed(s.prepare(st, &a.trim, 0)) {
 		s.submit(st, &cursor.Shorten{In: in(st, nil), Trim: a.trim.Trim})
 	}
 }

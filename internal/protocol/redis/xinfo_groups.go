@@ -67,6 +67,9 @@ func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
 		g := &x.groups[i]
 		g.lag, g.lagKnown = x.Lag(g.position, x.first)
 	}
+	if err == nil {
+		err = recount(st, x)
+	}
 	return x, err
 }
 

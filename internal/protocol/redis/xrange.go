@@ -223,12 +223,3 @@ func (s *session) writeReversed(p *broker.Partition, from, to record.Offset, cou
 	insertArray(&s.Writer, mark, int(n))
 	return nil
 }
-
-// xlen counts the entries of a stream.
-func xlen(s *session, args [][]byte) {
-	if st, ok := s.read(args[1]); ok && st == nil {
-		s.Int(0)
-	} else if ok {
-		s.Int(st.part.Len())
-	}
-}

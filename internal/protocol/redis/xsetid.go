@@ -2,6 +2,7 @@ package redis
 
 import (
 	"errors"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -48,7 +49,7 @@ func xsetid(s *session, args [][]byte) {
 		return
 	}
 	for {
-		refused, err := s.trySetID(st, c)
+		refused, err := s.trySetID(st, *c)
 		switch {
 		case refused != "":
 			s.Error(refused)
@@ -64,7 +65,7 @@ func xsetid(s *session, args [][]byte) {
 }
 
 // trySetID sets the id of a stream as it is now.
-func (s *session) trySetID(st *stream, c *topic.SetID) (refused string, err error) {
+func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error) {
 	e, err := s.ends(st)
 	if err != nil {
 		return "", err
@@ -72,8 +73,12 @@ func (s *session) trySetID(st *stream, c *topic.SetID) (refused string, err erro
 	if c.ID.Compare(e.Deleted) < 0 {
 		return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id", nil
 	}
-	c.At, c.Least = e.High, id{}
-	if e.Len() > 0 {
+	entries, err := st.part.CountEntries()
+	if err != nil {
+		return "", err
+	}
+	c.At = e.High
+	if entries.Len() > 0 {
 		last, err := s.lastEntry(st)
 		if err != nil {
 			return "", err
@@ -84,11 +89,14 @@ func (s *session) trySetID(st *stream, c *topic.SetID) (refused string, err erro
 		if c.ID.Compare(c.Least) < 0 {
 			return "ERR The ID specified in XSETID is smaller than the target stream top item", nil
 		}
-		if c.Added >= 0 && e.Len() > c.Added {
+		if c.Added >= 0 && entries.Len() > c.Added {
 			return "ERR The entries_added specified in XSETID is smaller than the target stream length", nil
 		}
 	}
-	return "", s.await(func(done func(error)) { st.part.SetID(c, done) })
+	if c.Added >= 0 { // the shard counts offsets
+		c.Added += min(entries.Gaps+max(int64(e.High-entries.End), 0), math.MaxInt64-c.Added)
+	}
+	return "", s.await(func(done func(error)) { st.part.SetID(&c, done) })
 }
 
 // ends returns where a stream begins and ends, with all that was acknowledged.

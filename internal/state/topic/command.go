@@ -84,7 +84,7 @@ type Confirm struct {
 	Revision Revision
 }
 
-// ShardCommand is a command of a data shard: *Define, *DeleteRecords or *SetID.
+// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *SetID or *Exclude.
 type ShardCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeShardCommand.
 	AppendTo(dst []byte) []byte

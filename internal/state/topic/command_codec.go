@@ -31,6 +31,7 @@ const (
 	kindDeleteRecords   = 2
 	kindDefine          = 3
 	kindSetID           = 5
+	kindExclude         = 6
 	kindDefineResharded = 14 // Define with generations
 )
 
@@ -270,6 +271,8 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), At: readOffset(&r), ID: readEntryID(&r), Least: readEntryID(&r),
 			Added: r.Varint(-1, math.MaxInt64), Deleted: readEntryID(&r),
 		}
+	case kindExclude:
+		cmd = readExclude(&r)
 	default:
 		r.Fail("command kind %d", kind)
 	}

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"iter"
 	"math"
 	"math/bits"
 	"slices"
@@ -64,7 +65,47 @@ func (h *Holes) From(o record.Offset) (n int64) {
 	return n
 }
 
+// all yields the offsets from one on, ascending.
+func (h *Holes) all(from record.Offset) iter.Seq[record.Offset] {
+	return func(yield func(record.Offset) bool) {
+		if h == nil {
+			return
+		}
+		first := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].number >= uint64(from)/holesPerChunk })
+		for _, c := range h.chunks[first:] {
+			for i, word := range &c.bits {
+				for ; word != 0; word &= word - 1 {
+					o := record.Offset(c.number*holesPerChunk) + record.Offset(i*64+bits.TrailingZeros64(word))
+					if o >= from && !yield(o) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// word returns the 64 bits that include that of offset o, which lies in the chunk. A nil
+// chunk has none set.
+func (c *holeChunk) word(o record.Offset) uint64 {
+	if c == nil {
+		return 0
+	}
+	return c.bits[o%holesPerChunk/64]
+}
+
+// nthBit returns the position of the set bit that follows the first n.
+func nthBit(word uint64, n int64) record.Offset {
+	for range n {
+		word &= word - 1
+	}
+	return record.Offset(bits.TrailingZeros64(word))
+}
+
 func (h *Holes) chunk(number uint64) *holeChunk {
+	if h == nil {
+		return nil
+	}
 	list := h.chunks
 	i := sort.Search(len(list), func(i int) bool { return list[i].number >= number })
 	if i == len(list) || list[i].number != number {
@@ -94,10 +135,7 @@ func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 				n -= count
 				continue
 			}
-			for range n {
-				kept &= kept - 1
-			}
-			return from + record.Offset(bits.TrailingZeros64(kept))
+			return from + nthBit(kept, n)
 		}
 	}
 	return from + record.Offset(n)
@@ -161,17 +199,29 @@ func (s *Partitions) fillHoles(p *Partition, was record.Offset) {
 	if p.holes.Len() == 0 {
 		return
 	}
-	left := *p.holes
-	for len(left.chunks) > 0 && left.chunks[0].number*holesPerChunk < uint64(p.start) {
+	s.touchChunks(pageHoles, p, p.holes, p.start)
+	p.holes = p.holes.cut(was, p.start)
+}
+
+// cut returns the holes of a log whose start has moved from was to start.
+func (h *Holes) cut(was, start record.Offset) *Holes {
+	left := *h
+	for len(left.chunks) > 0 && left.chunks[0].number*holesPerChunk < uint64(start) {
 		c := left.chunks[0]
-		s.pages.Touch(shardPage{pageHoles, uint64(p.id), c.number})
-		left.n += int64(c.count(p.start) - c.count(was))
-		if (c.number+1)*holesPerChunk > uint64(p.start) {
+		left.n += int64(c.count(start) - c.count(was))
+		if (c.number+1)*holesPerChunk > uint64(start) {
 			break // a part of it is wanted
 		}
 		left.chunks = left.chunks[1:]
 	}
-	p.holes = &left
+	return &left
+}
+
+// touchChunks marks the pages of the chunks of h that begin below an offset.
+func (s *Partitions) touchChunks(kind byte, p *Partition, h *Holes, below record.Offset) {
+	for i := 0; h != nil && i < len(h.chunks) && h.chunks[i].number*holesPerChunk < uint64(below); i++ {
+		s.pages.Touch(shardPage{kind, uint64(p.id), h.chunks[i].number})
+	}
 }
 
 // Holes returns the records that were deleted one by one, nil if there never were any.
@@ -213,12 +263,10 @@ func (s *Partitions) setID(cmd *SetID) error {
 	return nil
 }
 
-func (p *Partition) encodeHoles(dst []byte, chunk uint64) ([]byte, bool) {
-	if p.holes == nil {
-		return dst, false
-	}
-	c := p.holes.chunk(chunk)
-	if c == nil || c.count(p.start) == 0 {
+// encode appends the page of a chunk, if that has any holes from start on.
+func (h *Holes) encode(dst []byte, chunk uint64, start record.Offset) ([]byte, bool) {
+	c := h.chunk(chunk)
+	if c == nil || c.count(start) == 0 {
 		return dst, false
 	}
 	// Stretches of zeros are many: the words that are none, each with its place.
@@ -259,16 +307,20 @@ func readMarks(r *codec.Reader) Marks {
 	}
 }
 
+// adopt adds the next chunk of a checkpoint to holes that are not published yet.
+func (h *Holes) adopt(c *holeChunk, start record.Offset) *Holes {
+	if h == nil {
+		h = &Holes{}
+	}
+	h.chunks, h.n = append(h.chunks, c), h.n+int64(c.count(start))
+	return h
+}
+
 // adoptHoles gives the partitions of a checkpoint what it says of deleted records.
 func (s *Partitions) adoptHoles() {
 	for _, k := range inOrder(s.restoringHoles) {
 		if p := s.partitions[record.PartitionID(k.id)]; p != nil {
-			if p.holes == nil {
-				p.holes = &Holes{}
-			}
-			c := s.restoringHoles[k]
-			p.holes.chunks = append(p.holes.chunks, c) // in order
-			p.holes.n += int64(c.count(p.start))
+			p.holes = p.holes.adopt(s.restoringHoles[k], p.start)
 		}
 	}
 	for id, m := range s.restoringMarks {

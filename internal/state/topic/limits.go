@@ -55,6 +55,8 @@ const (
 	// one partition, and abortedPerPage a page of them.
 	maxAborted     = 1 << 40
 	abortedPerPage = 1024
+	// maxExcluded bounds the offsets that one Exclude command lists.
+	maxExcluded = 1 << 16
 	// maxEpochs bounds the leader epochs remembered by one partition.
 	maxEpochs = 256
 

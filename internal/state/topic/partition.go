@@ -32,6 +32,7 @@ type Partition struct {
 	compaction Compaction
 	holes      *Holes // nil if no record was ever deleted by itself
 	marks      Marks
+	gaps       *Gaps // nil before the first Exclude
 
 	due.Place // in Partitions.due, unless it is in no hurry
 

@@ -30,6 +30,9 @@ type Partitions struct {
 	restoringAborted map[shardPage]restoredAborted
 	restoringHoles   map[shardPage]*holeChunk
 	restoringMarks   map[record.PartitionID]Marks
+
+	restoringGaps       map[record.PartitionID]*Gaps
+	restoringGapOffsets map[shardPage]*holeChunk
 }
 
 // shardTopic is what the partitions of a topic have in common in one shard.
@@ -53,6 +56,9 @@ func NewPartitions() *Partitions {
 		restoringHoles:   map[shardPage]*holeChunk{},
 		restoringMarks:   map[record.PartitionID]Marks{},
 		cut:              1,
+
+		restoringGaps:       map[record.PartitionID]*Gaps{},
+		restoringGapOffsets: map[shardPage]*holeChunk{},
 	}
 	s.pages = page.New(s.encodePage)
 	return s
@@ -73,7 +79,7 @@ type Effects struct {
 	Floors  []Floor              // raised log starts
 	// Compactions are the partitions that may be compacted further.
 	Compactions []*Partition
-	// Dug are the partitions of which records were deleted one by one.
+	// Dug are the partitions that have new holes or gaps.
 	Dug []*Partition
 }
 
@@ -109,6 +115,8 @@ func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardComman
 		return s.deleteRecords(now, cmd, fx)
 	case *SetID:
 		return s.setID(cmd)
+	case *Exclude:
+		return s.exclude(cmd, fx)
 	}
 	return nil
 }
@@ -175,10 +183,10 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		s.touchSegments(p, p.firstSealed, p.firstSealed+uint64(len(p.sealed)))
 		s.touchOpen(p)
 		s.touchMarks(p)
-		if p.holes != nil {
-			for _, c := range p.holes.chunks {
-				s.pages.Touch(shardPage{pageHoles, uint64(p.id), c.number})
-			}
+		s.touchChunks(pageHoles, p, p.holes, p.next)
+		if p.gaps != nil {
+			s.touchGaps(p)
+			s.touchChunks(pageGapOffsets, p, p.gaps.offsets, p.next)
 		}
 		s.touchAborted(p, p.txns.firstAborted, p.txns.firstAborted+uint64(len(p.txns.aborted)))
 		if p.fencing != nil {
@@ -237,6 +245,7 @@ func (s *Partitions) raise(p *Partition, o record.Offset, fx *Effects) {
 	was := p.start
 	p.start = o
 	s.fillHoles(p, was)
+	s.cutGaps(p)
 	p.epochs = p.epochs.from(o)
 	s.trimAborted(p)
 	fx.Floors = append(fx.Floors, Floor{p.id, o})

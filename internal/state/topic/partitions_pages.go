@@ -32,6 +32,8 @@ const (
 	pageAborted    = 'a' // up to abortedPerPage aborted transactions of a partition
 	pageHoles      = 'h' // the deleted ones of holesPerChunk records of a partition
 	pageMarks      = 'm' // the marks of a partition
+	pageGaps       = 'x' // how far the gaps of a partition are logged
+	pageGapOffsets = 'y' // the gaps among holesPerChunk offsets of a partition
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -39,7 +41,7 @@ func (k shardPage) appendKey(dst []byte) []byte {
 	if k.kind != pageShard {
 		dst = binary.BigEndian.AppendUint64(dst, k.id)
 	}
-	if k.kind == pageSegments || k.kind == pageAborted || k.kind == pageHoles {
+	if k.kind == pageSegments || k.kind == pageAborted || k.kind == pageHoles || k.kind == pageGapOffsets {
 		dst = binary.BigEndian.AppendUint64(dst, k.chunk)
 	}
 	return dst
@@ -88,7 +90,9 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 	case pageAborted:
 		return p.encodeAborted(dst, k.chunk)
 	case pageHoles:
-		return p.encodeHoles(dst, k.chunk)
+		return p.holes.encode(dst, k.chunk, p.start)
+	case pageGaps, pageGapOffsets:
+		return p.encodeGaps(dst, k)
 	case pageMarks:
 		return p.encodeMarks(dst)
 	}
@@ -181,6 +185,10 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		s.restoringHoles[k] = readHoles(k.chunk, &r)
 	case pageMarks:
 		s.restoringMarks[record.PartitionID(k.id)] = readMarks(&r)
+	case pageGaps:
+		s.restoringGaps[record.PartitionID(k.id)] = readGaps(&r)
+	case pageGapOffsets:
+		s.restoringGapOffsets[k] = readHoles(k.chunk, &r)
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("page %q of a shard's partitions: %w", key, err)
@@ -189,7 +197,10 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 }
 
 func parseShardPage(key []byte) (k shardPage, err error) {
-	length := map[byte]int{pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17, pageHoles: 17, pageMarks: 9}
+	length := map[byte]int{
+		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
+		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17,
+	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)
 	}
@@ -271,6 +282,7 @@ func (s *Partitions) Restored() error {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
 	s.adoptHoles()
+	s.adoptGaps()
 	for _, p := range s.All() {
 		if err := p.restored(); err != nil {
 			return fmt.Errorf("restoring partition %d: %w", p.id, err)

@@ -127,6 +127,7 @@ func (s *Partitions) End(now record.LogTime, p *Partition, producer int64, commi
 	if t.First < 0 {
 		return
 	}
+	s.noteMarker(p, marker)
 	i := slices.Index(p.txns.open, t)
 	p.txns.open = slices.Delete(p.txns.open, i, i+1)
 	if p.topic.settings.Compact {

@@ -1,0 +1,130 @@
+package shard
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// gapIndex tracks the offsets of a partition that hold no entry because of Kafka's
+// transactions; see topic.Gaps. It is filled on demand, so a partition whose entries are
+// never counted pays nothing.
+type gapIndex struct {
+	// logged and lastMarker are published by the shard's loop. lastMarker is at least the
+	// offset of the newest marker.
+	logged     atomic.Pointer[topic.Gaps]
+	lastMarker atomic.Int64
+
+	// found holds the gaps that this node has found in its store. search serializes the
+	// searches that extend it.
+	found  atomic.Pointer[topic.Gaps]
+	search sync.Mutex
+}
+
+// known returns the logged or the found gaps, whichever reach further.
+func (x *gapIndex) known() *topic.Gaps {
+	logged, found := x.logged.Load(), x.found.Load()
+	if logged != nil && logged.Through() >= found.Through() {
+		return logged
+	}
+	return found
+}
+
+// CountEntries returns which offsets below LastStable hold entries. It logs nothing. If a
+// transaction may have ended since the last call, it searches the store, which may read the
+// disk: the indexes of the log, and the batches around aborted transactions. Errors are
+// those of Read, except ErrOffsetOutOfRange.
+func (p *Partition) CountEntries() (topic.Entries, error) {
+	x := &p.gaps
+	end := p.LastStable() // first: a marker is published before the offsets that it makes stable
+	gaps := x.known()
+	if from := max(gaps.Through(), p.Floor()); from < end && from <= record.Offset(x.lastMarker.Load()) {
+		var err error
+		if gaps, err = p.findGaps(end); err != nil {
+			return topic.Entries{}, err
+		}
+	}
+	start := p.Floor()
+	if cut := gaps.From(start); cut != gaps { // frees the gaps below the log start offset
+		x.found.CompareAndSwap(gaps, cut)
+		gaps = cut
+	}
+	return topic.NewEntries(start, end, p.holes.Load(), gaps), nil
+}
+
+// findGaps extends the known gaps up to end.
+func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
+	x := &p.gaps
+	x.search.Lock()
+	defer x.search.Unlock()
+	for {
+		gaps, start := x.known(), p.Floor()
+		from := max(gaps.Through(), start)
+		if from >= end {
+			return gaps, nil
+		}
+		to := min(end, from+gapSearchOffsets)
+		offsets, err := p.shard.node.Store.FindMarkers(p.id, from, to)
+		if err = p.shard.readError(err); err == nil {
+			offsets, err = p.appendAborted(offsets, from, to)
+		}
+		switch {
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.Floor() > from: // trimmed meanwhile
+		case err != nil:
+			return nil, err
+		default:
+			x.found.Store(gaps.With(offsets, start, to, p.holes.Load()))
+		}
+	}
+}
+
+// appendAborted appends the offsets of the aborted records in [from, to). Other producers'
+// records may lie between those of a transaction, so it reads the headers of the batches.
+func (p *Partition) appendAborted(dst []record.Offset, from, to record.Offset) ([]record.Offset, error) {
+	var res Result
+	defer res.Release()
+	var overlapping []topic.Aborted
+	aborted := p.Aborted(nil, from, to)
+	slices.SortFunc(aborted, func(a, b topic.Aborted) int { return cmp.Compare(a.First, b.First) })
+	for _, a := range aborted {
+		for from = max(from, a.First); from < min(a.Last, to); from = res.Next {
+			res.Release()
+			if err := p.Read(&res, from, to, gapSearchBytes, true); err != nil {
+				return nil, err
+			}
+			if res.Next <= from { // compaction has left nothing
+				return dst, nil
+			}
+			overlapping = p.Aborted(overlapping[:0], from, min(res.Next, to))
+			err := res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
+				if !h.Control() && h.Transactional() && IsAborted(overlapping, h) {
+					for o := max(h.BaseOffset, from); o <= h.LastOffset() && o < to; o++ {
+						dst = append(dst, o)
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return dst, nil
+}
+
+// LoggedGaps returns the gaps that trims of the partition know of, nil before the first
+// Exclude.
+func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
+
+// Exclude logs gaps of the partition; see topic.Exclude. The caller has required feature
+// level 2. done is called as by Seat.Propose.
+func (p *Partition) Exclude(c *topic.Exclude, done func(error)) {
+	c.Partition = p.id
+	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+}

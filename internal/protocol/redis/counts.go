@@ -1,0 +1,98 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// This file keeps Kafka's transactions out of a stream's counts. Markers, aborted records
+// and everything from the first open transaction on take offsets but are not entries.
+
+// xlen counts the entries of a stream.
+func xlen(s *session, args [][]byte) {
+	if st, ok := s.read(args[1]); ok && st == nil {
+		s.Int(0)
+	} else if ok {
+		if e, err := st.part.CountEntries(); !s.failed(err) {
+			s.Int(e.Len())
+		}
+	}
+}
+
+// transactional reports whether a stream has, or is known to have had, offsets that hold no
+// entry because of a transaction.
+func transactional(st *stream, e *topic.Entries) bool {
+	return e.Gaps > 0 || st.part.InOpenTransaction()
+}
+
+// logGaps tells the shard which offsets of a stream hold no entry, before a trim that counts
+// them. It returns at once if the shard knows them all. adding is how many entries the
+// command adds before it trims.
+func (s *session) logGaps(st *stream, t *cursor.Trim, adding int64) error {
+	b := s.server.opts.Broker
+	for {
+		logged := st.part.LoggedGaps()
+		e, err := st.part.CountEntries()
+		if err != nil {
+			return err
+		}
+		// Below level 2 a stream without transactions stays as older versions can read it.
+		if logged == nil && b.Level() < member.Level2 && !transactional(st, &e) {
+			return nil
+		}
+		c := e.Exclusion(logged)
+		if c == nil {
+			return nil
+		}
+		err = s.await(func(done func(error)) { b.RequireLevel(member.Level2, done) })
+		if errors.Is(err, broker.ErrUpgradeUnfinished) {
+			trimByOffset(t, &e, adding)
+			return nil
+		}
+		if err == nil {
+			err = s.await(func(done func(error)) { st.part.Exclude(c, done) })
+		}
+		// The first command leaves the shard unsure of what was appended while it was in
+		// flight, so it is followed by another.
+		if err != nil || logged != nil && c.Through == e.End {
+			return err
+		}
+	}
+}
+
+// trimByOffset rewrites a trim by count for a shard that would count gaps as entries, and so
+// remove too many. Entries that are in flight make the stream longer until the next trim.
+func trimByOffset(t *cursor.Trim, e *topic.Entries, adding int64) {
+	if t.By == cursor.TrimByCount {
+		t.By, t.Before = cursor.TrimByID, e.Skip(e.Start, max(e.Len()+adding-t.Keep, 0))
+	}
+}
+
+// recount corrects what XINFO tells of a stream that has transactions. The shard's counters
+// go by offsets, so a group's lag is counted in the log instead.
+func recount(st *stream, x *streamInfo) error {
+	e, err := st.part.CountEntries()
+	if err != nil || !transactional(st, &e) {
+		return err
+	}
+	x.Len = e.Len()
+	x.Added = max(x.Added+int64(e.End-x.End)-e.Gaps, x.Len)
+	for i := range x.groups {
+		g := &x.groups[i]
+		next := e.End
+		if g.position.ID != mostID {
+			if next, err = st.part.FindID(g.position.ID.Next(), e.End); err != nil {
+				return err
+			}
+		}
+		g.lag, g.lagKnown = e.From(next), true
+		if g.position.Next > e.Start || g.position.Next == e.Start && g.position.ID != (id{}) {
+			g.position.Read = x.Added - g.lag
+		}
+	}
+	return nil
+}
