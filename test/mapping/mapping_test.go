@@ -83,7 +83,9 @@ func (g generator) message(writer string) *message {
 	case "kafka":
 		m.key, m.body = g.nullable(), g.nullable()
 		// With a value, an internal header could be a valid encoding.
-		m.headers = g.headers(g.nullable, func(_ []header, h header) bool { return !internal(h.Key) || !strings.HasSuffix(string(h.Value), "\xff") })
+		m.headers = g.headers(g.nullable, func(_ []header, h header) bool {
+			return !internal(h.Key) || !strings.HasSuffix(string(h.Value), "\xff")
+		})
 	case "amqp":
 		m.body, m.headers = g.bytes(), g.headers(g.bytes, unique)
 	case "sqs":

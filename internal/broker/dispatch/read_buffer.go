@@ -221,7 +221,7 @@ func (r *readBuffer) copied(b []byte) []byte {
 		return nil
 	}
 	at := len(r.arena)
-	if cap(r.arena)-at < len(b) {
+	if cap(r.arena)-at < len(b) || r.arena == nil { // an empty slice of nil would be null
 		r.arena, at = make([]byte, 0, max(arenaBytes, len(b))), 0
 	}
 	r.arena = append(r.arena, b...)

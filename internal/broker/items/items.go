@@ -89,6 +89,19 @@ func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item
 	}
 }
 
+// CountItems returns how many items a table has in all shards, at a cost that does not depend
+// on their number. An item may count for expiryGrace after it has expired.
+func (x *Items) CountItems(tenant, table string) (n int) {
+	for _, id := range x.node.Shards() {
+		c := x.component(id)
+		c.mu.RLock()
+		count, _ := c.state.Size(tenant, table)
+		c.mu.RUnlock()
+		n += count
+	}
+	return n
+}
+
 // component is the items of one shard. The shard's loop alone changes the state, under mu.
 type component struct {
 	mu        sync.RWMutex

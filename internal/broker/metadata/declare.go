@@ -353,6 +353,10 @@ func (m *machine) createQueue(d *declaration) {
 		m.finishDeclaration(d, false, nil, err)
 		return
 	}
+	m.nameAndPropose(d, cmd)
+}
+
+func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	changes := m.policyPass.changes
 	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {

@@ -47,6 +47,7 @@ type Metadata struct {
 	groups  Groups
 	machine *machine
 	deleted deletions
+	claims  claims
 	users   atomic.Pointer[access.Snapshot]
 
 	accessChanged shard.Signal

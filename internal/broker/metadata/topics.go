@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -32,8 +33,8 @@ const (
 // Topic returns the topic of this name, nil if there is none. It takes no lock. Like
 // TopicByID and Topics it shows what Kafka's clients see: topics of the default tenant,
 // and those of its queues that are not exclusive and whose names are legal in Kafka. A
-// stream with another name appears under the alias that topic.Spelling returns, unless a
-// topic has that already.
+// stream with another name, and an object whose name was taken, appears under its
+// topic.Topic.KafkaName.
 func (x *Metadata) Topic(name string) *shard.Topic {
 	if t := visible(x.node.Topics.ByName("", name)); t != nil {
 		return t
@@ -90,6 +91,9 @@ type NewTopic struct {
 	// broker keeps and does not interpret. It has one partition.
 	Queue      *lease.Settings
 	Attributes []byte
+	// AnyKafkaName is for protocols other than Kafka: a name that Kafka clients would confuse
+	// with another is not refused. The caller calls PrepareKafkaName first.
+	AnyKafkaName bool
 }
 
 // TopicRef names a topic by name or, if the name is empty, by uuid.
@@ -123,8 +127,12 @@ func (x *Metadata) CreateTopics(topics []NewTopic, validateOnly bool, done func(
 			continue
 		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			if s := x.node.Topics.BySpelling(t.Name); s != nil && cmd.Tenant == "" {
-				return nil, fmt.Errorf("%w: it is how Kafka's clients see a stream", topic.ErrTopicExists)
+			cmd.Distinct = t.AnyKafkaName && x.node.Level() >= member.Level2
+			switch {
+			case !cmd.Distinct && cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
+				return nil, fmt.Errorf("%w: %q is the Kafka name of a stream or queue", topic.ErrTopicExists, t.Name)
+			case t.AnyKafkaName:
+				return cmd, nil
 			}
 			return cmd, c.CheckDistinct(cmd)
 		})
@@ -159,6 +167,14 @@ func (x *Metadata) TopicOf(tenant, name string) *shard.Topic {
 // name.
 func (x *Metadata) TopicsOf(tenant string) iter.Seq[*shard.Topic] { return x.node.Topics.Of(tenant) }
 
+// CountLogs returns how many plain topics and streams a tenant has, in constant time.
+func (x *Metadata) CountLogs(tenant string) int { return x.node.Topics.CountLogs(tenant) }
+
+// LogsFrom iterates over a tenant's plain topics and streams; see shard.Topics.LogsFrom.
+func (x *Metadata) LogsFrom(tenant string, from topic.ID) iter.Seq[*shard.Topic] {
+	return x.node.Topics.LogsFrom(tenant, from)
+}
+
 // DeleteTopics deletes topics and their data. It answers when the shards have
 // dropped them. ErrUnknownTopic, ErrUnknownTopicID.
 func (x *Metadata) DeleteTopics(topics []TopicRef, done func([]TopicResult)) {
@@ -177,7 +193,7 @@ func (x *Metadata) DeleteTopics(topics []TopicRef, done func([]TopicResult)) {
 	}
 }
 
-// lookup finds a topic in the catalog.
+// lookup finds a topic in the catalog. A name that is legal in Kafka is taken as a Kafka name.
 func (x *Metadata) lookup(c *topic.Catalog, ref TopicRef) (*topic.Topic, error) {
 	if ref.Name == "" {
 		if t := c.ByUUID(ref.UUID); t != nil && !t.Deleted {
@@ -185,7 +201,7 @@ func (x *Metadata) lookup(c *topic.Catalog, ref TopicRef) (*topic.Topic, error) 
 		}
 		return nil, ErrUnknownTopicID
 	}
-	if t := c.Lookup("", ref.Name); t != nil {
+	if t := c.Lookup("", ref.Name); t != nil && (t.Alias == "" || topic.ValidateName(t.Name) != nil) {
 		return t, nil
 	}
 	if s := x.node.Topics.BySpelling(ref.Name); s != nil {

@@ -10,10 +10,8 @@ import (
 // the loop of the metadata group.
 func (x *Metadata) publishTopic(t *topic.Topic) {
 	view := x.view(t, t.Name)
-	if view.Hidden && t.Lease == nil && t.Tenant == "" {
-		if name := topic.Spelling(t.Name); name != "" {
-			view.Spelled = x.view(t, name)
-		}
+	if name := t.KafkaName(); name != "" && name != t.Name {
+		view.Hidden, view.Spelled = true, x.view(t, name)
 	}
 	if t.Lease != nil {
 		x.queues.Shown(view, t.Lease)

@@ -46,6 +46,9 @@ const (
 	// maxMarkPartitions bounds the partitions that one mark of a transaction names.
 	maxMarkPartitions = txn.MaxTargets
 
+	// idsPerChunk bounds the topic ids in one chunk of a tenant's index of streams.
+	idsPerChunk = 256
+
 	// gapSearchOffsets bounds the offsets that one step of a search for gaps covers, and
 	// gapSearchBytes one read of that search, in bytes.
 	gapSearchOffsets = 1 << 18

@@ -38,7 +38,7 @@ type Topic struct {
 	// Hidden means that Kafka clients do not see it, or not by this name.
 	Hidden bool
 	// Spelled is the same topic under an alias that is a legal Kafka name, nil if it needs
-	// none or cannot have one; see topic.Spelling.
+	// none or cannot have one; see topic.Topic.KafkaName.
 	Spelled *Topic
 
 	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.

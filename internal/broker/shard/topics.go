@@ -80,6 +80,7 @@ type Topics struct {
 	bySpelling index[string]
 	byUUID     index[[16]byte]
 	byID       index[record.TopicID]
+	logs       logIndex
 	// changes is a version counter. sorted is built on demand and valid until the
 	// version changes.
 	changes atomic.Uint64
@@ -94,7 +95,7 @@ type sortedTopics struct {
 }
 
 func newTopics() *Topics {
-	v := &Topics{}
+	v := &Topics{logs: logIndex{tenants: map[string]*idSet{}}}
 	v.byName.seed, v.byUUID.seed, v.byID.seed = maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()
 	v.bySpelling.seed = maphash.MakeSeed()
 	return v
@@ -107,10 +108,12 @@ func (v *Topics) publish(t *Topic) {
 	} else if old.UUID != t.UUID {
 		v.byUUID.remove(old.UUID)
 		v.byID.remove(old.ID)
+		v.logs.remove(old)
 	}
 	v.byUUID.put(t.UUID, t)
 	v.byID.put(t.ID, t)
 	v.byName.put(t.fullName(), t)
+	v.logs.add(t)
 	if t.Spelled != nil {
 		if other := v.bySpelling.get(t.Spelled.Name); other == nil || other.ID == t.ID {
 			v.bySpelling.put(t.Spelled.Name, t.Spelled)
@@ -127,6 +130,7 @@ func (v *Topics) Hide(uuid [16]byte) {
 	}
 	v.byUUID.remove(uuid)
 	v.byID.remove(t.ID)
+	v.logs.remove(t)
 	if v.byName.get(t.fullName()) == t {
 		v.byName.remove(t.fullName())
 	}

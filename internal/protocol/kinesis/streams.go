@@ -86,6 +86,13 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 			return nil, err
 		}
 	}
+	t.AnyKafkaName = true
+	switch err := aws.Await(func(done func(error)) { r.Broker.PrepareKafkaName(r.tenant, t.Name, done) }); {
+	case errors.Is(err, broker.ErrUpgradeUnfinished):
+		return nil, errInUse.Say("Another stream has the Kafka name %s: %v.", t.Name, err)
+	case err != nil:
+		return nil, err
+	}
 	err = awaitTopic(func(done func([]broker.TopicResult)) { r.Broker.CreateTopics([]broker.NewTopic{t}, false, done) })
 	switch {
 	case !errors.Is(err, broker.ErrTopicExists):

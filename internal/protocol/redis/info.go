@@ -33,7 +33,7 @@ var sections = []struct {
 	{"Errorstats", infoErrors},
 	{"Cluster", func(*session) string { return "cluster_enabled:0\r\n" }},
 	{"Keyspace", func(s *session) string {
-		n := len(s.keys(0))
+		n := s.countKeys()
 		if n == 0 {
 			return ""
 		}

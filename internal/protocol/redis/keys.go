@@ -1,14 +1,10 @@
 package redis
 
 import (
-	"cmp"
-	"hash/fnv"
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 // del deletes values, and streams with all that they hold.
@@ -71,7 +67,7 @@ func flush(s *session, args [][]byte) {
 	s.changed(access.Cluster, "")
 	var failed error
 	var under []chan error
-	for _, k := range s.keys(0) {
+	for _, k := range s.keys() {
 		if k.holds == isString {
 			if _, err := s.delValue([]byte(k.name)); err != nil {
 				failed = err
@@ -125,44 +121,9 @@ func objectEncoding(s *session, args [][]byte) {
 	}
 }
 
-// keyOf is a key that there is.
-type keyOf struct {
-	name  string
-	holds kind
-	// place is where SCAN meets it: streams by the numbers of their topics, then values by a
-	// hash of their names. A key keeps its place as long as it is there.
-	place uint64
-}
-
-// values is the bit of a place that those of values have.
-const values = 1 << 62
-
-// keys returns the keys that the client may know of and whose places are at least from, by
-// place.
-func (s *session) keys(from uint64) (all []keyOf) {
-	add := func(k keyOf) {
-		if k.place >= from && s.authorize(access.Describe, access.Topic, k.name) == nil {
-			all = append(all, k)
-		}
-	}
-	for t := range s.server.opts.Broker.TopicsOf(s.tenant) {
-		if t.Definition == nil || t.Definition.IsStream() {
-			add(keyOf{t.Name, isStream, uint64(t.ID)})
-		}
-	}
-	s.server.opts.Broker.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(name))
-		add(keyOf{name, isString, values | h.Sum64()>>2})
-		return true
-	})
-	slices.SortFunc(all, func(a, b keyOf) int { return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.name, b.name)) })
-	return all
-}
-
 func keysCommand(s *session, args [][]byte) {
 	mark, n := len(s.B), 0
-	for _, k := range s.keys(0) {
+	for _, k := range s.keys() {
 		if matches(args[1], []byte(k.name)) {
 			s.String(k.name)
 			n++
@@ -171,11 +132,11 @@ func keysCommand(s *session, args [][]byte) {
 	insertArray(&s.Writer, mark, n)
 }
 
-func dbsize(s *session, _ [][]byte) { s.Int(int64(len(s.keys(0)))) }
+func dbsize(s *session, _ [][]byte) { s.Int(int64(s.countKeys())) }
 
 // randomkey returns one of the keys, another from moment to moment.
 func randomkey(s *session, _ [][]byte) {
-	all := s.keys(0)
+	all := s.keys()
 	if len(all) == 0 {
 		s.Null()
 		return
@@ -230,13 +191,17 @@ func scan(s *session, args [][]byte) {
 		return
 	}
 	next, names := uint64(0), []string(nil)
-	last := uint64(0)
-	for _, k := range s.keys(from) {
-		if x.count--; x.count < 0 && k.place != last {
+	last, hidden := uint64(0), 0
+	for k := range s.keysFrom(from) {
+		if (x.count <= 0 || hidden >= maxScanHidden) && k.place != last {
 			next = k.place
 			break
 		}
-		last = k.place
+		if last = k.place; !s.mayDescribe(k.name) {
+			hidden++
+			continue
+		}
+		x.count--
 		if matches(x.pattern, []byte(k.name)) && (x.kind == "" || x.kind == typeNames[k.holds]) {
 			names = append(names, k.name)
 		}

@@ -43,6 +43,12 @@ const (
 
 	// knownStreams is how many streams a connection remembers by their keys.
 	knownStreams = 1 << 10
+	// maxScanHidden bounds the keys that one SCAN passes over because the client may not
+	// describe them.
+	maxScanHidden = 1 << 10
+	// maxCachedCounts bounds the counts of streams that are kept for clients with restricted
+	// rights.
+	maxCachedCounts = 1 << 10
 	// maxQueued is how many commands a transaction has at most, and maxQueuedBytes how
 	// many bytes in all.
 	maxQueued      = 1 << 16

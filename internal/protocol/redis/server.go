@@ -20,6 +20,9 @@ import (
 // to r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
+	// DescribesAll reports whether who may describe every topic of a tenant, whatever its
+	// name. It may answer false when it cannot tell.
+	DescribesAll(who access.Principal, tenant string) bool
 }
 
 // Options says what a server stands on.
@@ -51,6 +54,8 @@ type Server struct {
 	errors   tally        // replies, by code
 	tuning   tuning
 	watchers sync.Mutex // see lockWatchers
+
+	streamCounts streamCounts
 
 	poller *listen.Poller
 	gate   *listen.Gate[*conn]

@@ -28,6 +28,8 @@ func (f forbid) Authorize(_ access.Principal, a access.Action, r access.Resource
 	return nil
 }
 
+func (forbid) DescribesAll(access.Principal, string) bool { return false }
+
 // TestPermissions: a command without the permission that its row names is refused.
 func TestPermissions(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
@@ -99,6 +101,8 @@ func (s strict) Authorize(who access.Principal, a access.Action, r access.Resour
 	}
 	return s.b.Authorize(who, a, r)
 }
+
+func (strict) DescribesAll(access.Principal, string) bool { return false }
 
 // TestQuietClients: answers can be switched off, and those before are still given.
 func TestQuietClients(t *testing.T) {
@@ -241,12 +245,10 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	if got := c.do("DEL", "three:{2}"); !strings.HasPrefix(got, "-ERR") {
 		t.Error(got)
 	}
-	// Kafka's clients could not tell these apart.
+	// The later of two keys with one Kafka name gets another.
 	c.expect("$3 1-1", "XADD", "a:b", "1-1", "x", "y")
-	if got := c.do("XADD", "a.b", "1-1", "x", "y"); !strings.HasPrefix(got, "-ERR") {
-		t.Error(got)
-	}
-	if got := b.Topic("a.b"); got == nil || got.Name != "a.b" {
+	c.expect("$3 1-1", "XADD", "a.b", "1-1", "x", "y")
+	if got := b.Topic("a.b"); got == nil || got.Name != "a.b" || got.ID != b.TopicOf("", "a:b").ID {
 		t.Error("Kafka does not see a:b as a.b")
 	}
 }

@@ -31,6 +31,8 @@ type Topic struct {
 	UUID   UUID
 	Tenant string // "" is the default tenant
 	Name   string
+	// Alias is the topic's Kafka name if the usual one was taken when it was created, else "".
+	Alias string
 	// Created is the log time of the creation.
 	Created record.LogTime
 	// Revision is the last change of anything below.
@@ -100,6 +102,7 @@ type Catalog struct {
 	byName     map[name]*Topic // without tombstones, as the next two
 	byUUID     map[UUID]*Topic
 	folded     map[name][]*Topic // names with '.' or '_' by what they fold to
+	derived    map[string]int    // how many topics have a Kafka name that is not their own
 	waiting    map[ID]int        // how many shards have not confirmed the last change
 	partitions int               // of all topics, tombstones included
 	ids        []ID              // ascending; some may have been deleted, see sweepIDs
@@ -124,6 +127,7 @@ func NewCatalog() *Catalog {
 		byName:    map[name]*Topic{},
 		byUUID:    map[UUID]*Topic{},
 		folded:    map[name][]*Topic{},
+		derived:   map[string]int{},
 		waiting:   map[ID]int{},
 		restoring: newRestoring(),
 	}
@@ -222,6 +226,9 @@ func (c *Catalog) put(t *Topic) {
 	if n := len(c.ids); n == 0 || c.ids[n-1] < t.ID {
 		c.ids = append(c.ids, t.ID)
 	}
+	if c.byName[t.key()] == nil {
+		c.countDerived(t, 1)
+	}
 	c.byName[t.key()] = t
 	c.byUUID[t.UUID] = t
 	if folded, ok := t.key().fold(); ok {
@@ -246,6 +253,7 @@ func (c *Catalog) unindex(t *Topic) {
 	if t == nil {
 		return
 	}
+	c.countDerived(t, -1)
 	delete(c.byName, t.key())
 	delete(c.byUUID, t.UUID)
 	folded, ok := t.key().fold()

@@ -182,12 +182,13 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	revision := c.change()
 	c.lastTopic++
 	t := &Topic{
-		ID: c.lastTopic, UUID: cmd.UUID, Tenant: cmd.Tenant, Name: cmd.Name, Created: now,
+		ID: c.lastTopic, UUID: cmd.UUID, Tenant: cmd.Tenant, Name: cmd.Name, Alias: c.aliasFor(cmd), Created: now,
 		Revision: revision, Config: config, Settings: settings,
 		Lease: cmd.Lease, Attributes: cmd.Attributes, Notes: cmd.Notes,
 	}
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
 	c.touchNotes(t)
+	c.touchAlias(t)
 	t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
 	c.put(t)
 	c.announce(t)

@@ -30,6 +30,7 @@ const (
 	pagePlacements = 'p' // up to partitionsPerPage partitions of a topic
 	pageNotes      = 'n' // the notes of a topic that has some
 	pageLineage    = 'h' // the lineage of a topic that was resharded
+	pageAlias      = 'k' // the alias of a topic that has one
 )
 
 var (
@@ -83,6 +84,9 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 	if k.kind == pageLineage {
 		return t.Lineage.encode(dst)
 	}
+	if k.kind == pageAlias {
+		return codec.AppendBytes(dst, t.Alias), t.Alias != ""
+	}
 	if k.kind == pageNotes {
 		return codec.AppendBytes(dst, t.Notes), len(t.Notes) > 0
 	}
@@ -132,10 +136,14 @@ type restoring struct {
 	placements map[catalogPage][]Placement
 	notes      map[ID][]byte
 	lineages   map[ID]*Lineage
+	aliases    map[ID]string
 }
 
 func newRestoring() restoring {
-	return restoring{partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, notes: map[ID][]byte{}, lineages: map[ID]*Lineage{}}
+	return restoring{
+		partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, notes: map[ID][]byte{},
+		lineages: map[ID]*Lineage{}, aliases: map[ID]string{},
+	}
 }
 
 // RestorePage takes one page of a checkpoint into an empty catalog, in any
@@ -161,6 +169,8 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.restoring.lineages[k.topic] = readLineage(&r)
 	case pageNotes:
 		c.restoring.notes[k.topic] = readBlob(&r)
+	case pageAlias:
+		c.restoring.aliases[k.topic] = r.String(MaxNameLen)
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("page %q of the catalog: %w", key, err)
@@ -178,7 +188,7 @@ func openPage(value []byte) codec.Reader {
 }
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
-	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageNotes: 9, pageLineage: 9}
+	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageNotes: 9, pageLineage: 9, pageAlias: 9}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
 	}
@@ -264,8 +274,8 @@ func (c *Catalog) Restored() error {
 			return fmt.Errorf("restoring the catalog: %w", err)
 		}
 	}
-	if n := len(c.restoring.placements) + len(c.restoring.notes) + len(c.restoring.lineages); n > 0 {
-		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, notes or lineages without a topic", codec.ErrMalformed, n)
+	if n := len(c.restoring.placements) + len(c.restoring.notes) + len(c.restoring.lineages) + len(c.restoring.aliases); n > 0 {
+		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, notes, lineages or aliases without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
 	slices.SortFunc(ids, func(a, b ID) int { return cmp.Compare(c.topics[a].Revision, c.topics[b].Revision) })
@@ -285,6 +295,8 @@ func (c *Catalog) assemble(t *Topic) error {
 	}
 	t.Notes = c.restoring.notes[t.ID]
 	delete(c.restoring.notes, t.ID)
+	t.Alias = c.restoring.aliases[t.ID]
+	delete(c.restoring.aliases, t.ID)
 	t.Lineage = c.restoring.lineages[t.ID]
 	delete(c.restoring.lineages, t.ID)
 	if t.Lineage != nil && len(t.Lineage.Generations) != want {

@@ -35,6 +35,8 @@ type CreateTopic struct {
 	Notes []byte
 	// Affinity, if not empty, puts the topic into the shard of all others that have the same.
 	Affinity string
+	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
+	Distinct bool
 }
 
 // Annotate gives a topic other notes and, if they are not nil, other settings of its

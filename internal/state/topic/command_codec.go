@@ -26,6 +26,7 @@ const (
 	kindAnnotate            = 12
 	kindReshard             = 14
 	kindCreatePlaced        = 20 // an affinity, then any other CreateTopic
+	kindCreateDistinct      = 21 // CreateTopic with Distinct, then one of the others
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -46,6 +47,9 @@ func (c *Bootstrap) AppendTo(dst []byte) []byte {
 
 // AppendTo implements CatalogCommand.
 func (c *CreateTopic) AppendTo(dst []byte) []byte {
+	if c.Distinct {
+		dst = append(dst, kindCreateDistinct)
+	}
 	if c.Affinity != "" {
 		dst = codec.AppendBytes(append(dst, kindCreatePlaced), c.Affinity)
 	}
@@ -120,7 +124,7 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 			shards[i] = record.ShardID(r.Uvarint(math.MaxUint32))
 		}
 		cmd = &Bootstrap{Shards: shards}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateNoted, kindCreatePlaced:
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateNoted, kindCreatePlaced, kindCreateDistinct:
 		cmd = readCreateTopic(&r, kind)
 	case kindAnnotate:
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), Notes: readSome(&r)}
@@ -153,6 +157,9 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 
 func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 	c := &CreateTopic{}
+	if kind == kindCreateDistinct {
+		c.Distinct, kind = true, r.Byte()
+	}
 	if kind == kindCreatePlaced {
 		c.Affinity, kind = string(readSome(r)), r.Byte()
 	}

@@ -207,6 +207,7 @@ func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 func (c *Catalog) forget(t *Topic) {
 	c.touchTopic(t.ID, 0, len(t.Partitions))
 	c.touchNotes(t)
+	c.touchAlias(t)
 	c.touchLineage(t)
 	delete(c.topics, t.ID)
 	c.partitions -= len(t.Partitions)

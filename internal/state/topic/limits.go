@@ -5,6 +5,9 @@ const (
 
 	// MaxNameLen is Kafka's limit on the length of a topic name, in bytes.
 	MaxNameLen = 249
+	// maxAliasStem bounds the part of an alias that is taken from the usual Kafka name, in
+	// bytes. It leaves room for the suffixes, and is part of the log's format.
+	maxAliasStem = 232
 	// MaxTenantLen bounds the name of a tenant, in bytes.
 	MaxTenantLen = 255
 	// MaxQueueNameLen bounds the name of a queue, in bytes (AMQP's short string).

@@ -129,7 +129,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if err := DefaultSettings().Check(now, 1, 0, 0); err != nil {
+	if err := DefaultSettings().CheckTimestamps(now, 0, 0); err != nil {
 		t.Errorf("an ancient timestamp is refused by default: %v", err)
 	}
 }

@@ -1,0 +1,15 @@
+package broker
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// DescribesAll reports whether Authorize lets who describe every topic of a tenant, whatever
+// its name. It answers false where only judging each name could tell. It takes no lock.
+func (b *Broker) DescribesAll(who access.Principal, tenant string) bool {
+	if who.Name == "" {
+		return b.opts.Policy.Trusts(who)
+	}
+	return b.AccessSnapshot().DescribesAll(who, shard.TenantKey(tenant))
+}

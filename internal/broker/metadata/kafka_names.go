@@ -1,0 +1,66 @@
+package metadata
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Two objects can have the same Kafka name by topic.Spelling. From feature level 2 on, the
+// catalog gives the later one an alias when it applies the creation. Below that level the
+// proposer must foresee the collision, to raise the level first.
+
+// claims holds the Kafka names of this node's creations in flight, which the catalog does
+// not know yet. It is safe for concurrent use.
+type claims struct{ owners sync.Map } // Kafka name: own name
+
+// claim reserves a Kafka name, and reports whether no other object has claimed it.
+func (c *claims) claim(kafkaName, owner string) bool {
+	first, _ := c.owners.LoadOrStore(kafkaName, owner)
+	return first == owner
+}
+
+func (c *claims) release(kafkaName, owner string) { c.owners.CompareAndDelete(kafkaName, owner) }
+
+// nameAndPropose proposes the creation of a declared queue or stream, with an alias if its
+// Kafka name is taken. During a cluster's upgrade it is created without one. It runs on the
+// group's loop.
+func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
+	node, name := m.meta.node, cmd.KafkaName()
+	switch {
+	case name == "", d.queue.Exclusive: // Kafka clients do not see it
+	case node.Level() >= member.Level2:
+		cmd.Distinct = true
+	case !m.catalog.KafkaNameTaken(name) && m.meta.claims.claim(name, cmd.Name):
+		done := d.done
+		d.done = func(t *shard.Topic, created bool, err error) {
+			m.meta.claims.release(name, cmd.Name)
+			done(t, created, err)
+		}
+	default:
+		node.RequireLevel(member.Level2, func(err error) {
+			if err != nil && !errors.Is(err, shard.ErrUpgradeUnfinished) {
+				m.finishDeclaration(d, false, nil, err)
+				return
+			}
+			cmd.Distinct = err == nil
+			m.Post(func() { m.proposeQueue(d, cmd) })
+		})
+		return
+	}
+	m.proposeQueue(d, cmd)
+}
+
+// PrepareKafkaName calls done(nil) when an object of this name can be created with a Kafka
+// name of its own, which needs feature level 2 if another object has the usual one. Errors
+// and the call of done are those of shard.Node.RequireLevel.
+func (x *Metadata) PrepareKafkaName(tenant, name string, done func(error)) {
+	if shard.TenantKey(tenant) != "" || x.TopicOf("", name) != nil || x.Topic(topic.Spelling(name)) == nil {
+		done(nil)
+		return
+	}
+	x.node.RequireLevel(member.Level2, done)
+}

@@ -1,0 +1,112 @@
+package redis
+
+import (
+	"cmp"
+	"hash/fnv"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// This file lists and counts keys. A client learns only of those that it may describe.
+
+// keyOf is a key that exists.
+type keyOf struct {
+	name  string
+	holds kind
+	// place is where SCAN meets it: streams by the numbers of their topics, then values by a
+	// hash of their names. A key keeps its place as long as it exists.
+	place uint64
+}
+
+// values is the bit of a place that those of values have.
+const values = 1 << 62
+
+// keysFrom iterates over all keys whose places are at least from, by place. A stream costs
+// constant time. The values are sorted when the iteration reaches them.
+func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
+	return func(yield func(keyOf) bool) {
+		for t := range s.server.opts.Broker.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
+			if !yield(keyOf{t.Name, isStream, uint64(t.ID)}) {
+				return
+			}
+		}
+		var all []keyOf
+		s.server.opts.Broker.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
+			h := fnv.New64a()
+			_, _ = h.Write([]byte(name))
+			if place := values | h.Sum64()>>2; place >= from {
+				all = append(all, keyOf{name, isString, place})
+			}
+			return true
+		})
+		slices.SortFunc(all, func(a, b keyOf) int { return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.name, b.name)) })
+		slices.Values(all)(yield)
+	}
+}
+
+func (s *session) mayDescribe(name string) bool {
+	return s.authorize(access.Describe, access.Topic, name) == nil
+}
+
+// keys returns the keys that the client may describe, by place.
+func (s *session) keys() []keyOf {
+	return slices.DeleteFunc(slices.Collect(s.keysFrom(0)), func(k keyOf) bool { return !s.mayDescribe(k.name) })
+}
+
+// countKeys returns how many keys the client may describe.
+func (s *session) countKeys() int {
+	b := s.server.opts.Broker
+	if s.server.opts.Access.DescribesAll(s.principal, s.tenant) {
+		return b.CountLogs(s.tenant) + b.CountItems(s.tenant, itemTable)
+	}
+	n := s.server.streamCounts.get(countKey{s.principal, s.tenant, b.AccessVersion()}, func() (n int) {
+		for t := range b.LogsFrom(s.tenant, 0) {
+			if s.mayDescribe(t.Name) {
+				n++
+			}
+		}
+		return n
+	})
+	b.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
+		if s.mayDescribe(name) {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+// streamCounts caches how many streams the clients with restricted rights may describe, until
+// a topic or a right changes.
+type streamCounts struct {
+	mu     sync.Mutex
+	counts map[countKey]int
+}
+
+type countKey struct {
+	who     access.Principal
+	tenant  string
+	version uint64 // the broker's AccessVersion
+}
+
+func (c *streamCounts) get(k countKey, count func() int) int {
+	c.mu.Lock()
+	n, ok := c.counts[k]
+	c.mu.Unlock()
+	if ok {
+		return n
+	}
+	n = count()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil || len(c.counts) == maxCachedCounts {
+		c.counts = map[countKey]int{}
+	}
+	c.counts[k] = n
+	return n
+}

@@ -1,0 +1,64 @@
+package topic
+
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
+// KafkaName returns the name by which Kafka clients know the topic, "" if it has none.
+func (t *Topic) KafkaName() string {
+	if t.Alias != "" {
+		return t.Alias
+	}
+	return usualKafkaName(t.Tenant, t.Name, t.Lease != nil)
+}
+
+// KafkaName returns the Kafka name that the topic gets unless that is taken, "" if it gets none.
+func (c *CreateTopic) KafkaName() string { return usualKafkaName(c.Tenant, c.Name, c.Lease != nil) }
+
+func usualKafkaName(tenant, name string, queue bool) string {
+	if spelled := Spelling(name); tenant == "" && (!queue || spelled == name) {
+		return spelled
+	}
+	return ""
+}
+
+// KafkaNameTaken reports whether a topic has this Kafka name.
+func (c *Catalog) KafkaNameTaken(name string) bool {
+	t := c.Lookup("", name)
+	return t != nil && t.Alias == "" || c.derived[name] > 0
+}
+
+// aliasFor returns the Alias of a new topic. The rule is part of the log's format, and is
+// documented in docs/protocol/mapping.md.
+func (c *Catalog) aliasFor(cmd *CreateTopic) string {
+	usual := cmd.KafkaName()
+	if !cmd.Distinct || usual == "" || !c.KafkaNameTaken(usual) {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(cmd.Name))
+	first := fmt.Sprintf("%s-%x", usual[:min(len(usual), maxAliasStem)], sum[:4])
+	alias := first
+	for n := 2; c.KafkaNameTaken(alias); n++ {
+		alias = fmt.Sprintf("%s-%d", first, n)
+	}
+	return alias
+}
+
+// countDerived adds n to the topics that have t's Kafka name, unless that is its own name.
+func (c *Catalog) countDerived(t *Topic, n int) {
+	name := t.KafkaName()
+	if name == "" || name == t.Name {
+		return
+	}
+	if c.derived[name] += n; c.derived[name] == 0 {
+		delete(c.derived, name)
+	}
+}
+
+// touchAlias marks the page of a topic's alias, if it has one.
+func (c *Catalog) touchAlias(t *Topic) {
+	if t.Alias != "" {
+		c.pages.Touch(catalogPage{kind: pageAlias, topic: t.ID})
+	}
+}
