@@ -30,7 +30,7 @@ func encode(m *replica.Message) (parts [][]byte, size int) {
 	head := codec.AppendUvarint(make([]byte, 4, 128), m.Group)
 	parts = append(parts, nil)
 	if m.Raft != nil {
-		head = appendRaft(append(head, messageRaft), m.Raft)
+		head = appendRaft(append(head, messageRaft), m.Raft, m.History)
 		for _, e := range m.Raft.GetEntries() {
 			parts = append(parts, e.GetData())
 		}
@@ -59,7 +59,7 @@ func decode(b []byte) (m replica.Message, err error) {
 	m.Group = record.ShardID(r.Uvarint(math.MaxUint32))
 	switch kind := r.Byte(); kind {
 	case messageRaft:
-		m.Raft = readRaft(&r, &data)
+		m.Raft, m.History = readRaft(&r, &data)
 	case messageSnapshot:
 		m.Snapshot = readSnapshot(&r, &data)
 	default:
@@ -94,9 +94,10 @@ const (
 	raftReject = 1 << iota
 	raftSnapshot
 	raftContext
+	raftHistory // from feature level 2
 )
 
-func appendRaft(dst []byte, m *raftpb.Message) []byte {
+func appendRaft(dst []byte, m *raftpb.Message, history []byte) []byte {
 	has := byte(0)
 	if m.GetReject() {
 		has |= raftReject
@@ -107,12 +108,18 @@ func appendRaft(dst []byte, m *raftpb.Message) []byte {
 	if m.Context != nil {
 		has |= raftContext
 	}
+	if history != nil {
+		has |= raftHistory
+	}
 	dst = append(dst, byte(m.GetType()), has)
 	for _, v := range [...]uint64{m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint()} {
 		dst = codec.AppendUvarint(dst, v)
 	}
 	if m.Context != nil {
 		dst = codec.AppendBytes(dst, m.Context)
+	}
+	if history != nil {
+		dst = codec.AppendBytes(dst, history)
 	}
 	if m.Snapshot != nil { // an offer: members, index and term
 		meta, err := proto.Marshal(m.Snapshot)
@@ -129,7 +136,7 @@ func appendRaft(dst []byte, m *raftpb.Message) []byte {
 	return dst
 }
 
-func readRaft(r *codec.Reader, data *[]byte) *raftpb.Message {
+func readRaft(r *codec.Reader, data *[]byte) (m *raftpb.Message, history []byte) {
 	type block struct {
 		m      raftpb.Message
 		kind   raftpb.MessageType
@@ -148,6 +155,9 @@ func readRaft(r *codec.Reader, data *[]byte) *raftpb.Message {
 	if has&raftContext != 0 {
 		m.Context = r.Bytes(math.MaxInt32)
 	}
+	if has&raftHistory != 0 {
+		history = r.Bytes(math.MaxInt32)
+	}
 	if has&raftSnapshot != 0 {
 		m.Snapshot = &raftpb.Snapshot{}
 		if err := proto.Unmarshal(r.Bytes(math.MaxInt32), m.Snapshot); err != nil {
@@ -155,7 +165,7 @@ func readRaft(r *codec.Reader, data *[]byte) *raftpb.Message {
 		}
 	}
 	m.Entries = readEntries(r, data)
-	return m
+	return m, history
 }
 
 func readEntries(r *codec.Reader, data *[]byte) []*raftpb.Entry {

@@ -33,6 +33,7 @@ func samples() []replica.Message {
 	}}
 	return []replica.Message{
 		{Group: 3, Raft: app},
+		{Group: 3, Raft: app, History: []byte("marks")},
 		{Group: 0, Raft: answer},
 		{Group: 1, Raft: offer},
 		{Group: 5, Snapshot: &replica.SnapshotMessage{Kind: replica.WantPages, At: 7, Least: 6, After: []byte("k")}},
@@ -63,7 +64,7 @@ func TestMessagesAreReadBack(t *testing.T) {
 		if err != nil {
 			t.Fatalf("message %d: %v", i, err)
 		}
-		if again := encoded(&got); !bytes.Equal(again, b) || got.Group != m.Group {
+		if again := encoded(&got); !bytes.Equal(again, b) || got.Group != m.Group || !bytes.Equal(got.History, m.History) {
 			t.Errorf("message %d is read back as another: %x, not %x", i, again, b)
 		}
 		if m.Raft != nil && m.Raft.Snapshot != nil && !proto.Equal(m.Raft.Snapshot, got.Raft.Snapshot) {

@@ -153,6 +153,8 @@ const (
 	UnloggedRefusal
 	// TrustOldFolder lets a node in that has less than it has acknowledged (replica).
 	TrustOldFolder
+	// IgnoreDivergence follows a leader that contradicts committed entries (replica).
+	IgnoreDivergence
 	// SkipFence appends batches for a stretch that is closed (broker).
 	SkipFence
 	// SkipOnce appends batches again whose key the partition has taken (broker).
@@ -192,6 +194,7 @@ var names = [...]string{
 	"lose-ack", "foreign-ack", "short-lock", "settle-abandoned",
 	"forget-last", "two-voters", "early-vote", "reuse-raft-id", "forget-lane", "accept-gap",
 	"forget-leases", "old-attachment", "late-delivery", "stale-route", "expire-by-own-count", "unlogged-refusal", "trust-old-folder",
+	"ignore-divergence",
 	"skip-fence",
 	"skip-once", "forget-once",
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier",

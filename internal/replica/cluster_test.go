@@ -33,6 +33,8 @@ type cluster struct {
 	patience        time.Duration
 
 	newStore func() testStore
+	// histories is Options.Histories. restored is set once a majority has forgotten entries.
+	histories, restored bool
 
 	// The network.
 	delay func() time.Duration
@@ -89,7 +91,7 @@ func newCluster(t *testing.T, seed uint64, n int, change ...func(c *cluster)) *c
 		s.checkpointEvery = c.checkpointEvery
 		return s
 	}
-	c.tune.poison = true
+	c.tune.poison, c.histories = true, true
 	for _, f := range change {
 		f(c)
 	}
@@ -132,7 +134,7 @@ func (n *node) start() {
 	life := n.life
 	n.host = newHost(Options{
 		Node: n.id, Transport: nodeTransport{n, life}, Clock: nodeClock{n.c.clock, n, life}, Loops: n.c.loops,
-		Fatal: func(err error) { n.fatal = err },
+		Fatal: func(err error) { n.fatal = err }, Histories: func() bool { return n.c.histories },
 	}, n.store, n.c.tune)
 	n.machines = map[record.ShardID]*machine{}
 	for _, id := range n.c.groups {
@@ -167,7 +169,7 @@ func (c *cluster) remember(n *node, e Entry, cs []appliedCommand) {
 	if _, ok := c.history[e.Index]; !ok {
 		c.history[e.Index] = slices.Clone(cs)
 	}
-	if n.store.durable() == nil {
+	if n.store.durable() == nil || c.restored {
 		return
 	}
 	if !n.store.durable().holds(c.groups[0], e.Index, e.Term) {

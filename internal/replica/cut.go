@@ -151,7 +151,11 @@ func (g *Group) freeze() (store.GroupCut, error) {
 	if g.stopped || g.installing() {
 		return store.GroupCut{}, errInstalling
 	}
-	conf, err := cutMeta{now: g.now, hold: g.hold, self: g.self, conf: g.conf}.append(nil)
+	meta := cutMeta{now: g.now, hold: g.hold, self: g.self, conf: g.conf}
+	if g.sharesHistory() {
+		meta.history = g.history
+	}
+	conf, err := meta.append(nil)
 	if err != nil {
 		return store.GroupCut{}, err
 	}

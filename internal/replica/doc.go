@@ -7,5 +7,6 @@
 // thin driver that gives each loop a goroutine, so that a simulator can own
 // every step, the clock, the network and the disk (ADR 4).
 //
-// The group's StateMachine interprets the entries.
+// The group's StateMachine interprets the entries. A member whose committed entries differ
+// from the majority's, as after a restore of old disks, stops its host (diverge.go).
 package replica

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -21,6 +22,7 @@ const (
 	entryHeaderSize = 10
 	flagHold        = 1 << 0
 	flagSelf        = 1 << 1 // of a cutMeta alone
+	flagHistory     = 1 << 2 // likewise, from feature level 2
 )
 
 var errEntry = errors.New("not an entry that this version knows")
@@ -47,12 +49,15 @@ func parseEntry(data []byte) (now record.LogTime, hold bool, body []byte, err er
 // cutMeta is what a checkpoint remembers of a group beside its index and pages:
 // the store keeps it as the group's Conf without looking into it. Its form is
 // an entry header (the log time of the last entry, and whether expiry was
-// held), the id of the member, if that is not the node's, and Raft's ConfState.
+// held), the id of the member, if that is not the node's, the history, if it is kept,
+// and Raft's ConfState.
 type cutMeta struct {
 	now  record.LogTime
 	hold bool
 	self MemberID // 0: the node's
 	conf *raftpb.ConfState
+	// history is nil below feature level 2.
+	history history
 }
 
 func (m cutMeta) append(dst []byte) ([]byte, error) {
@@ -61,6 +66,10 @@ func (m cutMeta) append(dst []byte) ([]byte, error) {
 	if m.self.Revision() > 0 {
 		dst[flags] |= flagSelf
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(m.self))
+	}
+	if m.history != nil {
+		dst[flags] |= flagHistory
+		dst = m.history.appendTo(dst)
 	}
 	dst, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, m.conf)
 	if err != nil {
@@ -79,6 +88,14 @@ func parseCutMeta(b []byte) (m cutMeta, err error) {
 			return m, errEntry
 		}
 		b = slices.Delete(b, entryHeaderSize, entryHeaderSize+8)
+	}
+	if len(b) >= entryHeaderSize && b[1]&flagHistory != 0 {
+		r := codec.NewReader(b[entryHeaderSize:])
+		if m.history = readHistory(&r); r.Err() != nil {
+			return m, fmt.Errorf("decoding the history: %w", r.Err())
+		}
+		b = slices.Concat(b[:entryHeaderSize], b[len(b)-r.Len():])
+		b[1] &^= flagHistory
 	}
 	var conf []byte
 	if m.now, m.hold, conf, err = parseEntry(b); err != nil {

@@ -71,6 +71,7 @@ type Group struct {
 	cut        groupCut
 	offers     []offer
 	incoming
+	comparisons
 }
 
 // hard is the part of the hard state that must be durable.
@@ -104,6 +105,9 @@ func (g *Group) start() error {
 	if g.host.alone {
 		g.conf = &raftpb.ConfState{Voters: []uint64{uint64(g.self)}}
 		g.log.conf = g.conf
+	}
+	if g.history, g.historyStored = meta.history, meta.history != nil; !g.historyStored {
+		g.history = history{{index: applied, term: appliedTerm}}
 	}
 	g.resetReplicated(0) // before the restored state lets the store compact
 	if applied > 0 {
@@ -237,6 +241,7 @@ func (g *Group) tick() {
 		g.tickReads()
 		g.tickOffers()
 		g.tickFetch()
+		g.tickConflicts()
 		return nil
 	})
 	if err != nil {
@@ -252,6 +257,8 @@ func (g *Group) receive(from record.NodeID, m Message) {
 	switch {
 	case m.Raft != nil && (MemberID(m.Raft.GetTo()) != g.self || MemberID(m.Raft.GetFrom()).Node() != from):
 		// For an earlier replica of this node, or from somebody who is not who he says.
+	case m.Raft != nil && g.node != nil && !g.screen(from, &m):
+		// The sender has committed other entries (diverge.go).
 	case len(m.Raft.GetEntries()) > 0 && m.Raft.GetType() == raftpb.MsgApp && !g.host.store.TakesEntries():
 		// A full disk: this member lags, and the others go on. They come again.
 	case m.Raft != nil && m.Raft.GetType() == raftpb.MsgSnap:

@@ -121,17 +121,22 @@ func (h *handOver) heirOf(err error) error {
 }
 
 // abdicate steps down when nothing commits although a majority responds: another member
-// may reach a majority that can write. It feeds Raft a message with a higher term, and
-// then delays its own campaign.
+// may reach a majority that can write.
 func (g *Group) abdicate() {
 	others := slices.DeleteFunc(slices.Clone(g.conf.GetVoters()), func(v uint64) bool { return v == uint64(g.self) })
 	if len(others) == 0 || len(g.offers) > 0 { // a member that receives a snapshot will soon be able to write
 		return
 	}
 	g.host.logger.Warn("nothing could be committed for long: another member is to lead", "group", uint32(g.id))
+	g.stepDown(others[0])
+}
+
+// stepDown feeds Raft a message of another member with a higher term, and then delays this
+// member's own campaign.
+func (g *Group) stepDown(other uint64) {
 	g.restTicks = 2 * electionTicks
 	g.stepRaft(&raftpb.Message{
-		Type: raftpb.MsgAppResp.Enum(), From: new(others[0]), To: new(uint64(g.self)), Term: new(uint64(g.term) + 1),
+		Type: raftpb.MsgAppResp.Enum(), From: new(other), To: new(uint64(g.self)), Term: new(uint64(g.term) + 1),
 	})
 }
 

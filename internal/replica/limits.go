@@ -58,6 +58,18 @@ const (
 	// peerTicks is how often Status.Peers is refreshed.
 	peerTicks = 10
 
+	// maxHistory bounds the marks, up to two per term, by which members compare their logs.
+	maxHistory = 128
+	// historyTicks is how often a leader sends its history to a member that answers. After
+	// silentTicks without an answer, every append and heartbeat carries it.
+	historyTicks = 20
+	silentTicks  = 3
+	// conflictTicks is how long a member that has contradicted committed entries is neither
+	// followed nor voted for. It leaves the others time for an election.
+	conflictTicks = 5 * electionTicks
+	// askDivergedTicks is how often that member is asked whether a majority follows it.
+	askDivergedTicks = 5
+
 	// minTickSpacing keeps a state machine whose deadline stays in the past
 	// (expiry may be held) from ticking without end.
 	minTickSpacing = time.Second

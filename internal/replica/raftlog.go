@@ -95,6 +95,14 @@ func (l *raftLog) forget(i uint64) {
 	l.recent = l.recent[n:]
 }
 
+// end returns the index of the last entry, including those on their way into the store.
+func (l *raftLog) end() record.Index {
+	if n := len(l.recent); n > 0 {
+		return record.Index(l.recent[n-1].GetIndex())
+	}
+	return l.log.LastIndex()
+}
+
 // InitialState implements raft.Storage.
 func (l *raftLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return l.hard, l.conf, nil

@@ -153,9 +153,13 @@ func (g *Group) sendRaft(m *raftpb.Message) {
 		m.Index = new(uint64(g.replicated.until))
 	case raftpb.MsgPreVoteResp: // see learnCommit
 		m.Commit, m.LogTerm = new(uint64(g.Applied())), new(uint64(g.appliedTerm))
+	case raftpb.MsgReadIndexResp:
+		if isDivergedCheck(m) {
+			g.confirmDiverged(MemberID(m.GetTo()).Node())
+		}
 	default:
 	}
-	g.host.send(MemberID(m.GetTo()).Node(), Message{Group: g.id, Raft: m})
+	g.host.send(MemberID(m.GetTo()).Node(), Message{Group: g.id, Raft: m, History: g.historyFor(m)})
 }
 
 // apply applies one committed entry.
@@ -173,6 +177,7 @@ func (g *Group) apply(e *raftpb.Entry) error {
 		return fmt.Errorf("applying entry %d: %w", e.GetIndex(), err)
 	}
 	g.appliedTerm = record.Term(e.GetTerm())
+	g.history.note(mark{index: record.Index(e.GetIndex()), term: g.appliedTerm})
 	g.applied.Store(e.GetIndex())
 	g.log.forget(e.GetIndex())
 	g.blocked = false
@@ -191,6 +196,7 @@ func (g *Group) applyProposals(i record.Index, t record.Term, data []byte) error
 		return err
 	}
 	g.now, g.hold = max(now, g.now), hold
+	g.history.note(mark{i, t, now})
 	var b *batch
 	if g.isReady && t == g.term {
 		b = g.landed()

@@ -21,8 +21,11 @@ type Status struct {
 	Voters, Learners []record.NodeID
 	Joint            bool
 	Applied          record.Index
-	// Peers are the other members, as the leader sees them; renewed every second.
+	// Peers are the other members, as the leader sees them; renewed at least every second.
 	Peers []Peer
+	// Differs lists the members that have lately shown other committed entries than this
+	// one's. Diverged lists those that have stopped because a majority followed this member.
+	Differs, Diverged []record.NodeID
 }
 
 // Peer is a member as its leader sees it.
@@ -78,9 +81,11 @@ func (g *Group) Members() (voters, learners []record.NodeID) {
 
 // publish updates the status that other goroutines read.
 func (g *Group) publish() {
+	differs, diverged := g.conflicts()
 	g.status.Store(&Status{
 		Leader: g.lead, Term: g.term, Ready: g.isReady,
 		Voters: nodes(g.conf.GetVoters()), Learners: nodes(g.conf.GetLearners()), Joint: g.joint(),
+		Differs: differs, Diverged: diverged,
 	})
 	g.peerTicks = 0
 }
@@ -107,4 +112,7 @@ func (g *Group) tickPeers() {
 		})
 	})
 	g.peers.Store(&all)
+	if slices.ContainsFunc(all, func(p Peer) bool { return !p.CaughtUp }) {
+		g.peerTicks = 1 // a node's readiness waits for this
+	}
 }

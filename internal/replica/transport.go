@@ -23,6 +23,9 @@ type Message struct {
 	Group    record.ShardID
 	Raft     *raftpb.Message
 	Snapshot *SnapshotMessage
+	// History may accompany Raft, if Options.Histories allows it. It summarizes the entries that
+	// the sender has applied, and is opaque to the transport.
+	History []byte
 }
 
 // Lane is a message's priority class. A message must never wait behind one of a later

@@ -48,6 +48,8 @@ type node struct {
 	// rolledBack says that its disk is an old copy.
 	acknowledged record.Term
 	rolledBack   bool
+	// diverged says that it has committed entries which the majority has forgotten.
+	diverged bool
 	// joins lists the data shards if the node began empty, and is nil for a founding member.
 	joins    []record.ShardID
 	listened bool // see listens
@@ -131,7 +133,7 @@ func (n *node) start() error {
 	p.host = replica.New(replica.Options{
 		Node: n.id, Store: p.store, Transport: transport{p}, Clock: ck, Loops: 1, Logger: logger,
 		KeepLog: o.KeepLog, KeepLogForSlow: 4 * o.KeepLog, EntryBytes: 8 << 10, GroupBytes: o.GroupBytes,
-		Fatal: func(err error) { p.failed = err },
+		Fatal: func(err error) { p.failed = err }, Histories: func() bool { return o.Histories },
 	})
 	p.broker, err = broker.Open(broker.Options{
 		Node: n.id, Nodes: n.w.members(), Store: p.store, Host: p.host, Clock: ck, Rand: n.w.seeded(), Logger: logger,
@@ -206,6 +208,8 @@ func (n *node) handleFailure() {
 	case n.down:
 	case p.dead:
 		n.crash(p.left)
+	case n.stoppedAsDiverged():
+		n.w.replace(n, p.failed.Error())
 	case p.failed != nil && !n.mayFail:
 		n.w.fail("node %d failed without a reason: %v", n.id, p.failed)
 	case p.failed != nil:

@@ -56,6 +56,7 @@ type Options struct {
 	Survival        float64       // chance of an unsynced sector in a crash
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
+	Histories       bool // replicas compare their histories, as from feature level 2
 }
 
 // Derive returns what a seed decides for a cluster of 1 or 3 nodes.
@@ -78,7 +79,7 @@ func Derive(seed uint64, nodes int) Options {
 		SyncTime: one(ms, 5*ms, 30*ms),
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
 		Cache:    map[uint64]int64{0: 1 << 20, 7: 64 << 20}[seed%9],
-		Streams:  seed%4 == 1,
+		Streams:  seed%4 == 1, Histories: seed%5 != 0,
 		// Elections take seconds: with faults all the time nobody gets anywhere.
 		FaultEvery:   one(4*time.Second, 8*time.Second, 16*time.Second),
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),

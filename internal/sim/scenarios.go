@@ -29,6 +29,9 @@ var scenarios = []scenario{
 	{"abandoned-write", withoutQueues, (*world).abandonWrites},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
+	{"restored-majority", restoring(false), restoreMajority(0)},
+	{"restored-terms", restoring(true), restoreMajority(4)},
+	{"restored-behind-frozen", restoring(true), (*world).restoreBehindFrozen},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
 	{"lost-resend", busy, func(w *world) { w.after(11*time.Second, w.floodUnheard) }},
 	{"busy-shrink", busy, func(w *world) {
