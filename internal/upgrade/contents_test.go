@@ -20,10 +20,17 @@ func (n *node) contents() any {
 	transactions, by := n.transactions()
 	return map[string]any{
 		"definitions": definitions, "logins": n.logins(),
-		"topics": n.topics(func(name string) bool { return !queues[name] }, by),
+		"sqs": n.sqsQueues(), "kinesis": n.kinesisStreams(), "dynamodb": n.tables(), "redis": n.redisKeys(),
+		"share groups": n.shareGroups(), "access": n.access(),
+		"topics": n.topics(func(name string) bool { return !queues[name] && !readElsewhere(name) }, by),
 		"groups": n.groups(), "transactions": transactions,
 		"schedules": n.schedules(), "messages": n.messages(),
 	}
+}
+
+// readElsewhere reports whether an object is read through SQS, Kinesis or Redis.
+func readElsewhere(name string) bool {
+	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") || strings.Contains(name, "-redis")
 }
 
 // afterwards returns what time has changed, once it has: all that was scheduled is in
@@ -35,7 +42,10 @@ func (n *node) afterwards() any {
 		open := slices.ContainsFunc(slices.Collect(maps.Values(transactions)), func(x txnContents) bool { return x.State == "Ongoing" || strings.HasPrefix(x.State, "Prepare") })
 		if !open && len(n.schedules()) == 0 && n.expired() {
 			written := n.topics(func(name string) bool { return strings.HasSuffix(name, ".transactions") }, by)
-			return map[string]any{"transactions": transactions, "topics": written, "messages": n.messages()}
+			return map[string]any{
+				"transactions": transactions, "topics": written, "messages": n.messages(),
+				"sqs": n.sqsQueues(), "redis": n.redisKeys(),
+			}
 		}
 		if time.Since(began) > time.Minute {
 			n.t.Fatalf("a minute later: transactions %+v, schedules %+v, queues %+v", transactions, n.schedules(), n.queues())
@@ -87,7 +97,7 @@ func (n *node) definitions() (all map[string][]any, queues map[string]bool) {
 		if name == "global_parameters" { // the cluster's name is made up
 			things = slices.DeleteFunc(things, func(x any) bool { return x.(map[string]any)["name"] == "internal_cluster_id" })
 		}
-		all[name] = things
+		all[name] = slices.DeleteFunc(things, func(x any) bool { return readElsewhere(fmt.Sprint(x.(map[string]any)["name"])) })
 	}
 	for _, q := range all["queues"] {
 		q := q.(map[string]any)
@@ -117,7 +127,7 @@ type queue struct {
 func (n *node) queues() (all []queue) {
 	n.t.Helper()
 	n.call("guest:guest", "GET", "/api/queues?columns=name,vhost,type,messages", nil, &all)
-	return all
+	return slices.DeleteFunc(all, func(q queue) bool { return readElsewhere(q.Name) })
 }
 
 // expired reports whether all that was to expire has reached the queues for that.

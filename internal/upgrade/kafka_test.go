@@ -243,6 +243,9 @@ func (n *node) groups() map[string]groupContents {
 	n.t.Helper()
 	all := map[string]groupContents{}
 	for _, g := range ask[*kmsg.ListGroupsResponse](n.kafka, 4, kmsg.NewPtrListGroupsRequest()).Groups {
+		if g.ProtocolType == "share" || readElsewhere(g.Group) {
+			continue
+		}
 		req := kmsg.NewPtrDescribeGroupsRequest()
 		req.Groups = []string{g.Group}
 		d := ask[*kmsg.DescribeGroupsResponse](n.kafka, 5, req).Groups[0]

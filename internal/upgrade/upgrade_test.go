@@ -6,6 +6,7 @@ package upgrade
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -23,6 +24,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/config"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/testlog"
 )
 
 var rewrite = flag.String("rewrite", "", "release whose lists of contents are written anew")
@@ -41,47 +43,82 @@ func TestStoredByEarlierReleases(t *testing.T) {
 		t.Fatal("there are no folders:", err)
 	}
 	for _, path := range folders {
+		if filepath.Base(path) == clusterArchive {
+			continue
+		}
 		release := filepath.Dir(path)
+		write := *rewrite == filepath.Base(release) && filepath.Base(path) == "stopped.tar.zst"
 		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst"), func(t *testing.T) {
 			t.Parallel()
 			n := open(t, path, time.Second)
-			compare(t, filepath.Join(release, "contents.json"), n.contents())
+			compare(t, filepath.Join(release, "contents.json"), n.contents(), write)
 		})
 		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst")+"/later", func(t *testing.T) {
 			t.Parallel()
 			n := open(t, path, latest)
-			compare(t, filepath.Join(release, "later.json"), n.afterwards())
+			compare(t, filepath.Join(release, "later.json"), n.afterwards(), write)
 		})
 	}
 }
 
-// node is a server of this version over a folder of another.
-type node struct {
+// folder is an unpacked archive.
+type folder struct {
 	t     *testing.T
-	s     *server.Server
-	kafka *kafka
-	ended time.Time // when the folder was written last
+	dir   string
+	ended time.Time // when it was written last
+	// clock starts at a given time after ended, so nothing depends on today's date.
+	clock clock.Clock
 }
 
-// open unpacks a folder and starts a server on it, to which it is so long after the
-// folder was written last.
-func open(t *testing.T, path string, after time.Duration) *node {
+func unpacked(t *testing.T, path string, after time.Duration) *folder {
 	t.Helper()
 	dir := t.TempDir()
 	ended, err := unpack(path, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return &folder{t, dir, ended, shifted{clock.System(), time.Until(ended) + after}}
+}
+
+// start starts a server on a data folder. It returns nil if that fails, and so does the test.
+func (f *folder) start(dir string) *server.Server {
 	c := config.Default()
-	c.Data.Dir, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = dir, "127.0.0.1:0", "", "127.0.0.1:0"
-	s, err := server.Start(t.Context(), server.Options{
-		Config: c, HTTP: admin.New, Clock: shifted{clock.System(), time.Until(ended) + after},
-	})
-	if err != nil {
-		t.Fatal(err)
+	c.Data.Dir, c.AMQP.Listen = dir, ""
+	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.HTTP.Listen} {
+		*listen = "127.0.0.1:0"
 	}
-	t.Cleanup(s.Stop)
-	return &node{t: t, s: s, kafka: dial(t, s.KafkaAddress()), ended: ended}
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
+	defer cancel()
+	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), HTTP: admin.New, Clock: f.clock})
+	if err != nil {
+		f.t.Error(err)
+	}
+	return s
+}
+
+// node is a server of this version over a folder of another.
+type node struct {
+	*folder
+	s     *server.Server
+	kafka *kafka
+}
+
+// client connects to a server, unless one has failed to start.
+func (f *folder) client(s *server.Server) *node {
+	f.t.Helper()
+	if f.t.Failed() {
+		f.t.FailNow()
+	}
+	return &node{f, s, dial(f.t, s.KafkaAddress())}
+}
+
+// open starts a single node on an archive, the given time after it was written.
+func open(t *testing.T, path string, after time.Duration) *node {
+	t.Helper()
+	f := unpacked(t, path, after)
+	n := f.client(f.start(f.dir))
+	t.Cleanup(n.s.Stop)
+	return n
 }
 
 // shifted is a clock that is ahead of another.
@@ -147,14 +184,14 @@ func unpackFile(r io.Reader, to string, size int64) error {
 
 // compare holds what was found against a list. A later release may say more of a
 // thing than the list does; what the list says must be so, and no thing be missing
-// or too many.
-func compare(t *testing.T, path string, found any) {
+// or too many. With write, the list is written instead.
+func compare(t *testing.T, path string, found any, write bool) {
 	t.Helper()
 	text, err := json.MarshalIndent(found, "", " ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if *rewrite == filepath.Base(filepath.Dir(path)) {
+	if write {
 		if err := os.WriteFile(path, append(text, '\n'), 0o644); err != nil {
 			t.Fatal(err)
 		}

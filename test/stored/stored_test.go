@@ -1,9 +1,10 @@
 // Package stored writes data folders that later releases must open whole. It
 // fills a server through real clients with something of everything that is
 // stored, twice: what comes first is in the checkpoint, what follows only in the
-// log. Then the server ends, once in good order and once by SIGKILL.
+// log. Then the server ends, once in good order and once by SIGKILL. The same is
+// done with three nodes.
 //
-//	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../internal/upgrade/testdata/RELEASE
+//	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/upgrade/testdata/RELEASE
 //
 // puts the packed folders into a folder of that release. Without the flag they are
 // made with the binary under test and thrown away, which shows that this works.
@@ -11,6 +12,7 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -34,13 +36,6 @@ var write = flag.String("write", "", "folder to put the packed data folders into
 const limit = 5 * time.Minute
 
 func TestWrite(t *testing.T) {
-	out := *write
-	if out == "" {
-		out = t.TempDir()
-	}
-	if err := os.MkdirAll(out, 0o755); err != nil {
-		t.Fatal(err)
-	}
 	for _, end := range []struct {
 		name string
 		by   func(*harness.Server)
@@ -55,15 +50,20 @@ func TestWrite(t *testing.T) {
 			w.settleMore("old") // what the checkpoint has changes in the log
 			w.fill("new")
 			end.by(w.server) // while clients hold messages and transactions
-			path := filepath.Join(out, end.name+".tar.zst")
-			if err := pack(w.server.Data(), path); err != nil {
-				t.Fatal(err)
-			}
-			st, err := os.Stat(path)
-			if err != nil || st.Size() > 1<<20 {
-				t.Errorf("%v bytes, %v: too much for a repository", st.Size(), err)
-			}
+			w.pack(w.server.Data(), end.name)
 		})
+	}
+}
+
+// pack packs a folder under a name, into the folder of the flag or a temporary one.
+func (w *world) pack(folder, name string) {
+	w.t.Helper()
+	out := cmp.Or(*write, w.t.TempDir())
+	path := filepath.Join(out, name+".tar.zst")
+	w.must(os.MkdirAll(out, 0o755), pack(folder, path))
+	st, err := os.Stat(path)
+	if w.must(err); st.Size() > 1<<20 {
+		w.t.Errorf("%d bytes: too much for a repository", st.Size())
 	}
 }
 
@@ -76,11 +76,12 @@ type world struct {
 	ids    map[string][16]byte // of topics
 }
 
-func begin(t *testing.T) *world {
+func begin(t *testing.T, flags ...string) *world {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
-	w := &world{t: t, server: harness.Start(t, "--data-shards", "4"), ctx: ctx, ids: map[string][16]byte{}}
+	w := &world{t: t, server: harness.Start(t, append(flags, "--data-shards", "4")...), ctx: ctx, ids: map[string][16]byte{}}
 	w.kafka = w.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	w.accessKey("ALL", "guest")
 	return w
 }
 
@@ -93,6 +94,11 @@ func (w *world) fill(era string) {
 	w.groups(era)
 	w.transactions(era)
 	w.queues(era)
+	w.shareGroup(era)
+	w.sqsQueues(era)
+	w.kinesisStream(era)
+	w.redisKeys(era)
+	w.access(era)
 }
 
 // must ends the test if anything went wrong.

@@ -1,0 +1,79 @@
+package upgrade
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. That one
+// then leads everything, and must have what the release's lists say, before the upgrade is
+// final and after. The folders name fixed ports, so the cases run one after the other.
+func TestClustersOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	archives, err := filepath.Glob("testdata/*/" + clusterArchive)
+	if err != nil || len(archives) == 0 {
+		t.Fatal("there are no folders:", err)
+	}
+	for _, path := range archives {
+		release := filepath.Dir(path)
+		t.Run(filepath.Base(release), func(t *testing.T) {
+			n := openCluster(t, path, time.Second)
+			compare(t, filepath.Join(release, "contents.json"), n.contents(), false)
+			if level := n.s.Broker().Level(); level >= member.HighestLevel {
+				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
+			}
+		})
+		t.Run(filepath.Base(release)+"/later", func(t *testing.T) {
+			n := openCluster(t, path, latest)
+			n.until("POST", "/v1/cluster/finish-upgrade")
+			compare(t, filepath.Join(release, "later.json"), n.afterwards(), false)
+		})
+	}
+}
+
+const clusterArchive = "cluster.tar.zst"
+
+// openCluster starts three nodes, and returns node 3 once it leads all shards.
+func openCluster(t *testing.T, path string, after time.Duration) *node {
+	t.Helper()
+	f := unpacked(t, path, after)
+	servers := make([]*server.Server, 3)
+	var all sync.WaitGroup
+	for i := range servers {
+		all.Go(func() { servers[i] = f.start(filepath.Join(f.dir, fmt.Sprint("node", i+1))) })
+	}
+	all.Wait()
+	t.Cleanup(func() { // together, or each would wait until it is safe to stop
+		for _, s := range servers {
+			if s != nil {
+				all.Go(s.Stop)
+			}
+		}
+		all.Wait()
+	})
+	n := f.client(servers[2])
+	n.until("POST", "/v1/cluster/nodes/1/drain")
+	n.until("POST", "/v1/cluster/nodes/2/drain")
+	return n
+}
+
+// until repeats a request until it succeeds.
+func (n *node) until(method, path string) {
+	n.t.Helper()
+	for began := time.Now(); ; <-time.After(50 * time.Millisecond) {
+		status := n.call("guest:guest", method, path, nil, nil)
+		if status < http.StatusMultipleChoices {
+			return
+		}
+		if time.Since(began) > time.Minute {
+			n.t.Fatalf("%s %s: still %d after a minute", method, path, status)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package stored
+
+import (
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// redisKeys fills a stream that was trimmed and has a deleted entry, a group with pending
+// entries, and strings with and without an expiry.
+func (w *world) redisKeys(era string) {
+	w.t.Helper()
+	c := redis.NewClient(&redis.Options{Addr: w.server.Address("redis")})
+	defer c.Close()
+	for _, line := range []string{
+		"XADD KEY:events 1-1 a trimmed", "XADD KEY:events 2-0 a acknowledged", "XADD KEY:events 3-0 a pending b more",
+		"XADD KEY:events 4-0 a deleted", "XADD KEY:events 5-5 a claimed", "XADD KEY:events 6-0 a unread",
+		"XTRIM KEY:events MINID 2", "XDEL KEY:events 4-0",
+		"XGROUP CREATE KEY:events workers 0", "XREADGROUP GROUP workers ann COUNT 3 STREAMS KEY:events >",
+		"XACK KEY:events workers 2-0", "XCLAIM KEY:events workers bob 0 5-5",
+		"XGROUP CREATE KEY:empty idle $ MKSTREAM",
+		"SET KEY:kept value", "SET KEY:expiring value EX 1800", "SET KEY:deleted value", "DEL KEY:deleted",
+	} {
+		var args []any
+		for word := range strings.FieldsSeq(strings.ReplaceAll(line, "KEY", era+"-redis")) {
+			args = append(args, word)
+		}
+		if err := c.Do(w.ctx, args...).Err(); err != nil {
+			w.t.Fatalf("%s: %v", line, err)
+		}
+	}
+}
