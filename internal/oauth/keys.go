@@ -48,23 +48,36 @@ func (s *keySet) named(id string) []jose.JSONWebKey {
 	return s.Key(id)
 }
 
-// find returns the keys with an id. It reloads the set if that is old or lacks the id. Logins
-// with a known key do not wait for a load that another one has begun.
-func (c *keyCache) find(id string) []jose.JSONWebKey {
+// get returns the key set, nil if none was ever loaded. It reloads a set that is old, but
+// does not wait for a load that another login has started.
+func (c *keyCache) get() *keySet {
 	set := c.current.Load()
-	if keys := set.named(id); len(keys) == 0 {
-		c.loading.Lock()
-	} else if c.clock.Mono()-set.loaded < maxKeyAge || !c.loading.TryLock() {
-		return keys
+	if set == nil || c.clock.Mono()-set.loaded < maxKeyAge || !c.loading.TryLock() {
+		return set
 	}
 	defer c.loading.Unlock()
+	return c.loadIfDue()
+}
+
+// reload is get for a token that no key verifies: the provider may have rotated its keys.
+func (c *keyCache) reload() *keySet {
+	c.loading.Lock()
+	defer c.loading.Unlock()
+	return c.loadIfDue()
+}
+
+// loadIfDue loads the set unless that was tried within reloadPause. The caller holds loading.
+func (c *keyCache) loadIfDue() *keySet {
 	if c.clock.Mono() >= c.nextTry {
-		if err := c.load(); err != nil {
+		switch err := c.load(); {
+		case err != nil:
 			c.log.Warn("cannot load the OAuth key set; any keys loaded earlier stay in use", "error", err)
+		case len(c.current.Load().Keys) == 0:
+			c.log.Warn("the OAuth key set has no public signing key: all tokens are refused")
 		}
 		c.nextTry = c.clock.Mono() + reloadPause
 	}
-	return c.current.Load().named(id)
+	return c.current.Load()
 }
 
 func (c *keyCache) load() error {
@@ -110,6 +123,7 @@ func open(ctx context.Context, source string) (io.ReadCloser, error) {
 }
 
 // readKeys returns the public signing keys of a set. It skips all others, as RFC 7517 §5 asks.
+// A set without any is valid: the provider has withdrawn them all.
 func readKeys(in io.Reader) ([]jose.JSONWebKey, error) {
 	limited := &io.LimitedReader{R: in, N: maxKeySet + 1}
 	text, err := textfile.Read(limited)
@@ -125,15 +139,15 @@ func readKeys(in io.Reader) ([]jose.JSONWebKey, error) {
 	if err := json.Unmarshal(text, &set); err != nil {
 		return nil, err
 	}
+	if set.Keys == nil {
+		return nil, errors.New(`it has no list "keys"`)
+	}
 	var keys []jose.JSONWebKey
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
 		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && (k.Use == "" || k.Use == "sig") {
 			keys = append(keys, k)
 		}
-	}
-	if len(keys) == 0 {
-		return nil, errors.New(`its list "keys" has no public signing key`)
 	}
 	return keys, nil
 }

@@ -43,6 +43,9 @@ func New(opts Options) (*Verifier, error) {
 		if err := v.keys.load(); err != nil {
 			return nil, err
 		}
+		if len(v.keys.get().Keys) == 0 {
+			return nil, errors.New(`reading the key set: its list "keys" has no public signing key`)
+		}
 	}
 	return v, nil
 }
@@ -58,26 +61,45 @@ func (v *Verifier) Verify(token string) (user string, expires time.Time, err err
 	if err != nil {
 		return "", time.Time{}, errors.New("the token is not a JWT signed with RSA, ECDSA or EdDSA")
 	}
-	header := parsed.Headers[0]
-	keys := v.keys.find(header.KeyID)
+	set := v.keys.get()
+	c, err := verifySignature(parsed, set)
+	if err != nil {
+		if newer := v.keys.reload(); newer != set {
+			c, err = verifySignature(parsed, newer)
+		}
+	}
+	if err == nil {
+		err = v.check(&c.standard)
+	}
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	if user, _ = c.all[v.opts.UserClaim].(string); user == "" {
+		return "", time.Time{}, fmt.Errorf("the token has no user name in its claim %q", v.opts.UserClaim)
+	}
+	return user, c.standard.Expiry.Time(), nil
+}
+
+// claims is the payload of a token.
+type claims struct {
+	standard jwt.Claims
+	all      map[string]any
+}
+
+// verifySignature returns the claims of a token that a key of the set has signed.
+func verifySignature(token *jwt.JSONWebToken, set *keySet) (*claims, error) {
+	header := token.Headers[0]
+	keys := set.named(header.KeyID)
 	if len(keys) == 0 {
-		return "", time.Time{}, errors.New("the key that the token names is not in the key set")
+		return nil, errors.New("the key that the token names is not in the key set")
 	}
 	for i := range keys {
-		var standard jwt.Claims
-		var all map[string]any
-		if k := &keys[i]; k.Algorithm != "" && k.Algorithm != header.Algorithm || parsed.Claims(k.Key, &standard, &all) != nil {
-			continue
+		c := &claims{}
+		if k := &keys[i]; (k.Algorithm == "" || k.Algorithm == header.Algorithm) && token.Claims(k.Key, &c.standard, &c.all) == nil {
+			return c, nil
 		}
-		if err := v.check(&standard); err != nil {
-			return "", time.Time{}, err
-		}
-		if user, _ = all[v.opts.UserClaim].(string); user == "" {
-			return "", time.Time{}, fmt.Errorf("the token has no user name in its claim %q", v.opts.UserClaim)
-		}
-		return user, standard.Expiry.Time(), nil
 	}
-	return "", time.Time{}, errors.New("the token's signature is wrong, or its claims are malformed")
+	return nil, errors.New("the token's signature is wrong, or its claims are malformed")
 }
 
 // check judges the claims of a token whose signature is right. Expiry has no leeway, because

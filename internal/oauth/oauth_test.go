@@ -118,7 +118,10 @@ func TestKeyRotation(t *testing.T) {
 	var fetches atomic.Int64
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fetches.Add(1)
-		if id := published.Load().(string); id != "" {
+		if id := published.Load().(string); id == "none" {
+			fmt.Fprint(w, `{"keys":[]}`)
+			return
+		} else if id != "" {
 			fmt.Fprintf(w, `{"keys":[%s]}`, jwk(id))
 			return
 		}
@@ -144,10 +147,18 @@ func TestKeyRotation(t *testing.T) {
 		{"a new key is fetched", 0, "b", "b", true, 3},
 		{"keys outlast an outage", maxKeyAge, "", "b", true, 4},
 		{"a withdrawn key is dropped", reloadPause, "c", "b", false, 5},
+		{"a token without a key id finds a new key", reloadPause, "d", "d?", true, 6},
+		{"such tokens do not flood it", 0, "d", "e?", false, 6},
+		{"an emptied set withdraws all keys", maxKeyAge, "none", "d", false, 7},
 	} {
 		c.passed += step.after
 		published.Store(step.published)
-		if _, _, err := v.Verify(token(step.key, good)); (err == nil) != step.accepted || fetches.Load() != step.fetches {
+		key, unnamed := strings.CutSuffix(step.key, "?")
+		presented := token(key, good)
+		if unnamed {
+			presented = signed(key, `{"alg":"EdDSA"}`, good)
+		}
+		if _, _, err := v.Verify(presented); (err == nil) != step.accepted || fetches.Load() != step.fetches {
 			t.Fatalf("%s: %v after %d fetches", step.what, err, fetches.Load())
 		}
 	}
