@@ -109,10 +109,25 @@ func TestConfigCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer busy.Close()
+	taken := busy.Addr().String()
+	for _, c := range []struct {
+		flags []string
+		code  int
+		says  string
+	}{
+		{nil, 0, "warning: kafka.listen: another program listens on " + taken},
+		{[]string{"--strict"}, exitFailed, "another program listens on " + taken},
+		{[]string{"--amqp-listen", taken}, exitFailed, "kafka.listen has the address " + taken + " too"},
+		{[]string{"--http-tls-listen", "127.0.0.1:0", "--http-tls-cert", "none.pem", "--http-tls-key", "none.pem"}, exitFailed, "none.pem"},
+	} {
+		if _, errs, code := run(t, environ, append([]string{"config", "check", "--kafka-listen", taken}, c.flags...)...); code != c.code || !strings.Contains(errs, c.says) {
+			t.Errorf("config check %v of a busy port: exit %d, %s", c.flags, code, errs)
+		}
+	}
 	if err := os.WriteFile("polylog-data", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, errs, code = run(t, environ, "config", "check", "--kafka-listen", busy.Addr().String())
+	_, errs, code = run(t, environ, "config", "check", "--strict", "--kafka-listen", taken)
 	for _, want := range []string{"another program listens on " + busy.Addr().String(), "--kafka-listen ''", "no folder can be made there"} {
 		if code != exitFailed || !strings.Contains(errs, want) {
 			t.Errorf("config check of what serve refuses: exit %d, no mention of %q in\n%s", code, want, errs)

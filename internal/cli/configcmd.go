@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -138,10 +139,11 @@ func writeSettings(w io.Writer, values []config.Value) error {
 }
 
 func (a *App) configCheck() *cobra.Command {
+	var strict bool
 	cmd := &cobra.Command{
 		Use: "check [FILE]", Short: "Check whether a server would start with these settings", Args: arguments(0, 1),
-		Long: "Check whether a server would start with these settings now.\n\nAddresses are bound for a moment, and the data folder has to be writable and free: while the\n" +
-			"server runs, its own are reported as in use.",
+		Long: "Check whether a server would start with these settings.\n\nAddresses are bound for a moment, and the data folder has to be writable. An address or a folder that is\n" +
+			"in use is only a warning, so that the check can run beside the server; --strict makes it an error.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			loaded, err := a.loadConfig(cmd, args...)
 			if err != nil {
@@ -150,7 +152,14 @@ func (a *App) configCheck() *cobra.Command {
 			for _, w := range loaded.Warnings {
 				fmt.Fprintf(a.Err, "warning: %s\n", w)
 			}
-			found := server.Check(cmd.Context(), server.Options{Config: loaded.Config})
+			var found []error
+			for _, err := range server.Check(cmd.Context(), server.Options{Config: loaded.Config}) {
+				if r, ok := errors.AsType[*server.Refusal](err); ok && r.Busy && !strict {
+					fmt.Fprintf(a.Err, "warning: %v\n", err)
+				} else {
+					found = append(found, err)
+				}
+			}
 			if len(found) == 0 {
 				_, err = fmt.Fprintln(a.Out, "the settings are good")
 				return err
@@ -162,6 +171,7 @@ func (a *App) configCheck() *cobra.Command {
 			return refusal(found[last])
 		},
 	}
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if an address or the data folder is in use")
 	config.AddFlags(cmd.Flags())
 	return cmd
 }

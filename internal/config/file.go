@@ -27,7 +27,7 @@ func (l *Loaded) fromFile(path string) error {
 		return fmt.Errorf("reading the configuration: %w", err)
 	}
 	var root yaml.Node
-	f := yamlFile{path: path, lines: map[string]int{}}
+	f := yamlFile{path: path, seen: map[string]*yaml.Node{}}
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return f.wrong(err)
 	}
@@ -43,7 +43,7 @@ func (l *Loaded) fromFile(path string) error {
 type yamlFile struct {
 	path   string
 	values []given
-	lines  map[string]int // where each key is
+	seen   map[string]*yaml.Node // the value of each key
 }
 
 // section takes what stands below a key, "" for the whole file.
@@ -57,6 +57,7 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	if key != "" && n.Kind != yaml.MappingNode {
 		return f.value(key, n)
 	}
+	dropRepeats(n)
 	var below map[string]yaml.Node // the library resolves merges (<<) and refuses a key that is there twice
 	if err := n.Decode(&below); err != nil {
 		return f.wrong(err)
@@ -73,6 +74,27 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	return nil
 }
 
+// dropRepeats removes the entries of a mapping that repeat an earlier one, with its value.
+func dropRepeats(n *yaml.Node) {
+	if n.Kind != yaml.MappingNode {
+		return
+	}
+	seen := map[string]*yaml.Node{}
+	kept := n.Content[:0]
+	for pair := range slices.Chunk(n.Content, 2) {
+		key, value := pair[0], pair[1]
+		if first := seen[key.Value]; first == nil || !sameScalar(first, value) {
+			seen[key.Value] = value
+			kept = append(kept, key, value)
+		}
+	}
+	n.Content = kept
+}
+
+func sameScalar(a, b *yaml.Node) bool {
+	return a.Kind == yaml.ScalarNode && b.Kind == yaml.ScalarNode && a.Value == b.Value
+}
+
 // value takes the value of a key.
 func (f *yamlFile) value(key string, n *yaml.Node) error {
 	var value any
@@ -82,10 +104,13 @@ func (f *yamlFile) value(key string, n *yaml.Node) error {
 	if value == nil && isSection(key) { // all that was in it is a comment
 		return nil
 	}
-	if first, twice := f.lines[key]; twice {
-		return f.wrong(fmt.Errorf("%s is there twice, in lines %d and %d", key, min(first, n.Line), max(first, n.Line)))
+	if first := f.seen[key]; first != nil {
+		if sameScalar(first, n) {
+			return nil
+		}
+		return f.wrong(fmt.Errorf("%s is there twice, in lines %d and %d, with different values", key, min(first.Line, n.Line), max(first.Line, n.Line)))
 	}
-	f.lines[key] = n.Line
+	f.seen[key] = n
 	if value != nil && isText(key) {
 		value = n.Value // 4.10 is a version, not the number 4.1
 	}

@@ -65,6 +65,14 @@ disk.warn-free: 1_000
 	}
 }
 
+func TestSameValueTwiceInAFile(t *testing.T) {
+	for _, text := range []string{"log.level: debug\nlog:\n  level: 'debug'\n", "log:\n  level: debug\n  format: json\n  level: debug\n"} {
+		if l, err := loadWith(t, text, nil); err != nil || l.Log.Level != "debug" {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
 func TestNothingTwiceInAFile(t *testing.T) {
 	for text, want := range map[string]string{
 		"log.level: info\nlog:\n  level: debug\n": "log.level is there twice, in lines 1 and 3",

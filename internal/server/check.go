@@ -15,11 +15,10 @@ func Check(ctx context.Context, opts Options) []error {
 	defer s.close()
 	c := &s.opts.Config
 	var found []error
-	for _, err := range []error{s.memory.set(c.Memory.RefuseAbove), s.listen(ctx)} {
-		if err != nil {
-			found = append(found, err)
-		}
+	if err := s.memory.set(c.Memory.RefuseAbove); err != nil {
+		found = append(found, err)
 	}
+	found = append(found, s.listenAll(ctx)...)
 	if err := store.Check(s.opts.FS, c.Data.Dir); err != nil {
 		found = append(found, refuseData(c.Data.Dir, err))
 	}

@@ -53,7 +53,26 @@ func (s *Server) Listening() []Listener {
 // listen binds the addresses first: a client that connects while the folder
 // is recovered waits instead of being refused.
 func (s *Server) listen(ctx context.Context) error {
+	if errs := s.listenAll(ctx); len(errs) > 0 {
+		return errs[0]
+	}
+	return nil
+}
+
+// listenAll binds every address that it can, and returns the errors of the others.
+func (s *Server) listenAll(ctx context.Context) (errs []error) {
 	c := &s.opts.Config
+	settings := map[string]string{} // by address
+	bind := func(protocol, setting, address string, secured *tls.Config) {
+		key := protocol + "." + setting
+		err := s.bind(ctx, protocol, setting, address, secured)
+		if err != nil && settings[address] != "" {
+			err = &Refusal{Setting: key, Err: fmt.Errorf("%s has the address %s too", settings[address], address), Way: "give each listener a port of its own"}
+		}
+		if settings[address] = key; err != nil {
+			errs = append(errs, err)
+		}
+	}
 	for _, p := range []struct {
 		protocol, address string
 		tls               config.TLS
@@ -66,9 +85,7 @@ func (s *Server) listen(ctx context.Context) error {
 		{protocolRedis, c.Redis.Listen, c.Redis.TLS, true, nil},
 		{protocolHTTP, c.HTTP.Listen, c.HTTP.TLS, true, []string{"h2", "http/1.1"}},
 	} {
-		if err := s.bind(ctx, p.protocol, "listen", p.address, nil); err != nil {
-			return err
-		}
+		bind(p.protocol, "listen", p.address, nil)
 		if p.tls.Listen == "" {
 			continue
 		}
@@ -76,13 +93,12 @@ func (s *Server) listen(ctx context.Context) error {
 			Cert: p.tls.Cert, Key: p.tls.Key, ClientCA: p.tls.ClientCA, Require: p.require, Protocols: p.alpn,
 		}, s.log.With("protocol", p.protocol))
 		if err != nil {
-			return refuseTLS(p.protocol, err)
+			errs = append(errs, refuseTLS(p.protocol, err))
+			continue
 		}
-		if err := s.bind(ctx, p.protocol, "tls-listen", p.tls.Listen, secured); err != nil {
-			return err
-		}
+		bind(p.protocol, "tls-listen", p.tls.Listen, secured)
 	}
-	return nil
+	return errs
 }
 
 // bind listens on an address, unless it is empty.
@@ -169,6 +185,7 @@ func (s *Server) serveHTTP() {
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}
+	s.http.Handler = listen.Recover(s.http.Handler, s.log)
 	s.accept(protocolHTTP, s.http.Serve)
 }
 

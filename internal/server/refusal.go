@@ -18,6 +18,8 @@ type Refusal struct {
 	Err error
 	// Way tells the operator how to fix it.
 	Way string
+	// Busy is set if another process has the address or the folder, as a running server does.
+	Busy bool
 }
 
 func (r *Refusal) Error() string { return r.Setting + ": " + r.Err.Error() }
@@ -28,7 +30,7 @@ func refuseListen(setting, flag, address string, err error) error {
 	r := &Refusal{Setting: setting, Err: fmt.Errorf("listening on %s: %w", address, err)}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		r.Err = fmt.Errorf("another program listens on %s", address)
+		r.Err, r.Busy = fmt.Errorf("another program listens on %s", address), true
 		r.Way = fmt.Sprintf("give it another address with %s, port 0 for a free one, or switch it off with %s ''", flag, flag)
 	case errors.Is(err, syscall.EACCES):
 		r.Way = fmt.Sprintf("ports below 1024 need privileges; give it another address with %s", flag)
@@ -48,7 +50,7 @@ func refuseData(dir string, err error) error {
 	nowhere := ok && path.Op == "mkdir" && errors.Is(err, os.ErrNotExist)
 	switch {
 	case errors.Is(err, store.ErrLocked):
-		r.Err = fmt.Errorf("%s is in use by another server", dir)
+		r.Err, r.Busy = fmt.Errorf("%s is in use by another server", dir), true
 		r.Way = "stop that one, or give this one a folder of its own with --data-dir"
 	case errors.Is(err, store.ErrNewerFormat):
 		r.Way = "start the version that wrote it, or a newer one; nothing was changed"
