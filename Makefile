@@ -8,6 +8,8 @@ BENCH    ?= .
 ROUNDS   ?= 200
 PAUSES   ?= 50
 SEED     ?=
+# The previous release, which upgrades are tested from.
+RELEASED := 2fcfbc7
 LINTVERSION := v2.15.0
 LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
 # The compiler and the linter take a third less time if they collect garbage less often.
@@ -117,9 +119,13 @@ crash: build ## kill -9 under load, ROUNDS times, and SIGSTOP, PAUSES times
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
 
-rolling-upgrade: build ## three nodes go, one by one and under load, to a build that is one level ahead
-	$(GO) build -ldflags '$(LDFLAGS) -X github.com/polylog-mq/polylog/internal/membership.level=2' -o bin/polylog-newer ./cmd/polylog
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./cluster -run TestRollingUpgrade -newer $(CURDIR)/bin/polylog-newer
+rolling-upgrade: build bin/polylog-$(RELEASED) ## a node and a cluster of the previous release go to this build under load, and back
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
+
+bin/polylog-$(RELEASED):
+	@git cat-file -e $(RELEASED) || { echo "this needs the repository's history: git fetch --unshallow"; exit 1; }
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $(RELEASED) | tar -x -C "$$source" && \
+	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$(RELEASED)' -o $(CURDIR)/$@ ./cmd/polylog
 
 bench-cluster: ## three nodes beside three brokers of Apache Kafka, and what a lost or new node costs; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"flag"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
-
-var newer = flag.String("newer", "", "a build that is one level ahead, for TestRollingUpgrade")
 
 // roll restarts each node from a binary, as soon as that is said to be safe, under Kafka
 // and AMQP load. It returns how many consumers were cancelled, and messages flagged as
@@ -49,30 +46,11 @@ func roll(t *testing.T, servers map[uint64]*harness.Server, binary string) (dist
 	return disturbed
 }
 
-// TestRollingRestart leaves redeliveries to TestRollingUpgrade: on a starved machine they
+// TestRollingRestart leaves redeliveries to TestUpgradeRolling: on a starved machine they
 // also come from elections that nobody has planned.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	roll(t, three(t), "")
-}
-
-// TestRollingUpgrade: clients of other nodes notice nothing, the level rises when all nodes
-// are new, and the old build is refused from then on.
-func TestRollingUpgrade(t *testing.T) {
-	if *newer == "" {
-		t.Skip("run by make rolling-upgrade")
-	}
-	servers := three(t, "--cluster-upgrade-after", "1s")
-	old := until(t, servers[1], "led by all nodes", spread).Level
-	if n := roll(t, servers, *newer); n > 0 {
-		t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
-	}
-	for _, s := range servers {
-		until(t, s, "upgraded", func(s *status) bool { return s.Level > old })
-	}
-	servers[3].Stop()
-	servers[3].Machine.Binary = ""
-	refusedWith(t, servers[3], "needs a newer version")
 }
 
 // refusedWith starts a node that must end with a reason, before it is ready or after.

@@ -104,6 +104,9 @@ func StartOn(t testing.TB, m Machine, dir string, flags ...string) *Server {
 	s := &Server{t: t, Machine: m, args: flags, dir: dir, bound: map[string]string{}, log: &tail{}}
 	t.Cleanup(func() {
 		s.Kill()
+		if line := s.log.panicked(); line != "" {
+			t.Errorf("the server's log shows a panic: %s", line)
+		}
 		if t.Failed() {
 			t.Logf("the server's log:\n%s", s.log.String())
 		}
@@ -116,8 +119,17 @@ func StartOn(t testing.TB, m Machine, dir string, flags ...string) *Server {
 // says.
 func Refuses(t testing.TB, flags ...string) string {
 	t.Helper()
-	s := &Server{t: t, args: flags, dir: t.TempDir(), bound: map[string]string{}, log: &tail{}}
+	return RefusesOn(t, Machine{}, flags...)
+}
+
+// RefusesOn is Refuses on a machine of the caller's.
+func RefusesOn(t testing.TB, m Machine, flags ...string) string {
+	t.Helper()
+	s := &Server{t: t, Machine: m, args: flags, dir: t.TempDir(), bound: map[string]string{}, log: &tail{}}
 	if err := s.TryRestart(); err != nil {
+		if line := s.log.panicked(); line != "" {
+			t.Errorf("the server's log shows a panic: %s", line)
+		}
 		return err.Error()
 	}
 	s.Kill()
@@ -283,10 +295,11 @@ func (s *Server) CLI(stdin string, args ...string) (out, errs string, code int) 
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// tail keeps the last part of what is written to it.
+// tail keeps the last part of what is written to it, and the first panic in it.
 type tail struct {
-	mu  sync.Mutex
-	buf []byte
+	mu    sync.Mutex
+	buf   []byte
+	panic string
 }
 
 const tailBytes = 64 << 10
@@ -294,11 +307,20 @@ const tailBytes = 64 << 10
 func (t *tail) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.buf = append(t.buf, b...)
+	line := bytes.LastIndexByte(t.buf, '\n') + 1
+	if t.buf = append(t.buf, b...); t.panic == "" {
+		t.panic = findPanic(t.buf[line:])
+	}
 	if len(t.buf) > 2*tailBytes {
 		t.buf = append(t.buf[:0], t.buf[len(t.buf)-tailBytes:]...)
 	}
 	return len(b), nil
+}
+
+func (t *tail) panicked() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.panic
 }
 
 func (t *tail) String() string {

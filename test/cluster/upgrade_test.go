@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+var released = flag.String("released", "", "the binary of the previous release, for the tests of upgrades")
+
+// previousRelease returns a machine that runs the previous release.
+func previousRelease(t *testing.T) harness.Machine {
+	t.Helper()
+	if *released == "" {
+		t.Skip("run by make rolling-upgrade, which .ci/run calls")
+	}
+	return harness.Machine{Binary: *released}
+}
+
+// threeReleased starts a cluster of the previous release.
+func threeReleased(t *testing.T, flags ...string) map[uint64]*harness.Server {
+	t.Helper()
+	m := previousRelease(t)
+	servers := map[uint64]*harness.Server{}
+	for id := uint64(1); id <= 3; id++ {
+		own := append([]string{"--cluster-listen", harness.Reserve(t)}, flags...)
+		if id > 1 {
+			own = append(own, "--cluster-join", invite(t, servers[1]))
+		}
+		servers[id] = harness.StartOn(t, m, t.TempDir(), own...)
+	}
+	until(t, servers[1], "led by all nodes", spread)
+	return servers
+}
+
+// wantFormat checks the data format of a node's folder.
+func wantFormat(t *testing.T, s *harness.Server, format string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(s.Data(), "FORMAT"))
+	if err != nil || string(text) != "polylog data format "+format+"\n" {
+		t.Errorf("FORMAT is %q, %v; want format %s", text, err, format)
+	}
+}
+
+// restartWith stops a node and starts it from a binary, "" for the one under test.
+func restartWith(s *harness.Server, binary string) {
+	s.Stop()
+	s.Machine.Binary = binary
+	s.Restart()
+}
+
+const newerFormat = "start the version that wrote it"
+
+// TestUpgradeRolling upgrades a cluster under load, takes it back, upgrades it again and
+// finishes. Clients of the other nodes notice nothing.
+func TestUpgradeRolling(t *testing.T) {
+	servers := threeReleased(t)
+	for _, binary := range []string{"", *released, ""} {
+		if n := roll(t, servers, binary); n > 0 {
+			t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
+		}
+		for _, s := range servers {
+			wantFormat(t, s, "1")
+		}
+		until(t, servers[1], "led by all nodes", spread)
+	}
+	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
+	records.progress(20)
+	id, _ := leader(t, servers, servers[1])
+	if out, errs, code := servers[id%3+1].CLI("", "cluster", "finish-upgrade"); code != 0 || !strings.Contains(out, "feature level 2") {
+		t.Fatalf("finish-upgrade at a follower: exit %d, %s%s", code, out, errs)
+	}
+	for _, s := range servers {
+		wantFormat(t, s, "2")
+		if level := statusOf(t, s).Level; level != 2 {
+			t.Errorf("a node is at level %d", level)
+		}
+	}
+	records.progress(20)
+	records.end(servers[1].Kafka())
+
+	servers[3].Stop()
+	servers[3].Machine.Binary = *released
+	refusedWith(t, servers[3], newerFormat)
+}
+
+// TestUpgradeWaitsForAllNodes: neither the operator nor the timer finishes an upgrade while
+// a node is old or away. The timer does once all are new, and old nodes can no longer join.
+func TestUpgradeWaitsForAllNodes(t *testing.T) {
+	servers := threeReleased(t, "--cluster-upgrade-after", "1s")
+	for id := uint64(1); id <= 2; id++ {
+		safe(t, servers[3], id)
+		restartWith(servers[id], "")
+	}
+	refused := func(reason string) {
+		t.Helper()
+		eventually(t, "finish-upgrade says "+reason, func() bool {
+			_, errs, code := servers[1].CLI("", "cluster", "finish-upgrade")
+			if code == 0 {
+				t.Fatal("the upgrade was finished without node 3")
+			}
+			return strings.Contains(errs, reason)
+		})
+		wantFormat(t, servers[1], "1")
+	}
+	refused("node 3 runs version")
+	safe(t, servers[1], 3)
+	servers[3].Stop()
+	refused("node 3 cannot be reached")
+	servers[3].Machine.Binary = ""
+	servers[3].Restart()
+	for _, s := range servers {
+		until(t, s, "upgraded", func(s *status) bool { return s.Level == 2 })
+		wantFormat(t, s, "2")
+	}
+
+	servers[3].Kill()
+	said := harness.RefusesOn(t, previousRelease(t), "--cluster-join", invite(t, servers[1]), "--cluster-listen", harness.Reserve(t), "--cluster-replace", "3")
+	if !strings.Contains(said, "needs a newer version") {
+		t.Errorf("an old node that joins says %s", said)
+	}
+}
+
+// TestUpgradeSingleNode: a node on its own can go back until it stores something new.
+func TestUpgradeSingleNode(t *testing.T) {
+	s := harness.StartOn(t, previousRelease(t), t.TempDir())
+	for _, binary := range []string{"", *released, ""} {
+		restartWith(s, binary)
+		records := produce(t, s.Kafka())
+		records.progress(20)
+		records.end(s.Kafka())
+		wantFormat(t, s, "1")
+		if out, errs, code := s.CLI("", "topic", "delete", topic); code != 0 {
+			t.Fatal(out, errs)
+		}
+	}
+	if out, errs, code := s.CLI("", "cluster", "finish-upgrade"); code != 0 {
+		t.Fatal(out, errs)
+	}
+	s.Kill()
+	s.Machine.Binary = *released
+	refusedWith(t, s, newerFormat)
+}
