@@ -21,6 +21,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/admin"
 	"github.com/polylog-mq/polylog/internal/config"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/testlog"
 )
 
 // Server is a running server. Its fields say where clients find it.
@@ -38,7 +39,8 @@ type Server struct {
 }
 
 // Start runs a server until the test and its subtests have ended. What it has to say
-// goes to the test's log. The test fails at once if there can be no server.
+// goes to the test's log. The test fails at once if there can be no server, and fails if
+// the server panics while it answers a request.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	c := config.Default()
@@ -49,7 +51,7 @@ func Start(t testing.TB) *Server {
 	c.Kafka.GroupInitialRebalanceDelay = 0 // nobody waits for more members
 	s, err := server.Start(t.Context(), server.Options{
 		Config: c, Version: "polylogtest", FS: vfs.NewMem(), HTTP: admin.New, Embedded: true,
-		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Logger: slog.New(slog.NewMultiHandler(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}), testlog.New(t).Handler())),
 	})
 	if err != nil {
 		t.Fatalf("start a Polylog server: %v", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/config"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/testlog"
 )
 
 // start starts a server that keeps its data in memory.
@@ -22,7 +23,7 @@ func start(t *testing.T) *server.Server {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	c.AWS.Listen, c.Redis.Listen = "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, Version: "v1", FS: vfs.NewMem(), HTTP: New})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem(), HTTP: New})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func TestRequestsWaitForTheStart(t *testing.T) {
 			}
 			return h
 		}
-		s, err := server.Start(c.ctx, server.Options{Config: conf, FS: vfs.NewMem(), HTTP: ask})
+		s, err := server.Start(c.ctx, server.Options{Config: conf, Logger: testlog.New(t), FS: vfs.NewMem(), HTTP: ask})
 		if (err == nil) != (c.status == 200) {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/testlog"
 )
 
 // world is a server that keeps its data in memory, and a browser without scripts.
@@ -38,7 +39,7 @@ func start(t *testing.T) *world {
 	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
 	o.Redis.Listen = ""
 	w := &world{t: t}
-	s, err := server.Start(t.Context(), server.Options{Config: o, Version: "v1", FS: vfs.NewMem(), HTTP: func(s *server.Server) http.Handler {
+	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem(), HTTP: func(s *server.Server) http.Handler {
 		w.c = newConsole(s)
 		return w.c.handler()
 	}})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/membership"
+	"github.com/polylog-mq/polylog/internal/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -19,6 +20,7 @@ import (
 // majority. Data that only the lost nodes had is gone, and they are refused if they
 // come back.
 func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
+	osfs.RestrictNewFiles()
 	s := prepare(opts)
 	dir := opts.Config.Data.Dir
 	if _, err := s.opts.FS.Stat(dir); err != nil {

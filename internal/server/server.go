@@ -123,6 +123,7 @@ type Server struct {
 // *Refusal; nothing is left behind then.
 func Start(ctx context.Context, opts Options) (*Server, error) {
 	if !opts.Embedded {
+		osfs.RestrictNewFiles()
 		limitMemoryOfContainer()
 		pace(os.Getenv("GOGC"))
 	}

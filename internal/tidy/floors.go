@@ -47,6 +47,7 @@ var floors = []floor{
 	{folders: []string{"internal/membership"}},
 	{folders: []string{"internal/brokertest"}},
 	{folders: []string{"internal/protocol/listen", "internal/audit", "internal/oauth"}},
+	{folders: []string{"internal/testlog"}},
 	{folders: []string{"internal/protocol/aws"}}, // what its services have in common
 	{folders: []string{"internal/protocol"}, family: true},
 	{folders: []string{"internal/link"}}, // an AMQP client of this server and of others
@@ -66,7 +67,7 @@ var floors = []floor{
 
 // testOnly are the folders that serve tests and the simulator: what is shipped
 // never imports them.
-var testOnly = []string{"polylogtest", "internal/crashfs", "internal/script", "internal/promise", "internal/brokertest", "internal/sim", "internal/upgrade", "internal/guardtest", "internal/tidy", "test", "bench"}
+var testOnly = []string{"polylogtest", "internal/crashfs", "internal/script", "internal/promise", "internal/brokertest", "internal/testlog", "internal/sim", "internal/upgrade", "internal/guardtest", "internal/tidy", "test", "bench"}
 
 // shipped reports whether files of the package that are no tests become part of
 // the server.

@@ -21,6 +21,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/polylog-mq/polylog/test/harness"
 )
 
 //go:embed *.txt follower/*.txt
@@ -180,6 +182,11 @@ func runOne(s suite, e env, output string) error {
 	got, err := s.run(&e, want.skipped())
 	if err != nil {
 		return fmt.Errorf("could not be run: %w", err)
+	}
+	if log, err := os.ReadFile(e.log.Name()); err != nil {
+		return fmt.Errorf("read the output file: %w", err)
+	} else if line := harness.FindRecoveredPanic(log); line != "" {
+		return fmt.Errorf("the server's log shows a panic: %s", line)
 	}
 	got = got.leaves()
 	passed, skipped, failed := got.count()

@@ -13,10 +13,12 @@ func writeServer(s *scrape) {
 	s.one(gauge, "polylog_build_info", "What runs; always 1.", 1, "go", runtime.Version(), "version", s.server.Version())
 	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.server.Started()).Seconds())
 	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.server.State() == server.Serving))
+	s.one(counter, "polylog_panics_total", "Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
 }
 
 // writeNode writes the rest of /metrics.
 func writeNode(s *scrape) {
+	s.one(gauge, "polylog_feature_level", "The logged feature level; see the guide to upgrading.", float64(s.broker.Level()))
 	queues := s.queues()
 	writeBacklog(s, queues)
 	writeClients(s)

@@ -57,7 +57,7 @@ func New(opts Options) *Server {
 	ctx, halt := context.WithCancel(context.Background())
 	s.halt = halt
 	s.http = &http.Server{
-		Handler: s, Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streams},
+		Handler: listen.Recover(s, s.log), Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streams},
 		ReadHeaderTimeout: headerTime, IdleTimeout: idleTime, MaxHeaderBytes: headerBytes,
 		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		BaseContext: func(net.Listener) context.Context { return ctx },

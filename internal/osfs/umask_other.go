@@ -1,0 +1,6 @@
+//go:build !unix
+
+package osfs
+
+// RestrictNewFiles does nothing on systems without a umask.
+func RestrictNewFiles() {}
