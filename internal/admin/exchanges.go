@@ -180,7 +180,7 @@ func (definitions) putUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := &broker.UserSpec{Name: c.name(), KeepPassword: n.Password == nil, Tags: n.Tags}
+	spec := &broker.UserSpec{Name: c.name(), KeepPassword: n.Password == nil, Tags: n.Tags, KeepTags: n.Tags == nil}
 	if n.Password != nil {
 		if spec.Password = *n.Password; spec.Password == "" {
 			return nil, wrong("the password is empty")

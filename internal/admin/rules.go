@@ -35,7 +35,18 @@ func (definitions) listRules(c *call) (any, error) {
 	return list, nil
 }
 
-func (definitions) putRules(c *call) (any, error) { return nil, c.changeRules(c.b.PutRules) }
+// putRules refuses a rule that would have no effect. Only imports store those.
+func (definitions) putRules(c *call) (any, error) {
+	return nil, c.changeRules(func(rules []access.Rule, done func(error)) {
+		for _, r := range rules {
+			if err := r.CheckEffective(); err != nil {
+				done(err)
+				return
+			}
+		}
+		c.b.PutRules(rules, done)
+	})
+}
 
 func (definitions) removeRules(c *call) (any, error) { return nil, c.changeRules(c.b.DeleteRules) }
 

@@ -264,8 +264,9 @@ type Tenant struct {
 // NewUser describes a user to create or change.
 type NewUser struct {
 	// Password is a new one; nil leaves what there is.
-	Password *string  `json:"password,omitempty"`
-	Tags     []string `json:"tags"`
+	Password *string `json:"password,omitempty"`
+	// Tags replace the user's tags; nil leaves them as they are, and an empty list removes them.
+	Tags []string `json:"tags"`
 }
 
 // User is a user.
@@ -326,6 +327,9 @@ type Token struct {
 type Rule struct {
 	// Principal is the name of a user, or *.
 	Principal string `json:"principal" yaml:"principal"`
+	// PrincipalType is "" for a user. Kafka's admin API can store rules for other types, such
+	// as Group; they apply to no client.
+	PrincipalType string `json:"principal_type,omitempty" yaml:"principal_type,omitempty"`
 	// Permission is allow or deny; "" is allow.
 	Permission string `json:"permission" yaml:"permission"`
 	// Operation is all, read, write, create, delete, alter, describe, cluster-action,

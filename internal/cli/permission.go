@@ -1,8 +1,12 @@
 package cli
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +20,54 @@ func (a *App) permissionCommand() *cobra.Command {
 		a.permissionRule("revoke", "Remove an allow rule", "rules/remove", "allow"),
 		a.permissionRule("undeny", "Remove a deny rule", "rules/remove", "deny"),
 		a.permissionRules())
+}
+
+func (a *App) permissionSet() *cobra.Command {
+	var c adminClient
+	var p adminapi.Permission
+	var only bool
+	cmd := &cobra.Command{
+		Use: "set USER", Short: "Set a user's permissions in a vhost", Args: arguments(1, 1),
+		Long: "Set what a user may do in a vhost. Each permission covers the queues and exchanges whose names match " +
+			"an unanchored regular expression. The empty one matches nothing.\n\n" +
+			"A permission that is not given covers everything, or with --only nothing.",
+		Example: "  polylog permission set reports --only --read '^work$'",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			var defaults []string
+			for i, pattern := range [...]*string{&p.Configure, &p.Write, &p.Read} {
+				if right := [...]string{"configure", "write", "read"}[i]; !cmd.Flags().Changed(right) {
+					if defaults = append(defaults, right); only {
+						*pattern = ""
+					}
+				}
+			}
+			if !only && len(defaults) > 0 {
+				fmt.Fprintf(a.Err, "by default this grants %s on everything in vhost %s; --only grants just what is named\n",
+					strings.Join(defaults, ", "), c.tenant)
+				if terminal(a.In) && terminal(a.Err) && !a.agrees(cmd.Context(), "Grant that to "+names[0]+"?") {
+					return errors.New("the permissions were not changed")
+				}
+			}
+			if err := c.ask(cmd.Context(), "PUT", c.path("users", names[0], "permission"), p, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Out, "permissions of user %s set in vhost %s\n", names[0], c.tenant)
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "what it may declare, delete and bind")
+	cmd.Flags().StringVar(&p.Write, "write", ".*", "what it may publish to")
+	cmd.Flags().StringVar(&p.Read, "read", ".*", "what it may consume from")
+	cmd.Flags().BoolVar(&only, "only", false, "grant nothing for those of --configure, --write and --read that are not given")
+	return vhostFlag(a.adminFlags(cmd, &c), &c)
+}
+
+// agrees asks the person at the terminal a question. Any answer but yes is no.
+func (a *App) agrees(ctx context.Context, question string) bool {
+	fmt.Fprint(a.Err, question, " [y/N] ")
+	line, _ := bufio.NewReader(until{ctx, a.In}).ReadString('\n')
+	answer := strings.ToLower(strings.TrimSpace(line))
+	return answer == "y" || answer == "yes"
 }
 
 func (a *App) permissionList() *cobra.Command {
@@ -51,6 +103,9 @@ func (a *App) permissionRules() *cobra.Command {
 			return a.show(rules, func(w io.Writer, _ bool) error {
 				t := newTable(w, "USER", "PERMISSION", "OPERATION", "RESOURCE", "PATTERN", "NAME", "HOST")
 				for _, r := range rules {
+					if r.PrincipalType != "" {
+						r.Principal = r.PrincipalType + ":" + r.Principal
+					}
 					t.row(r.Principal, r.Permission, r.Operation, r.Resource, r.Pattern, r.Name, r.Host)
 				}
 				return t.flush()

@@ -111,7 +111,8 @@ func (a *App) userCreate() *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a user, or change password and tags", Args: arguments(1, 1),
-		Long: "Create a user, or change password and tags of one.\n\nThe password is the first line of the input.",
+		Long: "Create a user, or change password and tags of one.\n\nThe password is the first line of the input. " +
+			"An existing user keeps its tags\nunless --tag is given; --tag '' removes them.",
 		Example: "  echo secret | polylog user create app\n" +
 			"  polylog permission set app --configure '^app-' --write '.*' --read '.*'",
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -200,27 +201,6 @@ func (a *App) users(use, short string, people func(io.Writer, []adminapi.User) e
 		},
 	}
 	return a.formatFlag(a.adminFlags(cmd, &c))
-}
-
-func (a *App) permissionSet() *cobra.Command {
-	var c adminClient
-	var p adminapi.Permission
-	cmd := &cobra.Command{
-		Use: "set USER", Short: "Set a user's permissions in a vhost", Args: arguments(1, 1),
-		Long: "Set what a user may do in a vhost. Each permission covers the queues and exchanges whose names match " +
-			"an unanchored regular expression. The empty one matches nothing.",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			if err := c.ask(cmd.Context(), "PUT", c.path("users", names[0], "permission"), p, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(a.Out, "permissions of user %s set in vhost %s\n", names[0], c.tenant)
-			return nil
-		},
-	}
-	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "what it may declare, delete and bind")
-	cmd.Flags().StringVar(&p.Write, "write", ".*", "what it may publish to")
-	cmd.Flags().StringVar(&p.Read, "read", ".*", "what it may consume from")
-	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
 func (a *App) permissionClear() *cobra.Command {

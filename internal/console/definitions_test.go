@@ -46,6 +46,11 @@ func TestUserPages(t *testing.T) {
 	if !b.Authenticate("app", "geheim", false) {
 		t.Error("app cannot log in")
 	}
+	w.do("put-user", url.Values{"user": {"app"}, "password": {"new"}}, "The user app was changed", "management, monitoring")
+	w.do("put-user", url.Values{"user": {"app"}, "shown": {"app"}}, "The user app was changed")
+	if tags := b.User("app").Tags; len(tags) > 0 {
+		t.Errorf("the form that showed the tags was emptied, and they are %q", tags)
+	}
 	w.host = "broker.example"
 	w.do("login", url.Values{"user": {"app"}, "password": {"geheim"}}, "Log out")
 	w.refused(http.MethodGet, "users", nil, 403, "Only administrators")

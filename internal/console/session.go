@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"crypto/rand"
 	"net/http"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // cookie is the name of the one that holds a login.
@@ -17,7 +17,7 @@ const cookie = "polylog"
 // session is a login. It ends with the user, or the user's password.
 type session struct {
 	user string
-	hash []byte
+	was  *access.User // at login
 	used time.Time
 }
 
@@ -39,7 +39,7 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	if x == nil {
 		return "", false
 	}
-	if u := q.b.User(x.user); u == nil || !bytes.Equal(u.Hash, x.hash) || time.Since(x.used) > sessionTime {
+	if u := q.b.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime {
 		delete(s.open, got.Value)
 		return "", false
 	}
@@ -103,10 +103,11 @@ func login(q *request) (*view, error) {
 		}
 		return again("There is no such user, or the password is another one.")
 	}
-	if !q.be(name) {
+	u := q.b.User(name)
+	if u == nil || !q.be(name) {
 		return again("This user may not use the console: it has none of the tags administrator, monitoring, policymaker and management.")
 	}
-	secret := q.c.sessions.add(&session{user: name, hash: q.b.User(name).Hash, used: time.Now()})
+	secret := q.c.sessions.add(&session{user: name, was: u, used: time.Now()})
 	q.setCookie(secret, 0)
 	q.redirect(local(to))
 	return nil, nil

@@ -55,6 +55,8 @@ func putUser(q *request) (*view, error) {
 			spec.Tags = append(spec.Tags, tag)
 		}
 	}
+	// An empty field removes the tags only if the form showed this user's tags.
+	spec.KeepTags = len(spec.Tags) == 0 && q.PostFormValue("shown") != spec.Name
 	if spec.KeepPassword && q.b.User(spec.Name) == nil {
 		return nil, wrong("a new user needs a password")
 	}
@@ -109,5 +111,5 @@ func permissionFields(user string, p any) map[string]string {
 }
 
 func personFields(u *userRow) map[string]string {
-	return map[string]string{"user": u.Name, "tags": u.Tags, "title": "The user " + u.Name, "password": ""}
+	return map[string]string{"user": u.Name, "shown": u.Name, "tags": u.Tags, "title": "The user " + u.Name, "password": ""}
 }

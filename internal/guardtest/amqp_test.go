@@ -65,9 +65,11 @@ func amqpOperations(n *node, _ string) (all []operation) {
 		if wire.New(id) == nil || !slices.Contains(served, id.String()) {
 			continue
 		}
-		op := operation{name: id.String(), plain: amqpRequest(id, ""), oversized: map[string][]byte{}}
+		op := operation{name: id.String(), plain: amqpRequest(id, n.or(queue), ""), oversized: map[string][]byte{}}
 		for field := range reflect.TypeOf(wire.New(id)).Elem().Fields() {
-			op.oversized[field.Name] = amqpRequest(id, field.Name)
+			if n.target == "" {
+				op.oversized[field.Name] = amqpRequest(id, queue, field.Name)
+			}
 		}
 		op.unfinished = bytes.Clone(op.plain)
 		binary.BigEndian.PutUint32(op.unfinished[3:], frameMax-8)
@@ -83,8 +85,8 @@ func amqpOperations(n *node, _ string) (all []operation) {
 	return all
 }
 
-// amqpRequest returns a method in which the field called oversize is large.
-func amqpRequest(id wire.ID, oversize string) []byte {
+// amqpRequest returns a method about name, in which the field called oversize is large.
+func amqpRequest(id wire.ID, name, oversize string) []byte {
 	m := wire.New(id)
 	for field, v := range reflect.ValueOf(m).Elem().Fields() {
 		switch large := field.Name == oversize; {
@@ -97,7 +99,7 @@ func amqpRequest(id wire.ID, oversize string) []byte {
 		case field.Name == "Type":
 			v.SetBytes([]byte("headers"))
 		case v.Kind() == reflect.Slice:
-			v.SetBytes([]byte(queue))
+			v.SetBytes([]byte(name))
 		case v.CanUint() && large:
 			v.SetUint(1<<v.Type().Bits() - 1)
 		}

@@ -42,6 +42,8 @@ var awsValues = map[string]string{
 	"ShardIteratorType": "LATEST", "Type": "AT_TIMESTAMP", "StreamMode": "PROVISIONED", "EncryptionType": "KMS", "Status": "ENABLED",
 	"ScalingType": "UNIFORM_SCALING", "RecordDistributionStrategy": "USER_PARTITION_KEY", "ShardLevelMetrics[]": "ALL",
 	"MaxRecordSizeInKiB": "1024", "ExclusiveStartStreamName": "",
+
+	"ResourceArn": "arn:aws:dynamodb:us-east-1:" + aws.DefaultAccount + ":table/leases",
 }
 
 // awsRequest returns a request signed with Signature Version 4.
@@ -69,11 +71,18 @@ func awsOperations(n *node, user string) (all []operation) {
 	for _, service := range []aws.Service{sqs.New(sqs.Options{}), streams, dynamodb.New(dynamodb.Options{})} {
 		for _, o := range service.Operations {
 			f := awsFiller{values: maps.Clone(awsValues), structures: map[string][]string{}, fields: map[string]bool{}}
+			for field, value := range f.values {
+				f.values[field] = strings.NewReplacer(queue, n.or(queue), topic, n.or(topic)).Replace(value)
+			}
+			f.values["StreamName"] = n.or(topic)
 			if o.Name == "GetRecords" {
 				f.values["ShardIterator"], f.values["StreamARN"] = strings.Trim(iterator, `"}`), ""
 			}
 			input := "table" // DynamoDB's requests have no shapes
 			f.structures[input] = []string{"TableName string"}
+			if strings.Contains(o.Name, "Resource") {
+				f.structures[input] = []string{"ResourceArn string"}
+			}
 			if o.Input != nil {
 				input = o.Input.Name
 				o.Input.Describe(func(name string, members []string) { f.structures[name] = members })
@@ -87,7 +96,9 @@ func awsOperations(n *node, user string) (all []operation) {
 				unfinished: unfinished(awsRequest(&service, o.Name, "{", user, password)),
 			}
 			for field := range f.fields {
-				op.oversized[field] = build(field)
+				if n.target == "" {
+					op.oversized[field] = build(field)
+				}
 			}
 			all = append(all, op)
 		}

@@ -1,5 +1,6 @@
 // Package guardtest walks every operation of every protocol against a whole server (test-only):
-// once as a user without rights, and once with oversized and unfinished requests.
+// as a user without rights, with rules on each name of a topic, with rights withdrawn while it
+// waits, and with oversized and unfinished requests.
 //
 // Operations come from the protocols' own tables, directly or through the lists in
 // internal/promise, and requests are generated from their shapes. A new operation is therefore

@@ -54,7 +54,7 @@ func httpOperations(n *node, user string) (all []operation) {
 			continue // loopback is never asked to log in here; package admin tests other addresses
 		}
 		pattern = strings.NewReplacer("{$}", "", "{vhost}", "%2F", "{kind}", "q").Replace(pattern)
-		route := wildcard.ReplaceAllString(pattern, queue)
+		route := wildcard.ReplaceAllString(pattern, n.or(queue))
 		const large = "2000000000"
 		op := operation{name: route, plain: httpRequest(route, login, "{}"), oversized: map[string][]byte{
 			"names": httpRequest(wildcard.ReplaceAllString(pattern, strings.Repeat("x", longText/5)), login, "{}"),

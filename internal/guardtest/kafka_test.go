@@ -65,7 +65,7 @@ func kafkaAnswer(c net.Conn, request []byte) string {
 }
 
 // kafkaOperations uses the newest version of each.
-func kafkaOperations(n *node, _ string) (all []operation) {
+func kafkaOperations(n *node, user string) (all []operation) {
 	names, newest := map[int16]string{}, map[int16]int16{}
 	for _, line := range n.promised("kafka") {
 		var key, version int16
@@ -79,10 +79,10 @@ func kafkaOperations(n *node, _ string) (all []operation) {
 		fields := map[string]bool{}
 		build := func(oversize string) []byte {
 			req := kmsg.RequestForKey(key)
-			(&kafkaFiller{n.Broker().Topic(wide).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
+			(&kafkaFiller{n.or(wide), user, n.Broker().Topic(n.or(wide)).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
 			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok { // by name, and not the topic whose id the others use
 				for i := range d.Topics {
-					d.Topics[i] = kmsg.DeleteTopicsRequestTopic{Topic: new(queue)}
+					d.Topics[i] = kmsg.DeleteTopicsRequestTopic{Topic: new(n.or(queue))}
 				}
 			}
 			req.SetVersion(newest[key])
@@ -90,6 +90,9 @@ func kafkaOperations(n *node, _ string) (all []operation) {
 		}
 		op := operation{name: names[key], plain: build("nothing"), oversized: map[string][]byte{}}
 		for field := range fields {
+			if n.target != "" {
+				break
+			}
 			if request := build(field); !slices.Equal(request, op.plain) { // else the version lacks the field
 				op.oversized[field] = request
 			}
@@ -102,6 +105,8 @@ func kafkaOperations(n *node, _ string) (all []operation) {
 
 // kafkaFiller fills a request so that it names one of everything.
 type kafkaFiller struct {
+	name     string
+	group    string // each user has its own, so that one walk does not meet the members of another
 	topicID  [16]byte
 	oversize string          // the path of the one field that is made large
 	fields   map[string]bool // collects the paths of all
@@ -134,8 +139,10 @@ func (f *kafkaFiller) fill(path string, v reflect.Value) {
 		}
 	case v.Kind() == reflect.String && large:
 		v.SetString(strings.Repeat("x", longText))
+	case v.Kind() == reflect.String && strings.HasPrefix(name, "Group"):
+		v.SetString(f.group)
 	case v.Kind() == reflect.String:
-		v.SetString(wide)
+		v.SetString(f.name)
 	case v.CanInt() && large:
 		v.SetInt(1<<(v.Type().Bits()-1) - 1)
 	}

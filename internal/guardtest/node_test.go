@@ -1,6 +1,7 @@
 package guardtest
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -37,7 +38,13 @@ type node struct {
 	*server.Server
 	t         *testing.T
 	auditFile string
+	// target, if not "", is the name that generated requests use for every topic and queue. They
+	// then have no oversized forms.
+	target string
 }
+
+// or returns the name that a generated request uses in place of the usual one.
+func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
 func start(t *testing.T) *node {
 	t.Helper()
@@ -50,7 +57,7 @@ func start(t *testing.T) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	n := &node{s, t, c.Log.AuditFile}
+	n := &node{Server: s, t: t, auditFile: c.Log.AuditFile}
 	n.define("PUT /v1/users/"+root, `{"password":%q,"tags":["administrator"]}`, password)
 	n.define("PUT /v1/users/"+powerless, `{"password":%q}`, password)
 	for user, pattern := range map[string]string{root: ".*", powerless: "^nothing$"} { // both may enter the vhost
@@ -79,14 +86,26 @@ func (n *node) restore() {
 		}
 	}
 	for name, partitions := range map[string]int32{topic: 1, wide: 32, hidden: 1} {
-		if n.Broker().Topic(name) != nil {
-			continue
+		if n.Broker().Topic(name) == nil {
+			n.createTopic(name, partitions)
 		}
-		done := make(chan error, 1)
-		n.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done <- r[0].Err })
-		if err := <-done; err != nil {
-			n.t.Fatal(err)
-		}
+	}
+}
+
+func (n *node) createTopic(name string, partitions int32) {
+	n.t.Helper()
+	n.await(func(done func(error)) {
+		n.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+	})
+}
+
+// await waits for a call of the broker, which must succeed.
+func (n *node) await(call func(done func(error))) {
+	n.t.Helper()
+	done := make(chan error, 1)
+	call(func(err error) { done <- err })
+	if err := <-done; err != nil {
+		n.t.Fatal(err)
 	}
 }
 

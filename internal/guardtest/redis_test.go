@@ -71,6 +71,10 @@ func redisOperations(n *node, _ string) (all []operation) {
 			}
 			return b
 		}
+		if n.target != "" {
+			all = append(all, operation{name: name, plain: inEveryForm(n.target, "1000000000")}) // no key expires during a later command
+			continue
+		}
 		last := redisCommand(name + " " + topic + " x")
 		all = append(all, operation{
 			name: name, plain: inEveryForm(topic, "1"),

@@ -119,6 +119,22 @@ func (s *Set[T]) Seek(e T) (found T, ok bool) {
 	return found, false
 }
 
+// Rank returns how many elements come before e, which need not be in the set.
+func (s *Set[T]) Rank(e T) (rank int) {
+	if s.root == nil {
+		return seek(s.page, e)
+	}
+	n := s.root
+	for n.kids != nil {
+		k := seekKid(n.kids, e)
+		for _, kid := range n.kids[:k] {
+			rank += kid.size
+		}
+		n = n.kids[k]
+	}
+	return rank + seek(n.page, e)
+}
+
 func (n *node[T]) first() T {
 	for n.kids != nil {
 		n = n.kids[0]

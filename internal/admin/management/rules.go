@@ -3,7 +3,6 @@ package management
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -17,6 +16,7 @@ import (
 // resources are the types of what rules are about, by their names here.
 var resources = map[string]access.Type{
 	"topic": access.Topic, "group": access.Group, "transactional-id": access.TransactionalID, "cluster": access.Cluster,
+	"delegation-token": access.DelegationToken, "user": access.KafkaUser,
 }
 
 // patterns are the ways to compare names.
@@ -31,6 +31,7 @@ const (
 // DescribeRule returns a rule as the API has it.
 func DescribeRule(r access.Rule) adminapi.Rule {
 	out := adminapi.Rule{Principal: r.Principal, Permission: allow, Operation: r.Operation.String(), Resource: r.Type.String(), Name: r.Name, Host: r.Host}
+	out.PrincipalType = r.PrincipalType
 	if r.Deny {
 		out.Permission = deny
 	}
@@ -67,12 +68,8 @@ func ReadRule(x adminapi.Rule) (r access.Rule, err error) {
 	if r.Operation, err = access.ParseOperation(x.Operation); err != nil {
 		return r, err
 	}
-	if r.Host != access.Any {
-		ip, err := netip.ParseAddr(r.Host)
-		if err != nil {
-			return wrong("a host is an IP address or *, not '%s'", r.Host)
-		}
-		r.Host = ip.Unmap().String()
+	if x.PrincipalType != access.UserPrincipal {
+		r.PrincipalType = x.PrincipalType
 	}
 	return r, r.Check()
 }

@@ -17,33 +17,56 @@ import (
 // otherwise an error wrapping access.ErrDenied. A name that no object has is judged as it is.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
-	var buffer [2]string
-	return x.users.Load().Authorize(who, a, r, x.aliases(buffer[:0], r)...)
+	users, t := x.users.Load(), x.resolve(r)
+	var buffer [3]string
+	aliases := x.appendAliases(buffer[:0], t, r.Name)
+	if err := users.Authorize(who, a, r, aliases...); err != nil || a == access.Create {
+		return err
+	}
+	for _, key := range x.deniedPartitions(users, who, t, r.Name) {
+		partition := access.Resource{Type: access.Topic, Name: key}
+		if err := users.Authorize(who, a, partition, append(aliases, r.Name)...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AllowsWithoutRules reports whether who has a valid login and no rule, for any principal,
 // matches any name of the object that r names.
 func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) bool {
-	users := x.users.Load()
-	hasRule := func(name string) bool { return users.HasRuleFor(r.Type, name) }
-	var buffer [2]string
-	return who.Name != "" && users.IsCurrent(who) && !hasRule(r.Name) && !slices.ContainsFunc(x.aliases(buffer[:0], r), hasRule)
+	users, t := x.users.Load(), x.resolve(r)
+	var buffer [3]string
+	names := x.appendAliases(append(buffer[:0], r.Name), t, r.Name)
+	return who.Name != "" && users.IsCurrent(who) && len(x.deniedPartitions(users, who, t, r.Name)) == 0 &&
+		!slices.ContainsFunc(names, func(name string) bool { return users.HasRuleFor(r.Type, name) })
+}
+
+// deniedPartitions returns the keys of t's partitions that denials for who name, if the request
+// is for the whole topic. Other protocols cannot leave a partition out, so they are refused.
+func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal, t *shard.Topic, asked string) []string {
+	if t == nil || len(t.Partitions) < 2 || shard.TenantKey(t.Tenant) != "" || asked != t.Name && strings.HasSuffix(asked, "}") {
+		return nil
+	}
+	return slices.DeleteFunc(users.DeniedPartitionKeys(who, t.Name), func(key string) bool {
+		owner := x.resolve(access.Resource{Type: access.Topic, Name: key, Naming: access.RedisKey})
+		return owner == nil || owner.ID != t.ID
+	})
 }
 
 // AccessVersion changes whenever AuthorizeUser may answer differently: with the rights, and with
 // the topics that names resolve to.
 func (x *Metadata) AccessVersion() uint64 { return x.node.Routes.Version() }
 
-// aliases appends the names of the object that r names, other than r.Name.
-func (x *Metadata) aliases(dst []string, r access.Resource) []string {
-	t := x.resolve(r)
+// appendAliases appends the names of t, which may be nil, other than the one that was asked for.
+func (x *Metadata) appendAliases(dst []string, t *shard.Topic, asked string) []string {
 	if t == nil {
 		return dst
 	}
-	if t.Name != r.Name {
+	if t.Name != asked {
 		dst = append(dst, t.Name)
 	}
-	if k := x.kafkaView(t); k != nil && k.Name != t.Name && k.Name != r.Name {
+	if k := x.kafkaView(t); k != nil && k.Name != t.Name && k.Name != asked {
 		dst = append(dst, k.Name)
 	}
 	return dst

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -24,6 +25,8 @@ type UserSpec struct {
 	// KeepPassword leaves an existing user's password as it is.
 	KeepPassword bool
 	Tags         []string
+	// KeepTags leaves an existing user's tags as they are.
+	KeepTags bool
 }
 
 // User returns the user of this name, nil if there is none. It takes no lock.
@@ -82,7 +85,13 @@ func (x *Metadata) PutUser(s *UserSpec, done func(created bool, err error)) {
 			return
 		}
 	}
-	x.machine.proposeAccess(cmd, done)
+	keepTags := s.KeepTags
+	x.machine.readBarrier(func(err error) {
+		if u := x.User(cmd.Name); u != nil && keepTags {
+			cmd.Tags = u.Tags
+		}
+		x.machine.proposeUnless(err, cmd, done)
+	})
 }
 
 // scramSalt is the length of a salt for SCRAM, in bytes.
@@ -105,38 +114,57 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 	return nil
 }
 
-// PutVerifier sets a user's password from a SCRAM verifier; see access.PutVerifier.
-// Errors: ErrInvalidUser, ErrPolicy.
+// PutVerifier sets a user's password from a SCRAM verifier, and creates the user if need be. It
+// ends a password that was set as a whole, for every mechanism; a verifier that was itself set
+// this way for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy.
 func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error)) {
-	x.machine.proposeAccess(&access.PutVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
+	if err := v.Check(); err != nil {
+		done(err)
+		return
+	}
+	x.changeUser(user, &access.PutVerifier{User: user, Verifier: v}, done, func(u *User) access.Command {
+		for _, old := range u.Verifiers {
+			if old.Mechanism != v.Mechanism {
+				return &access.DeleteVerifier{User: user, Mechanism: old.Mechanism}
+			}
+		}
+		return nil
+	})
 }
 
-// DeleteVerifier takes a SCRAM verifier from a user. ErrUnknownUser, also if there is
-// no such verifier.
+// DeleteVerifier takes a SCRAM verifier from a user. With the last one the user loses its
+// password for every protocol. ErrUnknownUser, also if there is no such verifier.
 func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
-	x.machine.proposeAccess(&access.DeleteVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
+	x.changeUser(user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
+		if len(u.Verifiers) == 1 && u.Verifiers[0].Mechanism == m {
+			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // which drops the hash
+		}
+		return nil
+	})
 }
 
-// Rules returns all rights in the default tenant as sorted ACL rules.
-func (x *Metadata) Rules() []access.Rule { return x.users.Load().Rules() }
-
-// OwnRules returns the rules not derived from a permission, sorted.
-func (x *Metadata) OwnRules() []access.Rule { return x.users.Load().OwnRules() }
-
-// RulesOf returns a principal's rules that are not derived from a permission. It takes
-// no lock; the result is shared and read-only.
-func (x *Metadata) RulesOf(principal string) []access.Rule {
-	return x.users.Load().RulesOf(principal)
-}
-
-// PutRules adds rules, all or none. ErrInvalidRule, ErrInvalidPattern, ErrPolicy.
-func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
-	x.machine.proposeAccess(&access.PutRules{Rules: list}, func(_ bool, err error) { done(err) })
-}
-
-// DeleteRules deletes rules, ignoring unknown ones; see access.DeleteRules.
-func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
-	x.machine.proposeAccess(&access.DeleteRules{Rules: list}, func(_ bool, err error) { done(err) })
+// changeUser proposes a change of a user's verifiers. A user with a hash has its verifiers from
+// that one password; for such a user the command that before returns, if any, is applied first.
+// If only that one is applied, the old password still works and the request can be repeated.
+func (x *Metadata) changeUser(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
+	m := x.machine
+	finish := func(_ bool, err error) { done(err) }
+	m.readBarrier(func(err error) {
+		var first access.Command
+		if u := x.User(name); u != nil && len(u.Hash) > 0 {
+			first = before(u)
+		}
+		if err != nil || first == nil {
+			m.proposeUnless(err, cmd, finish)
+			return
+		}
+		m.proposeUnless(nil, first, func(_ bool, err error) {
+			if errors.Is(err, access.ErrUnknownUser) { // another request was faster
+				err = nil
+			}
+			m.proposeUnless(err, cmd, finish)
+		})
+	})
 }
 
 // AccessKey returns the access key of an id, nil if there is none. It takes no lock.
@@ -213,15 +241,18 @@ func (x *Metadata) ClearTopicPermission(user, tenant, exchange string, done func
 
 // proposeAccess proposes an access command. Safe from any goroutine.
 func (m *machine) proposeAccess(cmd access.Command, done func(created bool, err error)) {
-	m.readBarrier(func(err error) {
-		if err != nil {
-			done(false, err)
-			return
-		}
-		m.Seat().Propose(shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
-			created, _ := result.(bool)
-			m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
-		})
+	m.readBarrier(func(err error) { m.proposeUnless(err, cmd, done) })
+}
+
+// proposeUnless proposes an access command, unless the step before it has failed with err.
+func (m *machine) proposeUnless(err error, cmd access.Command, done func(created bool, err error)) {
+	if err != nil {
+		done(false, err)
+		return
+	}
+	m.Seat().Propose(shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
+		created, _ := result.(bool)
+		m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
 	})
 }
 

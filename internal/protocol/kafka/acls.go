@@ -1,8 +1,9 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
-	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,13 +17,10 @@ import (
 // the vhost / are listed as ACLs and can be deleted. A regular expression that is neither a
 // name nor a prefix is shown, and can be created, as the literal name "regex:<expression>".
 //
-//  Known gaps: delegation tokens and users are not resources; the only principal type is
-// User.
+// Every ACL that Kafka stores is stored, with its host as it was written, except a denial that
+// could not be enforced. Hosts are compared as addresses, in filters too.
 
-const (
-	userPrefix  = "User:"
-	regexPrefix = "regex:"
-)
+const regexPrefix = "regex:"
 
 // aclTypes are the types of resources that have rules, by Kafka's number.
 var aclTypes = map[kmsg.ACLResourceType]access.Type{
@@ -30,6 +28,8 @@ var aclTypes = map[kmsg.ACLResourceType]access.Type{
 	kmsg.ACLResourceTypeGroup:           access.Group,
 	kmsg.ACLResourceTypeCluster:         access.Cluster,
 	kmsg.ACLResourceTypeTransactionalId: access.TransactionalID,
+	kmsg.ACLResourceTypeDelegationToken: access.DelegationToken,
+	kmsg.ACLResourceTypeUser:            access.KafkaUser,
 }
 
 // aclResource is a rule's resource in Kafka's terms.
@@ -63,26 +63,29 @@ func permissionType(r access.Rule) kmsg.ACLPermissionType {
 	return kmsg.ACLPermissionTypeAllow
 }
 
-// hostOf normalizes an address for use in a rule.
-func hostOf(text string) (string, error) {
-	if text == access.Any {
-		return text, nil
+// principalOf returns a rule's principal as type:name.
+func principalOf(r access.Rule) string {
+	return cmp.Or(r.PrincipalType, access.UserPrincipal) + ":" + r.Principal
+}
+
+// parsePrincipal is the inverse of principalOf.
+func parsePrincipal(text string) (kind, name string, ok bool) {
+	kind, name, ok = strings.Cut(text, ":")
+	if kind == access.UserPrincipal {
+		return "", name, ok
 	}
-	ip, err := netip.ParseAddr(text)
-	if err != nil {
-		return "", fmt.Errorf("%w: the host must be an IP address or *", access.ErrInvalidRule)
-	}
-	return ip.Unmap().String(), nil
+	return kind, name, ok && kind != ""
 }
 
 // ruleOf converts a requested ACL to a rule.
 func ruleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
-	user, ok := strings.CutPrefix(a.Principal, userPrefix)
+	kind, name, ok := parsePrincipal(a.Principal)
 	if !ok {
-		return r, fmt.Errorf("%w: a principal is User:name", access.ErrInvalidRule)
+		return r, fmt.Errorf("%w: a principal has the form User:name", access.ErrInvalidRule)
 	}
 	r = access.Rule{
-		Principal: user, Type: aclTypes[a.ResourceType], Matching: access.Matching(a.ResourcePatternType), Name: a.ResourceName,
+		PrincipalType: kind, Principal: name, Host: a.Host,
+		Type: aclTypes[a.ResourceType], Matching: access.Matching(a.ResourcePatternType), Name: a.ResourceName,
 		Operation: access.Operation(a.Operation), Deny: a.PermissionType == kmsg.ACLPermissionTypeDeny,
 	}
 	if !r.Deny && a.PermissionType != kmsg.ACLPermissionTypeAllow {
@@ -93,18 +96,23 @@ func ruleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
 	} else if r.Matching == access.ByRegex {
 		return r, fmt.Errorf("%w: there is no pattern type %d", access.ErrInvalidRule, a.ResourcePatternType)
 	}
-	if r.Host, err = hostOf(a.Host); err != nil {
-		return r, err
-	}
 	return r, r.Check()
+}
+
+// aclBatch is ACLs that are stored together, with the results that they are answered in.
+type aclBatch struct {
+	rules   []access.Rule
+	results []*kmsg.CreateACLsResponseResult
 }
 
 func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 	resp := kmsg.NewPtrCreateACLsResponse()
+	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	allowed := c.allows(access.Admin, access.Cluster, "")
-	var rules []access.Rule
+	// ACLs without effect are refused until an upgrade is final, which must not fail the others.
+	var effective, inert aclBatch
 	for i := range req.Creations {
-		result := kmsg.NewCreateACLsResponseResult()
+		result := &resp.Results[i]
 		rule, err := ruleOf(&req.Creations[i])
 		switch {
 		case !allowed:
@@ -112,23 +120,42 @@ func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 		case err != nil:
 			result.ErrorCode, result.ErrorMessage = controllerCode(err), messageOf(err)
 		default:
-			rules = append(rules, rule)
+			b := &effective
+			if rule.CheckEffective() != nil {
+				b = &inert
+			}
+			b.rules, b.results = append(b.rules, rule), append(b.results, result)
 			c.changes(rule.String())
 		}
-		resp.Results = append(resp.Results, result)
 	}
-	if len(rules) == 0 {
-		c.reply(resp)
+	c.putACLs(&effective, func() { c.putACLs(&inert, func() { c.reply(resp) }) })
+}
+
+func (c *call) putACLs(b *aclBatch, done func()) {
+	if len(b.rules) == 0 {
+		done()
 		return
 	}
-	c.server.opts.Broker.PutRules(rules, func(err error) {
-		for i := range resp.Results {
-			if r := &resp.Results[i]; r.ErrorCode == errNone {
-				r.ErrorCode, r.ErrorMessage = controllerCode(err), messageOf(err)
-			}
+	c.server.opts.Broker.PutRules(b.rules, func(err error) {
+		for _, r := range b.results {
+			r.ErrorCode, r.ErrorMessage = controllerCode(err), messageOf(err)
 		}
-		c.reply(resp)
+		done()
 	})
+}
+
+// findACLs returns the rules that a filter lets through, in order. A filter with a principal or
+// a resource name is answered from an index.
+func (c *call) findACLs(f *kmsg.DeleteACLsRequestFilter) []access.Rule {
+	q := access.RuleQuery{Name: orEmpty(f.ResourceName), Covering: f.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch}
+	q.PrincipalType, q.Principal, _ = parsePrincipal(orEmpty(f.Principal))
+	rights := c.server.opts.Broker.AccessSnapshot()
+	list := rights.FindRules(q)
+	if expression, ok := strings.CutPrefix(q.Name, regexPrefix); ok && !q.Covering {
+		q.Name = expression
+		list = append(list, rights.FindRules(q)...)
+	}
+	return slices.DeleteFunc(list, func(r access.Rule) bool { return !matches(f, r) })
 }
 
 // matches reports whether a filter lets a rule through.
@@ -137,7 +164,8 @@ func matches(f *kmsg.DeleteACLsRequestFilter, r access.Rule) bool {
 	if f.ResourceType != kmsg.ACLResourceTypeAny && f.ResourceType != is.kind ||
 		f.Operation != kmsg.ACLOperationAny && f.Operation != kmsg.ACLOperation(r.Operation) ||
 		f.PermissionType != kmsg.ACLPermissionTypeAny && f.PermissionType != permissionType(r) ||
-		f.Principal != nil && *f.Principal != userPrefix+r.Principal || f.Host != nil && *f.Host != r.Host {
+		f.Principal != nil && *f.Principal != principalOf(r) ||
+		f.Host != nil && access.CanonicalHost(*f.Host) != access.CanonicalHost(r.Host) {
 		return false
 	}
 	switch f.ResourcePatternType {
@@ -176,10 +204,7 @@ func describeACLs(c *call, req *kmsg.DescribeACLsRequest) {
 		return
 	}
 	at := map[aclResource]int{}
-	for _, r := range c.server.opts.Broker.Rules() {
-		if !matches(&f, r) {
-			continue
-		}
+	for _, r := range c.findACLs(&f) {
 		is := resourceOf(r)
 		i, known := at[is]
 		if !known {
@@ -190,7 +215,7 @@ func describeACLs(c *call, req *kmsg.DescribeACLsRequest) {
 			resp.Resources = append(resp.Resources, x)
 		}
 		x := kmsg.NewDescribeACLsResponseResourceACL()
-		x.Principal, x.Host, x.Operation, x.PermissionType = userPrefix+r.Principal, r.Host, kmsg.ACLOperation(r.Operation), permissionType(r)
+		x.Principal, x.Host, x.Operation, x.PermissionType = principalOf(r), r.Host, kmsg.ACLOperation(r.Operation), permissionType(r)
 		resp.Resources[i].ACLs = append(resp.Resources[i].ACLs, x)
 	}
 	c.reply(resp)
@@ -199,7 +224,6 @@ func describeACLs(c *call, req *kmsg.DescribeACLsRequest) {
 func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	allowed := c.allows(access.Admin, access.Cluster, "")
-	all := c.server.opts.Broker.Rules()
 	var gone []access.Rule
 	for i := range req.Filters {
 		f := &req.Filters[i]
@@ -211,12 +235,10 @@ func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 		case err != nil:
 			result.ErrorCode, result.ErrorMessage = errInvalidRequest, messageOf(err)
 		default:
-			for _, r := range all {
-				if matches(f, r) {
-					gone = append(gone, r)
-					c.changes(r.String())
-					result.MatchingACLs = append(result.MatchingACLs, deletedACL(r))
-				}
+			for _, r := range c.findACLs(f) {
+				gone = append(gone, r)
+				c.changes(r.String())
+				result.MatchingACLs = append(result.MatchingACLs, deletedACL(r))
 			}
 		}
 		resp.Results = append(resp.Results, result)
@@ -238,6 +260,6 @@ func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 func deletedACL(r access.Rule) kmsg.DeleteACLsResponseResultMatchingACL {
 	is, x := resourceOf(r), kmsg.NewDeleteACLsResponseResultMatchingACL()
 	x.ResourceType, x.ResourceName, x.ResourcePatternType = is.kind, is.name, is.pattern
-	x.Principal, x.Host, x.Operation, x.PermissionType = userPrefix+r.Principal, r.Host, kmsg.ACLOperation(r.Operation), permissionType(r)
+	x.Principal, x.Host, x.Operation, x.PermissionType = principalOf(r), r.Host, kmsg.ACLOperation(r.Operation), permissionType(r)
 	return x
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // creation asks for ann to be allowed to read a topic.
@@ -60,9 +62,14 @@ func TestACLs(t *testing.T) {
 		x.ResourcePatternType, x.PermissionType, x.Host = kmsg.ACLResourcePatternTypePrefixed, kmsg.ACLPermissionTypeDeny, "::ffff:10.0.0.1"
 	}
 	bad := []func(*kmsg.CreateACLsRequestCreation){
-		func(x *kmsg.CreateACLsRequestCreation) { x.Principal = "Group:ops" },
-		func(x *kmsg.CreateACLsRequestCreation) { x.Host = "example.org" },
-		func(x *kmsg.CreateACLsRequestCreation) { x.ResourceType = kmsg.ACLResourceTypeDelegationToken },
+		func(x *kmsg.CreateACLsRequestCreation) {
+			x.Principal, x.PermissionType = "Group:ops", kmsg.ACLPermissionTypeDeny
+		},
+		func(x *kmsg.CreateACLsRequestCreation) {
+			x.Host, x.PermissionType = "example.org", kmsg.ACLPermissionTypeDeny
+		},
+		func(x *kmsg.CreateACLsRequestCreation) { x.Principal = "ann" },
+		func(x *kmsg.CreateACLsRequestCreation) { x.ResourceType = kmsg.ACLResourceTypeAny },
 		func(x *kmsg.CreateACLsRequestCreation) { x.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch },
 		func(x *kmsg.CreateACLsRequestCreation) { x.ResourcePatternType = 100 },
 		func(x *kmsg.CreateACLsRequestCreation) { x.Operation = kmsg.ACLOperationAny },
@@ -78,7 +85,7 @@ func TestACLs(t *testing.T) {
 			}
 		}
 		want := []string{
-			"ALLOW User:ann READ TOPIC LITERAL orders *", "DENY User:ann READ TOPIC PREFIXED log 10.0.0.1", "ALLOW User:ann READ TOPIC LITERAL regex:^a|b$ *",
+			"ALLOW User:ann READ TOPIC LITERAL orders *", "DENY User:ann READ TOPIC PREFIXED log ::ffff:10.0.0.1", "ALLOW User:ann READ TOPIC LITERAL regex:^a|b$ *",
 		}
 		if got := r.listACLs(everything(version)); !slices.Equal(got, want) {
 			t.Errorf("v%d: %q", version, got)
@@ -102,6 +109,73 @@ func TestACLs(t *testing.T) {
 	unknown.Operation = kmsg.ACLOperationUnknown
 	if resp := r.ask(unknown).(*kmsg.DescribeACLsResponse); resp.ErrorCode != errInvalidRequest {
 		t.Errorf("an unknown operation: %+v", resp)
+	}
+}
+
+// Each ACL that Kafka stores is found and deleted by the words that created it.
+func TestImportedACLs(t *testing.T) {
+	r := newRig(t)
+	type acl = kmsg.CreateACLsRequestCreation
+	if r.createACLs(3, creation("ordinary", func(x *acl) { x.Host = "::1" })); r.broker.Level() >= member.Level2 {
+		t.Error("an ordinary ACL raises the feature level")
+	}
+	for _, x := range []acl{
+		creation("x", func(x *acl) { x.Host = "0:0:0:0:0:0:0:1" }),
+		creation("x", func(x *acl) { x.Host = "example.org" }),
+		creation("x", func(x *acl) { x.Principal = "Group:ops" }),
+		creation("x", func(x *acl) { x.Principal = "User:Group:ops" }),
+		creation("x", func(x *acl) { x.Operation = kmsg.ACLOperationIdempotentWrite }),
+		creation("x", func(x *acl) { x.ResourceType, x.Operation = kmsg.ACLResourceTypeGroup, kmsg.ACLOperationWrite }),
+		creation("x", func(x *acl) { x.ResourceType = kmsg.ACLResourceTypeDelegationToken }),
+		creation("x", func(x *acl) { x.ResourceType, x.Operation = kmsg.ACLResourceTypeUser, kmsg.ACLOperationCreateTokens }),
+		creation("regex:^x"),
+	} {
+		want := fmt.Sprintf("%s %s %s %s %s %s %s", x.PermissionType, x.Principal, x.Operation, x.ResourceType, x.ResourcePatternType, x.ResourceName, x.Host)
+		codes := r.createACLs(3, x)
+		find := &kmsg.DescribeACLsRequest{
+			Version: 3, ResourceType: x.ResourceType, ResourceName: &x.ResourceName, ResourcePatternType: x.ResourcePatternType,
+			Principal: &x.Principal, Host: &x.Host, Operation: x.Operation, PermissionType: x.PermissionType,
+		}
+		if got := r.listACLs(find); codes[0] != errNone || !slices.Equal(got, []string{want}) {
+			t.Errorf("%s: code %d, found as %q", want, codes[0], got)
+		}
+		deleted := r.ask(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+			ResourceType: x.ResourceType, ResourceName: &x.ResourceName, ResourcePatternType: x.ResourcePatternType,
+			Principal: &x.Principal, Host: &x.Host, Operation: x.Operation, PermissionType: x.PermissionType,
+		}}}).(*kmsg.DeleteACLsResponse).Results[0]
+		if len(deleted.MatchingACLs) != 1 || len(r.broker.OwnRules()) != 1 {
+			t.Errorf("%s: deleted %+v, left %v", want, deleted, r.broker.OwnRules())
+		}
+	}
+	find := everything(3) // released versions stored the canonical form
+	find.Host = new("0:0:0:0:0:0:0:1")
+	if got := r.listACLs(find); len(got) != 1 || r.broker.Level() < member.Level2 {
+		t.Errorf("another spelling finds %q, at level %d", got, r.broker.Level())
+	}
+}
+
+// kafka.allow-without-rules must not open a stream whose other name has a rule.
+func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
+	b, done := newRig(t).broker, make(chan error, 1)
+	b.CreateStream("", "acct:pay", func(_ *broker.Topic, err error) { done <- err })
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{opts: Options{Broker: b, Access: b, AllowWithoutRules: true}}
+	reads := func(who access.Principal) bool {
+		return s.authorizeAs(who, access.Consume, access.Topic, "acct.pay") == nil
+	}
+	if !reads(access.Principal{Name: "ann"}) || reads(access.Principal{Name: "deleted", Stored: true}) {
+		t.Error("without a rule, every valid login may read, and no other")
+	}
+	deny := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "acct:pay", Operation: access.OpAll, Deny: true, Host: access.Any}
+	b.PutRules([]access.Rule{deny}, func(err error) { done <- err })
+	if err := <-done; err != nil || reads(access.Principal{Name: "ann"}) {
+		t.Errorf("the denial does not hold (%v)", err)
+	}
+	guest := access.Principal{Name: access.GuestName}
+	if n := testing.AllocsPerRun(100, func() { reads(guest) }); n != 0 {
+		t.Errorf("resolving and allowing takes %v allocations", n)
 	}
 }
 

@@ -139,6 +139,7 @@ var codes = []struct {
 	{broker.ErrUnknownUser, errResourceNotFound},
 	{broker.ErrInvalidUser, errUnacceptableCredential},
 	{broker.ErrInvalidRule, errInvalidRequest},
+	{broker.ErrUpgradeUnfinished, errUnsupportedVersion},
 	{broker.ErrInvalidQuota, errInvalidRequest},
 	{broker.ErrInvalidPattern, errInvalidRequest},
 

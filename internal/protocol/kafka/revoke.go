@@ -23,8 +23,7 @@ func (f *fetchCall) refuseRevoked() (some bool) {
 	return some
 }
 
-// refuseRevoked is the same for a ShareFetch that has acquired nothing so far, and whose
-// acknowledgements are done.
+// refuseRevoked is the same for a ShareFetch that is about to acquire records.
 func (s *shareCall) refuseRevoked() (some bool) {
 	was := s.rights
 	if s.rights = s.server.opts.Broker.AccessSnapshot(); s.rights == was {

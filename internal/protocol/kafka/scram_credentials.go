@@ -14,7 +14,8 @@ import (
 //
 // These list users' SCRAM mechanisms and change their passwords. Setting a credential
 // for an unknown user creates the user, with no rights. The password is valid for every
-// protocol. Deleting the last credential keeps the user and its rights.
+// protocol, and replaces one that was set in another way. Deleting the last credential leaves
+// the user with its rights and without a password.
 
 func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()

@@ -147,9 +147,9 @@ func (s *shareCall) prepare(*call, *wire.Output) bool {
 }
 
 func (s *shareCall) exchange(*call, *wire.Output) bool {
-	if s.rounds++; s.rounds > 1 && s.refuseRevoked() {
-		s.then(s.answer)
-		return false
+	s.rounds++
+	if s.refuseRevoked() { // acquire nothing, and wait no longer
+		s.req.MaxRecords, s.deadline = 0, 0
 	}
 	if s.pipe.stopped() { // what it acquired would be released at once, and counted
 		s.req.MaxRecords = 0

@@ -58,9 +58,12 @@ const (
 	Group
 	TransactionalID
 	Exchange
+	// Kafka has ACLs for these two. They are stored, and no operation asks for them.
+	DelegationToken
+	KafkaUser
 )
 
-var typeNames = [...]string{"", "cluster", "topic", "group", "transactional-id", "exchange"}
+var typeNames = [...]string{"", "cluster", "topic", "group", "transactional-id", "exchange", "delegation-token", "user"}
 
 // String returns the type's name.
 func (t Type) String() string {

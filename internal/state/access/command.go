@@ -74,6 +74,13 @@ type PutRules struct{ Rules []Rule }
 // amounts to, the rest of the permission's right becomes rules.
 type DeleteRules struct{ Rules []Rule }
 
+// PutExtendedRules is PutRules for every rule that passes Rule.Check. It needs feature level 2.
+type PutExtendedRules struct{ Rules []Rule }
+
+// DeleteExtendedRules is DeleteRules for rules that may have a PrincipalType. It needs feature
+// level 2.
+type DeleteExtendedRules struct{ Rules []Rule }
+
 // PutAccessKey makes an access key, or replaces the one of its id. ErrInvalidUser,
 // ErrUnknownUser, ErrTooMany.
 type PutAccessKey struct{ AccessKey }
@@ -104,6 +111,8 @@ func (*PutVerifier) command()          {}
 func (*DeleteVerifier) command()       {}
 func (*PutRules) command()             {}
 func (*DeleteRules) command()          {}
+func (*PutExtendedRules) command()     {}
+func (*DeleteExtendedRules) command()  {}
 func (*DeleteUser) command()           {}
 func (*SetPermission) command()        {}
 func (*ClearPermission) command()      {}
@@ -129,6 +138,8 @@ const (
 	kindChangeQuota          = 14
 	kindPutToken             = 15
 	kindDeleteToken          = 16
+	kindPutExtendedRules     = 17
+	kindDeleteExtendedRules  = 18
 )
 
 func appendTexts(dst []byte, kind byte, texts ...string) []byte {
@@ -166,7 +177,7 @@ func (c *DeleteVerifier) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *PutRules) AppendTo(dst []byte) []byte {
-	return appendRules(append(dst, kindPutRules), c.Rules)
+	return appendRules(append(dst, kindPutRules), c.Rules, false)
 }
 
 // AppendTo implements Command.
@@ -198,7 +209,17 @@ func (c *ChangeQuota) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *DeleteRules) AppendTo(dst []byte) []byte {
-	return appendRules(append(dst, kindDeleteRules), c.Rules)
+	return appendRules(append(dst, kindDeleteRules), c.Rules, false)
+}
+
+// AppendTo implements Command.
+func (c *PutExtendedRules) AppendTo(dst []byte) []byte {
+	return appendRules(append(dst, kindPutExtendedRules), c.Rules, true)
+}
+
+// AppendTo implements Command.
+func (c *DeleteExtendedRules) AppendTo(dst []byte) []byte {
+	return appendRules(append(dst, kindDeleteExtendedRules), c.Rules, true)
 }
 
 // AppendTo implements Command.
@@ -243,7 +264,11 @@ func DecodeCommand(b []byte) (Command, error) {
 	case kindDeleteVerifier:
 		cmd = &DeleteVerifier{readText(&r), Mechanism(r.Byte())}
 	case kindPutRules:
-		cmd = &PutRules{readRules(&r)}
+		cmd = &PutRules{readRules(&r, false)}
+	case kindPutExtendedRules:
+		cmd = &PutExtendedRules{readRules(&r, true)}
+	case kindDeleteExtendedRules:
+		cmd = &DeleteExtendedRules{readRules(&r, true)}
 	case kindPutAccessKey:
 		cmd = &PutAccessKey{readAccessKey(&r, readText(&r))}
 	case kindDeleteAccessKey:
@@ -259,7 +284,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		}
 		cmd = c
 	case kindDeleteRules:
-		cmd = &DeleteRules{readRules(&r)}
+		cmd = &DeleteRules{readRules(&r, false)}
 	case kindDeleteUser:
 		cmd = &DeleteUser{readText(&r)}
 	case kindSetPermission:

@@ -57,19 +57,27 @@ func readVerifiers(r *codec.Reader) []Verifier {
 	return list
 }
 
-// appendRules appends rules, each with its principal.
-func appendRules(dst []byte, list []Rule) []byte {
+// appendRules appends rules, each with its principal and, if typed, the principal's type.
+func appendRules(dst []byte, list []Rule, typed bool) []byte {
 	dst = codec.AppendUvarint(dst, uint(len(list)))
 	for i := range list {
+		if typed {
+			dst = codec.AppendBytes(dst, list[i].PrincipalType)
+		}
 		dst = appendRule(codec.AppendBytes(dst, list[i].Principal), &list[i])
 	}
 	return dst
 }
 
-func readRules(r *codec.Reader) []Rule {
+func readRules(r *codec.Reader, typed bool) []Rule {
 	var list []Rule
 	for range r.Count(math.MaxInt32, 7) {
-		list = append(list, readRule(r, readText(r)))
+		var of principal
+		if typed {
+			of.kind = readText(r)
+		}
+		of.name = readText(r)
+		list = append(list, readRule(r, of))
 	}
 	return list
 }
@@ -80,8 +88,8 @@ func appendRule(dst []byte, x *Rule) []byte {
 	return codec.AppendBytes(codec.AppendBool(append(dst, byte(x.Operation)), x.Deny), x.Host)
 }
 
-func readRule(r *codec.Reader, principal string) Rule {
-	return Rule{principal, Type(r.Byte()), Matching(r.Byte()), readText(r), Operation(r.Byte()), r.Bool(), readText(r)}
+func readRule(r *codec.Reader, of principal) Rule {
+	return Rule{of.kind, of.name, Type(r.Byte()), Matching(r.Byte()), readText(r), Operation(r.Byte()), r.Bool(), readText(r)}
 }
 
 // appendAccessKey appends an access key without its id.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/codec"
 )
@@ -13,18 +14,36 @@ func (s *State) Freeze() { s.pages.Freeze() }
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot      = 'r' // says that the checkpoint has the users
-	pageUser      = 'u' // a user, by name
-	pageRules     = 'a' // the rules of a principal, by name
-	pageAccessKey = 'k' // an access key, by id
-	pageToken     = 't' // a token, by id
-	pageQuota     = 'q' // a quota, by whom it is for
+	pageRoot       = 'r' // says that the checkpoint has the users
+	pageUser       = 'u' // a user, by name
+	pageRules      = 'a' // the rules of a principal, by name
+	pageTypedRules = 'p' // the rules of a principal that is no user, by type:name
+	pageAccessKey  = 'k' // an access key, by id
+	pageToken      = 't' // a token, by id
+	pageQuota      = 'q' // a quota, by whom it is for
 )
 
 // pageKey names a page: its kind, and the name of what it has.
 type pageKey struct {
 	kind byte
 	name string
+}
+
+// rulesPage returns the page that has a principal's rules.
+func rulesPage(of principal) pageKey {
+	if of.kind == "" {
+		return pageKey{pageRules, of.name}
+	}
+	return pageKey{pageTypedRules, of.kind + ":" + of.name}
+}
+
+// principal is the inverse of rulesPage.
+func (k pageKey) principal() principal {
+	if k.kind == pageRules {
+		return principal{name: k.name}
+	}
+	kind, name, _ := strings.Cut(k.name, ":")
+	return principal{kind, name}
 }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists)
@@ -42,8 +61,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageUser:
 		return encodeUser(dst, s.snapshot.User(k.name))
-	case pageRules:
-		list := s.snapshot.RulesOf(k.name)
+	case pageRules, pageTypedRules:
+		list := s.snapshot.storedRules(k.principal())
 		dst = codec.AppendUvarint(append(dst, pageVersion), uint(len(list)))
 		for i := range list {
 			dst = appendRule(dst, &list[i])
@@ -121,9 +140,10 @@ func (s *State) RestorePage(key, value []byte) error {
 		if u := readUser(&r, name, version); r.Err() == nil {
 			s.snapshot = s.snapshot.with(u.Name, u)
 		}
-	case name != "" && key[0] == pageRules:
-		if list := readRulesOf(&r, name); r.Err() == nil {
-			s.snapshot = s.snapshot.withRules(name, list)
+	case name != "" && (key[0] == pageRules || key[0] == pageTypedRules):
+		of := pageKey{key[0], name}.principal()
+		if list := readRulesOf(&r, of); r.Err() == nil {
+			s.snapshot = s.snapshot.withRules(of, s.filter(list, false), true)
 		}
 	case name != "" && key[0] == pageAccessKey:
 		k := readAccessKey(&r, name)
@@ -206,15 +226,21 @@ func readQuota(r *codec.Reader, key string) *Quota {
 	return q
 }
 
-func readRulesOf(r *codec.Reader, principal string) []Rule {
+// readRulesOf reads a principal's page. It holds the page neither to MaxRules nor to MaxNameLen:
+// the rules that a permission is split into may pass both.
+func readRulesOf(r *codec.Reader, of principal) []Rule {
 	var list []Rule
-	for range r.Count(MaxRules, 6) {
-		x := readRule(r, principal)
-		if err := x.Check(); err != nil {
-			r.Fail("a rule of %q: %v", principal, err)
+	for range r.Count(math.MaxInt32, 6) {
+		x := readRule(r, of)
+		short := x
+		if x.Matching != ByRegex && len(x.Name) > MaxNameLen {
+			short.Name = Any
+		}
+		if err := short.Check(); err != nil && short.checkBasic() != nil {
+			r.Fail("a rule of %q: %v", of.name, err)
 		}
 		if len(list) > 0 && list[len(list)-1].Compare(x) >= 0 {
-			r.Fail("the rules of %q are out of order", principal)
+			r.Fail("the rules of %q are out of order", of.name)
 		}
 		list = append(list, x)
 	}

@@ -27,11 +27,15 @@ const (
 	OpDescribeConfigs
 	OpAlterConfigs
 	OpIdempotentWrite
+	OpCreateTokens
+	OpDescribeTokens
+	OpTwoPhaseCommit
 )
 
 var operationNames = [...]string{
 	OpAll: "all", OpRead: "read", OpWrite: "write", OpCreate: "create", OpDelete: "delete", OpAlter: "alter", OpDescribe: "describe",
 	OpClusterAction: "cluster-action", OpDescribeConfigs: "describe-configs", OpAlterConfigs: "alter-configs", OpIdempotentWrite: "idempotent-write",
+	OpCreateTokens: "create-tokens", OpDescribeTokens: "describe-tokens", OpTwoPhaseCommit: "two-phase-commit",
 }
 
 // String returns the operation's name in lower case, its words joined by hyphens.
@@ -93,7 +97,7 @@ var denying = [...]operations{
 	ClusterAction:   setOf(OpAll, OpClusterAction),
 }
 
-// supported are the operations that rules for a type may name.
+// supported are the operations that each type of resource has.
 var supported = [...]operations{
 	Cluster:         setOf(OpAll, OpCreate, OpAlter, OpDescribe, OpClusterAction, OpDescribeConfigs, OpAlterConfigs, OpIdempotentWrite),
 	Topic:           setOf(OpAll, OpRead, OpWrite, OpCreate, OpDelete, OpAlter, OpDescribe, OpDescribeConfigs, OpAlterConfigs),
@@ -123,17 +127,30 @@ const ClusterName = "kafka-cluster"
 // Rule allows or denies a principal an operation on what has matching names in the
 // default tenant. A denial counts more than what is allowed, by rules or permissions.
 type Rule struct {
+	// PrincipalType is "" for a user, else another of Kafka's types, such as "Group". Rules for
+	// those are stored and apply to no client.
+	PrincipalType string
 	// Principal is a user's name, or Any. There need not be such a user.
 	Principal string
-	Type      Type // Cluster, Topic (and queues), Group or TransactionalID
+	Type      Type // any but Exchange; Topic includes queues
 	Matching  Matching
 	Name      string
 	Operation Operation
 	Deny      bool
-	// Host is the address that the principal must come from, as net/netip writes it, or
-	// Any.
+	// Host is the address that the principal must come from, as it was written, or Any.
 	Host string
 }
+
+// UserPrincipal is Kafka's name for the PrincipalType "".
+const UserPrincipal = "User"
+
+// principal is the subject of rules: a Rule's PrincipalType and Principal.
+type principal struct{ kind, name string }
+
+func (r Rule) subject() principal { return principal{r.PrincipalType, r.Principal} }
+
+// firstRule returns a rule that sorts before all valid rules of the principal.
+func (p principal) firstRule() Rule { return Rule{PrincipalType: p.kind, Principal: p.name} }
 
 // String returns the rule in words.
 func (r Rule) String() string {
@@ -148,7 +165,11 @@ func (r Rule) String() string {
 		how = "regex "
 	default:
 	}
-	s := fmt.Sprintf("%s %s %s on %s %s'%s'", verb, r.Principal, r.Operation, r.Type, how, r.Name)
+	who := r.Principal
+	if r.PrincipalType != "" {
+		who = r.PrincipalType + ":" + who
+	}
+	s := fmt.Sprintf("%s %s %s on %s %s'%s'", verb, who, r.Operation, r.Type, how, r.Name)
 	if r.Host != Any {
 		s += " from " + r.Host
 	}
@@ -157,20 +178,18 @@ func (r Rule) String() string {
 
 // Compare orders rules by principal, resource and operation.
 func (r Rule) Compare(o Rule) int {
-	deny := func(x Rule) int {
-		if x.Deny {
-			return 0
-		}
-		return 1
+	if c := cmp.Or(cmp.Compare(r.PrincipalType, o.PrincipalType), cmp.Compare(r.Principal, o.Principal)); c != 0 {
+		return c
 	}
 	return cmp.Or(
-		cmp.Compare(r.Principal, o.Principal), cmp.Compare(r.Type, o.Type), cmp.Compare(r.Matching, o.Matching), cmp.Compare(r.Name, o.Name),
-		cmp.Compare(deny(r), deny(o)), cmp.Compare(r.Operation, o.Operation), cmp.Compare(r.Host, o.Host),
+		cmp.Compare(r.Type, o.Type), cmp.Compare(r.Matching, o.Matching), cmp.Compare(r.Name, o.Name),
+		compareBool(o.Deny, r.Deny), cmp.Compare(r.Operation, o.Operation), cmp.Compare(r.Host, o.Host),
 	)
 }
 
-// Check returns what is wrong with the rule: ErrInvalidRule or ErrInvalidPattern.
-func (r Rule) Check() error {
+// checkBasic returns why PutRules refuses the rule: ErrInvalidRule or ErrInvalidPattern. That
+// command is in released logs, so the answer must never change.
+func (r Rule) checkBasic() error {
 	wrong := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidRule, fmt.Sprintf(format, args...))
 	}

@@ -5,36 +5,29 @@ import (
 	"slices"
 )
 
-// changeRules replaces the rules of a principal.
-func (s *State) changeRules(principal string, list []Rule) {
-	if len(list) == 0 && s.snapshot.RulesOf(principal) == nil {
+// changeRules adds rules of one principal, none of which is stored, or removes some that are.
+func (s *State) changeRules(of principal, list []Rule, add bool) {
+	if len(list) == 0 {
 		return
 	}
 	s.store()
-	s.pages.Touch(pageKey{pageRules, principal})
-	s.snapshot = s.snapshot.withRules(principal, list)
+	s.pages.Touch(rulesPage(of))
+	s.snapshot = s.snapshot.withRules(of, list, add)
 }
 
 // byPrincipal calls fn with the rules of each principal, in order and each once.
-func byPrincipal(list []Rule, fn func(principal string, list []Rule)) {
+func byPrincipal(list []Rule, fn func(of principal, list []Rule)) {
 	list = slices.Clone(list)
 	slices.SortFunc(list, Rule.Compare)
 	list = slices.Compact(list)
 	for len(list) > 0 {
-		n := slices.IndexFunc(list, func(r Rule) bool { return r.Principal != list[0].Principal })
+		n := slices.IndexFunc(list, func(r Rule) bool { return r.subject() != list[0].subject() })
 		if n < 0 {
 			n = len(list)
 		}
-		fn(list[0].Principal, list[:n])
+		fn(list[0].subject(), list[:n])
 		list = list[n:]
 	}
-}
-
-// union returns the rules of two lists that are in order.
-func union(a, b []Rule) []Rule {
-	all := slices.Concat(a, b)
-	slices.SortFunc(all, Rule.Compare)
-	return slices.Compact(all)
 }
 
 // without returns the rules of a that are not in b, which is in order.
@@ -45,33 +38,39 @@ func without(a, b []Rule) []Rule {
 	})
 }
 
-func (s *State) putRules(list []Rule) (err error) {
+// filter returns the rules of a list that are stored, or those that are not.
+func (s *State) filter(list []Rule, stored bool) []Rule {
+	return slices.DeleteFunc(slices.Clone(list), func(r Rule) bool { return s.snapshot.index.stores(r) != stored })
+}
+
+func (s *State) putRules(list []Rule, check func(Rule) error) (err error) {
 	for _, r := range list {
-		if err := r.Check(); err != nil {
+		if err := check(r); err != nil {
 			return err
 		}
 	}
-	byPrincipal(list, func(principal string, more []Rule) {
-		if len(union(s.snapshot.RulesOf(principal), more)) > MaxRules {
+	byPrincipal(list, func(of principal, more []Rule) {
+		n := len(s.filter(more, false))
+		if set := s.snapshot.ruleSet(of); set != nil {
+			n += set.size
+		}
+		if n > MaxRules {
 			err = fmt.Errorf("%w: a principal has at most %d rules", ErrTooMany, MaxRules)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	byPrincipal(list, func(principal string, more []Rule) {
-		s.changeRules(principal, union(s.snapshot.RulesOf(principal), more))
-	})
+	byPrincipal(list, func(of principal, more []Rule) { s.changeRules(of, s.filter(more, false), true) })
 	return nil
 }
 
 func (s *State) deleteRules(list []Rule) {
-	byPrincipal(list, func(principal string, gone []Rule) {
-		left := without(s.snapshot.RulesOf(principal), gone)
-		if u := s.snapshot.User(principal); u != nil {
-			left = union(left, s.splitPermission(u, gone))
+	byPrincipal(list, func(of principal, gone []Rule) {
+		s.changeRules(of, s.filter(gone, true), false)
+		if u := s.snapshot.User(of.name); u != nil && of.kind == "" {
+			s.changeRules(of, s.filter(s.splitPermission(u, gone), false), true)
 		}
-		s.changeRules(principal, left)
 	})
 }
 

@@ -1,26 +1,35 @@
 package access
 
-import "slices"
+import (
+	"slices"
+	"strings"
 
-// ruleSet is the rules of one principal, prepared for being asked. It never changes.
+	"github.com/polylog-mq/polylog/internal/immutable"
+)
+
+// ruleSet is the stored rules of one principal, prepared for authorization. It never changes; a
+// changed copy shares most of its memory.
 type ruleSet struct {
-	list []Rule // in order
+	// size counts the rules, allowances those that allow, and partitionDenials the denials that
+	// may name a partition; see DeniedPartitionKeys.
+	size, allowances, partitionDenials int
 
-	literal  map[place][]grant
-	prefixed map[place][]grant
-	lengths  []int // of the prefixes, ascending, each once
-	regexes  []regexGrant
-	// writes are those that let the principal write to some topic, and those that
-	// let it write to none.
-	writes []grant
+	places  immutable.Map[place, multiset[grant]]
+	lengths multiset[int] // of the prefixes
+	regexes []regexGrant
+	// writes are the rules that allow something on some topic, and those that deny something on
+	// all topics.
+	writes multiset[grant]
 }
 
+// place is a literal name or a prefix.
 type place struct {
-	t    Type
-	name string
+	t        Type
+	matching Matching
+	name     string
 }
 
-// grant is what rules for one place and host say.
+// grant is what rules say to clients at one host, which is in its canonical form.
 type grant struct {
 	host        string
 	allow, deny operations
@@ -32,73 +41,115 @@ type regexGrant struct {
 	grant
 }
 
-// newRuleSet prepares rules that are in order, each once, and have been checked.
-func newRuleSet(list []Rule) *ruleSet {
-	s := &ruleSet{list: list, literal: map[place][]grant{}, prefixed: map[place][]grant{}}
-	for i := range list {
-		r := &list[i]
-		g := grant{host: r.Host}
-		if r.Deny {
-			g.deny = setOf(r.Operation)
-		} else {
-			g.allow = setOf(r.Operation)
-		}
-		switch at := (place{r.Type, r.Name}); r.Matching {
-		case Prefixed:
-			s.prefixed[at] = merged(s.prefixed[at], g)
-			s.lengths = append(s.lengths, len(r.Name))
-		case ByRegex:
-			pattern, err := NewPattern(r.Name)
-			if err != nil {
-				continue // it was checked
-			}
-			s.regexes = append(s.regexes, regexGrant{r.Type, pattern, g})
-		default:
-			s.literal[at] = merged(s.literal[at], g)
-		}
-		if r.Type == Topic && (!r.Deny || r.Name == Any && r.Matching == Literal) {
-			s.writes = merged(s.writes, g)
-		}
-	}
-	slices.Sort(s.lengths)
-	s.lengths = slices.Compact(s.lengths)
-	return s
+// multiset is a short list of distinct values, each with the number of rules that have it.
+type multiset[T comparable] []counted[T]
+
+type counted[T comparable] struct {
+	value T
+	n     int
 }
 
-// merged returns the grants of a place with another.
-func merged(all []grant, g grant) []grant {
-	for i := range all {
-		if all[i].host == g.host {
-			all[i].allow |= g.allow
-			all[i].deny |= g.deny
-			return all
-		}
+// changed returns a copy in which the count of v has changed by 1 or -1.
+func (m multiset[T]) changed(v T, by int) multiset[T] {
+	i := slices.IndexFunc(m, func(c counted[T]) bool { return c.value == v })
+	if i < 0 {
+		return append(slices.Clip(m), counted[T]{v, by})
 	}
-	return append(all, g)
+	m = slices.Clone(m)
+	if m[i].n += by; m[i].n == 0 {
+		return slices.Delete(m, i, i+1)
+	}
+	return m
+}
+
+// changed returns the set with rules added or removed. nil is the empty set.
+func (s *ruleSet) changed(list []Rule, add bool) *ruleSet {
+	var next ruleSet
+	if s != nil {
+		next = *s
+	}
+	by := -1
+	if add {
+		by = 1
+	}
+	for i := range list {
+		next.count(&list[i], by)
+	}
+	if next.size == 0 {
+		return nil
+	}
+	return &next
+}
+
+// count adds (1) or removes (-1) a rule in a set that is not shared yet.
+func (s *ruleSet) count(r *Rule, by int) {
+	s.size += by
+	g := grant{host: CanonicalHost(r.Host)}
+	if r.Deny {
+		g.deny = setOf(r.Operation)
+	} else {
+		g.allow = setOf(r.Operation)
+		s.allowances += by
+	}
+	if r.Type == Topic && (!r.Deny || r.Name == Any && r.Matching == Literal) {
+		s.writes = s.writes.changed(g, by)
+	}
+	switch {
+	case r.Matching == ByRegex:
+		s.countRegex(r, g, by)
+		return
+	case r.Matching == Prefixed:
+		s.lengths = s.lengths.changed(len(r.Name), by)
+	case r.Deny && r.Type == Topic && strings.HasSuffix(r.Name, "}"):
+		s.partitionDenials += by
+	}
+	at := place{r.Type, r.Matching, r.Name}
+	if grants := s.grants(at).changed(g, by); len(grants) > 0 {
+		s.places = s.places.Put(hashOf(at.name), at, grants)
+	} else {
+		s.places = s.places.Delete(hashOf(at.name), at)
+	}
+}
+
+func (s *ruleSet) countRegex(r *Rule, g grant, by int) {
+	if by > 0 {
+		if pattern, err := NewPattern(r.Name); err == nil { // it was checked
+			s.regexes = append(slices.Clip(s.regexes), regexGrant{r.Type, pattern, g})
+		}
+		return
+	}
+	same := func(x regexGrant) bool { return x.t == r.Type && x.pattern.text == r.Name && x.grant == g }
+	if i := slices.IndexFunc(s.regexes, same); i >= 0 {
+		s.regexes = slices.Concat(s.regexes[:i], s.regexes[i+1:])
+	}
+}
+
+func (s *ruleSet) grants(at place) multiset[grant] {
+	grants, _ := s.places.Get(hashOf(at.name), at)
+	return grants
 }
 
 // holdsFor reports whether a grant applies to a client at host; Any asks about every host.
 func (v *grant) holdsFor(host string) bool { return v.host == Any || v.host == host || host == Any }
 
-// sum adds what grants say to somebody from a host.
-func (v *grant) sum(all []grant) {
+// sum adds what grants say to a client at v.host.
+func (v *grant) sum(all multiset[grant]) {
 	for i := range all {
-		if g := &all[i]; g.holdsFor(v.host) {
+		if g := &all[i].value; g.holdsFor(v.host) {
 			v.allow |= g.allow
 			v.deny |= g.deny
 		}
 	}
 }
 
-// ask adds to v what the rules say about a resource to somebody from v.host.
+// ask adds to v what the rules say about a resource to a client at v.host.
 func (s *ruleSet) ask(v *grant, t Type, name string) {
-	v.sum(s.literal[place{t, name}])
-	v.sum(s.literal[place{t, Any}])
+	v.sum(s.grants(place{t, Literal, name}))
+	v.sum(s.grants(place{t, Literal, Any}))
 	for _, n := range s.lengths {
-		if n > len(name) {
-			break
+		if n.value <= len(name) {
+			v.sum(s.grants(place{t, Prefixed, name[:n.value]}))
 		}
-		v.sum(s.prefixed[place{t, name[:n]}])
 	}
 	for i := range s.regexes {
 		if g := &s.regexes[i]; g.t == t && g.holdsFor(v.host) && g.pattern.Match(name) {
@@ -110,7 +161,7 @@ func (s *ruleSet) ask(v *grant, t Type, name string) {
 
 // judge says what the rules of a principal, and those of everybody, say to an action.
 func (s *Snapshot) judge(who Principal, a Action, r Resource) (allowed, denied bool) {
-	own, _ := s.rules.Get(hashOf(who.Name), who.Name)
+	own := s.ruleSet(principal{name: who.Name})
 	if own == nil && s.everybody == nil || r.Tenant != "" || int(a) >= len(allowing) {
 		return false, false
 	}
@@ -123,7 +174,9 @@ func (s *Snapshot) judge(who Principal, a Action, r Resource) (allowed, denied b
 	for _, set := range [...]*ruleSet{own, s.everybody} {
 		if set != nil {
 			set.ask(&v, r.Type, name)
-			anywhere.sum(set.writes)
+			if r.Type == Cluster {
+				anywhere.sum(set.writes)
+			}
 		}
 	}
 	allow, deny := allowing[a], denying[a]

@@ -87,7 +87,8 @@ func (v *Verifier) matches(password string) bool {
 	return err == nil && subtle.ConstantTimeCompare(again.StoredKey, v.StoredKey) == 1
 }
 
-func (v *Verifier) check() error {
+// Check returns ErrInvalidUser if the verifier cannot be stored.
+func (v *Verifier) Check() error {
 	size := v.Mechanism.size()
 	switch {
 	case size == 0:

@@ -12,8 +12,9 @@ import (
 // goroutine.
 type Snapshot struct {
 	users     immutable.Map[string, *User]
-	rules     immutable.Map[string, *ruleSet] // by principal
-	everybody *ruleSet                        // the rules of Any
+	rules     immutable.Map[principal, *ruleSet]
+	everybody *ruleSet // the rules of Any
+	index     ruleIndex
 	keys      immutable.Map[string, *AccessKey]
 	tokens    immutable.Map[string, *Token]
 	quotas    immutable.Map[string, *Quota] // by quotaKey
@@ -31,18 +32,30 @@ func (s *Snapshot) User(name string) *User {
 func (s *Snapshot) with(name string, u *User) *Snapshot {
 	next := *s
 	next.users = replaced(s.users, name, u, u != nil)
+	if was, now := derivedRules(s.User(name)), derivedRules(u); !slices.Equal(was, now) {
+		next.index = s.index.changed(was, true, false).changed(now, true, true)
+	}
 	return &next
 }
 
-// withRules returns a snapshot with other rules for a principal.
-func (s *Snapshot) withRules(principal string, list []Rule) *Snapshot {
+// ruleSet returns the stored rules of a principal, nil if it has none.
+func (s *Snapshot) ruleSet(of principal) *ruleSet {
+	set, _ := s.rules.Get(hashOf(of.name), of)
+	return set
+}
+
+// withRules returns a snapshot with rules of one principal added, none of which is stored, or
+// removed, all of which are.
+func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 	next := *s
-	var set *ruleSet
-	if len(list) > 0 {
-		set = newRuleSet(list)
+	next.index = s.index.changed(list, false, add)
+	set := s.ruleSet(of).changed(list, add)
+	if set == nil {
+		next.rules = s.rules.Delete(hashOf(of.name), of)
+	} else {
+		next.rules = s.rules.Put(hashOf(of.name), of, set)
 	}
-	next.rules = replaced(s.rules, principal, set, set != nil)
-	if principal == Any {
+	if of == (principal{name: Any}) {
 		next.everybody = set
 	}
 	return &next
@@ -79,8 +92,8 @@ func (s *Snapshot) Authenticate(name, password string, loopback bool) bool {
 
 // MayEnter reports whether a user has any permission in a tenant.
 func (s *Snapshot) MayEnter(name, tenant string) bool {
-	u := s.User(name)
-	return u != nil && (u.Permission(tenant) != nil || tenant == "" && slices.ContainsFunc(s.RulesOf(name), func(r Rule) bool { return !r.Deny }))
+	u, set := s.User(name), s.ruleSet(principal{name: name})
+	return u != nil && (u.Permission(tenant) != nil || tenant == "" && set != nil && set.allowances > 0)
 }
 
 // right is one of RabbitMQ's three permissions.

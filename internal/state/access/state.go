@@ -41,7 +41,7 @@ func (s *State) Apply(cmd Command) (created bool, err error) {
 			return false, unknown(cmd.Name)
 		}
 		s.change(cmd.Name, nil)
-		s.changeRules(cmd.Name, nil)
+		s.changeRules(principal{name: cmd.Name}, s.snapshot.RulesOf(cmd.Name), false)
 		s.dropKeys(func(k *AccessKey) bool { return k.User == cmd.Name })
 		s.dropTokens(cmd.Name)
 	case *PutToken:
@@ -68,7 +68,11 @@ func (s *State) Apply(cmd Command) (created bool, err error) {
 	case *ChangeQuota:
 		return false, s.changeQuota(cmd)
 	case *PutRules:
-		return false, s.putRules(cmd.Rules)
+		return false, s.putRules(cmd.Rules, Rule.checkBasic)
+	case *PutExtendedRules:
+		return false, s.putRules(cmd.Rules, Rule.Check)
+	case *DeleteExtendedRules:
+		s.deleteRules(cmd.Rules)
 	case *DeleteRules:
 		s.deleteRules(cmd.Rules)
 	case *SetPermission:

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -131,6 +132,13 @@ func (u *User) knows(password string) bool {
 	return false
 }
 
+// SamePassword reports whether no password or SCRAM credential differs between two versions of
+// a user.
+func (u *User) SamePassword(other *User) bool {
+	return bytes.Equal(u.Hash, other.Hash) &&
+		slices.EqualFunc(u.Verifiers, other.Verifiers, func(a, b Verifier) bool { return bytes.Equal(a.StoredKey, b.StoredKey) })
+}
+
 // HasTag reports whether the user has a tag.
 func (u *User) HasTag(tag string) bool { return slices.Contains(u.Tags, tag) }
 
@@ -152,7 +160,7 @@ func (u *User) check() error {
 		return fmt.Errorf("%w: a hash of %d bytes by %s", ErrInvalidUser, len(u.Hash), u.Hashing)
 	}
 	for i := range u.Verifiers {
-		if err := u.Verifiers[i].check(); err != nil {
+		if err := u.Verifiers[i].Check(); err != nil {
 			return err
 		}
 		if i > 0 && u.Verifiers[i-1].Mechanism >= u.Verifiers[i].Mechanism {

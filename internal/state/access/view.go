@@ -80,34 +80,10 @@ func plain(expression string) (text string, ok bool) {
 	return b.String(), b.Len() > 0
 }
 
-// Rules returns what everybody may do in the default tenant, permissions included, in
-// order and each once.
-func (s *Snapshot) Rules() []Rule {
-	list := s.OwnRules()
-	for _, u := range s.users.All() {
-		for r := range said {
-			list = append(list, u.rulesOf(r)...)
-		}
+// derivedRules returns the rules that a user's permission amounts to; none for nil.
+func derivedRules(u *User) []Rule {
+	if u == nil {
+		return nil
 	}
-	slices.SortFunc(list, Rule.Compare)
-	return slices.Compact(list)
-}
-
-// OwnRules returns the rules that no permission stands for, in order.
-func (s *Snapshot) OwnRules() []Rule {
-	var list []Rule
-	for _, set := range s.rules.All() {
-		list = append(list, set.list...)
-	}
-	slices.SortFunc(list, Rule.Compare)
-	return list
-}
-
-// RulesOf returns the rules of a principal that no permission stands for, in order. The
-// result is shared: read only.
-func (s *Snapshot) RulesOf(principal string) []Rule {
-	if set, ok := s.rules.Get(hashOf(principal), principal); ok {
-		return set.list
-	}
-	return nil
+	return slices.Concat(u.rulesOf(configure), u.rulesOf(write), u.rulesOf(read))
 }

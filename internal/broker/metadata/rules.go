@@ -1,0 +1,71 @@
+package metadata
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Rules returns all rights in the default tenant as sorted ACL rules.
+func (x *Metadata) Rules() []access.Rule { return x.users.Load().Rules() }
+
+// OwnRules returns the rules not derived from a permission, sorted.
+func (x *Metadata) OwnRules() []access.Rule { return x.users.Load().OwnRules() }
+
+// RulesOf returns a user's rules that are not derived from a permission. It takes no lock.
+func (x *Metadata) RulesOf(user string) []access.Rule { return x.users.Load().RulesOf(user) }
+
+// PutRules adds rules, all or none. A rule that is stored with another spelling of its address
+// keeps that spelling, and until an upgrade is final addresses are stored in canonical form.
+// Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and ErrUpgradeUnfinished for a rule that
+// has no effect (access.Rule.CheckEffective).
+func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
+	finish := func(_ bool, err error) { done(err) }
+	list = slices.Clone(list)
+	for i, r := range list {
+		if err := r.Check(); err != nil { // before the level is raised for nothing
+			done(err)
+			return
+		}
+		if stored := x.users.Load().Spellings(r); len(stored) > 0 {
+			list[i] = stored[0]
+		}
+	}
+	if !slices.ContainsFunc(list, access.Rule.Extended) {
+		x.machine.proposeAccess(&access.PutRules{Rules: list}, finish)
+		return
+	}
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if err == nil {
+			x.machine.proposeAccess(&access.PutExtendedRules{Rules: list}, finish)
+			return
+		}
+		for i := range list {
+			list[i].Host = access.CanonicalHost(list[i].Host)
+		}
+		if !errors.Is(err, shard.ErrUpgradeUnfinished) || slices.ContainsFunc(list, access.Rule.Extended) {
+			done(err)
+			return
+		}
+		x.machine.proposeAccess(&access.PutRules{Rules: list}, finish)
+	})
+}
+
+// DeleteRules deletes rules, however their addresses are spelled, and ignores unknown ones; see
+// access.DeleteRules.
+func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
+	x.machine.readBarrier(func(err error) {
+		var found []access.Rule
+		for _, r := range list {
+			found = append(found, x.users.Load().Spellings(r)...)
+		}
+		var cmd access.Command = &access.DeleteRules{Rules: found}
+		if slices.ContainsFunc(found, func(r access.Rule) bool { return r.PrincipalType != "" }) {
+			cmd = &access.DeleteExtendedRules{Rules: found} // storing that rule has raised the level
+		}
+		x.machine.proposeUnless(err, cmd, func(_ bool, err error) { done(err) })
+	})
+}

@@ -1,0 +1,72 @@
+package access
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"unicode/utf8"
+)
+
+// Kafka stores ACLs that have no effect, and tools that import or reconcile ACLs expect to read
+// back what they wrote. A rule that PutRules does not take is called extended: it has a principal
+// that is no user, a host that is not an address in its canonical form, or an operation that its
+// resource does not have. PutExtendedRules stores it, from feature level 2 on.
+
+// CanonicalHost returns the form of an IP address in which it is compared, and any other text
+// as it is.
+func CanonicalHost(host string) string {
+	if host == Any {
+		return host
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.Unmap().String()
+	}
+	return host
+}
+
+// hasAddress reports whether the rule's host is an IP address or Any.
+func (r Rule) hasAddress() bool {
+	_, err := netip.ParseAddr(r.Host)
+	return err == nil || r.Host == Any
+}
+
+// Extended reports whether only PutExtendedRules can store and enforce the rule.
+func (r Rule) Extended() bool { return r.CheckEffective() != nil || r.Host != CanonicalHost(r.Host) }
+
+// CheckEffective is Check for a rule that a person writes: it also refuses one that would have
+// no effect.
+func (r Rule) CheckEffective() error {
+	switch {
+	case r.PrincipalType != "":
+		return fmt.Errorf("%w: a principal is a user, not a %s", ErrInvalidRule, r.PrincipalType)
+	case !r.hasAddress():
+		return fmt.Errorf("%w: a host is an IP address or *, not '%s'", ErrInvalidRule, r.Host)
+	}
+	return r.checkBasic()
+}
+
+// Check returns why a rule cannot be stored: ErrInvalidRule or ErrInvalidPattern. Of the ACLs that
+// Kafka stores it refuses only a denial that could not be enforced.
+func (r Rule) Check() error {
+	wrong := func(format string, args ...any) error {
+		return fmt.Errorf("%w: %s", ErrInvalidRule, fmt.Sprintf(format, args...))
+	}
+	switch kind := r.PrincipalType; {
+	case len(kind) > MaxNameLen || !utf8.ValidString(kind) || strings.Contains(kind, ":") || kind == UserPrincipal:
+		return wrong("'%s' cannot be the type of a principal", kind)
+	case r.Deny && kind != "":
+		return wrong("a denial for %s:%s cannot be enforced, since clients are known only as users; deny each user", kind, r.Principal)
+	case r.Deny && !r.hasAddress():
+		return wrong("a denial for the host '%s' cannot be enforced; name an IP address or *", r.Host)
+	case r.Type < Cluster || r.Type > KafkaUser || r.Type == Exchange:
+		return wrong("there are no rules for a %s", r.Type)
+	case r.Operation < OpAll || r.Operation > OpTwoPhaseCommit:
+		return wrong("there is no %s", r.Operation)
+	}
+	// What remains to be checked is the same for every operation, and for every type but Cluster.
+	r.Operation = OpAll
+	if r.Type != Cluster || r.Matching == Prefixed && r.Name == ClusterName {
+		r.Type = Topic
+	}
+	return r.checkBasic()
+}
