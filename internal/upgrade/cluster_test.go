@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,7 +27,7 @@ func TestClustersOfEarlierReleases(t *testing.T) {
 		release := filepath.Dir(path)
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			n := openCluster(t, path, time.Second)
-			compare(t, filepath.Join(release, "contents.json"), n.contents(), false)
+			compare(t, filepath.Join(release, "contents.json"), withoutTransient(n.contents()), false)
 			if level := n.s.Broker().Level(); level >= member.HighestLevel {
 				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
 			}
@@ -36,6 +38,15 @@ func TestClustersOfEarlierReleases(t *testing.T) {
 			compare(t, filepath.Join(release, "later.json"), n.afterwards(), false)
 		})
 	}
+}
+
+// withoutTransient removes transient definitions, which outlast a restart only in a cluster.
+func withoutTransient(contents object) object {
+	definitions := contents["definitions"].(map[string][]any)
+	for kind, list := range definitions {
+		definitions[kind] = slices.DeleteFunc(list, func(x any) bool { return strings.Contains(fmt.Sprint(x), "transient") })
+	}
+	return contents
 }
 
 const clusterArchive = "cluster.tar.zst"
@@ -61,6 +72,9 @@ func openCluster(t *testing.T, path string, after time.Duration) *node {
 	n := f.client(servers[2])
 	n.until("POST", "/v1/cluster/nodes/1/drain")
 	n.until("POST", "/v1/cluster/nodes/2/drain")
+	if err := n.s.Members().CatchUp(t.Context()); err != nil { // a new leader lists nothing before that
+		t.Fatal(err)
+	}
 	return n
 }
 

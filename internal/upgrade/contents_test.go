@@ -14,7 +14,7 @@ import (
 )
 
 // contents returns all that clients find.
-func (n *node) contents() any {
+func (n *node) contents() object {
 	n.t.Helper()
 	definitions, queues := n.definitions()
 	transactions, by := n.transactions()

@@ -192,9 +192,7 @@ func compare(t *testing.T, path string, found any, write bool) {
 		t.Fatal(err)
 	}
 	if write {
-		if err := os.WriteFile(path, append(text, '\n'), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		writeList(t, path, text)
 		return
 	}
 	list, err := os.ReadFile(path)
@@ -207,6 +205,44 @@ func compare(t *testing.T, path string, found any, write bool) {
 	}
 	for _, d := range differences("", want, got) {
 		t.Error(d)
+	}
+}
+
+// writeList writes what was found as a list, without what differs between a release's folders.
+func writeList(t *testing.T, path string, found []byte) {
+	t.Helper()
+	var list any
+	if err := json.Unmarshal(found, &list); err != nil {
+		t.Fatal(err)
+	}
+	dropVarying(list)
+	text, err := json.MarshalIndent(list, "", " ")
+	if err == nil {
+		err = os.WriteFile(path, append(text, '\n'), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// dropVarying removes salted hashes, which logins test, and the coordinator's epoch in
+// transaction markers.
+func dropVarying(v any) {
+	switch v := v.(type) {
+	case object:
+		if v["polylog_scram"] != nil {
+			without(v, "polylog_scram", "password_hash")
+		}
+		if v["marker"] == true {
+			delete(v, "value")
+		}
+		for _, child := range v {
+			dropVarying(child)
+		}
+	case []any:
+		for _, child := range v {
+			dropVarying(child)
+		}
 	}
 }
 
