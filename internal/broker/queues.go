@@ -63,6 +63,10 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, er
 // change. ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for
 // settings of a topic that was not declared as a queue, ErrNotLeader, ErrBusy.
 func (b *Broker) AlterQueue(q *Queue, c *QueueChange, done func(error)) {
+	if s := c.Settings; s != nil && s.Grouped && s.Delay != q.OwnSettings().Delay {
+		b.alterDelay(q, c, done)
+		return
+	}
 	b.definitions.AlterQueue(q.Topic(), c, done)
 }
 

@@ -149,7 +149,7 @@ func TestFirstReceive(t *testing.T) {
 			q = n.Queue("", "q")
 		}
 	}
-	if len(first) != 4 || first[0] != 0 || first[1] == 0 || first[2] != first[1] || first[3] != first[1] {
+	if len(first) != 4 || first[0] == 0 || first[1] != first[0] || first[2] != first[1] || first[3] != first[1] {
 		t.Errorf("received first at %v", first)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // The queues: publishers fill them, workers empty them, and what dies goes to
@@ -53,7 +54,10 @@ func queuePlans(seed uint64, more int) []*queuePlan {
 			p.delays, p.settings.DeliveryLimit = true, 3
 			p.settings.Retry = broker.QueueRetry{First: 1000, Factor: 2000, Cap: 4000, Jitter: 200}
 		}),
-		plan("fifo", func(p *queuePlan) { p.settings.Grouped, p.keys, p.lends, p.once = true, 3, 4000, true }),
+		plan("fifo", func(p *queuePlan) {
+			p.settings.Grouped, p.keys, p.lends, p.once = true, 3, 4000, true
+			p.settings.Delay = minQueueDelay.Milliseconds()
+		}),
 	}
 	for i := range more {
 		plans = append(plans, kinds[(int(seed%uint64(len(kinds)))+2*i)%len(kinds)])
@@ -211,7 +215,7 @@ func (h *queueHistory) deliveredTo(who string, d *broker.Delivery, receive int, 
 		h.w.fail("%s is given message %d, which somebody has: lease %v", who, id, m.owner.lease)
 	}
 	o := &ownership{id: id, lease: d.Lease, receive: receive, until: until}
-	h.verifyOwners(who, m, o)
+	h.verifyOwners(who, m, o, d.Redelivered)
 	h.verifyOrder(who, m, d, receive)
 	if m.delivered == 0 && m.unanswered != nil {
 		offset := d.Record.Offset
@@ -261,7 +265,7 @@ func (p *queuePlan) strict() bool { return p.settings.SingleActive || p.settings
 
 // verifyOwners looks for leaders beside each other, and for others of the group
 // that somebody has.
-func (h *queueHistory) verifyOwners(who string, m *message, o *ownership) {
+func (h *queueHistory) verifyOwners(who string, m *message, o *ownership, redelivered bool) {
 	p := m.queue
 	if !p.strict() {
 		return
@@ -280,7 +284,9 @@ func (h *queueHistory) verifyOwners(who string, m *message, o *ownership) {
 			continue
 		}
 		kept = append(kept, id)
-		if p.keys > 0 && id != o.id && (o.receive == 0 || other.receive != o.receive) {
+		// A message that was returned comes again although a receiver has later ones.
+		returned := other.receive != 0 && other.lease.Offset > o.lease.Offset && redelivered
+		if p.keys > 0 && id != o.id && !returned && (o.receive == 0 || other.receive != o.receive) {
 			h.w.fail("%s is given message %d, while somebody has message %d of its group", who, o.id, id)
 		}
 	}
@@ -399,7 +405,11 @@ func (f *queueCreator) begin() {
 	rest := broker.DefaultQueueSettings()
 	f.left = []broker.NewTopic{{Name: dead, Partitions: 1, Replication: -1, Queue: &rest}}
 	for _, p := range f.w.queues.plans {
-		f.left = append(f.left, broker.NewTopic{Name: p.name, Partitions: 1, Replication: -1, Queue: &p.settings})
+		t := broker.NewTopic{Name: p.name, Partitions: 1, Replication: -1, Queue: &p.settings}
+		if p.settings.Delay > 0 { // only a declared queue can be altered
+			t.Attributes = (&route.Queue{Durable: true, Settings: p.settings.AppendTo(nil)}).AppendTo(nil)
+		}
+		f.left = append(f.left, t)
 	}
 	f.next()
 }

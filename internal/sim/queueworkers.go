@@ -60,6 +60,9 @@ func (p *publisher) publish(n *node) {
 		facts.Delay = delay.Milliseconds()
 		m.notBefore = p.w.clock.Mono() + slow(delay)
 	}
+	if p.queue.settings.Delay > 0 {
+		m.notBefore = p.w.clock.Mono() + slow(minQueueDelay)
+	}
 	r := record.Record{Timestamp: record.NoTimestamp, Value: value}
 	if p.queue.keys > 0 {
 		m.key = p.w.clients.IntN(p.queue.keys)

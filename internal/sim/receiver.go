@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
+	levels "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // receiver takes messages for a time, and says with their leases alone what becomes
@@ -42,6 +43,32 @@ func (k *receiver) tick() {
 	if len(k.held) > 0 && k.under < 3 {
 		k.settle()
 	}
+	if k.queue.settings.Delay > 0 && !k.ending && k.w.clients.IntN(32) == 0 {
+		k.changeDelayAt(k.w.randomNode())
+	}
+}
+
+// minQueueDelay is the shortest delay of a queue that has one. However that changes, no
+// message may come earlier.
+const minQueueDelay = 200 * time.Millisecond
+
+// changeDelayAt changes the queue's delay, which moves the messages that are delayed.
+func (k *receiver) changeDelayAt(n *node) {
+	settings := k.queue.settings
+	settings.Delay <<= k.w.clients.IntN(4)
+	k.w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
+		answer := func(err error) {
+			reply(func() { k.w.note("%s sets the delay to %d ms: %v", k.name, settings.Delay, err) })
+		}
+		b.RequireLevel(levels.Level2, func(err error) {
+			q := b.Queue("", k.queue.name)
+			if err != nil || q == nil {
+				answer(err)
+				return
+			}
+			b.AlterQueue(q, &broker.QueueChange{Settings: &settings}, answer)
+		})
+	}, func() {})
 }
 
 func (k *receiver) receiveAt(n *node) {

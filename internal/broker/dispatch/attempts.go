@@ -94,6 +94,7 @@ func (d *dispatcher) finishRepeat(g *request, c *claim) {
 			d.ExtendLoan(id, g.receive.For)
 			got = append(got, Delivery{
 				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Level: f.level,
+				First: d.Set().Loan(id.Offset).First,
 			})
 		}
 	}

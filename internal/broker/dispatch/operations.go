@@ -306,6 +306,7 @@ func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(e
 // Extend makes leases expire ms from now, at most ten years; with a negative ms they
 // last until claimed, and 0 requeues the records, counting a return. If most is not 0,
 // a lease that would then last longer than most ms in total stays as it is: ErrTooLong.
+// Unless the queue has message groups, an earlier lease of a record stands for its current one.
 // done is as for SettleLent.
 func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"hash/fnv"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -54,6 +55,11 @@ func (h *pendingDeliveries) add(x *pendingDelivery) {
 	}
 	h.size += x.size
 	h.list = append(h.list, x)
+}
+
+// unreported reports whether a delivery waits for a report that is not filled yet.
+func (h *pendingDeliveries) unreported() bool {
+	return slices.ContainsFunc(h.list, func(x *pendingDelivery) bool { return x.report == 0 })
 }
 
 // markReported notes that a report covers all pending deliveries not yet reported.
@@ -125,6 +131,9 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	kept := x.deliveries[:0]
 	brief := x.get != nil && x.get.receive != nil && x.get.receive.For == 0 // such a lease has already expired
 	for _, y := range x.deliveries {
+		if l := d.Set().Loan(y.Lease.Offset); l != nil && l.ID == y.Lease {
+			y.First = l.First // the log has given it a time by now
+		}
 		if brief || d.Holds(holder, y.Lease) {
 			kept = append(kept, y)
 		}

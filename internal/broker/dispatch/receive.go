@@ -89,9 +89,14 @@ func (g *request) answer(got []Delivery, err error) {
 
 // lend gives a record to a Receive.
 func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
-	if len(get.deliveries) == 0 {
+	switch {
+	case len(get.deliveries) == 0:
 		get.waits = false
 		d.BeginReceive()
+	case d.lentTo(get, f.record.Offset): // the lease expired while more records were being read
+		d.requests = d.requests[1:]
+		d.received(get)
+		return
 	}
 	g := d.Lend(w, d.found(f), get.receive.Owner, get.receive.For)
 	x := d.delivery(w, f, &g)
@@ -103,6 +108,12 @@ func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
 		d.requests = d.requests[1:]
 		d.received(get)
 	}
+}
+
+// lentTo reports whether the current Receive, which has records, has the one at o.
+func (d *dispatcher) lentTo(get *request, o record.Offset) bool {
+	l := d.Set().Loan(o)
+	return l != nil && l.ID.Compare(get.deliveries[0].Lease) >= 0
 }
 
 // received queues a completed Receive's records for delivery.
@@ -129,7 +140,11 @@ func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error,
 		return
 	}
 	q.applyToLoans(leases, func(d *dispatcher, id LeaseID) error {
-		if l := d.Set().Loan(id.Offset); most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {
+		l := d.Set().Loan(id.Offset)
+		if l != nil && !d.Set().Settings().Grouped && id.Compare(l.ID) < 0 {
+			id = l.ID // as in SQS, an earlier lease of a record stands for the current one
+		}
+		if most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {
 			return ErrTooLong
 		}
 		return outcomes[d.ExtendLoan(id, ms)]

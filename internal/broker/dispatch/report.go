@@ -31,10 +31,14 @@ type report struct {
 // is bounded by reportItems.
 func (r *report) Size() int { return reportSize }
 
-// report makes sure that a dispatcher's decisions are reported.
+// report makes sure that a dispatcher's decisions are reported. A Receive that went on reading
+// after its leases were reported waits for one more report, which may be empty.
 func (q *shardQueues) report(d *dispatcher) {
 	if d.Idle() {
-		return
+		if !d.pending.unreported() {
+			return
+		}
+		q.urgent = true
 	}
 	if !d.reporting {
 		d.reporting = true

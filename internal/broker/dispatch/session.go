@@ -101,7 +101,7 @@ type Delivery struct {
 	Attempts int32
 	// Level is its priority.
 	Level uint8
-	// First is when the record was received first, 0 if this is the first time, or
+	// First is when the record was received first, 0 if that is
 	// unknown. Consumers do not count.
 	First record.LogTime
 }

@@ -253,6 +253,7 @@ func (q *shardQueues) Defined(p *shard.Partition) {
 			return
 		}
 		if set == nil || *set.Settings() != *s {
+			q.shiftDelayed(set, s)
 			set = q.state.Define(p.ID(), p.State().LogStart(), s)
 		}
 	}

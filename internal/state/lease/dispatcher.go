@@ -181,6 +181,7 @@ type Want struct {
 
 	fresh  bool   // it was never delivered
 	parked uint64 // the group in which it is parked
+	only   uint64 // the group that the scan looks for; 0: any
 }
 
 // Returned reports whether the record was delivered before and requeued.
@@ -259,6 +260,12 @@ func (d *Dispatcher) head(n uint8) (Want, bool) {
 		}
 		d.advance(d.popRequeued(l))
 	}
+	return d.scan(n)
+}
+
+// scan returns the part of a level that has not been scanned yet.
+func (d *Dispatcher) scan(n uint8) (Want, bool) {
+	l := &d.levels[n]
 	for l.cursor = d.nextToScan(l.cursor); l.skip[l.cursor]; l.cursor = d.nextToScan(l.cursor + 1) {
 		delete(l.skip, l.cursor)
 	}
@@ -434,7 +441,7 @@ func (d *Dispatcher) SetWindow(n int64) {
 // MarkDead marks the record dead.
 func (d *Dispatcher) MarkDead(w Want, f Found, why Reason, deadline record.LogTime) {
 	d.advancePast(w, f)
-	d.groupAcquire(f.Group, f.Offset) // until its death is applied or refused
+	d.groupDeath(f, why)
 	d.rememberLevel(w.Level, f.Offset)
 	d.die(f, why, deadline)
 }

@@ -46,6 +46,9 @@ type Dead struct {
 	Offset   record.Offset
 	Reason   Reason
 	Attempts int32
+	// First is when the record was first lent, 0 if that is not known. It is not part of a
+	// checkpoint, so applying a command must not depend on it.
+	First record.LogTime
 }
 
 // dying is the records of a set that wait to be dead-lettered.
@@ -96,9 +99,12 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 		return false
 	}
 	s.touch(set)
-	s.dropLoan(set, o)
 	set.dying.next++
 	d := Dead{Number: set.dying.next, Offset: o, Reason: why, Attempts: set.Attempts(o)}
+	if l := set.Loan(o); l != nil {
+		d.First = l.First
+	}
+	s.dropLoan(set, o)
 	s.touchDying(set, d.Number)
 	set.dying.list = append(set.dying.list, d)
 	s.hold(set, o)

@@ -1,12 +1,19 @@
 package lease
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // groups is the dispatcher's state of message groups. A group is tracked while it has a
 // record in flight or parked. Records without a group never appear here.
+//
+// Invariant: a record is delivered only if every earlier unsettled record of its group went
+// to the same Receive. Later records do not block it, so one that is returned comes again
+// at once, while its receiver still has those behind it.
 type groups struct {
 	all map[uint64]*group
 	// of maps in-flight records to their groups; next does the same for ready ones.
@@ -22,14 +29,63 @@ type groups struct {
 // group is the records of one key.
 type group struct {
 	key uint64
-	// inFlight counts its records that are in flight or held.
-	inFlight int
-	// parked are the records blocked by those, lowest offset first.
+	// inFlight are its records that are in flight or held, lowest offset first.
+	inFlight []groupRecord
+	// parked are the scanned records that wait, lowest offset first.
 	parked offsetHeap
 	// ready is set once the first parked record has moved to the requeue heap.
 	ready bool
-	// receive is the number of the Receive that took the in-flight records, if any.
+}
+
+// groupRecord is a record that blocks the later ones of its group.
+type groupRecord struct {
+	offset record.Offset
+	// receive is the number of the Receive that took it, 0 if none did.
 	receive uint64
+}
+
+func (g *group) find(o record.Offset) (int, bool) {
+	return slices.BinarySearchFunc(g.inFlight, o, func(x groupRecord, o record.Offset) int { return cmp.Compare(x.offset, o) })
+}
+
+// blocks reports whether a record in flight keeps the one at o from a Receive, or with
+// receive 0 from everyone.
+func (g *group) blocks(o record.Offset, receive uint64) bool {
+	for _, x := range g.inFlight {
+		if x.offset >= o {
+			break
+		}
+		if receive == 0 || x.receive != receive {
+			return true
+		}
+	}
+	return false
+}
+
+// acquire counts a record as in flight for its group.
+func (x *groups) acquire(key uint64, o record.Offset, receive uint64) {
+	g := x.group(key)
+	i, known := g.find(o)
+	if !known {
+		g.inFlight = slices.Insert(g.inFlight, i, groupRecord{})
+	}
+	g.inFlight[i], x.of[o] = groupRecord{o, receive}, key
+}
+
+// release ends what acquire began and returns the record's group, nil if it was not in flight.
+func (x *groups) release(o record.Offset) *group {
+	key, ok := x.of[o]
+	if !ok {
+		return nil
+	}
+	delete(x.of, o)
+	g := x.all[key]
+	if i, _ := g.find(o); i == 0 { // the usual case, and a delayed group may be long
+		g.inFlight = g.inFlight[1:]
+	} else {
+		g.inFlight = slices.Delete(g.inFlight, i, i+1)
+	}
+	return g
 }
 
 func newGroups() groups {
@@ -45,8 +101,8 @@ func (x *groups) group(key uint64) *group {
 	return g
 }
 
-// BeginReceive assigns all deliveries until EndReceive to one owner, which may get several
-// records of a group.
+// BeginReceive assigns all deliveries until EndReceive to one owner, which gets as many
+// records of one group as there are before it gets those of the next.
 func (d *Dispatcher) BeginReceive() {
 	d.groups.received++
 	d.groups.receive = d.groups.received
@@ -70,8 +126,8 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	l := &d.levels[w.Level]
 	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it still blocks its group
 		l.cursor = f.Offset + 1
-		if _, known := d.groups.of[f.Offset]; !known {
-			d.groupBlock(f.Group, f.Offset)
+		if _, known := d.groups.of[f.Offset]; !known && f.Group != 0 {
+			d.groups.acquire(f.Group, f.Offset, 0)
 		}
 		return true
 	}
@@ -79,12 +135,12 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 		return false
 	}
 	g := d.groups.group(f.Group)
-	mine := g.inFlight > 0 && g.receive != 0 && g.receive == d.groups.receive
-	if (g.inFlight == 0 || mine) && !g.ready && len(g.parked) == 0 {
+	if (w.only == 0 || w.only == f.Group) && !g.blocks(f.Offset, d.groups.receive) && !g.ready && len(g.parked) == 0 {
 		return false
 	}
 	l.cursor = f.Offset + 1
 	d.park(g, requeued{f.Offset, true})
+	d.advance(g)
 	return true
 }
 
@@ -101,62 +157,54 @@ func (d *Dispatcher) groupAcquire(key uint64, o record.Offset) {
 	if key == 0 || !d.set.settings.Grouped {
 		return
 	}
-	g := d.groups.group(key)
-	g.inFlight++
-	g.receive = d.groups.receive
-	d.groups.of[o] = key
+	d.groups.acquire(key, o, d.groups.receive)
 	if d.groups.receive != 0 {
 		d.groups.same = key
 	}
 }
 
-// groupBlock counts a held record for its group. The receive under way has not got it, and
-// so gets no more of the group.
-func (d *Dispatcher) groupBlock(key uint64, o record.Offset) {
-	if key == 0 {
-		return
+// groupDeath notes that a record is being marked dead. An expiry blocks the group until it is
+// applied, because the log may refuse it. Any other death is certain, so the group goes on.
+func (d *Dispatcher) groupDeath(f Found, why Reason) {
+	switch {
+	case !d.set.settings.Grouped || f.Group == 0:
+		d.groupAcquire(f.Group, f.Offset)
+	case why == Expired:
+		d.groups.acquire(f.Group, f.Offset, 0)
+	default:
+		d.advance(d.groups.all[f.Group])
 	}
-	g := d.groups.group(key)
-	g.inFlight++
-	g.receive, d.groups.of[o] = 0, key
 }
 
 // Gone reports that a record will not be delivered again, which unblocks its group.
 func (d *Dispatcher) Gone(o record.Offset) {
 	d.fairRelease(o)
-	if key, ok := d.groups.of[o]; ok {
-		delete(d.groups.of, o)
-		g := d.groups.all[key]
-		g.inFlight--
-		d.advance(g)
-	}
+	d.advance(d.groups.release(o))
 }
 
 // groupRequeue requeues a group's in-flight record and reports whether it was one. passed
 // means that the cursor is already beyond it.
 func (d *Dispatcher) groupRequeue(o record.Offset, fresh, passed bool) bool {
 	d.fairRelease(o)
-	key, ok := d.groups.of[o]
-	if !ok {
+	g := d.groups.release(o)
+	if g == nil {
 		return false
 	}
-	delete(d.groups.of, o)
-	g := d.groups.all[key]
-	if g.inFlight--; passed {
+	if passed {
 		d.park(g, requeued{o, fresh})
 	}
 	d.advance(g)
 	return true
 }
 
-// advance makes the first record of a group that waits ready, if none is out. g may
-// be nil.
+// advance makes the first parked record of a group ready, unless an earlier one is in
+// flight. g may be nil.
 func (d *Dispatcher) advance(g *group) {
 	switch {
-	case g == nil || g.inFlight > 0 || g.ready:
-	case len(g.parked) == 0:
+	case g == nil || g.ready:
+	case len(g.parked) == 0 && len(g.inFlight) == 0:
 		delete(d.groups.all, g.key)
-	default:
+	case len(g.parked) > 0 && !g.blocks(g.parked[0].offset, 0):
 		x := d.unpark(g)
 		g.ready = true
 		d.groups.next[x.offset] = g.key
@@ -186,20 +234,31 @@ func (d *Dispatcher) unready(o record.Offset) *group {
 	return g
 }
 
-// sameGroup returns the next record of the group that the receive under way has
-// had the last one from.
+// sameGroup returns the next record of the group from which the current Receive got its
+// last one. If none is parked the scan looks ahead for one, and leaves the groups that it
+// passes to other receivers.
 func (d *Dispatcher) sameGroup() (Want, bool) {
-	g := d.groups.all[d.groups.same]
-	if d.groups.receive == 0 || g == nil || g.receive != d.groups.receive {
+	x := &d.groups
+	g := x.all[x.same]
+	if x.receive == 0 || g == nil || g.ready {
 		return Want{}, false
 	}
 	for len(g.parked) > 0 {
-		if x := g.parked[0]; d.deliverable(x.offset) {
-			return Want{Exact: true, From: x.offset, Limit: x.offset + 1, fresh: x.fresh, parked: d.groups.same}, true
+		next := g.parked[0]
+		switch {
+		case g.blocks(next.offset, x.receive):
+			return Want{}, false
+		case d.deliverable(next.offset):
+			return Want{Exact: true, From: next.offset, Limit: next.offset + 1, fresh: next.fresh, parked: x.same}, true
 		}
 		d.unpark(g)
 	}
-	return Want{}, false
+	if len(x.next) >= maxReadyGroups || g.blocks(d.levels[0].cursor, x.receive) {
+		return Want{}, false
+	}
+	w, ok := d.scan(0)
+	w.only = x.same
+	return w, ok
 }
 
 // removeWanted takes the record of a Want that names it, and returns its group if it was
@@ -221,7 +280,7 @@ func (d *Dispatcher) purgeGroups() {
 	d.fair.skipped, d.fair.numSkipped = nil, 0
 	for key, g := range d.groups.all {
 		g.parked, g.ready = nil, false
-		if g.inFlight == 0 {
+		if len(g.inFlight) == 0 {
 			delete(d.groups.all, key)
 		}
 	}

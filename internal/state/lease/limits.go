@@ -49,6 +49,9 @@ const (
 	// maxParked bounds the scanned records that wait for others of their group;
 	// at the limit the dispatcher stops scanning. They take 2 MB.
 	maxParked = 120_000
+	// maxReadyGroups is the number of groups with a deliverable record at which a Receive
+	// stops looking ahead for more of its own group: other receivers have enough then.
+	maxReadyGroups = 1024
 	// A tenant of a Fair set is busy if it has at least busyMinRecords records in
 	// flight, and more than one in busyDivisor of all in flight.
 	busyMinRecords = 30

@@ -58,6 +58,9 @@ type Settings struct {
 	Age int64
 	// Delay is the delivery delay, in ms, of records whose publisher sets none.
 	Delay int64
+	// RetroactiveDelay makes a change of Delay apply to the records that are still delayed.
+	// It needs feature level 2.
+	RetroactiveDelay bool
 	// Fair delivers records of other keys before those of a key that already
 	// has a large share of the records in flight.
 	Fair bool
@@ -185,6 +188,7 @@ const (
 	flagSingleActive
 	flagGrouped
 	flagFair
+	flagRetroactiveDelay
 	settingsFlags = 1<<iota - 1
 )
 
@@ -204,7 +208,7 @@ func (s *Settings) ReturnLimit() int32 {
 }
 
 func (s *Settings) flags() (f byte) {
-	for i, on := range [...]bool{s.DeadLetter, s.KeepKeys, s.SingleActive, s.Grouped, s.Fair} {
+	for i, on := range [...]bool{s.DeadLetter, s.KeepKeys, s.SingleActive, s.Grouped, s.Fair, s.RetroactiveDelay} {
 		if on {
 			f |= 1 << i
 		}
@@ -257,8 +261,8 @@ func DecodeSettings(b []byte) (*Settings, error) {
 	integer := func() int32 { return int32(r.Varint(math.MinInt32, math.MaxInt32)) }
 	s := &Settings{
 		DeadLetter: flags&flagDeadLetter != 0, KeepKeys: flags&flagKeepKeys != 0,
-		SingleActive: flags&flagSingleActive != 0,
-		Grouped:      flags&flagGrouped != 0, Fair: flags&flagFair != 0, Overflow: Overflow(r.Byte()), MaxPriority: r.Byte(),
+		SingleActive: flags&flagSingleActive != 0, RetroactiveDelay: flags&flagRetroactiveDelay != 0,
+		Grouped: flags&flagGrouped != 0, Fair: flags&flagFair != 0, Overflow: Overflow(r.Byte()), MaxPriority: r.Byte(),
 		MessageTTL: long(), Expires: long(), MaxLength: long(), MaxBytes: long(), DeliveryLimit: integer(),
 		Retry:     Retry{First: long(), Cap: long(), Factor: integer(), Jitter: integer(), Attempts: integer()},
 		RateLimit: integer(), InFlightLimit: integer(), Retention: long(), ConsumerTimeout: long(),

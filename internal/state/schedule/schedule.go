@@ -247,6 +247,36 @@ func (s *State) Remove(e Entry) bool {
 	return false
 }
 
+// Take removes and returns the entries that are due at or before until and that match.
+func (s *State) Take(until record.LogTime, match func(Entry) bool) (taken []Entry) {
+	takes := func(e Entry) bool { return e.At <= until && compare(e, s.fired) > 0 && match(e) }
+	for _, k := range s.order {
+		if k > bucketOf(until) {
+			break
+		}
+		s.fetch(k)
+		b := s.buckets[k]
+		for n, c := range b.chunks {
+			rest := &chunk{cut: s.cut + 1}
+			_ = c.each(func(e Entry) { // it was packed here, or checked when it was read
+				if takes(e) {
+					taken = append(taken, e)
+				} else {
+					rest.add(e)
+				}
+			})
+			if rest.count < c.count {
+				s.touch(k, b, n)
+				*c = *rest
+			}
+		}
+	}
+	s.count -= int64(len(taken))
+	s.near = slices.DeleteFunc(s.near, takes)
+	heap.Init(&s.near)
+	return taken
+}
+
 // List yields the entries of a partition that have not fired, bucket by bucket:
 // about in the order of time. It unpacks what it passes, and its error is the
 // source's.

@@ -67,7 +67,7 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 	}
 	now, offset := record.LogTime(1_000_000_000_000), record.Offset(0)
 	for range 600 {
-		switch rng.IntN(8) {
+		switch rng.IntN(9) {
 		case 0, 1, 2:
 			for range rng.IntN(40) {
 				offset++
@@ -90,6 +90,8 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 				}
 				model = slices.Delete(model, i, i+1)
 			}
+		case 8:
+			model = take(t, s, now+record.LogTime(rng.IntN(1<<rng.IntN(24))), model)
 		case 5:
 			finish()
 			s = checkpoint(t, s, disk, source)
@@ -113,6 +115,19 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 // note notes what a cut says, deletions too.
 func (p pages) note() func(key, value []byte) {
 	return func(key, value []byte) { p[string(key)] = bytes.Clone(value) }
+}
+
+// take takes some entries that are due until a time, and returns what is left of the model.
+func take(t *testing.T, s *State, until record.LogTime, model []Entry) []Entry {
+	t.Helper()
+	match := func(e Entry) bool { return e.Partition == 1 && e.Level > 0 }
+	taken := s.Take(until, match)
+	slices.SortFunc(taken, compare)
+	want := slices.DeleteFunc(slices.Clone(model), func(e Entry) bool { return e.At > until || !match(e) })
+	if !slices.Equal(taken, want) {
+		t.Fatalf("until %d took %v, want %v", until, taken, want)
+	}
+	return slices.DeleteFunc(model, func(e Entry) bool { return e.At <= until && match(e) })
 }
 
 // fire lets fire what is due, and returns what is left of the model.
