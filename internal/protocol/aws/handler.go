@@ -23,6 +23,7 @@ type exchange struct {
 	parameters []parameter // of a request in Query
 	version    string      // of JSON: "1.0" or "1.1"
 	cbor       bool        // it is in CBOR instead
+	queryJSON  bool        // it is in Query, and asks for an answer in JSON
 	streaming  bool        // the answer is an event stream, and has begun
 }
 
@@ -37,6 +38,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r)}
+	x.call.TraceID = r.Header.Get("X-Amzn-Trace-Id")
 	result, err := x.serve()
 	x.audit(err)
 	if err != nil {
@@ -57,6 +59,7 @@ func originOf(r *http.Request) string {
 func (x *exchange) serve() (result reflect.Value, err error) {
 	target := x.r.Header.Get("X-Amz-Target")
 	x.call.Query = target == ""
+	x.queryJSON = x.call.Query && acceptsJSON(x.r)
 	x.version = "1.0"
 	content, _, _ := strings.Cut(x.r.Header.Get("Content-Type"), ";")
 	x.cbor = content == contentCBOR && target != ""
@@ -143,7 +146,7 @@ func (x *exchange) byAction(sig *signature) error {
 		return nil
 	case name == "":
 		e := ErrMissingAction.Say("The request names no operation: neither the header X-Amz-Target nor the parameter Action is there.")
-		e.Status = http.StatusNotFound
+		e.Status, x.queryJSON = http.StatusNotFound, false // Amazon answers this in XML alone
 		return e
 	}
 	return ErrUnknownOperation.Say("The action %s is not valid for this endpoint.", name)
@@ -161,8 +164,10 @@ func (s *Service) operation(name string) *Operation {
 // answer writes what an operation has returned.
 func (x *exchange) answer(v reflect.Value) {
 	op, b := x.operation, x.out.b
-	if !x.call.Query {
+	if !x.call.Query || x.queryJSON {
 		switch {
+		case x.queryJSON:
+			x.out.b = op.appendQueryJSONAnswer(b, v, x.call.RequestID)
 		case x.streaming:
 			return
 		case op.direct != nil: // it is written
@@ -198,6 +203,11 @@ func (x *exchange) refuse(err error) {
 	}
 	if x.service == nil || x.service.XMLNamespace != "" { // clients prefer it to the type
 		x.w.Header().Set("X-Amzn-Query-Error", e.QueryCode()+";"+e.Fault())
+	}
+	if x.queryJSON {
+		x.out.b = e.appendQueryJSON(x.out.b, x.call.RequestID)
+		x.write(e.status())
+		return
 	}
 	if x.call.Query {
 		b := append(x.out.b, xmlHeader+"<ErrorResponse"...)
@@ -235,6 +245,8 @@ const contentCBOR = "application/x-amz-cbor-1.1"
 // contentType returns that of the answer.
 func (x *exchange) contentType() string {
 	switch {
+	case x.queryJSON:
+		return contentJSON
 	case x.call.Query:
 		return "text/xml"
 	case x.cbor:

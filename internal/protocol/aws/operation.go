@@ -72,6 +72,8 @@ type Call struct {
 	Origin, Path string
 	// RequestID names the request in logs.
 	RequestID string
+	// TraceID is the header X-Amzn-Trace-Id, "" if there is none.
+	TraceID string
 	// Query says that the request is in Query, whose clients know other errors.
 	Query bool
 

@@ -20,7 +20,8 @@ type Text []byte
 // First comes the name in JSON, then the one in Query and XML if it differs, as it
 // does where a list repeats a word in the singular. Options follow: "always" writes a
 // list also if it is empty, "map" says that a list of structures with two fields, the
-// first one a string, is an object in JSON: its keys are unique.
+// first one a string, is an object in JSON: its keys are unique. "lower" makes the first
+// letter of the name small when a request in Query is answered in JSON.
 //
 // A field is a string, Text, []byte (base64), int64, bool, Timestamp, a structure, a pointer
 // to one of the last four (which may be absent), or a list. Strings that are empty
@@ -34,6 +35,7 @@ type Shape struct {
 
 type field struct {
 	name, query string
+	queryJSON   string
 	always      bool
 	index       []int // for reflect.Value.FieldByIndex
 	value       *valueType
@@ -81,6 +83,9 @@ func shapeOf(t reflect.Type) *Shape {
 		x := field{name: parts[0], query: parts[0], index: f.Index, always: slices.Contains(parts[1:], "always")}
 		if len(parts) > 1 && parts[1] != "" {
 			x.query = parts[1]
+		}
+		if x.queryJSON = x.name; slices.Contains(parts[1:], "lower") {
+			x.queryJSON = strings.ToLower(x.name[:1]) + x.name[1:]
 		}
 		x.value = valueOf(f.Type, slices.Contains(parts[1:], "map"))
 		s.fields = append(s.fields, x)

@@ -1,12 +1,17 @@
 package sqs
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
@@ -54,7 +59,7 @@ func checkAttribute(name string, v *attributeValue) error {
 	switch {
 	case name == "" || len(name) > maxAttributeLen:
 		return errValue.Say("Message (user) attribute names must be shorter than 256 Bytes")
-	case !consistsOf(name, nameCharacters+"."):
+	case !hasAttributeCharacters(name):
 		return errValue.Say("The message attribute name '%s' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.", name)
 	case !attributeNamed(name):
 		return errValue.Say("You can't use message attribute names beginning with 'AWS.' or 'Amazon.'. These strings are reserved for internal use. Additionally, they cannot start or end with '.'.")
@@ -66,6 +71,33 @@ func checkAttribute(name string, v *attributeValue) error {
 		return errValue.Say("Message (user) attribute '%s' must contain a non-empty value of type '%s'.", name, label)
 	case label != "Binary" && !isText(v.StringValue):
 		return errValue.Say("%s", errContents.Message)
+	case label == "Number":
+		return checkNumber(name, v.StringValue)
+	}
+	return nil
+}
+
+// hasAttributeCharacters reports whether an attribute may be named with these characters.
+// Amazon documents letters of ASCII, and accepts all.
+func hasAttributeCharacters(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' && r != '.'
+	})
+}
+
+// checkNumber returns nil if text is a decimal number of Amazon's precision and range.
+func checkNumber(name string, text []byte) error {
+	n, err := strconv.ParseFloat(string(text), 64)
+	if errors.Is(err, strconv.ErrSyntax) || len(bytes.Trim(text, "0123456789+-.eE")) > 0 { // ParseFloat takes NaN and 0x1p0 too
+		return errValue.Say("Can't cast the value of message (user) attribute '%s' to a number.", name)
+	}
+	if i := bytes.IndexAny(text, "eE"); i >= 0 {
+		text = text[:i]
+	}
+	significant := bytes.Trim(text, "+-.0")
+	digits := len(significant) - bytes.Count(significant, []byte("."))
+	if n = math.Abs(n); digits > maxNumberDigits || digits > 0 && (n < 1e-128 || n > 1e126) {
+		return errValue.Say("The number in message (user) attribute '%s' must have at most %d digits, and lie between 10^-128 and 10^126.", name, maxNumberDigits)
 	}
 	return nil
 }
@@ -150,10 +182,13 @@ func selected(names []string, name string) bool {
 	return false
 }
 
-// trace returns the trace header among what a sender sets of the service's own
-// attributes.
-func trace(system []messageAttribute) (aws.Text, error) {
+// trace returns the trace header of a message: the system attribute that its sender has set,
+// or else the request's X-Amzn-Trace-Id, if that names a trace.
+func trace(system []messageAttribute, traceID string) (aws.Text, error) {
 	var header aws.Text
+	if len(traceID) <= maxTraceLen && strings.Contains(traceID, "Root=") && isText([]byte(traceID)) {
+		header = aws.Text(traceID)
+	}
 	for i := range system {
 		a := &system[i]
 		switch {
@@ -161,6 +196,8 @@ func trace(system []messageAttribute) (aws.Text, error) {
 			return nil, errValue.Say("Message system attribute name '%s' is invalid.", a.Name)
 		case a.Value.DataType != "String" || len(a.Value.StringValue) == 0:
 			return nil, errValue.Say("Message system attribute '%s' must contain a non-empty value of type 'String'.", a.Name)
+		case !isText(a.Value.StringValue):
+			return nil, errValue.Say("%s", errContents.Message)
 		}
 		header = a.Value.StringValue
 	}

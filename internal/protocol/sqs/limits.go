@@ -11,7 +11,11 @@ const (
 	// maxAttributes bounds the attributes of a message, maxAttributeLen a name or a type
 	// of one in bytes.
 	maxAttributes   = 10
-	maxAttributeLen = 255
+	maxAttributeLen = 256
+	// maxNumberDigits bounds the significant digits of an attribute of type Number.
+	maxNumberDigits = 38
+	// maxTraceLen bounds an X-Amzn-Trace-Id header that becomes an attribute, in bytes.
+	maxTraceLen = 1024
 	// maxIDLen bounds the ids of groups, deduplication and attempts.
 	maxIDLen = 128
 

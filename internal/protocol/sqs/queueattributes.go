@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -26,9 +27,11 @@ const (
 	scope             = "DeduplicationScope"
 	throughputLimit   = "FifoThroughputLimit"
 	masterKey         = "KmsMasterKeyId"
+	reusePeriod       = "KmsDataKeyReusePeriodSeconds"
 	managedKey        = "SqsManagedSseEnabled"
 
-	perGroup = "messageGroup"
+	perGroup           = "messageGroup"
+	defaultReusePeriod = "300"
 )
 
 // queueAttr is a row of the table of the attributes of queues.
@@ -41,22 +44,25 @@ type queueAttr struct {
 	fifo bool
 	// valid reports whether it can have a value. nil: it cannot be set.
 	valid func(string) bool
+	// canonical spells a value in the one way in which it is stored and compared. nil: it
+	// has only one spelling.
+	canonical func(string) string
 }
 
 var queueAttrs = []queueAttr{
-	{name: delaySeconds, fallback: "0", valid: between(0, maxDelay)},
-	{name: maximumSize, fallback: "1048576", valid: between(1024, maxMessage)},
-	{name: retentionPeriod, fallback: "345600", valid: between(60, 1_209_600)},
-	{name: receiveWait, fallback: "0", valid: between(0, maxWait)},
-	{name: visibilityTimeout, fallback: "30", valid: between(0, maxVisibility)},
-	{name: policy, valid: isJSON},
-	{name: redrivePolicy, valid: func(string) bool { return true }}, // parseRedrive says more
-	{name: allowPolicy, valid: isAllowPolicy},
+	{name: delaySeconds, fallback: "0", valid: between(0, maxDelay), canonical: decimal},
+	{name: maximumSize, fallback: "1048576", valid: between(1024, maxMessage), canonical: decimal},
+	{name: retentionPeriod, fallback: "345600", valid: between(60, 1_209_600), canonical: decimal},
+	{name: receiveWait, fallback: "0", valid: between(0, maxWait), canonical: decimal},
+	{name: visibilityTimeout, fallback: "30", valid: between(0, maxVisibility), canonical: decimal},
+	{name: policy, valid: isJSONObject, canonical: compactJSON},
+	{name: redrivePolicy, valid: func(string) bool { return true }, canonical: canonicalRedrive}, // parseRedrive says more
+	{name: allowPolicy, valid: isAllowPolicy, canonical: compactJSON},
 	{name: masterKey, valid: func(s string) bool { return len(s) <= 2048 }},
-	{name: "KmsDataKeyReusePeriodSeconds", valid: between(60, 86_400)},
-	{name: managedKey, fallback: "true", valid: oneOf("true", "false")},
-	{name: fifoQueue, fifo: true, valid: oneOf("true")},
-	{name: contentBased, fallback: "false", fifo: true, valid: oneOf("true", "false")},
+	{name: reusePeriod, valid: between(60, 86_400), canonical: decimal},
+	{name: managedKey, fallback: "true", valid: oneOf("true", "false"), canonical: strings.ToLower},
+	{name: fifoQueue, fifo: true, valid: oneOf("true"), canonical: strings.ToLower},
+	{name: contentBased, fallback: "false", fifo: true, valid: oneOf("true", "false"), canonical: strings.ToLower},
 	{name: scope, fallback: "queue", fifo: true, valid: oneOf("queue", perGroup)},
 	{name: throughputLimit, fallback: "perQueue", fifo: true, valid: oneOf("perQueue", "perMessageGroupId")},
 	{name: "ApproximateNumberOfMessages"},
@@ -87,47 +93,137 @@ func oneOf(words ...string) func(string) bool {
 	return func(s string) bool { return slices.Contains(words, s) }
 }
 
-func isJSON(s string) bool { return s == "" || json.Valid([]byte(s)) }
+// isJSONObject reports whether s, which has no white space around it, is one.
+func isJSONObject(s string) bool { return strings.HasPrefix(s, "{") && json.Valid([]byte(s)) }
+
+// The canonical spellings. Each returns a value that is not valid as it is.
+
+func decimal(s string) string {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return strconv.FormatInt(n, 10)
+	}
+	return s
+}
+
+func compactJSON(s string) string {
+	var b bytes.Buffer
+	if json.Compact(&b, []byte(s)) != nil {
+		return s
+	}
+	return b.String()
+}
+
+func canonicalRedrive(s string) string {
+	if p, _ := parseRedrive(s); p != nil {
+		return p.String()
+	}
+	return s
+}
+
+// canonical returns the one spelling of an attribute's value.
+func canonical(name, value string) string {
+	if row := attributeOf(name); row != nil && row.canonical != nil {
+		return row.canonical(value)
+	}
+	return value
+}
+
+// named returns the canonical value that a request gives an attribute, and whether it gives one.
+func named(all []queueAttribute, name string) (value string, ok bool) {
+	for _, a := range slices.Backward(all) {
+		if a.Name == name {
+			return canonical(name, a.Value), true
+		}
+	}
+	return "", false
+}
+
+// shown returns the value that a client sees of an attribute that can be set, "" if it sees
+// none. Earlier releases stored values as they were spelled.
+func (c *Config) shown(name string) string {
+	hasKey := c.Attributes[masterKey] != ""
+	switch {
+	case name == managedKey && hasKey:
+		return "false"
+	case name == reusePeriod && hasKey:
+		return cmp.Or(canonical(name, c.Get(name)), defaultReusePeriod)
+	case name == reusePeriod:
+		return ""
+	}
+	return canonical(name, c.Get(name))
+}
+
+// matches returns nil if the queue has the attributes with which it is created again.
+func (c *Config) matches(all []queueAttribute) error {
+	for _, a := range all {
+		have := c.shown(a.Name)
+		if a.Name == reusePeriod { // it counts also while it is not shown
+			have = cmp.Or(canonical(a.Name, c.Get(a.Name)), defaultReusePeriod)
+		}
+		switch row := attributeOf(a.Name); {
+		case row == nil || row.valid == nil:
+			return errAttributeName.Say("Unknown Attribute %s.", a.Name)
+		case canonical(a.Name, a.Value) != have:
+			return errQueueExists.Say("A queue already exists with the same name and a different value for attribute %s", a.Name)
+		}
+	}
+	return nil
+}
 
 // set sets attributes of a queue. The type of a queue is chosen when it is created.
 func (c *Config) set(all []queueAttribute, creating bool) error {
 	if c.Attributes == nil {
 		c.Attributes = map[string]string{}
 	}
+	if err := c.chooseEncryption(all); err != nil {
+		return err
+	}
 	for _, a := range all {
-		row := attributeOf(a.Name)
-		switch {
-		case row == nil || row.valid == nil:
-			return errAttributeName.Say("Unknown Attribute %s.", a.Name)
-		case a.Name == fifoQueue && !creating && a.Value != strconv.FormatBool(c.FIFO()):
-			if !c.FIFO() {
-				return errAttributeName.Say("Unknown Attribute %s.", a.Name)
-			}
-			return errAttributeValue.Say("Invalid value for the parameter %s. Reason: Modifying queue type is not supported.", a.Name)
-		case row.fifo && !c.FIFO() && (a.Name == scope || a.Name == throughputLimit):
-			return errAttributeName.Say("You can specify the %s only when FifoQueue is set to true.", a.Name)
-		case row.fifo && !c.FIFO():
-			return errAttributeName.Say("Unknown Attribute %s.", a.Name)
-		case !row.valid(a.Value) && !(a.Value == "" && row.fallback == ""):
-			return errAttributeValue.Say("Invalid value for the parameter %s.", a.Name)
+		a.Value = canonical(a.Name, a.Value)
+		if err := c.check(a, creating); err != nil {
+			return err
 		}
-		if a.Value == "" {
+		if c.Attributes[a.Name] = a.Value; a.Value == "" {
 			delete(c.Attributes, a.Name)
-			continue
-		}
-		c.Attributes[a.Name] = a.Value
-		if a.Name == redrivePolicy {
-			p, err := parseRedrive(a.Value)
-			if err != nil {
-				return err
-			}
-			if strings.Contains(p.count, `"`) { // a number is answered, as it should have been asked for
-				c.Attributes[a.Name] = p.String()
-			}
 		}
 	}
 	if c.Get(throughputLimit) == "perMessageGroupId" && c.Get(scope) != perGroup {
 		return errValue.Say("The perMessageGroupId value is allowed only when the value for DeduplicationScope is messageGroup.")
+	}
+	return nil
+}
+
+// check returns nil if the queue can have an attribute, which is in its canonical spelling.
+func (c *Config) check(a queueAttribute, creating bool) error {
+	switch row := attributeOf(a.Name); {
+	case row == nil || row.valid == nil:
+		return errAttributeName.Say("Unknown Attribute %s.", a.Name)
+	case row.fifo && !c.FIFO() && (a.Name == scope || a.Name == throughputLimit):
+		return errAttributeName.Say("You can specify the %s only when FifoQueue is set to true.", a.Name)
+	case row.fifo && !c.FIFO():
+		return errAttributeName.Say("Unknown Attribute %s.", a.Name)
+	case a.Name == fifoQueue && !creating && a.Value != "true":
+		return errAttributeValue.Say("Invalid value for the parameter %s. Reason: Modifying queue type is not supported.", a.Name)
+	case a.Name == redrivePolicy:
+		_, err := parseRedrive(a.Value)
+		return err
+	case !row.valid(a.Value) && (a.Value != "" || row.fallback != ""):
+		return errAttributeValue.Say("Invalid value for the parameter %s.", a.Name)
+	}
+	return nil
+}
+
+// chooseEncryption switches off the kind of encryption that a request replaces. Encryption by
+// SQS stays off when a KMS key is removed.
+func (c *Config) chooseEncryption(all []queueAttribute) error {
+	key, _ := named(all, masterKey)
+	switch managed, _ := named(all, managedKey); {
+	case managed == "true" && key != "":
+		return errAttributeName.Say("You can use one type of server-side encryption (SSE) at one time. You can either enable KMS SSE or SQS SSE.")
+	case managed == "true":
+		delete(c.Attributes, masterKey)
+	case key != "" || c.Attributes[masterKey] != "":
+		c.Attributes[managedKey] = "false"
 	}
 	return nil
 }
@@ -138,8 +234,6 @@ type RedrivePolicy struct {
 	Target string
 	// MaxReceives is how often a message is received before, 1 to 1000.
 	MaxReceives int64
-
-	count string // as it was written
 }
 
 // String returns the policy as Amazon writes it.
@@ -173,7 +267,7 @@ func parseRedrive(text string) (*RedrivePolicy, error) {
 	if err != nil || n < 1 || n > 1000 {
 		return refuse("Invalid value for maxReceiveCount: " + string(p.Max) + ", valid values are from 1 to 1000 both inclusive.")
 	}
-	return &RedrivePolicy{p.Target, n, string(p.Max)}, nil
+	return &RedrivePolicy{p.Target, n}, nil
 }
 
 // redriveAllow says which queues may name this one in their redrive policies.
@@ -201,18 +295,21 @@ func isAllowPolicy(text string) bool {
 
 // admits reports whether the queue with these attributes takes dead letters of a
 // queue.
-func (c *Config) admits(sourceARN string) bool {
+func (c *Config) admits(tenant, name string) bool {
 	text := c.Attributes[allowPolicy]
 	if text == "" {
 		return true
 	}
 	var p redriveAllow
 	_ = json.Unmarshal([]byte(text), &p) // it was checked when it was set
-	return p.Permission == "allowAll" || slices.Contains(p.Sources, sourceARN)
+	return p.Permission == "allowAll" || slices.ContainsFunc(p.Sources, func(source string) bool {
+		t, n, _ := parseARN(source)
+		return t == tenant && n == name
+	})
 }
 
-// checkRedrive returns nil if the dead letters of a queue may go where its attributes
-// say.
+// checkRedrive returns nil if the dead letters of the queue named source may go where its
+// attributes say.
 func (r *request) checkRedrive(source string, c *Config) error {
 	text := c.Attributes[redrivePolicy]
 	p, err := parseRedrive(text)
@@ -229,7 +326,7 @@ func (r *request) checkRedrive(source string, c *Config) error {
 		return invalid(redrivePolicy, text, "Dead-letter queue must be same type of queue as the source.")
 	case target.Tenant() != r.tenant:
 		return invalid(redrivePolicy, text, "Dead-letter queue must belong to the same account as the source.")
-	case !target.Config().admits(source):
+	case !target.Config().admits(r.tenant, source):
 		return invalid(redrivePolicy, text, "The dead-letter queue does not allow this queue as a source.")
 	}
 	// Dead letters leave one queue and enter another: AMQP asks for the same two rights.

@@ -22,7 +22,7 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 		if q.IsTopic() {
 			return nil, nameOfLog(name)
 		}
-		return out, r.same(q, in)
+		return out, q.Config().matches(in.Attributes)
 	}
 	c, err := r.newConfig(in)
 	if err != nil {
@@ -33,7 +33,7 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 	}
 	q, created, err := r.engine.Create(r.tenant, name, c)
 	if err == nil && !created {
-		err = r.same(q, in)
+		err = q.Config().matches(in.Attributes)
 	}
 	return out, err
 }
@@ -45,9 +45,12 @@ func nameOfLog(name string) error {
 
 // newConfig returns what a queue begins with.
 func (r *request) newConfig(in *createQueueInput) (*Config, error) {
-	isFIFO := slices.Contains(in.Attributes, queueAttribute{fifoQueue, "true"})
+	kind, _ := named(in.Attributes, fifoQueue)
+	isFIFO := kind == "true"
 	base, hasSuffix := strings.CutSuffix(in.QueueName, ".fifo")
 	switch {
+	case !isFIFO && kind != "" && kind != "false":
+		return nil, errAttributeValue.Say("Invalid value for the parameter %s.", fifoQueue)
 	case isFIFO && !hasSuffix:
 		return nil, errValue.Say("The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length.")
 	case base == "" || len(in.QueueName) > maxNameLen || !consistsOf(base, nameCharacters) || hasSuffix && !isFIFO:
@@ -61,27 +64,10 @@ func (r *request) newConfig(in *createQueueInput) (*Config, error) {
 	if err := c.set(in.Attributes, true); err != nil {
 		return nil, err
 	}
-	if err := r.checkRedrive(arn(r.Region, r.tenant, in.QueueName), c); err != nil {
+	if err := r.checkRedrive(in.QueueName, c); err != nil {
 		return nil, err
 	}
 	return c, c.tag(in.QueueName, in.Tags)
-}
-
-// same returns nil if a queue that exists has the attributes with which it is to be
-// created. Those that are not named do not matter.
-func (r *request) same(q Queue, in *createQueueInput) error {
-	c := q.Config()
-	for _, a := range in.Attributes {
-		if a.Name == redrivePolicy {
-			if p, err := parseRedrive(a.Value); err == nil && p != nil && c.Redrive() != nil && p.String() == c.Redrive().String() {
-				continue
-			}
-		}
-		if c.Get(a.Name) != a.Value {
-			return errQueueExists.Say("A queue already exists with the same name and a different value for attribute %s", a.Name)
-		}
-	}
-	return nil
 }
 
 func (r *request) getQueueURL(in *getQueueURLInput) (*queueURLOutput, error) {
@@ -161,7 +147,10 @@ func (r *request) setQueueAttributes(in *setQueueAttributesInput) (*none, error)
 			return err
 		}
 		c.Modified = r.now() / 1000
-		return r.checkRedrive(arn(r.Region, r.tenant, r.queue.Name()), c)
+		if _, set := named(in.Attributes, redrivePolicy); !set { // the target of an earlier one may be gone
+			return nil
+		}
+		return r.checkRedrive(r.queue.Name(), c)
 	})
 }
 
@@ -182,7 +171,7 @@ func (r *request) getQueueAttributes(in *getQueueAttributesInput) (*getQueueAttr
 		if !all && !slices.Contains(in.Names, row.name) {
 			continue
 		}
-		value := c.Get(row.name)
+		value := c.shown(row.name)
 		switch row.name {
 		case "ApproximateNumberOfMessages":
 			value = strconv.FormatInt(counts.Visible, 10)
@@ -196,10 +185,6 @@ func (r *request) getQueueAttributes(in *getQueueAttributesInput) (*getQueueAttr
 			value = strconv.FormatInt(c.Modified, 10)
 		case "QueueArn":
 			value = arn(r.Region, r.tenant, r.queue.Name())
-		case managedKey:
-			if c.Get(masterKey) != "" {
-				value = "false"
-			}
 		}
 		if value != "" && (!row.fifo || c.FIFO()) {
 			out.Attributes = append(out.Attributes, queueAttribute{row.name, value})

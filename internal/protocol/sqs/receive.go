@@ -23,13 +23,6 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 			return nil, invalid(visibilityTimeout, visible, "Must be between 0 and 43200, if provided.")
 		}
 	}
-	for _, names := range [...][]string{in.AttributeNames, in.SystemNames} {
-		for _, n := range names {
-			if !isSystemAttribute(n) {
-				return nil, errAttributeName.Say("Unknown Attribute %s.", n)
-			}
-		}
-	}
 	spec := Receive{Max: int(most), For: visible * 1000, Wait: wait * 1000}
 	if in.AttemptID != nil && c.FIFO() {
 		if !isID(in.AttemptID) {
@@ -50,16 +43,6 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 		out.Messages = append(out.Messages, r.message(&got[i], in))
 	}
 	return out, nil
-}
-
-// isSystemAttribute reports whether a receive can ask for a name.
-func isSystemAttribute(name string) bool {
-	switch name {
-	case "All", "SenderId", "SentTimestamp", "ApproximateReceiveCount", "ApproximateFirstReceiveTimestamp", "SequenceNumber",
-		"MessageDeduplicationId", "MessageGroupId", traceHeader, "DeadLetterQueueSourceArn":
-		return true
-	}
-	return false
 }
 
 // firstReceive returns when a message was received first, in ms, as far as that is

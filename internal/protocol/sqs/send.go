@@ -100,7 +100,7 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	if err != nil {
 		return m, err
 	}
-	header, err := trace(e.SystemAttributes)
+	header, err := trace(e.SystemAttributes, r.TraceID)
 	if err != nil {
 		return m, err
 	}

@@ -125,7 +125,7 @@ func (r *request) extension(handle string, seconds *int64) (Extension, error) {
 }
 
 // extended judges the answer to an extension. A lease that has run out is no error. Nor
-// is one whose message was received again, except in a FIFO queue.
+// is one whose message another protocol's consumer has now, except in a FIFO queue.
 func (r *request) extended(handle string, seconds int64, err error) error {
 	switch {
 	case errors.Is(err, broker.ErrTooLong):

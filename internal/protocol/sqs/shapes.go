@@ -71,7 +71,7 @@ type listQueuesInput struct {
 }
 
 type listQueuesOutput struct {
-	QueueURLs []string `aws:"QueueUrls,QueueUrl"`
+	QueueURLs []string `aws:"QueueUrls,QueueUrl,lower"`
 	NextToken string   `aws:"NextToken"`
 }
 
@@ -161,7 +161,7 @@ type receiveInput struct {
 }
 
 type receiveOutput struct {
-	Messages []message `aws:"Messages,Message"`
+	Messages []message `aws:"Messages,Message,lower"`
 }
 
 type message struct {

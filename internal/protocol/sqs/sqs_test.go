@@ -160,7 +160,6 @@ func otherRefusals() []refusal {
 		{"ReceiveMessage", `{"QueueUrl":"` + standard + `","MaxNumberOfMessages":0}`, "InvalidParameterValue", "between 1 and 10"},
 		{"ReceiveMessage", `{"QueueUrl":"` + standard + `","WaitTimeSeconds":21}`, "InvalidParameterValue", "<= 20"},
 		{"ReceiveMessage", `{"QueueUrl":"` + standard + `","VisibilityTimeout":-1}`, "InvalidParameterValue", "43200"},
-		{"ReceiveMessage", `{"QueueUrl":"` + standard + `","AttributeNames":["Color"]}`, "InvalidAttributeName", "Unknown Attribute Color."},
 		{"DeleteMessage", `{"QueueUrl":"` + standard + `","ReceiptHandle":"AQEB"}`, "ReceiptHandleIsInvalid", "invalid"},
 		{"ChangeMessageVisibility", `{"QueueUrl":"` + standard + `","ReceiptHandle":"AQEB"}`, "MissingParameter", "VisibilityTimeout"},
 		{"ListQueues", `{"MaxResults":1001}`, "InvalidParameterValue", "between 1 and 1000"},
