@@ -1,0 +1,200 @@
+package guardtest
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+)
+
+// removal is an operation that can destroy records: by deleting an object or its records,
+// or by shortening how long it keeps them.
+type removal struct {
+	// covers are the operations that it stands for; the first one names it.
+	covers []string
+	// harms are the objects that lose records by it. It must leave all others whole.
+	harms objectClass
+	do    func(n *node, name string) (answer string)
+}
+
+// redisRemoval sends commands in which K stands for the key, and ID for its first entry.
+func redisRemoval(harms objectClass, commands ...string) removal {
+	name, _, _ := strings.Cut(commands[len(commands)-1], " ")
+	return removal{[]string{"redis " + name}, harms, func(n *node, name string) (answer string) {
+		id := regexp.MustCompile(`\r\n(\d+-\d+)\r\n|$`).FindStringSubmatch(n.askRedis("XRANGE " + name + " - + COUNT 1"))[1]
+		for _, c := range commands {
+			answer = n.askRedis(strings.NewReplacer(" K ", " "+name+" ", " ID ", " "+id+" ").Replace(c + " "))
+		}
+		return answer
+	}}
+}
+
+func httpRemoval(harms objectClass, route, body string) removal {
+	return removal{[]string{"http " + route}, harms, func(n *node, name string) string {
+		return n.askHTTP(strings.NewReplacer("{vhost}", "%2F", "{name}", name).Replace(route), body)
+	}}
+}
+
+func consoleRemoval(harms objectClass, path string, pairs ...string) removal {
+	return removal{[]string{"console POST " + path}, harms, func(n *node, name string) string {
+		return n.askConsole(path, append(pairs, "name", name)...)
+	}}
+}
+
+// awsRemoval sends a request in whose body %q stands for the name.
+func awsRemoval(harms objectClass, operation, body string) removal {
+	return removal{[]string{"aws " + operation}, harms, func(n *node, name string) string { return n.askAWS(operation, body, name) }}
+}
+
+func amqpRemoval(harms objectClass, methods func(name []byte) []wire.Method, covers ...string) removal {
+	return removal{covers, harms, func(n *node, name string) string { return n.askAMQP(amqpMethods(methods([]byte(name))...)) }}
+}
+
+// The rule (docs/protocol/objects.md): an operation on queues removes no record from a log,
+// and one on streams none from a queue. To Kafka everything is a topic.
+var removals = []removal{
+	{[]string{"kafka DeleteTopics"}, allObjects, func(n *node, name string) string {
+		return n.askKafka(5, &kmsg.DeleteTopicsRequest{TopicNames: []string{name}})
+	}},
+	{[]string{"kafka DeleteRecords"}, allObjects &^ aCompacted, func(n *node, name string) string {
+		return n.askKafka(2, &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}},
+		}}})
+	}},
+	{[]string{"kafka IncrementalAlterConfigs"}, aTopic | aPartitioned, func(n *node, name string) string {
+		return n.askKafka(1, setTopicConfig(name, "retention.ms", "3600000"))
+	}},
+	{[]string{"kafka AlterConfigs"}, aTopic | aCompacted | aPartitioned, func(n *node, name string) string {
+		return n.askKafka(2, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("3600000")}},
+		}}})
+	}},
+
+	amqpRemoval(aQueue|aStream, func(q []byte) []wire.Method { return []wire.Method{&wire.QueueDelete{Queue: q}} }, "amqp queue.delete"),
+	amqpRemoval(aQueue, func(q []byte) []wire.Method { return []wire.Method{&wire.QueuePurge{Queue: q}} }, "amqp queue.purge"),
+	amqpRemoval(aQueue, func(q []byte) []wire.Method {
+		return []wire.Method{&wire.BasicGet{Queue: q}, &wire.BasicAck{DeliveryTag: 1}}
+	}, "amqp basic.get", "amqp basic.ack", "amqp basic.consume"),
+	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would end with the connection
+		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
+	}, "amqp queue.declare"),
+
+	redisRemoval(onePartitionLogs, "DEL K"),
+	redisRemoval(onePartitionLogs, "UNLINK K"),
+	redisRemoval(onePartitionLogs, "EXPIRE K 0"),
+	redisRemoval(onePartitionLogs, "PEXPIRE K 0"),
+	redisRemoval(onePartitionLogs, "EXPIREAT K 1"),
+	redisRemoval(onePartitionLogs, "PEXPIREAT K 1"),
+	redisRemoval(onePartitionLogs, "XTRIM K MAXLEN 0"),
+	redisRemoval(onePartitionLogs, "XADD K MAXLEN 0 * key k value v"),
+	redisRemoval(onePartitionLogs, "XDEL K ID"),
+	redisRemoval(onePartitionLogs, "XDELEX K IDS 1 ID"),
+	redisRemoval(onePartitionLogs, "XGROUP CREATE K r 0", "XREADGROUP GROUP r c STREAMS K >", "XACKDEL K r IDS 1 ID"),
+	redisRemoval(0, "SET K v"),
+	redisRemoval(0, "FLUSHALL"), // without the setting redis.flush
+	redisRemoval(0, "FLUSHDB"),
+
+	awsRemoval(aQueue, "sqs:DeleteQueue", `{"QueueUrl":%q}`),
+	awsRemoval(aQueue, "sqs:PurgeQueue", `{"QueueUrl":%q}`),
+	awsRemoval(aQueue, "sqs:SetQueueAttributes", `{"QueueUrl":%q,"Attributes":{"MessageRetentionPeriod":"3600"}}`),
+	{[]string{"aws sqs:DeleteMessage", "aws sqs:DeleteMessageBatch", "aws sqs:ReceiveMessage"}, aQueue, func(n *node, name string) string {
+		received := n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, name)
+		handle := regexp.MustCompile(`"ReceiptHandle":"([^"]*)"|$`).FindStringSubmatch(received)[1]
+		return n.askAWS("sqs:DeleteMessage", `{"QueueUrl":%q,"ReceiptHandle":%q}`, name, handle)
+	}},
+	awsRemoval(allLogs, "kinesis:DeleteStream", `{"StreamName":%q}`),
+	awsRemoval(aTopic|aPartitioned, "kinesis:DecreaseStreamRetentionPeriod", `{"StreamName":%q,"RetentionPeriodHours":24}`),
+	awsRemoval(0, "kinesis:IncreaseStreamRetentionPeriod", `{"StreamName":%q,"RetentionPeriodHours":8760}`),
+	awsRemoval(0, "dynamodb:DeleteTable", `{"TableName":%q}`),
+
+	httpRemoval(aQueue|aStream, "DELETE /v1/queues/{name}", ""),
+	httpRemoval(aQueue, "POST /v1/queues/{name}/purge", ""),
+	httpRemoval(aQueue, "POST /v1/queues/{name}/redrive", `{"to":"`+queue+`"}`),
+	httpRemoval(0, "POST /v1/queues/{name}/peek", ""),
+	httpRemoval(aQueue|aStream, "DELETE /api/queues/{vhost}/{name}", ""),
+	httpRemoval(aQueue, "DELETE /api/queues/{vhost}/{name}/contents", ""),
+	httpRemoval(aQueue, "POST /api/queues/{vhost}/{name}/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`),
+
+	consoleRemoval(aQueue|aStream, "/delete-queue"),
+	consoleRemoval(aQueue, "/purge"),
+	consoleRemoval(aQueue, "/discard"),
+	consoleRemoval(allObjects, "/delete-topic"),
+	consoleRemoval(allObjects&^aCompacted, "/empty-topic"),
+}
+
+// keepsFor returns for how many ms an object keeps records at most.
+func (n *node) keepsFor(name string) int64 {
+	t, forever := n.Broker().TopicOf("", name), int64(1<<62)
+	switch {
+	case t == nil:
+		return 0
+	case t.Settings.Delete && t.Settings.RetentionMs >= 0:
+		return t.Settings.RetentionMs
+	}
+	if s := n.Broker().QueueOf(t.Partitions[0]).Settings(); t.Definition != nil && s != nil && s.Age > 0 {
+		return s.Age
+	}
+	return forever
+}
+
+// TestRemovalsSpareOtherKinds tries every destructive operation on every kind of object.
+func TestRemovalsSpareOtherKinds(t *testing.T) {
+	const records = 2
+	n := start(t)
+	whole := map[string]func() bool{}
+	for i, r := range removals {
+		for _, kind := range objectKinds {
+			if kind.refuses == "large" || kind.refuses == "old" {
+				continue // the same as a plain topic here
+			}
+			name := kind.newObject(n, strconv.Itoa(i))
+			for range records {
+				n.seed(name, testRecord("plain"))
+			}
+			keeps := n.keepsFor(name)
+			harmed := func() bool { return n.recordsIn(name) < records || n.keepsFor(name) < keeps }
+			what := fmt.Sprintf("%s on %s, answered %.200q", r.covers[0], name, r.do(n, name))
+			if r.harms&kind.class != 0 {
+				n.until("records are removed by "+what, harmed)
+				continue
+			}
+			whole[what] = harmed
+		}
+	}
+	for what, harmed := range whole { // last, so that what happens in the background has happened
+		if harmed() {
+			t.Errorf("records are lost by %s", what)
+		}
+	}
+}
+
+func TestCreateRefusesTheNameOfAnotherKind(t *testing.T) {
+	n := start(t)
+	for _, kind := range objectKinds {
+		name := kind.newObject(n, "taken")
+		answer := n.askAWS("sqs:CreateQueue", `{"QueueName":%q}`, name)
+		refused := strings.Contains(answer, "QueueNameExists") && strings.Contains(answer, "a topic or a stream")
+		if isQueue := kind.class == aQueue; isQueue != strings.HasPrefix(answer, "200 ") || isQueue == refused {
+			t.Errorf("CreateQueue on %s: %s", name, answer)
+		}
+		if answer := n.askAWS("kinesis:CreateStream", `{"StreamName":%q,"ShardCount":1}`, name); !strings.Contains(answer, "ResourceInUse") {
+			t.Errorf("CreateStream on %s: %s", name, answer)
+		}
+	}
+}
+
+// A topic that SQS clients consume can be purged for them.
+func TestPurgeOfATopicIsForItsQueueConsumers(t *testing.T) {
+	n := start(t)
+	n.seed(topic, testRecord("plain"))
+	n.acknowledged(n.askAWS("sqs:PurgeQueue", `{"QueueUrl":%q}`, topic), "200 ")
+	if answer := n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, topic); strings.Contains(answer, "Body") || n.recordsIn(topic) != 1 {
+		t.Errorf("the topic has %d records, and SQS receives %s", n.recordsIn(topic), answer)
+	}
+}

@@ -1,0 +1,330 @@
+package guardtest
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// writeWay is one way in which a record gets into an object.
+type writeWay struct {
+	name string
+	// covers are the operations that it stands for, in TestOperationsAreClassified.
+	covers []string
+	// reaches are the objects that it can name.
+	reaches objectClass
+	// keyed means that the record keeps its key, dated that it keeps its timestamp.
+	keyed, dated bool
+	// write reports whether the write was acknowledged. It fails the test if the refusal does
+	// not say why, or if a refused message is gone from where it was.
+	write func(n *node, target string, r record.Record) bool
+}
+
+// refusedWrite is in every refusal of the one check.
+const refusedWrite = "refuses the write"
+
+// acknowledged tells a success from a refusal by the check; any other answer fails the test.
+func (n *node) acknowledged(answer, success string, refusals ...string) bool {
+	n.t.Helper()
+	for _, refusal := range append(refusals, refusedWrite) {
+		if strings.Contains(answer, refusal) {
+			return false
+		}
+	}
+	if !strings.Contains(answer, success) {
+		n.t.Fatalf("the write is neither acknowledged nor refused by the check: %.400q", answer)
+	}
+	return true
+}
+
+const sqsReaches = aQueue | aTopic | aCompacted
+
+var writeWays = []writeWay{
+	{"Kafka", []string{"kafka Produce"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
+		req := &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: target, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batchWith(n, r)}},
+		}}}
+		return n.acknowledged(n.askKafka(9, req), "ErrorCode:0 ", "ErrorCode:10 ", "ErrorCode:32 ", "ErrorCode:87 ")
+	}},
+	{"AMQP", []string{"amqp basic.publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.publishConfirmed(amqpMessages(target, r.Value), 1), "confirmed")
+	}},
+	{"AMQP transaction", []string{"amqp tx.commit"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		frames := append(amqpMethods(&wire.TxSelect{}), amqpMessages(target, r.Value)...)
+		return n.acknowledged(n.askAMQP(append(frames, amqpMethods(&wire.TxCommit{})...)), "basic.qos-ok")
+	}},
+	{"Redis", []string{"redis XADD"}, onePartitionLogs, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askRedis(xadd(target, r)), "$", "too large")
+	}},
+	{"Redis transaction", []string{"redis EXEC"}, onePartitionLogs, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askRedis("MULTI", xadd(target, r), "EXEC"), "*1\r\n$", "too large")
+	}},
+	{"SQS", []string{"aws sqs:SendMessage"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,%s}`, target, sqsMessage(r)), "MessageId")
+	}},
+	{"SQS batch", []string{"aws sqs:SendMessageBatch"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId")
+	}},
+	{"scheduled", nil, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
+		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic can hold records back once it is consumed as a queue
+		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId")
+	}},
+	{"Kinesis", []string{"aws kinesis:PutRecord"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)), "SequenceNumber")
+	}},
+	{"Kinesis batch", []string{"aws kinesis:PutRecords"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[{%s}]}`, target, n.kinesisRecord(target, r)), "SequenceNumber")
+	}},
+	{"management API", []string{"http POST /api/exchanges/{vhost}/{name}/publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		body := fmt.Sprintf(`{"routing_key":%q,"payload":%q,"properties":{}}`, target, r.Value)
+		return n.acknowledged(n.askHTTP("POST /api/exchanges/%2F/amq.default/publish", body), `"routed":true`)
+	}},
+	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ")
+	}},
+	{"redrive", []string{"http POST /v1/queues/{name}/redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
+		source := n.sourceQueue(target, "", r)
+		answer := n.askHTTP("POST /v1/queues/"+source+"/redrive", fmt.Sprintf(`{"to":%q}`, target))
+		return n.moved(source, func() bool { return !n.acknowledged(answer, "200 ") })
+	}},
+	{"console redrive", []string{"console POST /redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
+		source := n.sourceQueue(target, "", r)
+		n.askConsole("/redrive", "name", source, "to", target)
+		return n.moved(source, func() bool { return strings.Contains(n.askHTTP("GET /dead-letters", ""), target+"&#34; "+refusedWrite) })
+	}},
+	{"dead letter", []string{"amqp basic.nack", "amqp basic.reject"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
+		source := n.sourceQueue(target, fmt.Sprintf(`"x-dead-letter-exchange":"","x-dead-letter-routing-key":%q`, target), r)
+		n.askAMQP(amqpMethods(&wire.BasicGet{Queue: []byte(source)}, &wire.BasicReject{DeliveryTag: 1}))
+		return n.moved(source, func() bool { return n.healthShowsRefusal(source) })
+	}},
+	{"SQS move task", []string{"aws sqs:StartMessageMoveTask"}, sqsReaches, true, true, func(n *node, target string, r record.Record) bool {
+		source := n.sourceQueue(target, "", r)
+		policy := fmt.Sprintf(`{"deadLetterTargetArn":%q,"maxReceiveCount":1}`, sqsARN(source))
+		n.askAWS("sqs:CreateQueue", `{"QueueName":"work-%s","Attributes":{"RedrivePolicy":%q}}`, target, policy)
+		n.acknowledged(n.askAWS("sqs:StartMessageMoveTask", `{"SourceArn":%q,"DestinationArn":%q}`, sqsARN(source), sqsARN(target)), "TaskHandle")
+		return n.moved(source, func() bool {
+			return strings.Contains(n.askAWS("sqs:ListMessageMoveTasks", `{"SourceArn":%q}`, sqsARN(source)), "FAILED")
+		})
+	}},
+	// Federation links publish through the same client as shovels.
+	{"shovel", []string{"http PUT /api/parameters/{component}/{vhost}/{name}"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		source := n.sourceQueue(target, "", r)
+		n.acknowledged(n.askHTTP("PUT /api/parameters/shovel/%2F/"+source, fmt.Sprintf(
+			`{"value":{"src-uri":"amqp://","src-queue":%q,"dest-uri":"amqp://","dest-exchange":"","dest-exchange-key":%q}}`, source, target)), "201 ")
+		defer n.askHTTP("DELETE /api/parameters/shovel/%2F/"+source, "")
+		return n.moved(source, func() bool { return strings.Contains(n.askHTTP("GET /api/shovels/vhost/%2F/"+source, ""), refusedWrite) })
+	}},
+}
+
+// amqpMessages returns the frames that publish bodies to a queue or topic.
+func amqpMessages(target string, bodies ...[]byte) (frames []byte) {
+	for _, body := range bodies {
+		frames = wire.AppendMethod(frames, 1, &wire.BasicPublish{RoutingKey: []byte(target)})
+		frames = wire.AppendBody(wire.AppendContentHeader(frames, 1, uint64(len(body)), &wire.Properties{}), 1, body, frameMax)
+	}
+	return frames
+}
+
+// publishConfirmed sends publishes in confirm mode. It returns "confirmed" once the one
+// with the number last is, or why the channel was closed.
+func (n *node) publishConfirmed(frames []byte, last uint64) string {
+	c := n.connect(&amqpProtocol, root)
+	defer c.Close()
+	_, _ = c.Write(append(amqpMethods(&wire.ConfirmSelect{}), frames...))
+	for {
+		var head [7]byte
+		if _, err := io.ReadFull(c, head[:]); err != nil {
+			return err.Error()
+		}
+		payload := make([]byte, binary.BigEndian.Uint32(head[3:])+1)
+		if _, err := io.ReadFull(c, payload); err != nil {
+			return err.Error()
+		}
+		switch id, args, _ := wire.SplitMethod(payload[:len(payload)-1]); {
+		case id == wire.IDBasicAck && binary.BigEndian.Uint64(args) == last:
+			return "confirmed"
+		case id == wire.IDBasicNack, id == wire.IDChannelClose, id == wire.IDConnectionClose:
+			return id.String() + " " + string(args)
+		}
+	}
+}
+
+func xadd(target string, r record.Record) string {
+	command := "XADD " + target + " * value " + string(r.Value)
+	if r.Key != nil {
+		command += " key " + string(r.Key)
+	}
+	return command
+}
+
+func sqsMessage(r record.Record) string {
+	if r.Key == nil {
+		return fmt.Sprintf(`"MessageBody":%q`, r.Value)
+	}
+	return fmt.Sprintf(`"MessageBody":%q,"MessageGroupId":%q`, r.Value, r.Key)
+}
+
+// kinesisRecord returns the fields of a record. For one without a key it changes the stream
+// to the distribution that needs none.
+func (n *node) kinesisRecord(target string, r record.Record) string {
+	data := fmt.Sprintf(`"Data":%q`, base64.StdEncoding.EncodeToString(r.Value))
+	if r.Key != nil {
+		return fmt.Sprintf(`%s,"PartitionKey":%q`, data, r.Key)
+	}
+	n.askAWS("kinesis:UpdateStreamMode", `{"StreamName":%q,"StreamModeDetails":{"StreamMode":"ON_DEMAND"}}`, target)
+	n.askAWS("kinesis:UpdateStreamRecordDistributionStrategy", `{"StreamName":%q,"RecordDistributionStrategy":"AUTO"}`, target)
+	return data
+}
+
+// sourceQueue creates a queue that holds records on their way to target.
+func (n *node) sourceQueue(target, arguments string, records ...record.Record) (name string) {
+	name = "from-" + target
+	n.define("PUT /v1/queues/"+name, `{"durable":true,"arguments":{%s}}`, arguments)
+	for _, r := range records {
+		n.seed(name, r)
+	}
+	return name
+}
+
+// moved waits until a source's one message has left or is refused, and reports which.
+func (n *node) moved(source string, refused func() bool) (left bool) {
+	n.t.Helper()
+	n.until("the message of "+source+" is moved or refused", func() bool {
+		if refused() {
+			return true
+		}
+		left = n.recordsIn(source) == 0
+		return left
+	})
+	if !left && n.recordsIn(source) != 1 {
+		n.t.Errorf("the refused message is gone from %s", source)
+	}
+	return left
+}
+
+func (n *node) healthShowsRefusal(source string) bool {
+	answer := n.askHTTP("GET /healthz?checks=dead-letters&name="+source, "")
+	return strings.HasPrefix(answer, "503 ") && strings.Contains(answer, refusedWrite)
+}
+
+// testRecord returns a record that is "keyless", "large", "old", or otherwise acceptable everywhere.
+func testRecord(is string) record.Record {
+	r := record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")}
+	switch is {
+	case "keyless":
+		r.Key = nil
+	case "large":
+		r.Value = bytes.Repeat([]byte("v"), 3000)
+	case "old":
+		r.Timestamp -= 2 * time.Hour.Milliseconds()
+	}
+	return r
+}
+
+// TestEveryWriteIsChecked tries every way to write on every kind of object, with an
+// acceptable record and with each that some kind refuses.
+func TestEveryWriteIsChecked(t *testing.T) {
+	for _, way := range writeWays {
+		t.Run(way.name, func(t *testing.T) {
+			n := start(t)
+			for _, kind := range objectKinds {
+				for _, is := range []string{"plain", "keyless", "large", "old"} {
+					if way.reaches&kind.class == 0 || is == "old" && !way.dated || is == "keyless" && !way.keyed {
+						continue
+					}
+					target := kind.newObject(n, is)
+					want := kind.refuses != is && (way.keyed || kind.refuses != "keyless")
+					acknowledged := way.write(n, target, testRecord(is))
+					if stored := n.recordsIn(target); acknowledged != want || stored != map[bool]int{true: 1}[want] {
+						t.Errorf("%s: acknowledged %t, want %t; %d stored", target, acknowledged, want, stored)
+					}
+				}
+			}
+		})
+	}
+}
+
+// AMQP packs a burst of messages into one batch, which must not count against the limit.
+func TestSizeLimitIsForEachMessage(t *testing.T) {
+	n, body := start(t), bytes.Repeat([]byte("v"), 900)
+	topicWith(1, "max.message.bytes", "2000")(n, "small")
+	burst := amqpMessages("small", body, body, body, body, body, body)
+	transaction := append(append(amqpMethods(&wire.TxSelect{}), burst...), amqpMethods(&wire.TxCommit{})...)
+	if !n.acknowledged(n.publishConfirmed(burst, 6), "confirmed") || !n.acknowledged(n.askAMQP(transaction), "basic.qos-ok") {
+		t.Error("messages below the limit are refused")
+	}
+	if n.acknowledged(n.publishConfirmed(amqpMessages("small", body, bytes.Repeat(body, 3)), 2), "confirmed") {
+		t.Error("a message above the limit is confirmed")
+	}
+	n.until("the message before the refused one is stored", func() bool { return n.recordsIn("small") == 13 })
+}
+
+// The limit of queues and streams is amqp.max-message-size, whatever their topic's settings say.
+func TestQueuesKeepTheirSizeLimit(t *testing.T) {
+	n := start(t)
+	n.define("PUT /v1/queues/short", `{"durable":true,"arguments":{"x-queue-type":"stream","x-max-length-bytes":4000000}}`) // segments of 1 MiB
+	n.acknowledged(n.askKafka(1, setTopicConfig(queue, "max.message.bytes", "2000")), "ErrorCode:0 ")
+	for _, target := range []string{queue, "short"} {
+		if !n.acknowledged(n.publishConfirmed(amqpMessages(target, make([]byte, 3<<19)), 1), "confirmed") {
+			t.Errorf("%s refuses a message of 1.5 MiB", target)
+		}
+	}
+}
+
+func TestRefusedPublishReachesNoQueue(t *testing.T) {
+	n := start(t)
+	topicWith(1, "cleanup.policy", "compact")(n, "latest")
+	for _, to := range []string{queue, topic, "latest", wide} {
+		n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/amq.fanout/q/"+to, "{}"), "201 ")
+	}
+	answer := n.askHTTP("POST /api/exchanges/%2F/amq.fanout/publish", `{"routing_key":"","payload":"v","properties":{}}`)
+	if n.acknowledged(answer, "routed") || n.recordsIn(queue)+n.recordsIn(topic)+n.recordsIn(wide) != 0 {
+		t.Errorf("some targets have the message: %s", answer)
+	}
+}
+
+func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
+	n := start(t)
+	topicWith(1, "max.message.bytes", "2000")(n, "small")
+	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`, testRecord("plain"), testRecord("large"), testRecord("plain"))
+	get := &wire.BasicGet{Queue: []byte(source)}
+	n.askAMQP(amqpMethods(get, get, get, &wire.BasicNack{DeliveryTag: 3, Multiple: true}))
+	n.until("health shows the refusal", func() bool { return n.healthShowsRefusal(source) })
+	if left, kept := n.recordsIn("small"), n.recordsIn(source); left != 1 || kept != 2 {
+		t.Fatalf("%d have left and %d are kept, want the first and the other two", left, kept)
+	}
+	n.acknowledged(n.askKafka(1, setTopicConfig("small", "max.message.bytes", "9000")), "ErrorCode:0 ")
+	n.until("the dead letters have left", func() bool { return n.recordsIn(source) == 0 })
+	if left := n.recordsIn("small"); left != 3 || n.healthShowsRefusal(source) {
+		t.Errorf("%d have arrived, want 3 and no warning", left)
+	}
+}
+
+// A refusal must not leave those that arrived in the source too: the next attempt would repeat them.
+func TestConsoleRedriveKeepsOnlyWhatIsRefused(t *testing.T) {
+	n := start(t)
+	topicWith(1, "max.message.bytes", "2000")(n, "small")
+	source := n.sourceQueue("small", "", testRecord("plain"), testRecord("large"), testRecord("plain"))
+	n.askConsole("/redrive", "name", source, "to", "small")
+	n.until("the console shows the refusal", func() bool { return strings.Contains(n.askHTTP("GET /dead-letters", ""), refusedWrite) })
+	if left, kept := n.recordsIn("small"), n.Broker().Queue("", source).Stats().Ready; left != 2 || kept != 1 {
+		t.Errorf("%d have left and %d are kept, want 2 and 1", left, kept)
+	}
+}
+
+func setTopicConfig(name, key, value string) kmsg.Request {
+	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}}
+}
