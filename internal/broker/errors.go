@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker/dispatch"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -46,6 +47,9 @@ var (
 	// ErrMemoryLow: as ErrDiskFull, until the process uses less of the
 	// machine's memory. Kafka: REQUEST_TIMED_OUT, as for ErrBusy.
 	ErrMemoryLow = shard.ErrMemoryLow
+	// ErrItemsFull: Redis values and DynamoDB items together have reached their limit; writes
+	// that delete or shrink one still work.
+	ErrItemsFull = items.ErrFull
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.
 	ErrStorage = shard.ErrStorage

@@ -2,6 +2,7 @@ package guardtest
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -22,13 +23,13 @@ type removal struct {
 	do    func(n *node, name string) (answer string)
 }
 
-// redisRemoval sends commands in which K stands for the key, and ID for its first entry.
+// redisRemoval sends commands in which $key stands for the key, and $id for its first entry.
 func redisRemoval(harms objectClass, commands ...string) removal {
 	name, _, _ := strings.Cut(commands[len(commands)-1], " ")
 	return removal{[]string{"redis " + name}, harms, func(n *node, name string) (answer string) {
 		id := regexp.MustCompile(`\r\n(\d+-\d+)\r\n|$`).FindStringSubmatch(n.askRedis("XRANGE " + name + " - + COUNT 1"))[1]
 		for _, c := range commands {
-			answer = n.askRedis(strings.NewReplacer(" K ", " "+name+" ", " ID ", " "+id+" ").Replace(c + " "))
+			answer = n.askRedis(strings.NewReplacer("$key", name, "$id", id).Replace(c))
 		}
 		return answer
 	}}
@@ -85,18 +86,21 @@ var removals = []removal{
 		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
 	}, "amqp queue.declare"),
 
-	redisRemoval(onePartitionLogs, "DEL K"),
-	redisRemoval(onePartitionLogs, "UNLINK K"),
-	redisRemoval(onePartitionLogs, "EXPIRE K 0"),
-	redisRemoval(onePartitionLogs, "PEXPIRE K 0"),
-	redisRemoval(onePartitionLogs, "EXPIREAT K 1"),
-	redisRemoval(onePartitionLogs, "PEXPIREAT K 1"),
-	redisRemoval(onePartitionLogs, "XTRIM K MAXLEN 0"),
-	redisRemoval(onePartitionLogs, "XADD K MAXLEN 0 * key k value v"),
-	redisRemoval(onePartitionLogs, "XDEL K ID"),
-	redisRemoval(onePartitionLogs, "XDELEX K IDS 1 ID"),
-	redisRemoval(onePartitionLogs, "XGROUP CREATE K r 0", "XREADGROUP GROUP r c STREAMS K >", "XACKDEL K r IDS 1 ID"),
-	redisRemoval(0, "SET K v"),
+	redisRemoval(onePartitionLogs, "DEL $key"),
+	redisRemoval(onePartitionLogs, "UNLINK $key"),
+	redisRemoval(onePartitionLogs, "EXPIRE $key 0"),
+	redisRemoval(onePartitionLogs, "PEXPIRE $key 0"),
+	redisRemoval(onePartitionLogs, "EXPIREAT $key 1"),
+	redisRemoval(onePartitionLogs, "PEXPIREAT $key 1"),
+	redisRemoval(aStream|aTopic, "XTRIM $key MAXLEN 0"),
+	redisRemoval(aStream|aTopic, "XADD $key MAXLEN 0 * key k value v"),
+	redisRemoval(onePartitionLogs, "XDEL $key $id"),
+	redisRemoval(onePartitionLogs, "XDELEX $key IDS 1 $id"),
+	redisRemoval(onePartitionLogs, "XGROUP CREATE $key r 0", "XREADGROUP GROUP r c STREAMS $key >", "XACKDEL $key r IDS 1 $id"),
+	redisRemoval(aPartitioned, "XTRIM $key:{0} MAXLEN 0"),
+	redisRemoval(0, "DEL $key:{0}"),
+	redisRemoval(0, "EXPIRE $key:{0} 0"),
+	redisRemoval(0, "SET $key v"),
 	redisRemoval(0, "FLUSHALL"), // without the setting redis.flush
 	redisRemoval(0, "FLUSHDB"),
 
@@ -147,7 +151,7 @@ func (n *node) keepsFor(name string) int64 {
 func TestRemovalsSpareOtherKinds(t *testing.T) {
 	const records = 2
 	n := start(t)
-	whole := map[string]func() bool{}
+	toHarm, whole := map[string]func() bool{}, map[string]func() bool{}
 	for i, r := range removals {
 		for _, kind := range objectKinds {
 			if kind.refuses == "large" || kind.refuses == "old" {
@@ -161,12 +165,21 @@ func TestRemovalsSpareOtherKinds(t *testing.T) {
 			harmed := func() bool { return n.recordsIn(name) < records || n.keepsFor(name) < keeps }
 			what := fmt.Sprintf("%s on %s, answered %.200q", r.covers[0], name, r.do(n, name))
 			if r.harms&kind.class != 0 {
-				n.until("records are removed by "+what, harmed)
+				toHarm[what] = harmed
 				continue
 			}
 			whole[what] = harmed
 		}
 	}
+	defer func() { // also if the wait fails
+		for what := range toHarm {
+			t.Errorf("no record is removed by %s", what)
+		}
+	}()
+	n.until("the removals have had their effect", func() bool {
+		maps.DeleteFunc(toHarm, func(_ string, harmed func() bool) bool { return harmed() })
+		return len(toHarm) == 0
+	})
 	for what, harmed := range whole { // last, so that what happens in the background has happened
 		if harmed() {
 			t.Errorf("records are lost by %s", what)

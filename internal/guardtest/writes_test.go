@@ -47,6 +47,9 @@ func (n *node) acknowledged(answer, success string, refusals ...string) bool {
 	return true
 }
 
+// kinesisTooLarge is in Kinesis's own refusal, which it derives from the same setting.
+const kinesisTooLarge = "must have length less than"
+
 const sqsReaches = aQueue | aTopic | aCompacted
 
 var writeWays = []writeWay{
@@ -80,10 +83,10 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId")
 	}},
 	{"Kinesis", []string{"aws kinesis:PutRecord"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)), "SequenceNumber")
+		return n.acknowledged(n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)), "SequenceNumber", kinesisTooLarge)
 	}},
 	{"Kinesis batch", []string{"aws kinesis:PutRecords"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[{%s}]}`, target, n.kinesisRecord(target, r)), "SequenceNumber")
+		return n.acknowledged(n.askAWS("kinesis:PutRecords", `{"StreamName":%q,"Records":[{%s}]}`, target, n.kinesisRecord(target, r)), "SequenceNumber", kinesisTooLarge)
 	}},
 	{"management API", []string{"http POST /api/exchanges/{vhost}/{name}/publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		body := fmt.Sprintf(`{"routing_key":%q,"payload":%q,"properties":{}}`, target, r.Value)
@@ -122,7 +125,9 @@ var writeWays = []writeWay{
 		n.acknowledged(n.askHTTP("PUT /api/parameters/shovel/%2F/"+source, fmt.Sprintf(
 			`{"value":{"src-uri":"amqp://","src-queue":%q,"dest-uri":"amqp://","dest-exchange":"","dest-exchange-key":%q}}`, source, target)), "201 ")
 		defer n.askHTTP("DELETE /api/parameters/shovel/%2F/"+source, "")
-		return n.moved(source, func() bool { return strings.Contains(n.askHTTP("GET /api/shovels/vhost/%2F/"+source, ""), refusedWrite) })
+		return n.moved(source, func() bool {
+			return strings.Contains(n.askHTTP("GET /api/shovels/vhost/%2F/"+source, ""), refusedWrite)
+		})
 	}},
 }
 

@@ -45,7 +45,16 @@ var checks = []struct {
 		return ok, fmt.Sprintf("%s, up for %s", c.server.Version(), time.Since(c.server.Started()).Round(time.Second))
 	}},
 	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.server.Broker().Health()) }},
-	{"memory", func(_ context.Context, c *checkup) (string, string) { return checkMemory(c.server.Broker().Health()) }},
+	{"memory", func(_ context.Context, c *checkup) (string, string) {
+		status, message := checkMemory(c.server.Broker().Health())
+		if used, limit := c.server.Broker().ItemMemory(); limit > 0 && used >= limit-limit/10 {
+			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
+			if status == ok {
+				status = warning
+			}
+		}
+		return status, message
+	}},
 	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.server.Members().Status()) }},
 	{"certificates", func(_ context.Context, c *checkup) (string, string) {
 		return checkCertificates(c.server.Listening(), time.Now(), c.CertificateDays)

@@ -115,6 +115,9 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
 	s.one(gauge, "polylog_memory_limit_bytes", "Above this much produces are refused; 0: never.", float64(h.Memory.Limit))
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
+	items, itemLimit := s.broker.ItemMemory()
+	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
+	s.one(gauge, "polylog_memory_items_limit_bytes", "Above this much they may not grow; 0: no limit.", float64(itemLimit))
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a share of what is allowed; at 1 producers wait.", h.Debt)
 }
 

@@ -4,6 +4,7 @@ package items
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -13,12 +14,16 @@ import (
 
 // Items are the values that clients keep by name. All methods may be called from any
 // goroutine.
-type Items struct{ node *shard.Node }
+type Items struct {
+	node *shard.Node
+	// growing is how many bytes the writes in flight will add.
+	growing atomic.Int64
+}
 
 // New returns the items of a node, and the constructor of each shard's
 // component.
 func New(n *shard.Node) (*Items, func(*shard.Shard) shard.Component) {
-	return &Items{n}, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
+	return &Items{node: n}, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
 }
 
 // home returns the shard of an item. A table's items share one shard, unless
@@ -55,9 +60,23 @@ func (x *Items) component(id record.ShardID) *component {
 // PutItem writes or deletes an item if it still has the version that the command names,
 // and passes done the resulting item, nil if it was deleted. With spread the table's
 // items are distributed over the shards by name; otherwise they share one. Errors:
-// item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy.
+// item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy; and for a write that creates or
+// grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
 func (x *Items) PutItem(c *item.Put, spread bool, done func(*item.Item, error)) {
-	x.node.Seat(x.home(c.Key, spread)).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
+	home := x.home(c.Key, spread)
+	growth, err := x.reserve(home, c)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	x.propose(home, c, func(i *item.Item, err error) {
+		x.growing.Add(-growth)
+		done(i, err)
+	})
+}
+
+func (x *Items) propose(home record.ShardID, c *item.Put, done func(*item.Item, error)) {
+	x.node.Seat(home).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
 		i, _ := r.(*item.Item)
 		done(i, err)
 	})

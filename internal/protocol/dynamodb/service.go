@@ -103,9 +103,10 @@ var (
 // ofBroker maps an error of the broker. Others are left as they are.
 func ofBroker(err error) error {
 	switch {
-	case errors.Is(err, item.ErrTooMany):
+	case errors.Is(err, item.ErrTooMany), errors.Is(err, broker.ErrItemsFull):
 		return errLimit.Say("%v", err)
-	case errors.Is(err, item.ErrChanged), errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrNoRoom), errors.Is(err, broker.ErrDiskFull):
+	case errors.Is(err, item.ErrChanged), errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrNoRoom), errors.Is(err, broker.ErrDiskFull),
+		errors.Is(err, broker.ErrMemoryLow):
 		return errThroughput.Say("%v", err)
 	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed):
 		return aws.ErrUnavailable.Say("%v", err)

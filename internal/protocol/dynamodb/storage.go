@@ -68,12 +68,21 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 				return nil, err
 			}
 		}
-		_, err = aws.AwaitValue(func(done func(*item.Item, error)) { r.Broker.PutItem(put, false, done) })
+		write := r.Broker.PutItem
+		if isBeingDeleted(v) {
+			write = r.Broker.ForceItem // the mark is a little longer, and deleting must work at the limit
+		}
+		_, err = aws.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
 		if !errors.Is(err, item.ErrChanged) {
 			return v, err
 		}
 	}
 	return nil, item.ErrChanged
+}
+
+func isBeingDeleted(v any) bool {
+	t, _ := v.(*table)
+	return t != nil && t.TableStatus == deleting
 }
 
 func encode(v any, most int) ([]byte, error) {

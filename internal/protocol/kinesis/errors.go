@@ -40,6 +40,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrTooLarge, errArgument},
 	{broker.ErrListTooLarge, errArgument},
 	{broker.ErrPolicy, errLimit},
+	{broker.ErrItemsFull, errLimit},
 	{broker.ErrBusy, errThroughput},
 	{broker.ErrDiskFull, errThroughput},
 	{broker.ErrNoRoom, errThroughput},

@@ -34,6 +34,7 @@ var errorCodes = []struct {
 	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the server lost its lead meanwhile"},
 	{broker.ErrIDOrder, "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
 	{broker.ErrNoMoreIDs, "ERR The stream has exhausted the last possible ID, unable to add more items"},
+	{broker.ErrItemsFull, "OOM values take as much memory as they may: delete some, or raise memory.refuse-above"},
 	{item.ErrTooMany, "OOM there are as many values as there may be"},
 	{broker.ErrTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrListTooLarge, "ERR Elements are too large to be stored"},

@@ -171,7 +171,7 @@ func (s *session) lockWatchers() (unlock func(), err error) {
 	}
 	for b.Replicated(record.MetadataShard) && held == nil {
 		err := s.await(func(done func(error)) {
-			b.PutItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
+			b.ForceItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
 				if errors.Is(err, item.ErrChanged) {
 					s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
 					return

@@ -19,6 +19,9 @@ const (
 	MaxNameLen = 4 << 10
 	MaxValue   = 512 << 10
 
+	// Overhead is the memory that an item takes beside its key and value, in bytes.
+	Overhead = 256
+
 	// endsPerTick bounds the items that one tick ends.
 	endsPerTick = 1 << 10
 )
@@ -71,6 +74,7 @@ type State struct {
 	tables map[table]map[string]*entry // none is empty
 	sizes  map[table]int               // of each table's values, in bytes
 	count  int                         // of all tables
+	bytes  int64                       // the sum of SizeOf
 	due    due.Queue[*entry]
 	last   uint64 // version that was given last
 	pages  *page.Set[Key]
@@ -105,6 +109,14 @@ func (s *State) Size(tenant, name string) (count, bytes int) {
 	t := table{tenant, name}
 	return len(s.tables[t]), s.sizes[t]
 }
+
+// SizeOf returns about how many bytes of memory an item takes.
+func SizeOf(k Key, value []byte) int64 {
+	return int64(Overhead + len(k.Tenant) + len(k.Table) + len(k.Name) + len(value))
+}
+
+// Bytes returns the sum of SizeOf over all items, also those that have ended.
+func (s *State) Bytes() int64 { return s.bytes }
 
 // Deletions returns the commands that delete a tenant's items, in no order.
 func (s *State) Deletions(tenant string) (all []Put) {
@@ -195,6 +207,7 @@ func (s *State) add(e *entry) {
 	s.tables[t][e.key.Name] = e
 	s.sizes[t] += len(e.Value)
 	s.count++
+	s.bytes += SizeOf(e.key, e.Value)
 	if e.Ends > 0 {
 		s.due.Set(e)
 	}
@@ -213,6 +226,7 @@ func (s *State) remove(e *entry) {
 		delete(s.sizes, t)
 	}
 	s.count--
+	s.bytes -= SizeOf(e.key, e.Value)
 }
 
 // NextDeadline returns the log time at which Tick has work to do, and false if no item

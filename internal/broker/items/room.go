@@ -1,0 +1,61 @@
+package items
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// Items stay in memory until they are deleted, so an alarm that they caused would never end.
+// They are therefore limited to a part of the memory. The limit is checked before a write is
+// proposed, since it differs between nodes and apply must not. A write that does not grow its
+// item is always accepted: that is how a node that is over the limit gets below it.
+
+// ErrFull refuses a write that would take the items of a node over their limit.
+var ErrFull = errors.New("the memory for Redis values and DynamoDB items is used up")
+
+// ItemMemory returns the bytes that all items take, with item.Overhead for each, and their
+// limit, 0 if there is none.
+func (x *Items) ItemMemory() (used, limit int64) {
+	for _, id := range x.node.Shards() {
+		c := x.component(id)
+		c.mu.RLock()
+		used += c.state.Bytes()
+		c.mu.RUnlock()
+	}
+	return used, int64(x.node.MemoryLimit() / memoryDivisor)
+}
+
+// reserve returns by how many bytes a write grows the items, or why it may not. The caller
+// subtracts them from x.growing when the write is answered.
+func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
+	if put.Delete {
+		return 0, nil
+	}
+	growth, c := item.SizeOf(put.Key, put.Value), x.component(home)
+	c.mu.RLock()
+	if was := c.state.Get(put.Key); was != nil {
+		growth -= item.SizeOf(put.Key, was.Value)
+	}
+	c.mu.RUnlock()
+	if growth <= 0 {
+		return 0, nil
+	}
+	if err := x.node.Alarm(); err != nil {
+		return 0, err
+	}
+	growing := x.growing.Add(growth) // first, so that a write applied meanwhile is not missed
+	if used, limit := x.ItemMemory(); limit > 0 && used+growing > limit {
+		x.growing.Add(-growth)
+		return 0, fmt.Errorf("%w: they take %d of %d bytes; delete some, or raise memory.refuse-above", ErrFull, used, limit)
+	}
+	return growth, nil
+}
+
+// ForceItem is PutItem that no limit or alarm refuses. It is for the few bytes that the server
+// itself writes in order to delete: a lock, or the mark on a table that is being emptied.
+func (x *Items) ForceItem(c *item.Put, spread bool, done func(*item.Item, error)) {
+	x.propose(x.home(c.Key, spread), c, done)
+}
