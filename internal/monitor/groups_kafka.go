@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,6 +14,7 @@ import (
 
 // kafkaGroups measures the group of a name, or all for "".
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
+	shares := sync.OnceValues(func() (map[string][]broker.ShareOffset, error) { return sharesByGroup(ctx, b, name) })
 	for _, shard := range b.Shards() {
 		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.SurveyGroups(shard, name, done) })
 		if err != nil {
@@ -21,9 +23,11 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) 
 		for i := range some {
 			g := kafkaGroup(b, &some[i])
 			if some[i].Type == group.Share {
-				if err := g.addShares(ctx, b); err != nil {
+				byGroup, err := shares()
+				if err != nil {
 					return nil, err
 				}
+				g.addShares(byGroup[g.Name])
 			}
 			m.complete(b, &g)
 			all = append(all, g)
@@ -61,9 +65,19 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	return g
 }
 
-// addShares gives a share group its positions, which are kept with the partitions.
-func (g *Group) addShares(ctx context.Context, b *broker.Broker) error {
-	shares, err := Await(ctx, func(done func([]broker.ShareOffset, error)) { b.SurveyShares(g.Name, done) })
+// sharesByGroup reads the progress of one share group, or of all for "". It is kept with the
+// partitions, so asking for each group in turn would visit every shard once per group.
+func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]broker.ShareOffset, error) {
+	all, err := Await(ctx, func(done func([]broker.ShareOffset, error)) { b.SurveyShares(name, done) })
+	byGroup := map[string][]broker.ShareOffset{}
+	for _, s := range all {
+		byGroup[s.Group] = append(byGroup[s.Group], s)
+	}
+	return byGroup, err
+}
+
+// addShares gives a share group its positions.
+func (g *Group) addShares(shares []broker.ShareOffset) {
 	g.Kind = Share
 	for _, s := range shares {
 		log := s.Partition
@@ -73,7 +87,6 @@ func (g *Group) addShares(ctx context.Context, b *broker.Broker) error {
 			Lag: s.Lag, Pending: s.Locked,
 		})
 	}
-	return err
 }
 
 // assigned returns the partitions of a consumer's assignment; none if it is of another

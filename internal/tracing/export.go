@@ -3,13 +3,17 @@ package tracing
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
+	collector "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
 	resource "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
@@ -25,7 +29,9 @@ type exporter struct {
 	log      *slog.Logger
 	resource *resource.Resource
 	spans    []*trace.Span
-	failing  bool // so that an outage is logged once
+	// pause waits before a request is sent again, or until ctx is done.
+	pause   func(ctx context.Context, d time.Duration)
+	failing bool // so that an outage is logged once
 
 	exported, failed atomic.Int64
 }
@@ -33,7 +39,7 @@ type exporter struct {
 func newExporter(o Options) *exporter {
 	return &exporter{
 		url:    strings.TrimSuffix(strings.TrimSuffix(o.Endpoint, "/"), tracesPath) + tracesPath,
-		client: http.Client{Timeout: exportTime}, log: o.Logger,
+		client: http.Client{Timeout: exportTime}, log: o.Logger, pause: pause,
 		resource: &resource.Resource{Attributes: []*common.KeyValue{
 			text("service.name", "polylog"), text("service.version", o.Version), text("service.instance.id", fmt.Sprint(o.Node)),
 		}},
@@ -46,17 +52,14 @@ func (x *exporter) add(ctx context.Context, s *trace.Span) {
 	}
 }
 
-// flush sends the spans gathered. They are not sent again: newer ones would be lost for it.
+// flush sends the spans gathered, and counts what became of them.
 func (x *exporter) flush(ctx context.Context) {
 	if len(x.spans) == 0 {
 		return
 	}
-	err := x.post(ctx)
-	if err == nil {
-		x.exported.Add(int64(len(x.spans)))
-	} else {
-		x.failed.Add(int64(len(x.spans)))
-	}
+	accepted, err := x.export(ctx)
+	x.exported.Add(accepted)
+	x.failed.Add(int64(len(x.spans)) - accepted)
 	switch {
 	case err != nil && !x.failing:
 		x.log.Warn("spans are dropped until the collector at tracing.endpoint takes them", "error", err)
@@ -66,27 +69,78 @@ func (x *exporter) flush(ctx context.Context) {
 	x.spans, x.failing = nil, err != nil
 }
 
-func (x *exporter) post(ctx context.Context) error {
-	// On the wire TracesData is the same as the collector's ExportTraceServiceRequest.
-	body, err := proto.Marshal(&trace.TracesData{ResourceSpans: []*trace.ResourceSpans{{
+// export posts the spans, again if the collector is busy, and returns how many it accepted
+// and why not the others. Meanwhile new events wait in the tracer's bounded queue.
+func (x *exporter) export(ctx context.Context) (accepted int64, err error) {
+	body, err := proto.Marshal(&collector.ExportTraceServiceRequest{ResourceSpans: []*trace.ResourceSpans{{
 		Resource: x.resource, ScopeSpans: []*trace.ScopeSpans{{Scope: &common.InstrumentationScope{Name: "polylog"}, Spans: x.spans}},
 	}}})
 	if err != nil {
-		return fmt.Errorf("encoding spans: %w", err)
+		return 0, fmt.Errorf("encoding spans: %w", err)
 	}
+	for retries := 0; ; retries++ {
+		accepted, err = x.post(ctx, body)
+		busy, ok := errors.AsType[*busyError](err)
+		if !ok || retries == maxRetries {
+			return accepted, err
+		}
+		x.pause(ctx, min(max(firstRetryDelay<<retries, busy.retryAfter), maxRetryDelay))
+	}
+}
+
+// busyError is an answer after which the OTLP specification has the request sent again.
+type busyError struct {
+	status     string
+	retryAfter time.Duration // what the collector asks for, 0 if nothing
+}
+
+func (e *busyError) Error() string { return "it answers " + e.status }
+
+// post makes one request.
+func (x *exporter) post(ctx context.Context, body []byte) (accepted int64, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, x.url, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	request.Header.Set("Content-Type", "application/x-protobuf")
 	answer, err := x.client.Do(request)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, maxAnswer) // so that the connection is used again
-	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("it answers %s", answer.Status)
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // the status counts even if the body is cut off
+	switch answer.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return 0, &busyError{answer.Status, retryAfter(answer.Header.Get("Retry-After"))}
 	}
-	return nil
+	if answer.StatusCode/100 != 2 {
+		return 0, fmt.Errorf("it answers %s", answer.Status)
+	}
+	sent := int64(len(x.spans))
+	var response collector.ExportTraceServiceResponse
+	if proto.Unmarshal(text, &response) == nil {
+		if partial := response.GetPartialSuccess(); partial.GetRejectedSpans() > 0 {
+			rejected := min(partial.GetRejectedSpans(), sent)
+			return sent - rejected, fmt.Errorf("it rejects %d of %d spans: %.200q", rejected, sent, partial.GetErrorMessage())
+		}
+	}
+	return sent, nil
+}
+
+// retryAfter reads the header of that name: seconds or a date. It returns 0 for anything else.
+func retryAfter(text string) time.Duration {
+	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(text); err == nil {
+		return time.Until(at)
+	}
+	return 0
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
 }

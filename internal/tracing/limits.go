@@ -16,5 +16,12 @@ const (
 	exportTime     = 10 * time.Second
 	lastExportTime = 250 * time.Millisecond
 	// maxAnswer is how many bytes of the collector's answer are read.
-	maxAnswer = 4 << 10
+	maxAnswer = 64 << 10
+
+	// maxRetries is how often a request is sent again to a collector that is busy.
+	maxRetries = 4
+	// firstRetryDelay is the pause before the first retry; it doubles with each.
+	firstRetryDelay = 250 * time.Millisecond
+	// maxRetryDelay bounds the pause before a retry, whatever Retry-After asks for.
+	maxRetryDelay = 30 * time.Second
 )

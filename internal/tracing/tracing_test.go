@@ -66,7 +66,7 @@ func TestCollectorOutage(t *testing.T) {
 	var requests atomic.Int32
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) <= 2 || r.URL.Path != "/otlp/v1/traces" {
-			w.WriteHeader(http.StatusServiceUnavailable)
+			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}))
 	defer collector.Close()
@@ -76,7 +76,7 @@ func TestCollectorOutage(t *testing.T) {
 	for range 3 * maxExport {
 		x.add(t.Context(), &trace.Span{})
 	}
-	if x.failed.Load() != 2*maxExport || x.exported.Load() != maxExport || strings.Count(log.String(), "503 Service") != 1 || !strings.Contains(log.String(), "again") {
+	if x.failed.Load() != 2*maxExport || x.exported.Load() != maxExport || strings.Count(log.String(), "500 Internal") != 1 || !strings.Contains(log.String(), "again") {
 		t.Errorf("%d failed, %d exported, log:\n%s", x.failed.Load(), x.exported.Load(), &log)
 	}
 }

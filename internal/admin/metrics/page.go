@@ -5,12 +5,14 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -54,18 +56,18 @@ type scrape struct {
 	meter   *monitor.Meter
 }
 
-// ServeHTTP answers in Prometheus' text format, or in OpenMetrics if that is accepted.
+// ServeHTTP answers in Prometheus' text format, or in OpenMetrics if that is preferred.
 func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
 	defer cancel()
 	s := &scrape{request: r.WithContext(ctx), server: p.server, broker: p.server.Broker(), meter: p.meter}
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
-	if s.openMetrics = strings.Contains(r.Header.Get("Accept"), expfmt.OpenMetricsType); s.openMetrics {
+	if s.openMetrics = prefersOpenMetrics(r.Header); s.openMetrics {
 		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)
 	}
 	w.Header().Set("Content-Type", string(format))
 	out := io.Writer(w)
-	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+	if acceptsGzip(r.Header) {
 		w.Header().Set("Content-Encoding", "gzip")
 		zipped, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 		defer zipped.Close()                                //nolint:errcheck // the client has gone
@@ -81,9 +83,28 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p.rest != nil {
 		families, _ := p.rest.Gather() // what could be read of the process is better than nothing
 		encoder := expfmt.NewEncoder(s.out, format)
+		if s.openMetrics {
+			untypeClashes(families)
+		}
 		for _, f := range families {
 			_ = encoder.Encode(f) // the client has gone
 		}
 	}
 	s.end()
+}
+
+// untypeClashes removes the type of counters whose name without _total is that of another
+// family, such as go_memstats_alloc_bytes_total. OpenMetrics names a counter's family so, and
+// its parsers reject a page that has a name twice. The series keep their names.
+func untypeClashes(families []*dto.MetricFamily) {
+	for _, f := range families {
+		short, cut := strings.CutSuffix(f.GetName(), "_total")
+		if !cut || f.GetType() != dto.MetricType_COUNTER || !slices.ContainsFunc(families, func(o *dto.MetricFamily) bool { return o.GetName() == short }) {
+			continue
+		}
+		f.Type = dto.MetricType_UNTYPED.Enum()
+		for _, m := range f.GetMetric() {
+			m.Untyped, m.Counter = &dto.Untyped{Value: new(m.GetCounter().GetValue())}, nil
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 // Offset is how far a share group has come in a partition.
 type Offset struct {
+	Group string
 	// Topic is the partition's, under the name that Kafka's clients know.
 	Topic     *shard.Topic
 	Partition *shard.Partition
@@ -30,17 +31,26 @@ func kafkaTopic(p *shard.Partition) *shard.Topic {
 // ShareOffsets answers, at any node, with the progress of a share group in all partitions
 // that it has read, by topic and partition. What was committed before the call is in it.
 func (x *Shares) ShareOffsets(group string, done func([]Offset, error)) {
-	x.gatherOffsets(group, (*shard.Shard).ConfirmLead, done)
+	x.gatherOffsets(ofGroup(group), (*shard.Shard).ConfirmLead, done)
 }
 
 // SurveyShares is ShareOffsets as far as this node has applied the logs. It needs no
-// majority, and may miss the latest commits.
+// majority, and may miss the latest commits. For the group "" it answers for all groups, in
+// one visit to each shard.
 func (x *Shares) SurveyShares(group string, done func([]Offset, error)) {
-	x.gatherOffsets(group, func(s *shard.Shard, read func(error)) { s.Post(func() { read(nil) }) }, done)
+	choose := ofGroup(group)
+	if group == "" {
+		choose = (*lease.Shares).All
+	}
+	x.gatherOffsets(choose, func(s *shard.Shard, read func(error)) { s.Post(func() { read(nil) }) }, done)
+}
+
+func ofGroup(group string) func(*lease.Shares) []*lease.Share {
+	return func(s *lease.Shares) []*lease.Share { return s.OfGroup(group) }
 }
 
 // gatherOffsets reads each shard when enter calls back without an error, on the shard's loop.
-func (x *Shares) gatherOffsets(group string, enter func(*shard.Shard, func(error)), done func([]Offset, error)) {
+func (x *Shares) gatherOffsets(choose func(*lease.Shares) []*lease.Share, enter func(*shard.Shard, func(error)), done func([]Offset, error)) {
 	ids := x.opts.Node.Shards()
 	found := make([][]Offset, len(ids))
 	answered := shard.Gather(len(ids), func(err error) {
@@ -54,7 +64,7 @@ func (x *Shares) gatherOffsets(group string, enter func(*shard.Shard, func(error
 		c := x.shards[id]
 		enter(c.shard, func(err error) {
 			if err == nil {
-				found[i] = c.offsets(group)
+				found[i] = c.offsets(choose(c.state))
 			}
 			answered(err)
 		})
@@ -62,11 +72,11 @@ func (x *Shares) gatherOffsets(group string, enter func(*shard.Shard, func(error
 }
 
 // offsets is called on the shard's loop.
-func (c *component) offsets(group string) (found []Offset) {
-	for _, x := range c.state.OfGroup(group) {
+func (c *component) offsets(shares []*lease.Share) (found []Offset) {
+	for _, x := range shares {
 		p := c.shard.Partition(x.Key().Partition)
 		if t := kafkaTopic(p); t != nil {
-			found = append(found, Offset{t, p, c.state.Progress(x)})
+			found = append(found, Offset{x.Key().Group, t, p, c.state.Progress(x)})
 		}
 	}
 	return found

@@ -88,6 +88,13 @@ func TestMetadataByID(t *testing.T) {
 	if got := resp.Topics[1]; got.ErrorCode != errUnknownTopicID || got.Topic != nil {
 		t.Errorf("%+v", got)
 	}
+	// The Java client sends an empty name with each id.
+	other := r.topic("u", 1)
+	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: id, Topic: new("")}, {TopicID: other, Topic: new("")}, {TopicID: [16]byte{9}, Topic: new("")}}
+	got := r.ask(req).(*kmsg.MetadataResponse).Topics
+	if len(got) != 3 || got[0].TopicID != id || *got[0].Topic != "t" || *got[1].Topic != "u" || got[2].ErrorCode != errUnknownTopicID {
+		t.Errorf("by ids with empty names: %+v", got)
+	}
 }
 
 func TestMetadataMakesTopics(t *testing.T) {
