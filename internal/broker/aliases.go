@@ -106,6 +106,7 @@ type (
 	CursorDelivery = cursors.Delivery
 	CursorGroup    = cursors.Group
 	CursorPlace    = cursors.Place
+	CursorStream   = cursors.Stream
 	CursorView     = cursors.View
 )
 

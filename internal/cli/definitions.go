@@ -32,9 +32,10 @@ func (c *adminClient) definitionsPath() string {
 func (a *App) definitionsExport() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "export [FILE]", Short: "Write users, vhosts, permissions, policies, exchanges, queues and bindings as JSON", Args: arguments(0, 1),
+		Use: "export [FILE]", Short: "Write users, permissions, policies, exchanges, queues, topics and streams as JSON", Args: arguments(0, 1),
 		Long: "Write users (with the hashes of their passwords), vhosts, permissions, policies, limits, exchanges,\n" +
-			"queues and bindings as RabbitMQ's definitions.json: to a file, or to the output. RabbitMQ imports it.",
+			"queues and bindings as RabbitMQ's definitions.json: to a file, or to the output. Kafka topics, SQS queues,\n" +
+			"and Kinesis and Redis streams have lists of their own in it. RabbitMQ imports the file and ignores those.",
 		Example: "  polylog definitions export definitions.json\n  polylog definitions export --vhost orders > orders.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			var all json.RawMessage

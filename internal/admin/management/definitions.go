@@ -27,6 +27,7 @@ type definitions struct {
 	Queues           []queueInfo           `json:"queues"`
 	Exchanges        []exchangeInfo        `json:"exchanges"`
 	Bindings         []bindingInfo         `json:"bindings"`
+	objects
 }
 
 func (a *api) exportDefinitions(q *request) {
@@ -38,21 +39,14 @@ func (a *api) exportDefinitions(q *request) {
 		RabbitVersion: amqp.DefaultVersion, RabbitMQVersion: amqp.DefaultVersion, ProductName: "Polylog", ProductVersion: a.node.Version(),
 		Queues: []queueInfo{}, Exchanges: []exchangeInfo{}, Bindings: []bindingInfo{},
 	}
+	redis, err := surveyRedis(q.broker)
+	if err != nil {
+		q.refused(err)
+		return
+	}
 	whole := q.r.PathValue("vhost") == ""
 	if whole {
-		for _, u := range q.broker.Users() {
-			info := describeUser(q.broker, u)
-			for _, v := range u.Verifiers {
-				info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})
-			}
-			d.Users = append(d.Users, info)
-		}
-		for _, v := range describeVhosts(q.broker) {
-			d.Vhosts = append(d.Vhosts, v)
-		}
-		slices.SortFunc(d.Vhosts, func(x, y vhostInfo) int { return strings.Compare(x.Name, y.Name) })
-		d.Permissions, d.TopicPermissions = allPermissions(q.broker), allTopicPermissions(q.broker)
-		d.GlobalParameters, d.AccessRules = globals(q.broker), allRules(q.broker)
+		d.addGlobal(q.broker)
 	}
 	d.Parameters = append(allParameters(q.broker, vhosts), operatorParameters(q.broker, vhosts)...)
 	d.Policies = allPolicies(q.broker, vhosts, false)
@@ -63,13 +57,18 @@ func (a *api) exportDefinitions(q *request) {
 				d.Exchanges = append(d.Exchanges, describeExchange(vhost, x))
 			}
 		}
-		for queue := range q.broker.Queues(vhost) {
-			switch info, exclusive, ok := describeQueue(queue); {
+		said := vhost
+		if !whole {
+			said = ""
+		}
+		for t := range q.broker.TopicsOf(vhost) {
+			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:
-				private[[2]string{vhost, queue.Name()}] = true
-			case ok:
+				private[[2]string{vhost, t.Name}] = true
+			case !d.add(q.broker, t, said):
 				d.Queues = append(d.Queues, info)
 			}
+			d.addRedis(redis, t, said)
 		}
 	}
 	for _, x := range allBindings(q.broker, vhosts) {
@@ -82,6 +81,23 @@ func (a *api) exportDefinitions(q *request) {
 		d.forget()
 	}
 	q.answer(d)
+}
+
+// addGlobal exports what is in no vhost.
+func (d *definitions) addGlobal(b *broker.Broker) {
+	for _, u := range b.Users() {
+		info := describeUser(b, u)
+		for _, v := range u.Verifiers {
+			info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})
+		}
+		d.Users = append(d.Users, info)
+	}
+	for _, v := range describeVhosts(b) {
+		d.Vhosts = append(d.Vhosts, v)
+	}
+	slices.SortFunc(d.Vhosts, func(x, y vhostInfo) int { return strings.Compare(x.Name, y.Name) })
+	d.Permissions, d.TopicPermissions = allPermissions(b), allTopicPermissions(b)
+	d.GlobalParameters, d.AccessRules = globals(b), allRules(b)
 }
 
 // forget drops the vhost of everything but parameters, as RabbitMQ does: the

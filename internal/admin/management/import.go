@@ -33,6 +33,9 @@ type importing struct {
 	vhosts   map[string]vhostInfo
 	policies map[policyID]policyInfo
 
+	// created has the objectID of each topic, queue and stream that the import has created.
+	created sync.Map
+
 	kind        atomic.Pointer[kind] // what is being made
 	done, total atomic.Int64         // of that kind
 
@@ -40,6 +43,7 @@ type importing struct {
 	report   adminapi.ImportReport
 	unread   map[string]int // counts the fields that nothing reads
 	homeless int            // counts the definitions without a vhost
+	later    []definition   // see afterwards
 	fatal    error          // why nothing more can be made
 }
 
@@ -248,6 +252,22 @@ func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 		})
 	}
 	makers.Wait()
+	for _, d := range im.later {
+		if im.over() {
+			break
+		}
+		if err := d.make(); err != nil {
+			im.note(d.what, err)
+		}
+	}
+	im.later = nil
+}
+
+// afterwards postpones a part of a definition until all others of its kind exist.
+func (im *importing) afterwards(d definition) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.later = append(im.later, d)
 }
 
 // over reports whether nothing more can be made.

@@ -60,9 +60,28 @@ var kinds = []kind{
 		[]string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy"},
 		reader(exchangeInfo{Type: "direct", Durable: true}),
 	}, {
+		"topics", "topic", importsAtOnce, false,
+		[]string{"name", "vhost", "partitions", "config"},
+		reader(topicInfo{}),
+	}, {
 		"queues", "queue", importsAtOnce, false,
 		[]string{"name", "vhost", "durable", "auto_delete", "arguments", "type", "exclusive"},
 		reader(queueInfo{Durable: true}),
+	}, {
+		"kinesis_streams", "Kinesis stream", importsAtOnce, false,
+		[]string{
+			"name", "vhost", "shards", "mode", "retention_hours", "max_record_kib", "distribution", "warm_throughput_mibps", "key_id",
+			"shard_level_metrics", "tags", "policy", "consumers",
+		},
+		reader(kinesisInfo{}),
+	}, {
+		"sqs_queues", "SQS queue", importsAtOnce, false,
+		[]string{"name", "vhost", "attributes", "tags"},
+		reader(sqsInfo{}),
+	}, {
+		"redis_streams", "Redis stream", importsAtOnce, false,
+		[]string{"name", "vhost", "partition", "groups", "idmp_duration", "idmp_maxsize"},
+		reader(redisInfo{}),
 	}, {
 		"bindings", "binding", importsAtOnce, false,
 		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
@@ -249,7 +268,11 @@ func (x *queueInfo) definition(im *importing) definition {
 		if strings.HasPrefix(x.Name, "amq.") {
 			return passed{errors.New("the server gave it its name, and nobody would ask for it again")}
 		}
-		return pass(kept(x.declare(im.broker)), broker.ErrLocked)
+		err := im.creating(x.Vhost, x.Name, func() error { return x.declare(im.broker) })
+		if err == nil {
+			im.warnOfFIFOName(x)
+		}
+		return pass(err, broker.ErrLocked)
 	}}
 }
 

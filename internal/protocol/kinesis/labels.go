@@ -178,9 +178,16 @@ type putPolicyInput struct {
 	policy
 }
 
+func checkPolicy(text string) error {
+	if len(text) > maxPolicyLen || !json.Valid([]byte(text)) {
+		return errArgument.Say("The policy must be JSON of at most %d bytes.", maxPolicyLen)
+	}
+	return nil
+}
+
 func (r *request) putPolicy(in *putPolicyInput) (*nothing, error) {
-	if len(in.Policy) > maxPolicyLen || !json.Valid([]byte(in.Policy)) {
-		return nil, errArgument.Say("The policy must be JSON of at most %d bytes.", maxPolicyLen)
+	if err := checkPolicy(in.Policy); err != nil {
+		return nil, err
 	}
 	return r.set(func(n *notes) { n.labelsOf(r.consumer).Policy = in.Policy })
 }

@@ -26,6 +26,9 @@ const (
 	maxTagValueLen = 256
 	maxPolicyLen   = 20 << 10
 
+	// maxKeyIDLen bounds the id of a stream's encryption key, in characters.
+	maxKeyIDLen = 2048
+
 	// maxAsked is the highest limit that a list may be asked with. A page has at most
 	// shardsPerPage in ListShards, and otherwise namesPerPage.
 	maxAsked      = 10_000

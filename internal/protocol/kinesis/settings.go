@@ -195,7 +195,7 @@ type encryptionInput struct {
 func (in *encryptionInput) check(v *violations) {
 	v.oneOf("encryptionType", in.Type, kms, unencrypted)
 	v.required("keyId", in.KeyID != nil)
-	v.length("keyId", in.KeyID, 1, 2048)
+	v.length("keyId", in.KeyID, 1, maxKeyIDLen)
 	in.streamRef.check(v)
 }
 

@@ -65,19 +65,24 @@ func (in *createStreamInput) plan() (n notes, shards int64, err error) {
 	return n, shards, err
 }
 
+// streamConfig returns the settings of a stream's topic, sorted by name.
+func streamConfig(retentionHours int64) []broker.Config {
+	return []broker.Config{
+		{Name: "cleanup.policy", Value: "delete"}, // whatever the defaults of the brokers are
+		{Name: "max.message.bytes", Value: strconv.Itoa(maxBatch)},
+		{Name: "message.timestamp.type", Value: "LogAppendTime"}, // so that AT_TIMESTAMP goes by arrival
+		{Name: "retention.bytes", Value: "-1"},
+		{Name: "retention.ms", Value: millis(time.Duration(retentionHours) * time.Hour)},
+		{Name: "segment.ms", Value: millis(segmentSpan)},
+	}
+}
+
 func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 	n, shards, err := in.plan()
 	if err != nil {
 		return nil, err
 	}
-	t := broker.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: []broker.Config{
-		{Name: "message.timestamp.type", Value: "LogAppendTime"}, // so that AT_TIMESTAMP goes by arrival
-		{Name: "max.message.bytes", Value: strconv.Itoa(maxBatch)},
-		{Name: "cleanup.policy", Value: "delete"}, // whatever the defaults of the brokers are
-		{Name: "retention.bytes", Value: "-1"},
-		{Name: "retention.ms", Value: millis(minRetentionHours * time.Hour)},
-		{Name: "segment.ms", Value: millis(segmentSpan)},
-	}}
+	t := broker.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: streamConfig(minRetentionHours)}
 	if t.Notes, err = n.encode(nil); err != nil {
 		return nil, err
 	}
@@ -86,21 +91,24 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 			return nil, err
 		}
 	}
-	t.AnyKafkaName = true
-	switch err := aws.Await(func(done func(error)) { r.Broker.PrepareKafkaName(r.tenant, t.Name, done) }); {
+	switch err := createTopic(r.Broker, t); {
 	case errors.Is(err, broker.ErrUpgradeUnfinished):
 		return nil, errInUse.Say("Another stream has the Kafka name %s: %v.", t.Name, err)
-	case err != nil:
-		return nil, err
-	}
-	err = awaitTopic(func(done func([]broker.TopicResult)) { r.Broker.CreateTopics([]broker.NewTopic{t}, false, done) })
-	switch {
 	case !errors.Is(err, broker.ErrTopicExists):
 		return &nothing{}, err
 	case r.isQueue(t.Name):
 		return nil, errInUse.Say("The name %s is that of a queue: streams and queues share their names here.", r.under(t.Name))
 	}
 	return nil, errInUse.Say("Stream %s already exists.", r.under(t.Name))
+}
+
+// createTopic creates a stream's topic, under another Kafka name if its own is taken.
+func createTopic(b *broker.Broker, t broker.NewTopic) error {
+	t.AnyKafkaName = true
+	if err := aws.Await(func(done func(error)) { b.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
+		return err
+	}
+	return awaitTopic(func(done func([]broker.TopicResult)) { b.CreateTopics([]broker.NewTopic{t}, false, done) })
 }
 
 func (r *request) isQueue(name string) bool {

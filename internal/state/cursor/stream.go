@@ -43,6 +43,22 @@ func (s *State) Stream(p record.PartitionID) Stream {
 	return Stream{Window: DefaultWindow()}
 }
 
+// Configured returns the partitions that have a group, or a window other than the default,
+// in no order.
+func (s *State) Configured() (all []record.PartitionID) {
+	for p, groups := range s.byPartition {
+		if len(groups) > 0 {
+			all = append(all, p)
+		}
+	}
+	for p, x := range s.streams {
+		if len(s.byPartition[p]) == 0 && x.Window != DefaultWindow() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
 // stream returns the stream of a partition, and creates it if need be.
 func (s *State) stream(p record.PartitionID) *stream {
 	if s.streams[p] == nil {

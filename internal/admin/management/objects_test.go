@@ -1,0 +1,108 @@
+package management_test
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// everyKind has objects of every kind, as an export writes them. The queue "declared" and the
+// topic "tagged" have settings of two protocols.
+const everyKind = `{
+"queues": [
+  {"name":"chat:eu","durable":true,"auto_delete":false,"arguments":{"x-queue-type":"stream"}},
+  {"name":"declared","durable":true,"auto_delete":false,"arguments":{"x-max-length":5}}],
+"topics": [
+  {"name":"latest","partitions":3,"config":{"cleanup.policy":"compact","max.message.bytes":"2000"}},
+  {"name":"tagged","partitions":1}],
+"sqs_queues": [
+  {"name":"a.fifo","attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true",
+    "RedrivePolicy":"{\"deadLetterTargetArn\":\"arn:aws:sqs:eu-west-1:ACCOUNT:z.fifo\",\"maxReceiveCount\":3}"},"tags":{"team":"billing"}},
+  {"name":"declared","attributes":{"VisibilityTimeout":"5"}},
+  {"name":"plain"},
+  {"name":"tagged","tags":{"by":"sqs"}},
+  {"name":"z.fifo","attributes":{"FifoQueue":"true","DelaySeconds":"7"}}],
+"kinesis_streams": [
+  {"name":"clicks","shards":6,"mode":"ON_DEMAND","retention_hours":48,"max_record_kib":2048,"distribution":"AUTO","key_id":"alias/k",
+   "shard_level_metrics":["IncomingBytes"],"tags":{"a":"b"},"policy":"{}","consumers":[{"name":"billing","tags":{"c":"d"}}]},
+  {"name":"tagged","mode":"PROVISIONED","tags":{"by":"kinesis"}}],
+"redis_streams": [
+  {"name":"chat:eu","groups":["readers","writers"],"idmp_duration":300,"idmp_maxsize":100},
+  {"name":"latest","partition":2,"groups":["g"]}]
+}`
+
+func TestDefinitionsOfEveryKind(t *testing.T) {
+	m := start(t)
+	m.ok(201, "PUT", "/api/vhosts/111111111111", "")
+	m.ok(201, "PUT", "/api/vhosts/222222222222", "")
+	definitions := strings.ReplaceAll(everyKind, "ACCOUNT", "111111111111")
+	for _, account := range []string{"111111111111", "111111111111", "222222222222"} { // a repeat changes nothing
+		path := "/api/definitions/" + account
+		if report := m.imported(path, definitions); len(report.LeftOut) > 0 || report.Definitions != 13 {
+			t.Fatalf("into %s: %+v", account, report)
+		}
+		definitions = m.ok(200, "GET", path, "")
+		var got, want map[string]any
+		if json.Unmarshal([]byte(definitions), &got) != nil || json.Unmarshal([]byte(strings.ReplaceAll(everyKind, "ACCOUNT", account)), &want) != nil {
+			t.Fatal("not JSON")
+		}
+		for part := range want {
+			if !reflect.DeepEqual(got[part], want[part]) {
+				t.Errorf("%s of %s:\n got %v\nwant %v", part, account, got[part], want[part])
+			}
+		}
+	}
+
+	other := start(t)
+	whole := m.ok(200, "GET", "/api/definitions", "")
+	if report := other.imported("/api/definitions", whole); len(report.LeftOut) > 0 {
+		t.Fatalf("into another server: %+v", report)
+	}
+	b := other.node.Broker()
+	if s := b.Queue("222222222222", "a.fifo").Settings(); !s.Grouped || s.DeadLetterKey != "z.fifo" || s.ReceiveLimit != 3 {
+		t.Errorf("the FIFO queue has the settings %+v", s)
+	}
+	if s := b.Queue("222222222222", "declared").Settings(); s.Age != 0 || s.MaxLength != 5 {
+		t.Errorf("the queue of AMQP has the settings %+v", s)
+	}
+}
+
+func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
+	m := start(t)
+	m.ok(204, "POST", "/api/definitions", `{"topics":[{"name":"t","partitions":1,"config":{"retention.ms":5000}}],"queues":[{"name":"q","vhost":"/"}],
+		"sqs_queues":[{"name":"s.fifo","attributes":{"DelaySeconds":2,"ContentBasedDeduplication":true}}],
+		"kinesis_streams":[{"name":"k"}],"redis_streams":[{"name":"r","idmp_maxsize":5}]}`)
+	for _, c := range []struct {
+		definitions, why string
+		failed           bool
+	}{
+		{`"queues":[{"name":"orders.fifo","vhost":"/"}]`, "standard queue despite its name", false},
+		{`"topics":[{"name":"t","partitions":2}]`, "stays as it is", false},
+		{`"topics":[{"name":"t","config":{"retention.ms":6000}}]`, "retention.ms", false},
+		{`"sqs_queues":[{"name":"s.fifo","attributes":{"DelaySeconds":3}}]`, "DelaySeconds", false},
+		{`"sqs_queues":[{"name":"q","attributes":{"MessageRetentionPeriod":60}}]`, "stays as it is", false},
+		{`"kinesis_streams":[{"name":"k","shards":1}]`, "4 open shards", false},
+		{`"redis_streams":[{"name":"r","idmp_maxsize":6}]`, "idmp_maxsize 5", false},
+		{`"topics":[{"name":"u","replicas":3}]`, "no such field", false},
+		{`"topics":[{"name":"q"}]`, "has that name", true},
+		{`"topics":[{"name":"v","config":{"retention":1}}]`, "retention", true},
+		{`"sqs_queues":[{"name":"t"}]`, "a topic or a stream", true},
+		{`"sqs_queues":[{"name":"k"}]`, "a topic or a stream", true},
+		{`"sqs_queues":[{"name":"v","attributes":{"VisibilityTimeout":-1}}]`, "VisibilityTimeout", true},
+		{`"sqs_queues":[{"name":"v","vhost":"nowhere"}]`, "nowhere", true},
+		{`"sqs_queues":[{"name":"w","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"arn:aws:sqs:r:0:no","maxReceiveCount":1}}}]`, "does not exist", true},
+		{`"kinesis_streams":[{"name":"q"}]`, "a queue has that name", true},
+		{`"kinesis_streams":[{"name":"v","retention_hours":1}]`, "retention_hours", true},
+		{`"redis_streams":[{"name":"q"}]`, "a queue has that name", true},
+		{`"redis_streams":[{"name":"t","partition":1}]`, "partition 1", true},
+	} {
+		left := m.imported("/api/definitions", "{"+c.definitions+"}").LeftOut
+		if len(left) != 1 || !strings.Contains(left[0].Why, c.why) || left[0].Failed != c.failed {
+			t.Errorf("%s: %+v, want %q", c.definitions, left, c.why)
+		}
+	}
+	if b := m.node.Broker(); b.TopicOf("", "v") != nil || b.Queue("", "q").Settings().Age != 0 {
+		t.Error("a refused definition has had an effect")
+	}
+}

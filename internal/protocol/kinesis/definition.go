@@ -1,0 +1,198 @@
+package kinesis
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+)
+
+// Definition is a stream in a file of definitions. A field that is zero has Amazon's default.
+// It passes the checks of the operations that set the same, but no authorization: the caller
+// must be allowed to import definitions.
+type Definition struct {
+	Name   string `json:"name"`
+	Tenant string `json:"vhost,omitempty"`
+	// Shards counts the open shards. They are created with equal ranges of hash keys.
+	Shards         int64    `json:"shards,omitempty"`
+	Mode           string   `json:"mode,omitempty"`
+	RetentionHours int64    `json:"retention_hours,omitempty"`
+	RecordKiB      int64    `json:"max_record_kib,omitempty"`
+	Distribution   string   `json:"distribution,omitempty"`
+	WarmMiBps      *int64   `json:"warm_throughput_mibps,omitempty"`
+	KeyID          string   `json:"key_id,omitempty"`
+	Metrics        []string `json:"shard_level_metrics,omitempty"`
+	labels
+	Consumers []consumerDefinition `json:"consumers,omitempty"`
+}
+
+type consumerDefinition struct {
+	Name string `json:"name"`
+	labels
+}
+
+// DefinitionOf returns what Kinesis has set on a topic, nil if nothing. whole means that the
+// topic's settings are those of CreateStream, so that the definition is all that is needed
+// to create it again.
+func DefinitionOf(t *broker.Topic) (d *Definition, whole bool) {
+	var members struct{ Kinesis json.RawMessage }
+	if !isStream(t) || json.Unmarshal(t.Notes, &members) != nil || members.Kinesis == nil {
+		return nil, false
+	}
+	s := streamOf(t)
+	n := &s.notes
+	d = &Definition{
+		Name: t.Name, Tenant: t.Tenant, Mode: provisioned, RecordKiB: n.RecordKiB, WarmMiBps: n.WarmMiBps, KeyID: n.KeyID, Metrics: n.Metrics, labels: n.labels,
+	}
+	if n.OnDemand {
+		d.Mode = onDemand
+	}
+	if n.Auto {
+		d.Distribution = autoDistribution
+	}
+	for _, c := range n.Consumers {
+		d.Consumers = append(d.Consumers, consumerDefinition{c.Name, c.labels})
+	}
+	hours := s.retentionHours()
+	if whole = hours >= minRetentionHours && slices.Equal(t.Config, streamConfig(hours)); whole {
+		d.Shards, d.RetentionHours = int64(len(t.Lineage().Open)), hours
+	}
+	return d, whole
+}
+
+// plan checks the definition, and returns its notes and the number of its shards. Consumers
+// are registered at now, in s since the Unix epoch.
+func (d *Definition) plan(now int64) (n notes, shards int64, err error) {
+	in := createStreamInput{StreamName: aws.Text(d.Name), WarmMiBps: d.WarmMiBps, Tags: d.tagsAfter("")}
+	if d.Shards != 0 || d.Mode == provisioned {
+		in.ShardCount = new(cmp.Or(d.Shards, 1))
+	}
+	if d.Mode != "" {
+		in.Mode = &modeDetails{aws.Text(d.Mode)}
+	}
+	if d.RecordKiB != 0 {
+		in.RecordKiB = &d.RecordKiB
+	}
+	if d.Distribution != "" {
+		in.Distribution = aws.Text(d.Distribution)
+	}
+	if err := d.check(&in); err != nil {
+		return n, 0, err
+	}
+	if n, shards, err = in.plan(); err != nil {
+		return n, 0, err
+	}
+	n.KeyID, n.Metrics, n.Policy = d.KeyID, d.Metrics, d.Policy
+	for _, x := range d.Consumers {
+		c := consumer{Name: x.Name, Created: now, labels: labels{Policy: x.Policy}}
+		if err := c.addTags(x.tagsAfter("")); err != nil {
+			return n, 0, err
+		}
+		if n.consumer(consumerID{name: c.Name}) != nil {
+			return n, 0, fmt.Errorf("it has the consumer %s twice", c.Name)
+		}
+		n.Consumers = append(n.Consumers, c)
+	}
+	slices.SortFunc(n.Consumers, func(a, b consumer) int { return cmp.Compare(a.Name, b.Name) })
+	return n, cmp.Or(d.Shards, shards), nil
+}
+
+func (d *Definition) check(in *createStreamInput) error {
+	var v violations
+	in.check(&v)
+	v.number("shards", &d.Shards, 0, maxOpenShards)
+	v.number("retention_hours", new(cmp.Or(d.RetentionHours, minRetentionHours)), minRetentionHours, maxRetentionHours)
+	v.length("key_id", aws.Text(d.KeyID), 0, maxKeyIDLen)
+	v.number("consumers", new(int64(len(d.Consumers))), 0, maxConsumers)
+	for _, m := range d.Metrics {
+		v.oneOf("shard_level_metrics", aws.Text(m), shardMetrics...)
+	}
+	policies := []string{d.Policy}
+	for _, c := range d.Consumers {
+		v.requiredName("consumers.name", aws.Text(c.Name))
+		v.tags(c.tagsAfter(""))
+		policies = append(policies, c.Policy)
+	}
+	for _, p := range policies {
+		if err := checkPolicy(p); p != "" && err != nil {
+			return err
+		}
+	}
+	return v.err()
+}
+
+// Create creates the stream. One that exists stays as it is, and the error wraps
+// broker.ErrNotEquivalent if it differs.
+func (d *Definition) Create(b *broker.Broker) error {
+	n, shards, err := d.plan(time.Now().Unix())
+	if err != nil {
+		return err
+	}
+	if t := b.TopicOf(d.Tenant, d.Name); t != nil {
+		return d.compare(t, &n)
+	}
+	t := broker.NewTopic{
+		Tenant: d.Tenant, Name: d.Name, Partitions: int32(shards), Replication: -1, Config: streamConfig(cmp.Or(d.RetentionHours, minRetentionHours)),
+	}
+	if t.Notes, err = n.encode(nil); err != nil {
+		return err
+	}
+	err = createTopic(b, t)
+	if t := b.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && t != nil { // another node imports the same file
+		return d.compare(t, &n)
+	}
+	return err
+}
+
+// compare returns how an existing topic differs from the definition, whose notes are wanted.
+func (d *Definition) compare(t *broker.Topic, wanted *notes) error {
+	if !isStream(t) {
+		return errors.New("a queue has that name")
+	}
+	s := streamOf(t)
+	for i := range wanted.Consumers {
+		if c := s.notes.consumer(consumerID{name: wanted.Consumers[i].Name}); c != nil {
+			wanted.Consumers[i].Created = c.Created
+		}
+	}
+	has, _ := s.notes.encode(nil) // they were stored, so they can be encoded
+	want, err := wanted.encode(nil)
+	switch open := int64(len(t.Lineage().Open)); {
+	case err != nil:
+		return err
+	case d.Shards != 0 && d.Shards != open:
+		return fmt.Errorf("%w: it has %d open shards", broker.ErrNotEquivalent, open)
+	case d.RetentionHours != 0 && d.RetentionHours != s.retentionHours():
+		return fmt.Errorf("%w: its retention is %d hours", broker.ErrNotEquivalent, s.retentionHours())
+	case !bytes.Equal(has, want):
+		return fmt.Errorf("%w: its mode, tags, consumers or other settings differ", broker.ErrNotEquivalent)
+	}
+	return nil
+}
+
+// Apply sets what only Kinesis knows on a topic that another protocol's definition has just
+// created. Partitions and retention are that definition's.
+func (d *Definition) Apply(b *broker.Broker) error {
+	t := b.TopicOf(d.Tenant, d.Name)
+	switch {
+	case !isStream(t):
+		return errors.New("the definitions also have it as a kind of object that Kinesis cannot use")
+	case d.Shards != 0 || d.RetentionHours != 0:
+		return errors.New("the definitions also have it as a topic or stream, which says its shards and retention")
+	}
+	n, _, err := d.plan(time.Now().Unix())
+	if err != nil {
+		return err
+	}
+	c := &broker.QueueChange{Was: t.Notes}
+	if c.Notes, err = n.encode(t.Notes); err != nil {
+		return err
+	}
+	return aws.Await(func(done func(error)) { b.AnnotateTopic(t, c, done) })
+}

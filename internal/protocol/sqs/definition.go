@@ -1,0 +1,133 @@
+package sqs
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Definition is a queue in a file of definitions. It passes the checks of CreateQueue, but
+// no authorization: the caller must be allowed to import definitions.
+type Definition struct {
+	Tenant, Name string
+	// Attributes are those that were set, by Amazon's names.
+	Attributes, Tags map[string]string
+}
+
+// DefinitionOf returns what SQS has set on a queue or topic, nil if nothing. whole means that
+// SQS created it, so that the definition is all that is needed to create it again.
+func DefinitionOf(q *broker.Queue) (d *Definition, whole bool) {
+	t := q.Topic()
+	c, err := DecodeConfig(t.Notes)
+	if err != nil || c.Created == 0 {
+		return nil, false
+	}
+	own := q.OwnSettings()
+	whole = t.Definition != nil && len(t.Definition.Arguments) == 0 && (own.Grouped || own.Fair)
+	return &Definition{t.Tenant, t.Name, c.Attributes, c.Tags}, whole
+}
+
+// unrestricted allows everything.
+type unrestricted struct{}
+
+func (unrestricted) Authorize(access.Principal, access.Action, access.Resource) error { return nil }
+
+// request returns a request about the queue, which need not exist.
+func (d *Definition) request(b *broker.Broker) *request {
+	s := &service{Options: Options{Access: unrestricted{}, Clock: clock.System()}, engine: Over(b)}
+	tenant := aws.TenantOf(aws.AccountOf(d.Tenant))
+	return &request{Call: new(aws.Call), service: s, tenant: tenant, queue: s.engine.Queue(tenant, d.Name)}
+}
+
+// input returns the definition as a request, without its redrive policy.
+func (d *Definition) input() *createQueueInput {
+	in := &createQueueInput{QueueName: d.Name}
+	for _, name := range slices.Sorted(maps.Keys(d.Attributes)) {
+		if name != redrivePolicy {
+			in.Attributes = append(in.Attributes, queueAttribute{name, d.Attributes[name]})
+		}
+	}
+	if _, said := d.Attributes[fifoQueue]; !said && strings.HasSuffix(d.Name, ".fifo") {
+		in.Attributes = append(in.Attributes, queueAttribute{fifoQueue, "true"})
+	}
+	for key, value := range d.Tags {
+		in.Tags = append(in.Tags, tag{key, value})
+	}
+	return in
+}
+
+// Create creates the queue, without its redrive policy: see SetRedrivePolicy. A name that
+// ends in .fifo is that of a FIFO queue. A queue that exists stays as it is, and the error
+// wraps broker.ErrNotEquivalent if it has other attributes or tags.
+func (d *Definition) Create(b *broker.Broker) error {
+	r, in := d.request(b), d.input()
+	if r.queue == nil {
+		_, err := r.createQueue(in)
+		return err
+	}
+	if set, _ := DefinitionOf(b.Queue(d.Tenant, d.Name)); set == nil && r.queue.IsTopic() {
+		return nameOfLog(d.Name)
+	}
+	if err := r.queue.Config().matches(in.Attributes); err != nil {
+		return fmt.Errorf("%w: %w", broker.ErrNotEquivalent, err)
+	}
+	for key, value := range d.Tags {
+		if has, ok := r.queue.Config().Tags[key]; !ok || has != value {
+			return fmt.Errorf("%w: the tag %s differs", broker.ErrNotEquivalent, key)
+		}
+	}
+	return nil
+}
+
+// Apply sets the attributes and tags, but for the redrive policy, on a queue or topic that
+// another protocol's definition has just created.
+func (d *Definition) Apply(b *broker.Broker) error {
+	r, in := d.request(b), d.input()
+	if r.queue == nil {
+		return errors.New("the definitions also have it as a kind of object that SQS cannot use")
+	}
+	if _, said := d.Attributes[fifoQueue]; !said {
+		in.Attributes = slices.DeleteFunc(in.Attributes, func(a queueAttribute) bool { return a.Name == fifoQueue })
+	}
+	return r.queue.Change(func(c *Config) error {
+		if err := c.set(in.Attributes, false); err != nil {
+			return err
+		}
+		return c.tag(d.Name, in.Tags)
+	})
+}
+
+// SetRedrivePolicy gives the queue its redrive policy, unless it has one; then the error wraps
+// broker.ErrNotEquivalent if that differs. It is a step of its own because the target must
+// exist. The target is looked up in the queue's tenant, whatever account its ARN names, so
+// that the definitions of one vhost can be imported into another.
+func (d *Definition) SetRedrivePolicy(b *broker.Broker) error {
+	p, err := parseRedrive(d.Attributes[redrivePolicy])
+	if p == nil {
+		return err
+	}
+	r := d.request(b)
+	if r.queue == nil {
+		return errNoQueue
+	}
+	_, target, ok := parseARN(p.Target)
+	if ok {
+		r.Region = strings.Split(p.Target, ":")[3]
+		p.Target = arn(r.Region, r.tenant, target)
+	}
+	if has := r.queue.Config().Redrive(); has != nil {
+		if _, hasTarget, _ := parseARN(has.Target); hasTarget != target || has.MaxReceives != p.MaxReceives {
+			return fmt.Errorf("%w: its %s is %s", broker.ErrNotEquivalent, redrivePolicy, has)
+		}
+		return nil
+	}
+	_, err = r.setQueueAttributes(&setQueueAttributesInput{Attributes: []queueAttribute{{redrivePolicy, p.String()}}})
+	return err
+}
