@@ -94,6 +94,13 @@ func TestCacheSize(t *testing.T) {
 			"/sys/fs/cgroup/memory.current": fmt.Sprint(156 * mib),
 			"/sys/fs/cgroup/memory.stat":    fmt.Sprintf("anon 1\ninactive_file %d\nactive_file %d\n", 60*mib, 40*mib),
 		}, "50%", 0, 100 * mib},
+		{"cgroup v1, whose usage includes the files of the groups below", files{
+			"/proc/meminfo": meminfo(8000 * mib), "/proc/self/cgroup": "4:memory:/pod/app\n",
+			"/sys/fs/cgroup/memory/pod/memory.limit_in_bytes": fmt.Sprint(256 * mib),
+			"/sys/fs/cgroup/memory/pod/memory.usage_in_bytes": fmt.Sprint(156 * mib),
+			"/sys/fs/cgroup/memory/pod/memory.stat": fmt.Sprintf("inactive_file 0\nactive_file 0\ntotal_inactive_file %d\ntotal_active_file %d\n",
+				60*mib, 40*mib),
+		}, "50%", 0, 100 * mib},
 		{"MemoryHigh= of a unit", files{
 			"/proc/meminfo": meminfo(8000 * mib), "/proc/self/cgroup": "0::/unit\n", "/sys/fs/cgroup/unit/memory.max": "max\n",
 			"/sys/fs/cgroup/unit/memory.high": fmt.Sprint(1000 * mib), "/sys/fs/cgroup/unit/memory.current": fmt.Sprint(200 * mib),

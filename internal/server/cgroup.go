@@ -12,6 +12,9 @@ import (
 type cgroup struct {
 	limit, usage string // files; the limit is a number of bytes, or "max"
 	stat         string // says how much of the usage is files in the page cache
+	// subtree is the prefix of the fields of stat that include the groups below, as usage
+	// does. Version 1 has separate fields for them.
+	subtree string
 	// Version 2 only: the usage above which the group is throttled, and its stalls.
 	high, pressure string
 }
@@ -41,7 +44,9 @@ func cgroups(readFile func(string) ([]byte, error)) (all []cgroup) {
 	}
 	for dir := in("memory"); ; dir = path.Dir(dir) { // cgroup v1
 		at := path.Join("/sys/fs/cgroup/memory", dir)
-		all = append(all, cgroup{limit: at + "/memory.limit_in_bytes", usage: at + "/memory.usage_in_bytes", stat: at + "/memory.stat"})
+		all = append(all, cgroup{
+			limit: at + "/memory.limit_in_bytes", usage: at + "/memory.usage_in_bytes", stat: at + "/memory.stat", subtree: "total_",
+		})
 		if dir == "/" {
 			return all
 		}
@@ -83,8 +88,8 @@ func freeMemory(readFile func(string) ([]byte, error), groups []cgroup) (free in
 			continue
 		}
 		stat, _ := readFile(g.stat)
-		inactive, _ := field(stat, "inactive_file")
-		active, _ := field(stat, "active_file")
+		inactive, _ := field(stat, g.subtree+"inactive_file")
+		active, _ := field(stat, g.subtree+"active_file")
 		free = min(free, max(limit-readBytes(readFile, g.usage)+inactive+active, 0))
 	}
 	return free, true
