@@ -34,7 +34,7 @@ type floor struct {
 
 // floors is the drawing of ARCHITECTURE.md, lowest first.
 var floors = []floor{
-	{folders: []string{"internal/record", "internal/page", "internal/clock", "internal/due", "internal/crashfs", "internal/osfs", "internal/codec", "internal/amqpdata", "internal/script", "internal/fault", "internal/immutable", "internal/textfile", "internal/promise", "internal/regex"}},
+	{folders: []string{"internal/record", "internal/page", "internal/clock", "internal/due", "internal/crashfs", "internal/osfs", "internal/codec", "internal/amqpdata", "internal/script", "internal/fault", "internal/immutable", "internal/textfile", "internal/promise", "internal/regex", "internal/budget"}},
 	{folders: []string{"internal/setting", "internal/store/cache"}},
 	{folders: []string{"internal/store/wal", "internal/store/segment", "internal/store/checkpoint"}},
 	{folders: []string{"internal/store"}},

@@ -1,0 +1,91 @@
+package budget
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+)
+
+// ErrClosed ends a wait for memory because its client was closed or cancelled.
+var ErrClosed = errors.New("the client ended while it waited for memory")
+
+// Budget is the memory for all requests and answers of a server. It is safe for concurrent
+// use, and needs no closing.
+type Budget struct {
+	requests, answers pool
+}
+
+// New returns a budget of limit bytes, half for requests and half for answers. It logs the
+// clients that it disconnects.
+func New(limit int64, log *slog.Logger) *Budget {
+	b := new(Budget)
+	b.requests.log, b.answers.log = log.With("holding", "a request"), log.With("holding", "an answer")
+	b.SetLimit(limit)
+	return b
+}
+
+// LimitFor returns the budget, in bytes, of a process that should stay below memory bytes.
+// 0 means that this limit is unknown.
+func LimitFor(memory uint64) int64 {
+	if memory == 0 {
+		return DefaultLimit
+	}
+	return int64(min(max(memory/memoryDivisor, minLimit), maxLimit))
+}
+
+// SetLimit changes the limit, in bytes. Existing reservations stay valid.
+func (b *Budget) SetLimit(limit int64) {
+	for _, p := range [...]*pool{&b.requests, &b.answers} {
+		p.limit.Store(limit / 2)
+		p.wake(nil)
+	}
+}
+
+// Limit returns the limit in bytes.
+func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
+
+// Usage describes one half of a budget.
+type Usage struct {
+	// Limit and Reserved are bytes. Reserved may exceed Limit.
+	Limit, Reserved int64
+	// Waiting is the number of reservations that wait, and LongestWait the age of the oldest.
+	Waiting     int
+	LongestWait time.Duration
+	// Waits counts the reservations that had to wait, and Disconnects the stalled clients
+	// that were disconnected.
+	Waits, Disconnects int64
+}
+
+// Usage returns the current state of both halves.
+func (b *Budget) Usage() (requests, answers Usage) { return b.requests.usage(), b.answers.usage() }
+
+// Client is one user of a budget: a connection, an HTTP request or a job.
+type Client struct {
+	Requests, Answers Account
+
+	name       string
+	cancel     <-chan struct{}
+	disconnect func()
+}
+
+// Open returns a client, which the caller must close. name identifies it in the log.
+// Closing cancel, which may be nil, ends its waits. disconnect is called on a new goroutine
+// if the client stalls, and must make the caller drop the client's memory.
+func (b *Budget) Open(name string, cancel <-chan struct{}, disconnect func()) *Client {
+	c := &Client{name: name, cancel: cancel, disconnect: disconnect}
+	c.Requests.client, c.Requests.pool = c, &b.requests
+	c.Answers.client, c.Answers.pool = c, &b.answers
+	return c
+}
+
+// Close releases all reservations of the client and ends its waits. Afterwards they cannot
+// grow, and releasing them has no effect. Any goroutine may call it, more than once.
+func (c *Client) Close() {
+	c.Requests.close()
+	c.Answers.close()
+}
+
+// Cost returns the bytes to reserve for n bytes that will exist in the given number of
+// copies. Copies of the first Allowance bytes are not counted, so that small requests stay
+// within the allowance.
+func Cost(n, copies int) int { return n + (copies-1)*max(n-Allowance, 0) }

@@ -1,0 +1,38 @@
+package budget
+
+import "time"
+
+const (
+	// Allowance is how many bytes of requests, and how many of answers, a client may hold
+	// without using the memory budget.
+	Allowance = 32 << 10
+
+	// DefaultLimit is the memory budget, in bytes, if the memory limit is unknown.
+	DefaultLimit = 512 << 20
+	// minLimit and maxLimit bound the memory budget, in bytes.
+	minLimit = 32 << 20
+	maxLimit = 2 << 30
+	// memoryDivisor is the memory limit divided by the memory budget.
+	memoryDivisor = 4
+
+	// offerDivisor bounds optional memory, such as a larger fetch: one client gets at most
+	// the free bytes of a pool divided by this number.
+	offerDivisor = 4
+	// overdrawFactor bounds answers that were built before their size was known: with them
+	// a pool holds at most this multiple of its limit.
+	overdrawFactor = 2
+
+	// stallTime is how long a client that holds reserved memory may take to transfer the
+	// next sixteenth of it.
+	stallTime = time.Minute
+	// contendedStallTime replaces stallTime while other clients wait for memory.
+	contendedStallTime = 10 * time.Second
+	// minStallTime is what contendedStallTime shrinks to as more clients compete.
+	minStallTime = time.Second
+	// fewClients is the number of competing clients above which contendedStallTime shrinks.
+	fewClients = 64
+	// progressDivisor is a client's reserved bytes divided by the bytes that count as progress.
+	progressDivisor = 16
+	// sweepInterval is how often clients that hold reserved memory are checked for stalls.
+	sweepInterval = 250 * time.Millisecond
+)

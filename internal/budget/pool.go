@@ -1,0 +1,177 @@
+package budget
+
+import (
+	"container/list"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// pool is one half of a budget.
+type pool struct {
+	log         *slog.Logger
+	limit, used atomic.Int64
+	waiting     atomic.Int32 // queue.Len() + growing.Len()
+
+	mu sync.Mutex
+	// growing are the waiters that hold pool memory already, queue the others; both of
+	// *waiter, oldest first.
+	growing, queue list.List
+	newestNext     bool // which end of queue is admitted next
+
+	holders  []*Account // that may hold pool memory; see sweep
+	sweeping bool       // a sweep is scheduled
+
+	waits, disconnects int64
+}
+
+// waiter is a reservation of has bytes that waits for more.
+type waiter struct {
+	account    *Account
+	has, wants int64
+	since      time.Time
+	result     chan error
+
+	in *list.List // nil once the wait has ended
+	at *list.Element
+}
+
+// pinned returns the bytes of the pool that stay reserved for as long as w waits.
+func (w *waiter) pinned() int64 { return min(w.has, pooled(w.account.held.Load())) }
+
+// take reserves n bytes if they fit and no waiter would be overtaken.
+func (p *pool) take(n int64) bool {
+	for p.waiting.Load() == 0 {
+		used := p.used.Load()
+		if used+n > p.limit.Load() {
+			break
+		}
+		if p.used.CompareAndSwap(used, used+n) {
+			return true
+		}
+	}
+	return false
+}
+
+// spare returns the bytes that one client may take for optional use.
+func (p *pool) spare() int { return int(max(p.limit.Load()-p.used.Load(), 0) / offerDivisor) }
+
+// await blocks until the account has been given wants more bytes.
+func (p *pool) await(a *Account, has, wants int64) error {
+	w := &waiter{account: a, has: has, wants: wants, since: time.Now(), result: make(chan error, 1), in: &p.queue}
+	if pooled(has) > 0 {
+		w.in = &p.growing
+	}
+	p.mu.Lock()
+	w.at = w.in.PushBack(w)
+	a.waiters = append(a.waiters, w)
+	a.waits.Add(1)
+	p.waiting.Add(1)
+	if p.admitLocked(a); w.in != nil {
+		p.waits++
+	}
+	p.mu.Unlock()
+	select {
+	case err := <-w.result:
+		return err
+	case <-a.client.cancel:
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w.in != nil {
+		p.endLocked(w, ErrClosed)
+		p.admitLocked(nil)
+	}
+	return <-w.result
+}
+
+// wake admits waiters after memory was released by an account, which may be nil.
+func (p *pool) wake(a *Account) {
+	if p.waiting.Load() > 0 {
+		p.mu.Lock()
+		p.admitLocked(a)
+		p.mu.Unlock()
+	}
+}
+
+// admitLocked ends the waits that can end. Those of the changed account, which may be nil,
+// need no turn if they now fit its allowance.
+func (p *pool) admitLocked(changed *Account) {
+	if changed != nil {
+		for _, w := range slices.Clone(changed.waiters) {
+			if changed.held.Load()+w.wants <= Allowance {
+				p.grantLocked(w)
+			}
+		}
+	}
+	for {
+		w, pinned := p.nextLocked()
+		if w == nil {
+			return
+		}
+		used, limit := p.used.Load(), p.limit.Load()
+		fits := used+w.wants <= limit
+		large := used-w.pinned() <= limit/2 // it would otherwise wait until the pool is empty, or forever
+		deadlocked := used <= pinned
+		if !fits && !large && !deadlocked {
+			return
+		}
+		if w.in == &p.queue {
+			p.newestNext = !p.newestNext
+		}
+		p.grantLocked(w)
+	}
+}
+
+// nextLocked returns the waiter whose turn it is, and the bytes that all waiters pin. The
+// largest holder comes first, so that only one reservation at a time exceeds the limit.
+func (p *pool) nextLocked() (next *waiter, pinned int64) {
+	for e := p.growing.Front(); e != nil; e = e.Next() {
+		w := e.Value.(*waiter)
+		if pinned += w.pinned(); next == nil || w.has > next.has {
+			next = w
+		}
+	}
+	switch {
+	case next != nil || p.queue.Len() == 0:
+		return next, pinned
+	case p.newestNext:
+		return p.queue.Back().Value.(*waiter), 0
+	}
+	return p.queue.Front().Value.(*waiter), 0
+}
+
+func (p *pool) grantLocked(w *waiter) {
+	if w.account.Closed() {
+		p.endLocked(w, ErrClosed)
+		return
+	}
+	if w.account.add(w.wants) > 0 {
+		p.watchLocked(w.account)
+	}
+	p.endLocked(w, nil)
+}
+
+func (p *pool) endLocked(w *waiter, err error) {
+	a := w.account
+	w.in.Remove(w.at)
+	w.in = nil
+	a.waiters = slices.DeleteFunc(a.waiters, func(other *waiter) bool { return other == w })
+	a.waits.Add(-1)
+	p.waiting.Add(-1)
+	w.result <- err
+}
+
+func (p *pool) usage() Usage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	u := Usage{Limit: p.limit.Load(), Reserved: p.used.Load(), Waiting: int(p.waiting.Load()), Waits: p.waits, Disconnects: p.disconnects}
+	for _, oldest := range [...]*list.Element{p.growing.Front(), p.queue.Front()} {
+		if oldest != nil {
+			u.LongestWait = max(u.LongestWait, time.Since(oldest.Value.(*waiter).since))
+		}
+	}
+	return u
+}

@@ -1,0 +1,106 @@
+package budget
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Stalls are found by sampling. While any account holds pool memory, a sweep runs every
+// sweepInterval and counts the time against each holder whose client the server is waiting
+// for. Time spent on the server's own work never counts, and neither does time in which the
+// server was too busy to sweep.
+
+// stallState is the part of an account that detects stalls.
+type stallState struct {
+	transfers, parked atomic.Int32  // see BeginTransfer and Park
+	moved             atomic.Int64  // bytes transferred since the last progress
+	watched           atomic.Bool   // the account is in pool.holders
+	stalled           time.Duration // since the last progress; guarded by pool.mu
+}
+
+// BeginTransfer notes that the server waits for the client to send or to accept bytes.
+// EndTransfer must follow. Pairs may overlap.
+func (a *Account) BeginTransfer() { a.stall.transfers.Add(1) }
+
+// EndTransfer ends a transfer, which moved n bytes.
+func (a *Account) EndTransfer(n int) {
+	a.stall.transfers.Add(-1)
+	a.Moved(n)
+}
+
+// Moved notes that n bytes were transferred.
+func (a *Account) Moved(n int) { a.stall.moved.Add(int64(n)) }
+
+// Park notes that the client keeps its memory for as long as it likes, as in a long poll or
+// an open transaction. That is a stall only while others wait. Unpark must follow.
+func (a *Account) Park() { a.stall.parked.Add(1) }
+
+// Unpark undoes Park. The client has sent n bytes meanwhile.
+func (a *Account) Unpark(n int) {
+	a.stall.parked.Add(-1)
+	a.Moved(n)
+}
+
+// watch makes sweeps include an account that has taken pool memory.
+func (p *pool) watch(a *Account) {
+	if !a.stall.watched.Load() {
+		p.mu.Lock()
+		p.watchLocked(a)
+		p.mu.Unlock()
+	}
+}
+
+func (p *pool) watchLocked(a *Account) {
+	if a.stall.watched.Swap(true) {
+		return
+	}
+	a.stall.stalled = 0
+	a.stall.moved.Store(0)
+	p.holders = append(p.holders, a)
+	if !p.sweeping {
+		p.sweeping = true
+		time.AfterFunc(sweepInterval, p.sweep)
+	}
+}
+
+// sweep disconnects stalled clients, and forgets the accounts that hold no pool memory.
+func (p *pool) sweep() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	contended := p.waiting.Load() > 0 || p.used.Load() > p.limit.Load() && len(p.holders) > 1
+	patience := stallTime
+	if contended {
+		clients := max(int(p.waiting.Load())+len(p.holders), fewClients)
+		patience = max(contendedStallTime*fewClients/time.Duration(clients), minStallTime)
+	}
+	p.holders = slices.DeleteFunc(p.holders, func(a *Account) bool {
+		s := &a.stall
+		s.watched.Store(false) // before held is read, so that a concurrent watch is not lost
+		held := a.held.Load()
+		switch {
+		case pooled(held) == 0:
+			return true
+		case s.moved.Load() >= held/progressDivisor:
+			s.moved.Store(0)
+			s.stalled = 0
+		case s.transfers.Load() > 0, contended && s.parked.Load() > 0:
+			if s.stalled += sweepInterval; s.stalled > patience {
+				p.disconnects++
+				go p.disconnect(a.client, held)
+				return true
+			}
+		}
+		s.watched.Store(true)
+		return false
+	})
+	if p.sweeping = len(p.holders) > 0; p.sweeping {
+		time.AfterFunc(sweepInterval, p.sweep)
+	}
+}
+
+func (p *pool) disconnect(c *Client, held int64) {
+	p.log.Info("disconnecting a client that stalls while it holds memory", "client", c.name, "bytes", held)
+	c.Close()
+	c.disconnect()
+}
