@@ -46,7 +46,7 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		return err
 	}
 	defer dst.end()
-	dst.More = false
+	dst.More, dst.Oversize = false, 0
 	w := walker{s: s, p: p, dst: dst, from: from, limit: limit, left: maxBytes, minOne: minOne, next: from}
 	defer w.open(nil, nil, 0, nil)
 	for !w.full && (w.left > 0 || w.minOne) {
@@ -210,7 +210,7 @@ func (w *walker) want(last record.Offset, size int) bool {
 	if last < w.from {
 		return false
 	}
-	if last >= w.limit || size > w.left && !w.minOne {
+	if last >= w.limit || w.exceeds(size) {
 		w.full, w.dst.More = true, last < w.limit
 		return false
 	}
@@ -218,6 +218,18 @@ func (w *walker) want(last record.Offset, size int) bool {
 	w.left -= size
 	w.next = last + 1
 	return true
+}
+
+// exceeds reports whether a batch of size bytes is too large for this read.
+func (w *walker) exceeds(size int) bool {
+	if size <= w.left {
+		return false
+	}
+	if w.minOne && w.dst.MaxBatch > 0 && size > w.dst.MaxBatch {
+		w.dst.Oversize = size
+		return true
+	}
+	return !w.minOne
 }
 
 // batchAt returns the size and last offset of the batch at the start of b, which must
@@ -300,7 +312,7 @@ func (w *walker) file(r *located, it *runIter) error {
 		if err != nil || int64(n) > end-pos || last > r.Last {
 			return w.s.damage(w.s.pathOf(r.f), pos, "there is no record batch where the run index names one")
 		}
-		if w.full = last >= w.from && n > w.left && !w.minOne; w.full {
+		if w.full = last >= w.from && w.exceeds(n); w.full {
 			w.dst.More = true
 		} else {
 			if err := w.take(r, it, pos, n, base); err != nil {

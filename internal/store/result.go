@@ -25,6 +25,9 @@ type Result struct {
 	// Ahead, set by the caller, is how many bytes of long runs to read ahead, cache
 	// space permitting.
 	Ahead int
+	// MaxBatch, if the caller sets it above 0, bounds the first batch that a read with minOne
+	// takes beyond its byte limit. A larger one is not read: see Oversize.
+	MaxBatch int
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
@@ -34,6 +37,8 @@ type Result struct {
 	Next record.Offset
 	// More reports that the byte limit stopped the latest read before the end.
 	More bool
+	// Oversize is the size of the batch that MaxBatch kept the latest read from taking, or 0.
+	Oversize int
 	// Runs are the batches' runs, in order. Pos is meaningless, and Len is the bytes
 	// taken from the run.
 	Runs []Run
@@ -86,6 +91,7 @@ func (r *Result) Release() {
 	clear(r.Buffers)
 	r.reads, r.Buffers, r.Runs = r.reads[:0], r.Buffers[:0], r.Runs[:0]
 	r.arena, r.open, r.Size, r.Next, r.More = r.small, false, 0, 0, false
+	r.Oversize = 0
 }
 
 // Batches calls yield for every batch, with the run it belongs to, until yield

@@ -144,7 +144,7 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 		r.res.Ahead = drainAhead
 	}
 	r.res.Lasting, r.res.OneLevel, r.res.Level, r.res.InMemory = true, l.oneLevel, l.level, l.inMemory
-	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil {
+	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil || r.res.Oversize > 0 {
 		return err
 	}
 	r.from, r.next = l.from, max(r.res.Next, l.from)

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -44,33 +45,68 @@ func (q *Queue) Browse(from record.Offset) *Reader {
 // If not, the reader has reached the end. It may read the disk. ErrUnknownQueue (it was
 // deleted), ErrDamaged, ErrStorage, ErrClosed.
 func (r *Reader) Fill() (bool, error) {
+	ok, _, err := r.FillWithin(math.MaxInt)
+	return ok, err
+}
+
+// FillWithin is Fill that reads at most limit bytes, which must be positive. If the next
+// batch is larger, it reads nothing and returns that batch's size.
+func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 	p := r.q.part
 	for r.at == len(r.buffer.records) {
 		list := r.buffer.records
 		r.release()
 		if r.q.Deleted() {
-			return false, route.ErrUnknownQueue
+			return false, 0, route.ErrUnknownQueue
 		}
 		r.next = max(r.next, p.Floor())
 		if r.seen = p.LastStable(); r.next >= r.seen {
 			r.buffer.size = 0
-			return false, nil
+			return false, 0, nil
 		}
-		r.buffer.records = list[:0] // reuse its memory
-		size := min(max(2*r.buffer.size, minReadBytes), streamReadBytes)
+		r.buffer.records, r.buffer.res.MaxBatch = list[:0], limit // reuse its memory
+		size := min(max(2*r.buffer.size, minReadBytes), streamReadBytes, limit)
 		l := readRequest{from: r.next, limit: r.seen, size: size}
 		err := l.readInto(&r.buffer, r.q)
 		switch {
 		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the floor
 			continue
 		case errors.Is(err, topic.ErrUnknownPartition):
-			return false, route.ErrUnknownQueue
+			return false, 0, route.ErrUnknownQueue
 		case err != nil:
-			return false, fmt.Errorf("reading %q at offset %d: %w", r.q.Name(), r.next, err)
+			return false, 0, fmt.Errorf("reading %q at offset %d: %w", r.q.Name(), r.next, err)
+		case r.buffer.res.Oversize > 0:
+			oversize = r.buffer.res.Oversize
+			r.buffer.res.Release()
+			return false, oversize, nil
 		}
 		r.buffer.size, r.next = size, r.buffer.next
 	}
-	return true, nil
+	return true, 0, nil
+}
+
+// Buffered returns about how many bytes the records of the latest Fill take, or 0 once Take
+// has returned them all.
+func (r *Reader) Buffered() int {
+	if r.at == len(r.buffer.records) {
+		return 0
+	}
+	decompressed := 0
+	if r.buffer.arena != nil {
+		for i := range r.buffer.records {
+			decompressed += len(r.buffer.records[i].record.Value)
+		}
+	}
+	return r.buffer.res.Size + decompressed
+}
+
+// DropBuffer releases the records of the latest Fill. The next Fill reads again those that
+// Take has not returned.
+func (r *Reader) DropBuffer() {
+	if r.at < len(r.buffer.records) {
+		r.next = r.buffer.records[r.at].record.Offset
+	}
+	r.release()
 }
 
 // Take returns the next record that Fill has read, nil if there is none. It lends
