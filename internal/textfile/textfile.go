@@ -63,7 +63,7 @@ func ReadFile(name string) ([]byte, error) {
 // Read reads a document, of at most MaxDocument bytes, to its end. What it returns
 // is UTF-8, without a byte-order mark.
 func Read(r io.Reader) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(NewReader(r), MaxDocument+1))
+	text, err := io.ReadAll(io.LimitReader(&reader{in: bufio.NewReader(r)}, MaxDocument+1)) // large reads need no buffer
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading text: %w", err)

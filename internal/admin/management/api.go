@@ -297,6 +297,9 @@ func (q *request) tenants() (names []string, ok bool) {
 func (q *request) read(v any) bool {
 	text, err := textfile.Read(q.r.Body)
 	if err == nil {
+		err = checkValues(text, maxValues)
+	}
+	if err == nil {
 		err = json.NewDecoder(bytes.NewReader(text)).Decode(v)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -130,6 +130,9 @@ func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) 
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return nil, err
 	}
+	if err := checkValues(text, maxValues+len(text)/minValueBytes); err != nil {
+		return nil, err
+	}
 	err = textfile.UnmarshalJSON(text, &parts)
 	return parts, err
 }
@@ -278,6 +281,10 @@ func (im *importing) over() bool {
 }
 
 func (im *importing) makeOne(k *kind, text json.RawMessage) {
+	if err := checkValues(text, maxValues); err != nil {
+		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
+		return
+	}
 	d, err := k.read(im, text)
 	if err != nil {
 		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)

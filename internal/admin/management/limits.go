@@ -8,6 +8,11 @@ const (
 	maxProcesses = 1 << 20
 	// maxBody bounds a request's body, in bytes: definitions can be long.
 	maxBody = 64 << 20
+	// maxValues bounds the JSON values of a request's body, and of one imported definition.
+	maxValues = 100_000
+	// minValueBytes is how many bytes of imported definitions each JSON value beyond
+	// maxValues must take on average.
+	minValueBytes = 6
 	// importsAtOnce is how many definitions of one kind are made at once.
 	importsAtOnce = 256
 	// maxLeftOut bounds what the report of an import names one by one, maxLogged what
