@@ -41,6 +41,9 @@ type Death struct {
 	Keys     []string `json:"routing-keys"`
 	// Rekeyed means that the record then got another key in place of these.
 	Rekeyed bool `json:"rekeyed,omitempty"`
+	// FirstReceive is when the record was first received, in ms since the Unix epoch, if it
+	// died of a limit of receives; 0 if that is not known.
+	FirstReceive int64 `json:"first-receive,omitempty"`
 }
 
 // Deaths returns a record's history of dead-lettering, nil if it has none.
@@ -54,6 +57,15 @@ func Deaths(r *record.Record) ([]Death, error) {
 		return nil, fmt.Errorf("%w: the header %s: %w", record.ErrInvalid, HeaderDeaths, err)
 	}
 	return history, nil
+}
+
+// FirstReceive returns when a record that is now in queue was first received in the queues
+// that dead-lettered it, 0 if that is not known. A record that was redriven starts anew.
+func FirstReceive(history []Death, queue string) int64 {
+	if len(history) == 0 || history[0].Queue == queue {
+		return 0
+	}
+	return history[0].FirstReceive
 }
 
 // AddDeath adds a death to a history.

@@ -77,7 +77,7 @@ func (q *Queue) checkDead(dead lease.Dead, settings *lease.Settings) error {
 	x := q.owner.all
 	router := x.NewRouter(q.Tenant())
 	router.Inside()
-	out, targets, err := deadLetter(router, q, settings, &rec.record, dead.Reason, record.LogTime(x.node.Clock.Now().UnixMilli()))
+	out, targets, err := deadLetter(router, q, settings, &rec.record, dead, record.LogTime(x.node.Clock.Now().UnixMilli()))
 	if err == nil {
 		_, err = checkLetter(&out, targets)
 	}

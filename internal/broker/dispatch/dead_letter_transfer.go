@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -74,7 +75,7 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		return 0, nil
 	}
 	d := t.d
-	letter, err := d.buildDeadLetter(&rec.record, dead.Reason)
+	letter, err := d.buildDeadLetter(&rec.record, dead)
 	if err != nil {
 		return 0, err
 	}
@@ -101,11 +102,11 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 
 // buildDeadLetter builds the dead letter for a record, finds its targets and checks it
 // against them.
-func (d *dispatcher) buildDeadLetter(rec *record.Record, why lease.Reason) (*checkedLetter, error) {
-	if why == lease.Moved {
+func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*checkedLetter, error) {
+	if dead.Reason == lease.Moved {
 		return d.drainedRecord(rec)
 	}
-	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, why, d.q.now)
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead, d.q.now)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, why lease.Reason) (*che
 // deadLetter returns the record that a dead-letter exchange is given in place of one that
 // has died, and the queues that it routes it to.
 func deadLetter(
-	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, now record.LogTime,
+	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, dead lease.Dead, now record.LogTime,
 ) (out record.Record, targets []*Queue, err error) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
@@ -123,8 +124,12 @@ func deadLetter(
 	}
 	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
 	at := deadletter.AddressOf(rec, history, from.Name())
+	why, first := dead.Reason, int64(0)
+	if why == lease.ReceiveLimit {
+		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(dead.First))
+	}
 	history = deadletter.AddDeath(history, deadletter.Death{
-		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now),
+		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now), FirstReceive: first,
 		Exchange: string(exchange), Keys: append([]string{string(at.Key)}, at.Copies...), Rekeyed: !settings.KeepKeys,
 	})
 	if !settings.KeepKeys {
@@ -274,7 +279,7 @@ func (d *dispatcher) Rejected(batch []byte) {
 		return
 	}
 	err := record.Records(batch, func(rec record.Record) error {
-		letter, err := d.buildDeadLetter(&rec, lease.MaxLength)
+		letter, err := d.buildDeadLetter(&rec, lease.Dead{Reason: lease.MaxLength})
 		if err == nil && len(letter.targets) > 0 {
 			d.q.all.Publish(&Publish{
 				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Done: func(*Publish) {},

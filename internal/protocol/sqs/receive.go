@@ -46,8 +46,11 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 }
 
 // firstReceive returns when a message was received first, in ms, as far as that is
-// known.
-func (r *request) firstReceive(d *broker.Delivery) int64 {
+// known. A dead letter keeps the time, until it is moved back.
+func (r *request) firstReceive(d *broker.Delivery, m *received) int64 {
+	if m.firstReceive > 0 && m.source != r.queue.Name() {
+		return m.firstReceive
+	}
 	if d.First > 0 {
 		return int64(d.First)
 	}

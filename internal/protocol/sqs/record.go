@@ -66,6 +66,8 @@ type received struct {
 	deduplication, trace, sender []byte
 	// source is the queue in which it died last, "" if it has not.
 	source string
+	// firstReceive is when it was first received before that, in ms; 0 if unknown.
+	firstReceive int64
 	// partition and offset are where it was written first.
 	partition record.PartitionID
 	offset    record.Offset
@@ -110,7 +112,7 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 			_ = json.Unmarshal(value, &types) // what is no list is somebody else's
 		case broker.HeaderDeaths:
 			if deaths, err := broker.Deaths(r); err == nil && len(deaths) > 0 {
-				m.source = deaths[0].Queue
+				m.source, m.firstReceive = deaths[0].Queue, deaths[0].FirstReceive
 			}
 		case broker.HeaderOrigin:
 			if len(value) == 16 {
@@ -155,7 +157,7 @@ func (m *received) foreign(name string, value []byte) {
 }
 
 func isAttributeName(name string) bool {
-	return name != "" && len(name) <= maxAttributeLen && consistsOf(name, nameCharacters+".") && attributeNamed(name)
+	return name != "" && len(name) <= maxAttributeLen && hasAttributeCharacters(name) && attributeNamed(name)
 }
 
 // isID reports whether b can be the id of a group, or of a deduplication: letters,
@@ -200,7 +202,7 @@ func (r *request) systemAttributes(d *broker.Delivery, m *received, in *receiveI
 	add("SenderId", sender)
 	add("SentTimestamp", strconv.FormatInt(max(0, d.Record.Timestamp), 10))
 	add("ApproximateReceiveCount", strconv.FormatInt(int64(d.Attempts)+1, 10))
-	add("ApproximateFirstReceiveTimestamp", strconv.FormatInt(r.firstReceive(d), 10))
+	add("ApproximateFirstReceiveTimestamp", strconv.FormatInt(r.firstReceive(d, m), 10))
 	add("MessageGroupId", string(m.group))
 	add("MessageDeduplicationId", string(m.deduplication))
 	add(traceHeader, string(m.trace))
