@@ -12,6 +12,7 @@ import (
 const (
 	kinesisJSPackage = "@aws-sdk/client-kinesis@3.1186.0"
 	kclVersion       = "3.5.1"
+	kcl1Version      = "1.15.3"
 )
 
 //go:embed clients/kinesis.js
@@ -19,6 +20,9 @@ var kinesisJS string
 
 //go:embed frameworks/Kcl.java
 var kclApplication string
+
+//go:embed frameworks/Kcl1.java
+var kcl1Application string
 
 // motokinesis is moto's tests of Kinesis, which use boto3.
 func motokinesis() suite {
@@ -59,25 +63,46 @@ func kcl() suite {
 		name: "kcl", about: "the Kinesis Client Library " + kclVersion + ", with a split and a killed worker",
 		needs: []tool{toolJava, toolJavac, toolMaven},
 		run: func(e *env, _ []string) (results, error) {
-			dir := filepath.Join(e.cache, "kcl-"+kclVersion)
-			err := once(dir+".done", func() error {
-				return e.fetchJars(dir, pom("kcl", []string{"software.amazon.kinesis:amazon-kinesis-client:" + kclVersion, "org.slf4j:slf4j-api:1.7.36"}))
-			})
-			if err := errors.Join(err, os.WriteFile(filepath.Join(e.dir, "Kcl.java"), []byte(kclApplication), 0o644)); err != nil {
-				return nil, err
-			}
-			classes := filepath.Join(dir, "lib", "*") + string(os.PathListSeparator) + "."
-			if err := e.command(e.dir, "javac", "-proc:none", "-cp", classes, "Kcl.java").Run(); err != nil {
-				return nil, fmt.Errorf("compile the application: %w", err)
-			}
-			return e.serving(func(s *server) (results, error) {
-				cmd := e.command(e.dir, "java", "-cp", classes, "Kcl", "http://"+s.aws)
-				cmd.Env = append(os.Environ(), "AWS_EC2_METADATA_DISABLED=true")
-				out, err := e.output(cmd)
-				r := results{"sdk": fail, "fanout": fail, "polling": fail} // unless it says otherwise
-				maps.Copy(r, parseLines(out))
-				return r, err
-			})
+			return e.runKCL("software.amazon.kinesis", kclVersion, "Kcl", kclApplication, "sdk", "fanout", "polling")
 		},
 	}
+}
+
+// kcl1 is an application of version 1, which states its conditions on leases in DynamoDB's
+// legacy form.
+func kcl1() suite {
+	return suite{
+		name: "kcl1", about: "the Kinesis Client Library " + kcl1Version + ", resuming from its checkpoint",
+		needs: []tool{toolJava, toolJavac, toolMaven},
+		run: func(e *env, _ []string) (results, error) {
+			return e.runKCL("com.amazonaws", kcl1Version, "Kcl1", kcl1Application, "checkpoint", "resume", "split")
+		},
+	}
+}
+
+// runKCL compiles a class against a version of KCL from a Maven group, and runs it
+// against a fresh server. A test that it does not report has failed.
+func (e *env) runKCL(group, version, class, source string, tests ...string) (results, error) {
+	dir := filepath.Join(e.cache, "kcl-"+version)
+	err := once(dir+".done", func() error {
+		return e.fetchJars(dir, pom("kcl", []string{group + ":amazon-kinesis-client:" + version, "org.slf4j:slf4j-api:1.7.36"}))
+	})
+	if err := errors.Join(err, os.WriteFile(filepath.Join(e.dir, class+".java"), []byte(source), 0o644)); err != nil {
+		return nil, err
+	}
+	classes := filepath.Join(dir, "lib", "*") + string(os.PathListSeparator) + "."
+	if err := e.command(e.dir, "javac", "-proc:none", "-cp", classes, class+".java").Run(); err != nil {
+		return nil, fmt.Errorf("compile the application: %w", err)
+	}
+	return e.serving(func(s *server) (results, error) {
+		cmd := e.command(e.dir, "java", "-cp", classes, class, "http://"+s.aws)
+		cmd.Env = append(os.Environ(), "AWS_EC2_METADATA_DISABLED=true")
+		out, err := e.output(cmd)
+		r := results{}
+		for _, name := range tests {
+			r[name] = fail
+		}
+		maps.Copy(r, parseLines(out))
+		return r, err
+	})
 }

@@ -45,7 +45,7 @@ func all() []suite {
 		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), jedis(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
-		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), sigv4(),
+		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
 	}
 }
 

@@ -50,6 +50,8 @@ func (in *createStreamInput) plan() (n notes, shards int64, err error) {
 		n.RecordKiB = *in.RecordKiB
 	}
 	switch {
+	case n.OnDemand && in.ShardCount != nil:
+		return n, 0, errArgument.Say("ShardCount cannot be set while creating stream in On-Demand StreamMode")
 	case n.OnDemand:
 		shards = onDemandShards
 	case n.Auto:
