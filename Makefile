@@ -30,7 +30,7 @@ UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security
+.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-planted e2e suites oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -69,6 +69,9 @@ bench-share: ## share groups on Polylog and on Apache Kafka, side by side; ARGS=
 
 bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
+
+bench-scrub: ## what the scrubber costs a producer; fails at 3 % or more
+	cd test && $(GO) test ./cluster -v -run '^$$' -bench ScrubCost -benchtime 1x -timeout 30m
 
 bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)

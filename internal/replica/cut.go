@@ -226,7 +226,7 @@ func (c *groupCutting) durable() {
 
 // compactTo returns how far a checkpoint taken now may compact the log. A sole member
 // keeps nothing; others keep a little for briefly lagging members, and a leader keeps a
-// bounded amount more for those it knows to lag.
+// bounded amount more for those it knows to lag. None keeps what the store needs to be rid of.
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
 	if !g.alone() {
@@ -234,6 +234,9 @@ func (g *Group) compactTo() record.Index {
 		if g.isLeader {
 			to = min(to, max(g.slowest(), g.cut.log.before(g.host.tune.keepLeaderBytes)))
 		}
+	}
+	if r := g.host.repairs; r != nil {
+		to = max(to, min(g.Applied(), r.store.CompactAtLeast(g.id)))
 	}
 	return max(to, g.cut.compacted)
 }

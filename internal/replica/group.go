@@ -99,6 +99,7 @@ func (g *Group) start() error {
 	if err != nil {
 		return err
 	}
+	log.applied = &g.applied
 	_, appliedTerm, _, _ := g.host.store.Applied(g.id)
 	g.log, g.conf, g.now, g.hold, g.appliedTerm = log, meta.conf, meta.now, meta.hold, appliedTerm
 	g.self, g.durable = cmp.Or(meta.self, MemberOf(g.host.node, 0)), log.log.LastIndex()

@@ -81,6 +81,7 @@ type Host struct {
 	cuts     cutter
 	pages    pageSessions
 	moves    pace
+	repairs  *repairer // nil without a real store
 
 	// installed counts snapshots of groups, fetched the bytes of Fetched.
 	installed, fetched atomic.Uint64
@@ -98,7 +99,9 @@ func New(o Options) *Host {
 	t.keepLeaderBytes = cmp.Or(o.KeepLogForSlow, t.keepLeaderBytes)
 	t.entryBytes = cmp.Or(o.EntryBytes, t.entryBytes)
 	t.groupBytes = cmp.Or(o.GroupBytes, t.groupBytes)
-	return newHost(o, realStore{o.Store}, t)
+	h := newHost(o, realStore{o.Store}, t)
+	h.repairs = &repairer{host: h, store: o.Store}
+	return h
 }
 
 func newHost(o Options, s storage, t tuning) *Host {
@@ -371,6 +374,9 @@ func (h *Host) Close() {
 		l.close()
 	}
 	h.pages.closeAll()
+	if h.repairs != nil {
+		h.repairs.close()
+	}
 }
 
 // fail ends all acknowledging: every loop stops its groups, and the owner is

@@ -113,6 +113,17 @@ const (
 	snapshotIdleTicks = 50
 	// snapshotAliveTicks is how often such a sign is given.
 	snapshotAliveTicks = 10
+	// repairRetryTicks is how long a repair waits for an answer before it asks another member,
+	// repairRounds how often it asks each of them before it pauses.
+	repairRetryTicks = 20
+	repairRounds     = 3
+	// minRepairPause and maxRepairPause bound the pause before a failed repair is tried again.
+	minRepairPause = 500 * time.Millisecond
+	maxRepairPause = 30 * time.Second
+	// repairCutTicks is the time between the checkpoints that repairs ask for, repairWaitTicks
+	// how long a complete copy waits for the one that it needs.
+	repairCutTicks  = 5
+	repairWaitTicks = 600
 	// maxServing bounds queued snapshot requests. Further ones are dropped, and their
 	// senders retry.
 	maxServing = 64

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,6 +22,7 @@ type raftLog struct {
 	group   record.ShardID
 	storage storage
 	log     entryLog
+	applied *atomic.Uint64 // the group's
 
 	// hard and conf are what Raft starts from.
 	hard *raftpb.HardState
@@ -115,6 +117,10 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		return limit(l.recent[from:from+hi-lo], maxSize), nil
 	}
 	ents, err := l.log.Entries(record.Index(lo), record.Index(hi), int(min(maxSize, math.MaxInt)))
+	if errors.Is(err, store.ErrDamaged) && lo <= l.applied.Load() {
+		// Applied entries are read only to be sent. Raft sends a snapshot instead.
+		return nil, raft.ErrCompacted
+	}
 	if err != nil {
 		return nil, raftError(err, "reading entries")
 	}
@@ -169,7 +175,7 @@ func (l *raftLog) FirstIndex() (uint64, error) { return uint64(l.log.FirstIndex(
 // and data, which travel ahead of it (snapshot.go).
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	i, t, conf, ok := l.storage.Applied(l.group)
-	if !ok {
+	if !ok || i == 0 {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	m, err := parseCutMeta(conf)

@@ -101,6 +101,10 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 		g.takePages(from, m)
 	case SendData:
 		g.takeData(from, m)
+	case WantRepair:
+		g.host.work.addIfFew(func() { g.host.repairs.serve(g, from, m) })
+	case SendRepair:
+		g.host.work.add(func() { g.host.repairs.take(g, from, m) })
 	}
 }
 
@@ -138,7 +142,8 @@ func (s *pageSessions) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	p.used = mono
 	answer := &SnapshotMessage{Kind: SendPages, At: p.at, Term: p.term, Conf: p.conf, After: p.after}
 	if err := p.fill(answer, g.host.tune.pageBytes); err != nil {
-		g.host.fail(fmt.Errorf("reading pages of group %d for node %d: %w", g.id, to, err))
+		s.close(len(s.open) - 1)
+		g.cannotServe(to, err)
 		return
 	}
 	if answer.Last {
@@ -265,12 +270,17 @@ func sumPages(pages []store.Page) (sum uint32) {
 func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 	answer := &SnapshotMessage{Kind: SendData, At: m.At, From: m.From, Range: m.Range}
 	if err := g.readData(answer); err != nil {
-		// The data is damaged or the store has closed: some other member may do
-		// better.
-		g.host.logger.Error("cannot send a snapshot's data", "group", uint32(g.id), "to", uint64(to), "err", err)
+		g.cannotServe(to, err)
 		return
 	}
 	g.host.send(to, Message{Group: g.id, Snapshot: answer})
+}
+
+// cannotServe leaves a request unanswered, so that its sender asks another member.
+func (g *Group) cannotServe(to record.NodeID, err error) {
+	if !store.IsReported(err) {
+		g.host.logger.Error("cannot send part of a snapshot", "group", uint32(g.id), "to", uint64(to), "err", err)
+	}
 }
 
 // readData reads what follows m.From within m.Range, as much as fits.

@@ -86,6 +86,12 @@ const (
 	SendData
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching
+	// WantRepair asks for the records of Range from offset From on, to replace damaged ones.
+	// It needs feature level 2.
+	WantRepair
+	// SendRepair answers it like SendData. At is what the sender has applied, and Least the
+	// partition's compaction epoch there. Last says that the sender has no good copy.
+	SendRepair
 )
 
 // SnapshotMessage carries a snapshot to a member that is too far behind for the

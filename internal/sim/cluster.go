@@ -176,9 +176,12 @@ func (w *world) housekeeping() {
 		}
 		for n.store.GrowCache() {
 		}
-		if _, err := n.store.Rewrite(64 << 10); err != nil && !n.mayFail && !n.damaged && n.disk.capacity == 0 {
-			w.fail("node %d cannot rewrite: %v", n.id, err)
+		if !n.lazy {
+			if _, err := n.store.Rewrite(64 << 10); err != nil && !n.mayFail && !n.damaged && n.disk.capacity == 0 {
+				w.fail("node %d cannot rewrite: %v", n.id, err)
+			}
 		}
+		w.scrub(n)
 		n.touch()
 		for g := range record.ShardID(w.o.Shards + 1) {
 			if grp := n.host.Group(g); grp != nil {
@@ -252,7 +255,10 @@ func (w *world) unfinished() string {
 			return fmt.Sprintf("group %d is at %d on one node and at %d on another", g, low, high)
 		}
 	}
-	return w.undecided()
+	if what := w.undecided(); what != "" {
+		return what
+	}
+	return w.unrepaired()
 }
 
 // noteGroups writes every node's view of every group to the trace.

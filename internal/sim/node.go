@@ -42,6 +42,7 @@ type node struct {
 	// mayFail is set if disk errors were injected since the node started, damaged if
 	// bits on its disk were flipped.
 	mayFail, damaged bool
+	lazy             bool // it neither rewrites nor compacts until it finds damage
 	touched          bool
 	lives            int
 	// acknowledged is the latest term in which it took entries of the metadata group, and
@@ -108,7 +109,7 @@ func (n *node) start() error {
 	so := store.Options{
 		FS: n.disk, Dir: "data", WALFileSize: o.WALFile, TailBytes: o.Tail, CheckpointBytes: o.Checkpoint,
 		Rewriting: store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 32 << 10, MaxDebt: 64 << 20},
-		Salt:      n.w.seeded(), Clock: ck, Logger: logger,
+		Salt:      n.w.seeded(), Clock: ck, Logger: logger, Replicated: replica.Replicated,
 	}
 	switch v := &n.w.variant; {
 	case v.folder != "":

@@ -32,6 +32,8 @@ var scenarios = []scenario{
 	{"restored-majority", restoring(false), restoreMajority(0)},
 	{"restored-terms", restoring(true), restoreMajority(4)},
 	{"restored-behind-frozen", restoring(true), (*world).restoreBehindFrozen},
+	{"bit-rot", smallFiles(30 * time.Second), (*world).rot},
+	{"bit-rot-uncompacted", smallFiles(150 * time.Second), (*world).rotUncompacted},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
 	{"lost-resend", busy, func(w *world) { w.after(11*time.Second, w.floodUnheard) }},
 	{"busy-shrink", busy, func(w *world) {

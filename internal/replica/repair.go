@@ -1,0 +1,369 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// This file repairs the records that the store lists as damaged (ADR 39). A job copies one
+// range into new files: from the local store as far as that can be read, the rest from
+// other members. It takes effect once this node's checkpoint covers all that its sources had
+// applied, because they may have deleted, compacted or settled records up to there.
+
+// RepairOptions says what repairs need to know of the layers above. Any goroutine may call
+// the functions.
+type RepairOptions struct {
+	// GroupOf returns the group that a partition belongs to; false if it is not known.
+	GroupOf func(record.PartitionID) (record.ShardID, bool)
+	// MayFetch reports whether all members understand WantRepair.
+	MayFetch func() bool
+}
+
+// repairer runs the repairs of a node, one at a time. The host's work queue owns it.
+type repairer struct {
+	RepairOptions
+	host  *Host
+	store *store.Store
+
+	ticking bool
+	ticks   int
+	ranges  []store.DamagedRange // as of the last tick
+	job     *repairJob
+	waiting []*repairJob // complete, but not covered by a checkpoint yet
+	failed  map[store.DamagedRange]repairFailure
+	// unreadable holds the result of Host.Unreadable.
+	unreadable atomic.Pointer[[]record.ShardID]
+}
+
+// repairFailure says when to try a range again.
+type repairFailure struct {
+	retryAt, pause time.Duration
+	local          bool // the local store has failed to supply it
+}
+
+// repairJob is the repair of one range.
+type repairJob struct {
+	g    *Group
+	bad  store.DamagedRange
+	into *store.Repair
+	left Range // what is still to be copied
+
+	// whole is set once the range was widened. All of it must then come from the current source,
+	// within one compaction epoch, which is 0 until the first answer.
+	whole bool
+	epoch uint64
+	// fetching is set while the next records are to come from another member, asked while a
+	// request is unanswered.
+	fetching, asked bool
+	turn            int // selects the source
+	refusals        int // since the last progress
+	ticks           int // since the request, or since the job was complete
+	// need is the index that the checkpoint must cover; known is set once it is final.
+	need  record.Index
+	known bool
+}
+
+// Repair makes the host repair damaged files from now on. It is called once, before Run or
+// the first Step.
+func (h *Host) Repair(o RepairOptions) {
+	r := h.repairs
+	r.RepairOptions = o
+	start := func() {
+		h.work.add(func() {
+			if !r.ticking {
+				r.tick()
+			}
+		})
+	}
+	if r.store.OnDamage(start); len(r.store.Damage()) > 0 {
+		start()
+	}
+}
+
+// Replicated reports whether a checkpoint's Conf names more than one member. It is for
+// store.Options.
+func Replicated(conf []byte) bool {
+	m, err := parseCutMeta(conf)
+	return err == nil && len(m.conf.GetVoters())+len(m.conf.GetLearners()) > 1
+}
+
+// Unreadable returns the groups, in order, of which this node holds data that it cannot read.
+// Another member should lead them. Any goroutine may call it; the result is read only.
+func (h *Host) Unreadable() []record.ShardID {
+	if h.repairs == nil {
+		return nil
+	}
+	if groups := h.repairs.unreadable.Load(); groups != nil {
+		return *groups
+	}
+	return nil
+}
+
+// tick drives the repairs for as long as the store lists damage.
+func (r *repairer) tick() {
+	damage := r.store.Damage()
+	r.survey(damage)
+	if r.ticking = len(damage) > 0 && !r.host.failed.Load(); !r.ticking {
+		r.close()
+		return
+	}
+	r.host.clock.AfterFunc(tickInterval, func() { r.host.work.add(r.tick) })
+	cut := r.store.RetireDamaged()
+	r.waiting = slices.DeleteFunc(r.waiting, r.commit)
+	if r.ticks++; (cut || len(r.waiting) > 0) && r.ticks%repairCutTicks == 1 {
+		r.host.startCut()
+	}
+	switch j := r.job; {
+	case j == nil:
+		r.begin()
+	case j.asked:
+		if j.ticks++; j.ticks >= repairRetryTicks {
+			r.refused(j)
+		}
+	case j.fetching:
+		r.ask(j)
+	}
+}
+
+// survey notes the damaged ranges and their groups.
+func (r *repairer) survey(damage []store.Damage) {
+	var groups []record.ShardID
+	failed := map[store.DamagedRange]repairFailure{}
+	r.ranges = nil
+	for i := range damage {
+		if damage[i].Checkpoint {
+			r.host.groupsMu.RLock()
+			for id := range r.host.groupsMu.byID {
+				groups = append(groups, id)
+			}
+			r.host.groupsMu.RUnlock()
+		}
+		for _, bad := range damage[i].Ranges {
+			if id, ok := r.GroupOf(bad.Partition); ok {
+				groups, r.ranges, failed[bad] = append(groups, id), append(r.ranges, bad), r.failed[bad]
+			}
+		}
+	}
+	slices.Sort(groups)
+	groups, r.failed = slices.Compact(groups), failed
+	r.unreadable.Store(&groups)
+}
+
+// begin starts a job for the first range that is due.
+func (r *repairer) begin() {
+	for ; len(r.ranges) > 0 && r.job == nil; r.ranges = r.ranges[1:] {
+		bad := r.ranges[0]
+		id, ok := r.GroupOf(bad.Partition)
+		g, last := r.host.Group(id), r.failed[bad]
+		if !ok || g == nil || r.host.clock.Mono() < last.retryAt || last.local && len(r.sources(g)) == 0 ||
+			slices.ContainsFunc(r.waiting, func(j *repairJob) bool { return j.bad.Partition == bad.Partition }) {
+			continue
+		}
+		if into := r.store.NewRepair(bad); into != nil {
+			j := &repairJob{g: g, bad: bad, into: into, left: Range{Partition: bad.Partition}}
+			j.left.From, j.left.Next = into.Range()
+			r.job = j
+			r.host.work.add(func() { r.copyLocal(j) })
+		}
+	}
+}
+
+// sources returns the members that may be asked for records.
+func (r *repairer) sources(g *Group) []record.NodeID {
+	if !r.MayFetch() {
+		return nil
+	}
+	voters, learners := g.Members()
+	return slices.DeleteFunc(append(voters, learners...), func(n record.NodeID) bool { return n == r.host.node })
+}
+
+// copyLocal copies the next records from this node's store, or turns to another member.
+func (r *repairer) copyLocal(j *repairJob) {
+	if r.job != j {
+		return
+	}
+	m := &SnapshotMessage{From: j.left.From, Range: j.left}
+	switch err := j.g.readData(m); {
+	case err == nil:
+		r.add(j, m)
+	case !errors.Is(err, store.ErrDamaged):
+		r.giveUp(j, err)
+	case len(r.sources(j.g)) == 0:
+		r.giveUp(j, errNoSource)
+	default:
+		if r.store.CompactionEpoch(j.bad.Partition) != 0 {
+			j.widen()
+		}
+		r.ask(j)
+	}
+}
+
+var (
+	errNoSource = errors.New("there is no other member to ask")
+	errNoCopy   = errors.New("no other member has sent a good copy")
+	errBehind   = errors.New("this member is behind the one that sent the copy")
+)
+
+// widen starts over with everything that compaction may have touched.
+func (j *repairJob) widen() {
+	if fault.On(fault.MixCompacted) {
+		return
+	}
+	j.into.Widen()
+	j.left.From, j.left.Next = j.into.Range()
+	j.whole, j.epoch = true, 0
+}
+
+// ask requests the next records from the current source. If the node has used up its rate,
+// a later tick does.
+func (r *repairer) ask(j *repairJob) {
+	sources := r.sources(j.g)
+	if j.refusals >= repairRounds*len(sources) {
+		r.giveUp(j, errNoCopy)
+		return
+	}
+	j.fetching, j.asked, j.ticks = true, r.host.moves.ready(r.host.clock.Mono()), 0
+	if j.asked {
+		m := &SnapshotMessage{Kind: WantRepair, From: j.left.From, Range: j.left}
+		r.host.send(sources[j.turn%len(sources)], Message{Group: j.g.id, Snapshot: m})
+	}
+}
+
+// refused turns to the next source, with the next tick.
+func (r *repairer) refused(j *repairJob) {
+	j.turn, j.refusals, j.asked = j.turn+1, j.refusals+1, false
+	if j.whole {
+		j.widen()
+	}
+}
+
+// take handles a SendRepair.
+func (r *repairer) take(g *Group, from record.NodeID, m *SnapshotMessage) {
+	j, sources := r.job, r.sources(g)
+	if j == nil || j.g != g || !j.fetching || m.Range.Partition != j.left.Partition || m.From != j.left.From || len(sources) == 0 {
+		return // late or doubled
+	}
+	current := from == sources[j.turn%len(sources)]
+	good := !m.Last && m.check(j.left) == nil
+	epoch := uint64(m.Least)
+	switch {
+	case !current && (j.whole || !good):
+	case !good, j.epoch != 0 && j.epoch != epoch:
+		r.refused(j)
+	case epoch != 0 && !j.whole && !fault.On(fault.MixCompacted):
+		j.widen()
+		r.ask(j)
+	default:
+		r.host.moves.spent(len(m.Body))
+		r.store.Stats().RepairFetched.Add(uint64(len(m.Body)))
+		j.fetching, j.asked, j.need = false, false, max(j.need, m.At)
+		if j.whole {
+			j.epoch = epoch
+		} else {
+			j.refusals = 0 // a whole range that keeps starting over makes no progress
+		}
+		r.add(j, m)
+	}
+}
+
+// add writes records, and goes on with the job.
+func (r *repairer) add(j *repairJob, m *SnapshotMessage) {
+	var err error
+	for i := 0; i < len(m.Runs) && err == nil; i++ {
+		if !fault.On(fault.RepairDropsRun) || i > 0 {
+			err = j.into.Add(m.Runs[i], m.Body)
+		}
+	}
+	j.left.From = m.Range.Next
+	switch {
+	case err != nil:
+		r.giveUp(j, err)
+	case j.left.From >= j.left.Next:
+		r.finish(j)
+	case j.whole:
+		r.ask(j)
+	default:
+		r.host.work.add(func() { r.copyLocal(j) })
+	}
+}
+
+// finish lets a complete job wait for its checkpoint, and begins the next.
+func (r *repairer) finish(j *repairJob) {
+	if err := j.into.Finish(); err != nil {
+		r.giveUp(j, err)
+		return
+	}
+	r.job, r.waiting, j.ticks = nil, append(r.waiting, j), 0
+	// The local store is a source too. Only on the loop does Applied cover all that it has seen.
+	j.g.Post(func() {
+		applied := j.g.Applied()
+		r.host.work.add(func() { j.need, j.known = max(j.need, applied), true })
+	})
+	r.begin()
+}
+
+// commit lets a complete job take effect if the checkpoint allows it, and reports whether
+// the job has ended.
+func (r *repairer) commit(j *repairJob) (ended bool) {
+	if durable, _, _, _ := r.store.Applied(j.g.id); j.known && durable >= j.need {
+		if err := j.into.Commit(); err != nil {
+			r.giveUp(j, err)
+		}
+		return true
+	}
+	if j.ticks++; j.ticks < repairWaitTicks {
+		return false
+	}
+	r.giveUp(j, errBehind)
+	return true
+}
+
+// giveUp ends a job. Its range is tried again after a pause that doubles each time.
+func (r *repairer) giveUp(j *repairJob, err error) {
+	j.into.Abort()
+	if r.job == j {
+		r.job = nil
+	}
+	last := r.failed[j.bad]
+	if last.pause == 0 && !errors.Is(err, store.ErrConflict) {
+		r.host.logger.Warn("damaged records cannot be repaired at present", "group", uint32(j.g.id),
+			"partition", uint64(j.bad.Partition), "first", int64(j.bad.First), "last", int64(j.bad.Last), "reason", err)
+	}
+	pause := min(max(2*last.pause, minRepairPause), maxRepairPause)
+	r.failed[j.bad] = repairFailure{retryAt: r.host.clock.Mono() + pause, pause: pause, local: errors.Is(err, errNoSource)}
+}
+
+// close aborts all jobs.
+func (r *repairer) close() {
+	if r.job != nil {
+		r.job.into.Abort()
+	}
+	for _, j := range r.waiting {
+		j.into.Abort()
+	}
+	r.job, r.waiting = nil, nil
+}
+
+// serve answers a WantRepair from the local store.
+func (r *repairer) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
+	p := m.Range.Partition
+	answer := &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range}
+	epoch := r.store.CompactionEpoch(p)
+	// Records that this member has not received yet must not pass for deleted ones.
+	_, next, err := r.store.Bounds(p)
+	if err != nil || next < m.Range.Next || g.readData(answer) != nil || r.store.CompactionEpoch(p) != epoch {
+		answer = &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range, Last: true}
+	}
+	g.Post(func() {
+		if !g.stopped {
+			answer.At, answer.Least = g.Applied(), record.Index(epoch)
+			r.host.send(to, Message{Group: g.id, Snapshot: answer})
+		}
+	})
+}

@@ -1,0 +1,100 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	membership "github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// scrub is a node's background work against damage for one second.
+func (w *world) scrub(n *node) {
+	n.store.Scrub()
+	damage := n.store.Damage()
+	if len(damage) == 0 {
+		return
+	}
+	if !n.damaged && !n.mayFail {
+		w.fail("node %d reports damage on a sound disk: %+v", n.id, damage[0])
+	}
+	// The real rewriter is woken by damage, and runs until nothing is due.
+	for range 8 {
+		_, _ = n.store.Rewrite(1 << 20)
+	}
+	if len(w.nodes) > 1 { // members may be asked for records once the upgrade is final
+		n.broker.RequireLevel(membership.Level2, func(error) {})
+	}
+}
+
+// unrepaired names a node whose flipped bits are not repaired yet. A node that is whole
+// again loses its excuse: from then on it must pass every check.
+func (w *world) unrepaired() (what string) {
+	w.alive(func(n *node) {
+		if !n.damaged || len(w.nodes) == 1 {
+			return
+		}
+		for range 2 { // the first pass may have begun before the last flip
+			for passed := false; !passed; {
+				_, passed = n.store.Scrub()
+			}
+		}
+		damage := n.store.Damage()
+		// A WAL file with overwritten entries stays until their group has written as many again.
+		if w.clock.Mono() > w.o.Safety+w.o.Liveness/2 {
+			damage = slices.DeleteFunc(damage, func(d store.Damage) bool { return len(d.Ranges) == 0 })
+		}
+		if n.damaged = len(damage) > 0; n.damaged {
+			what = fmt.Sprintf("node %d has not repaired %+v", n.id, damage[0])
+		}
+	})
+	return what
+}
+
+// smallFiles adjusts a scenario of the given length so that it fills many files.
+func smallFiles(lasts time.Duration) func(*Options) {
+	return func(o *Options) {
+		o.Safety, o.Queues, o.Keyed, o.Pace = lasts, 0, 1, 100*time.Millisecond
+		o.WALFile, o.Tail, o.Cache, o.Checkpoint = 64<<10, 8<<10, 0, 32<<10
+	}
+}
+
+// writeTo adds a producer and a reader for each partition of a topic.
+func (w *world) writeTo(name string) {
+	t := planOf(w.topicPlans(), name)
+	creator := &topicCreator{w: w, todo: []*topicPlan{t}}
+	w.actors = append(w.actors, creator)
+	for part := range t.partitions {
+		w.actors = append(w.actors,
+			&producer{w: w, name: fmt.Sprint("producer-", part), topic: t, part: part, id: -1, window: 2},
+			&reader{w: w, name: fmt.Sprint("reader-", part), topic: t, part: part})
+	}
+	creator.begin()
+}
+
+// rot flips a bit on one node twice a second.
+func (w *world) rot() {
+	w.writeTo("log")
+	w.every(500*time.Millisecond, func() {
+		if !w.healed {
+			w.nodes[0].flipBit()
+		}
+	})
+}
+
+// rotUncompacted flips bits on a node that has not compacted a topic from which the others
+// have long removed tombstones.
+func (w *world) rotUncompacted() {
+	w.writeTo("latest")
+	n := w.nodes[0]
+	n.lazy = true
+	w.after(w.o.Safety-time.Second, func() {
+		n.damaged, n.mayFail = true, true
+		for file := 2; file < 100; file += 2 { // the files between stay as they are
+			for range 5 {
+				n.disk.flip(w.disks, fmt.Sprintf("/wal/%016d.wal", file))
+			}
+		}
+	})
+}
