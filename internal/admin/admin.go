@@ -51,13 +51,13 @@ func New(s *server.Server) http.Handler {
 		}
 		index(w, r)
 	})
-	return audited(s.Audit(), http.NewCrossOriginProtection().Handler(plain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return audited(s.Audit(), http.NewCrossOriginProtection().Handler(plain(current(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/api/") { // mux would redirect what has a // in it: an exchange without a name
 			api.ServeHTTP(w, r)
 			return
 		}
 		mux.ServeHTTP(w, r)
-	}))))
+	})))))
 }
 
 // first is the page that browsers show as the console, and other clients as a list of what

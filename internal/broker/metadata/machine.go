@@ -97,7 +97,7 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 			r.answer(i, nil, err)
 			return
 		}
-		m.Seat().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+		m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 			if err != nil {
 				r.answer(i, nil, err)
 				return

@@ -63,11 +63,13 @@ func (ch *channel) publishMessage(body []byte) error {
 		ch.sendDirectReply(body)
 		return nil
 	}
-	if ch.server.opts.Broker.CutOff() {
-		ch.awaitUnblocked() // its routes may be out of date
+	if ch.server.opts.Broker.Interrupted() { // its routes may be out of date
+		if err := ch.admitPublish(); err != nil || ch.closing {
+			return err
+		}
 	}
-	routes, err := ch.route(p)
-	if err != nil {
+	var routes broker.Routes
+	if err := ch.confirmed(func() (err error) { routes, err = ch.route(p); return err }); err != nil {
 		return err
 	}
 	c.routed(len(routes.Queues))
@@ -364,8 +366,10 @@ func (s *session) awaitUnblocked() {
 	s.blocked = false
 }
 
-// unblocked reports whether nothing blocks publishers.
-func (s *session) unblocked() bool { return s.server.blockedBy() == "" }
+// unblocked reports whether a publish need not wait.
+func (s *session) unblocked() bool {
+	return s.server.blockedBy() == "" && !s.server.opts.Broker.Interrupted()
+}
 
 // blockedBy says why publishers have to wait, "" if they do not.
 func (s *Server) blockedBy() string {

@@ -79,8 +79,13 @@ func (ch *channel) method(payload []byte) (wire.ID, error) {
 		return id, refuse(codeChannelError, "second 'channel.open' seen")
 	case row.channel == nil:
 		return id, refuse(codeCommandInvalid, "unimplemented method")
+	case len(row.needs) == 0: // it names no queue or exchange
+		return id, row.channel(ch, args)
 	}
-	return id, row.channel(ch, args)
+	if err := ch.admit(); err != nil {
+		return id, err
+	}
+	return id, ch.confirmed(func() error { return row.channel(ch, args) })
 }
 
 // whileClosing handles frames received after channel.close was sent.

@@ -23,6 +23,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.session.certificate, c.session.inProcess = listen.Certificate(nc), isInProcess(nc.RemoteAddr())
 	c.session.waitForAlarm, c.session.wakeReader, c.session.connName = c.waitForAlarm, c.interruptRead, c.name
 	c.session.out.wakeWriter, c.session.startHeartbeats, c.session.aborted = c.wakeWriter, c.startHeartbeats, c.aborted
+	c.session.nc = nc
 	if in, ok := nc.(*pipeConn); ok {
 		c.session.principal.Host = in.host
 	}

@@ -115,6 +115,7 @@ var codes = []struct {
 	{broker.ErrOffsetOutOfRange, codePreconditionFailed},
 	{record.ErrTooLarge, codePreconditionFailed},
 
+	{broker.ErrUnavailable, codeConnectionForced},
 	{broker.ErrClosed, codeConnectionForced},
 	{broker.ErrBusy, codeResourceError},
 	{broker.ErrDiskFull, codeResourceError},

@@ -87,7 +87,13 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 	if login == nil {
 		return refuse(codeAccessRefused, "no acceptable mechanism: '%s' is not one of %s", m.Mechanism, s.mechanisms())
 	}
-	user, ok := login(s, m.Response)
+	var user string
+	_ = s.admit() // a known user learns in connection.open that there is no majority
+	ok, err := s.server.opts.Broker.Lookup(func() (ok bool) { user, ok = login(s, m.Response); return ok })
+	if err != nil {
+		s.failLogin(string(m.Mechanism), user)
+		return err
+	}
 	if !s.inProcess {
 		s.server.stats.login(ok)
 	}
@@ -142,7 +148,13 @@ func noLimit(unlimited bool) string {
 
 // connectionOpen handles the virtual host, which is a tenant.
 func connectionOpen(s *session, m *wire.ConnectionOpen) error {
-	vhost := string(m.VirtualHost)
+	vhost, b := string(m.VirtualHost), s.server.opts.Broker
+	if err := s.admit(); err != nil {
+		return err
+	}
+	if _, err := b.Lookup(func() bool { return b.Tenant(vhost) && (s.isInternal() || b.MayEnter(s.principal.Name, vhost)) }); err != nil {
+		return err
+	}
 	if !s.server.opts.Broker.Tenant(vhost) {
 		return refuse(codeNotAllowed, "vhost %s not found", vhost)
 	}

@@ -3,6 +3,7 @@ package amqp
 import (
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -61,6 +62,8 @@ type session struct {
 
 // transport is what the session asks of its connection.
 type transport struct {
+	// nc is only asked whether the client has hung up.
+	nc net.Conn
 	// waitForAlarm waits briefly for a resource alarm to clear; awaitAccepting waits until
 	// the broker accepts publishes. Both return false if the connection must end.
 	waitForAlarm, awaitAccepting func() bool

@@ -35,6 +35,8 @@ type call struct {
 	// prompt says that the answer takes little time and waits for nothing, once
 	// the call is ready. It is set before.
 	prompt bool
+	// unconfirmed says that the metadata barrier has failed, so that definitions may be outdated.
+	unconfirmed bool
 
 	// release, if set, runs after the answer was written or given up.
 	release func()
@@ -108,7 +110,7 @@ func (c *call) advance(out *wire.Output) (done bool, err error) {
 		out.End(m)
 		return true, c.last
 	default: // its turn has come
-		c.api.handle(c)
+		c.begin()
 		return false, nil
 	}
 }

@@ -27,6 +27,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		signal(c.pipe.room)
 	}
 	c.session = newSession(s, addrPort(nc.RemoteAddr()), addrPort(nc.LocalAddr()))
+	c.session.nc = nc
 	if _, c.session.secure = nc.(*tls.Conn); c.session.secure {
 		c.identify()
 	}

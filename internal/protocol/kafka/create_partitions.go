@@ -58,7 +58,7 @@ func (c *call) checkGrowth(req *kmsg.CreatePartitionsRequest, asked *kmsg.Create
 	}
 	t := c.server.opts.Broker.Topic(asked.Topic)
 	if t == nil {
-		return errUnknownTopicOrPartition, broker.ErrUnknownTopic.Error()
+		return c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 	}
 	if len(asked.Assignment) == 0 {
 		return errNone, ""

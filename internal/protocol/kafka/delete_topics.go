@@ -70,12 +70,12 @@ func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []brok
 			return ref, errTopicAuthorizationFailed, "not allowed to delete the topic"
 		}
 		if t = b.Topic(*asked.Topic); t == nil {
-			return ref, errUnknownTopicOrPartition, broker.ErrUnknownTopic.Error()
+			return ref, c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 		}
 	} else {
 		t = b.TopicByID(asked.TopicID)
 		if t == nil || !c.allows(access.Delete, access.Topic, t.Name) {
-			return ref, errUnknownTopicID, broker.ErrUnknownTopicID.Error()
+			return ref, c.notFound(errUnknownTopicID), broker.ErrUnknownTopicID.Error()
 		}
 	}
 	ref = broker.TopicRef{Name: t.Name, UUID: t.UUID}

@@ -71,7 +71,7 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 		}
 		t := c.server.opts.Broker.Topic(name)
 		if t == nil {
-			return nil, errUnknownTopicOrPartition, broker.ErrUnknownTopic.Error()
+			return nil, c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 		}
 		return c.topicSettings(t.Config, t.InheritsDefaults()), errNone, ""
 	case kmsg.ConfigResourceTypeGroupConfig:

@@ -86,7 +86,7 @@ func (d *topicPages) add(name string) bool {
 	t := d.server.opts.Broker.Topic(name)
 	if t == nil {
 		if !d.all { // otherwise it was just deleted
-			d.resp.Topics = append(d.resp.Topics, refusedTopic(name, errUnknownTopicOrPartition))
+			d.resp.Topics = append(d.resp.Topics, refusedTopic(name, d.notFound(errUnknownTopicOrPartition)))
 		}
 		return true
 	}

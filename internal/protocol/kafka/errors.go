@@ -118,6 +118,8 @@ func coordinatorCode(err error) int16 {
 // metadata group decides.
 func controllerCode(err error) int16 {
 	switch {
+	case errors.Is(err, broker.ErrUnavailable): // as Kafka without a quorum of controllers
+		return errRequestTimedOut
 	case errors.Is(err, broker.ErrNotLeader):
 		return errNotController
 	case errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed):

@@ -29,6 +29,7 @@ import (
 
 func metadata(c *call, req *kmsg.MetadataRequest) {
 	m := &metadataCall{call: c, req: req, resp: kmsg.NewPtrMetadataResponse()}
+	c.confirmTopics(req.Topics)
 	m.cluster()
 	if missing := m.topics(); len(missing) > 0 {
 		c.server.opts.Broker.CreateTopics(missing, false, m.created)
@@ -117,7 +118,7 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 	if t := m.server.opts.Broker.Topic(name); t != nil {
 		return m.describe(t), false
 	}
-	answer.ErrorCode = errUnknownTopicOrPartition
+	answer.ErrorCode = m.notFound(errUnknownTopicOrPartition)
 	// Before version 4 a request could not say no.
 	wanted := m.req.Version < 4 || m.req.AllowAutoTopicCreation
 	b := m.server.opts.Broker
@@ -137,7 +138,7 @@ func (m *metadataCall) byID(id [16]byte) kmsg.MetadataResponseTopic {
 	t := m.server.opts.Broker.TopicByID(id)
 	if t == nil || !m.allows(access.Describe, access.Topic, t.Name) {
 		answer := kmsg.NewMetadataResponseTopic()
-		answer.TopicID, answer.ErrorCode = id, errUnknownTopicID
+		answer.TopicID, answer.ErrorCode = id, m.notFound(errUnknownTopicID)
 		return answer
 	}
 	return m.describe(t)

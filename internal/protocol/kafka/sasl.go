@@ -87,6 +87,10 @@ func saslAuthenticate(c *call, req *kmsg.SASLAuthenticateRequest) {
 	if resp.SASLAuthBytes == nil {
 		resp.SASLAuthBytes = []byte{}
 	}
+	if err != nil && c.unconfirmed { // clients reconnect after a close, but give up after a refusal
+		c.refuseLogin(err, func() { c.fail(errRefused) })
+		return
+	}
 	if err != nil {
 		text := fmt.Sprintf("Authentication failed with SASL mechanism %s: %v", c.login.mechanism, err)
 		resp.ErrorCode, resp.ErrorMessage = errSASLAuthenticationFailed, &text

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 // and the writer each have their own part.
 type session struct {
 	server *Server
+	nc     net.Conn // only to ask whether the client has hung up
 	// principal is who the connection speaks for, and login how that came to be.
 	principal access.Principal
 	login     login

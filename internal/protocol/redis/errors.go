@@ -25,13 +25,14 @@ var errorCodes = []struct {
 	err  error
 	text string // "" at its end: the error's own words follow
 }{
+	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the leader became unavailable meanwhile"},
+	{broker.ErrUnavailable, "CLUSTERDOWN the cluster is unavailable: this node has no contact with a majority of the nodes"},
 	{broker.ErrNotLeader, "READONLY another node leads this stream"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
-	{broker.ErrBusy, "TRYAGAIN the server is busy, or cannot reach a majority of its cluster"},
+	{broker.ErrBusy, "TRYAGAIN the server is busy"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},
 	{broker.ErrMemoryLow, "OOM command not allowed when used memory > 'maxmemory'."},
-	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the server lost its lead meanwhile"},
 	{broker.ErrIDOrder, "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
 	{broker.ErrNoMoreIDs, "ERR The stream has exhausted the last possible ID, unable to add more items"},
 	{broker.ErrItemsFull, "OOM values take as much memory as they may: delete some, or raise memory.refuse-above"},

@@ -2,8 +2,10 @@ package redis
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
@@ -20,11 +22,30 @@ func (s *session) barrier(shard record.ShardID) error {
 	return s.await(func(done func(error)) { b.ReadBarrier(shard, done) })
 }
 
+// admit is Broker.AdmitRequest for this connection, which ends if the client has gone.
+func (s *session) admit() error {
+	err := s.server.opts.Broker.AdmitRequest(s.peer.hungUp)
+	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
+	return err
+}
+
+// hungUp implements peer.
+func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
+
 // refresh brings this node up to date with the keys of a command. The shard judges a prompt
 // command, for which it suffices to know the stream.
 func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil
+	}
+	// A transaction is admitted as a whole, by its EXEC.
+	if !s.multi.running && (c.needs != 0 || c.has(write|readonly) || c.name == "exec") {
+		if err := s.admit(); err != nil {
+			if s.multi.begun && c.name == "exec" {
+				s.multi = transaction{}
+			}
+			return err
+		}
 	}
 	if c.has(keyspace) {
 		return s.refreshAll()

@@ -98,9 +98,12 @@ func auth(s *session, args [][]byte) {
 // login makes the client a user, and reports whether it is; if not, that was answered.
 func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
-	if !b.Authenticate(user, password, s.principal.Loopback) || !b.MayEnter(user, s.tenant) {
-		s.failLogin(user)
-		s.Error("WRONGPASS invalid username-password pair or user is disabled.")
+	_ = s.admit() // a known user logs in without a majority too
+	known, err := b.Lookup(func() bool { return b.Authenticate(user, password, s.principal.Loopback) && b.MayEnter(user, s.tenant) })
+	if !known {
+		if s.failLogin(user); !s.failed(err) {
+			s.Error("WRONGPASS invalid username-password pair or user is disabled.")
+		}
 		return false
 	}
 	s.settle() // what was asked for before was asked by who the client was

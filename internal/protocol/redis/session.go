@@ -55,6 +55,8 @@ type peer interface {
 	// rest returns when the session is roused or over is closed, perhaps before. It
 	// reports false if the connection has to end or, with watch, the client is gone.
 	rest(over <-chan struct{}, watch bool) bool
+	// hungUp reports whether the client has closed the connection.
+	hungUp() bool
 }
 
 // about is what other clients are told of a session.

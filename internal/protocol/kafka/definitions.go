@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+)
+
+// This file keeps a node of a cluster from answering by outdated definitions, and from
+// carrying out requests that their clients gave up while it was frozen or cut off.
+
+// begin handles a call whose turn has come. It may wait for the metadata barrier, so it runs
+// on the connection's own writer.
+func (c *call) begin() {
+	b, key := c.server.opts.Broker, kmsg.Key(c.api.key)
+	if b == nil || answeredLocally(key) {
+		c.api.handle(c)
+		return
+	}
+	err := b.AdmitRequest(func() bool { return listen.HungUp(c.nc) })
+	if err == nil && looksUpDefinitions(key) {
+		err = b.AwaitDefinitions()
+	}
+	// While there is no leader the handler still runs: changes fail at once with their own
+	// codes, and clients need the addresses of the other nodes. With a leader, a change that
+	// has waited too long would succeed. Closing the connection makes a client that still
+	// waits ask again.
+	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Controller() != 0 || listen.HungUp(c.nc)) {
+		c.fail(err)
+		return
+	}
+	c.unconfirmed = err != nil
+	c.api.handle(c)
+}
+
+// answeredLocally reports whether a request never waits for definitions: only a leader
+// accepts it, or it helps the client to find one.
+func answeredLocally(key kmsg.Key) bool {
+	switch key {
+	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.ApiVersions, kmsg.FindCoordinator,
+		kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.DescribeQuorum:
+		return true
+	default:
+		return false
+	}
+}
+
+// looksUpDefinitions reports whether a request always passes the metadata barrier first: it is
+// rare, and its client believes an answer that a topic or user does not exist. Producers and
+// consumers ask Metadata again when they get such an answer to their other requests.
+func looksUpDefinitions(key kmsg.Key) bool {
+	switch key {
+	case kmsg.SASLAuthenticate, kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeACLs, kmsg.DescribeConfigs,
+		kmsg.DescribeTopicPartitions, kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.CreatePartitions,
+		kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs:
+		return true
+	default:
+		return false
+	}
+}
+
+// confirmTopics passes the metadata barrier if a Metadata request names a topic that this
+// node does not have.
+func (c *call) confirmTopics(asked []kmsg.MetadataRequestTopic) {
+	b := c.server.opts.Broker
+	_, err := b.Lookup(func() bool {
+		for i := range asked {
+			t := &asked[i]
+			if t.Topic != nil && b.Topic(*t.Topic) == nil || t.Topic == nil && b.TopicByID(t.TopicID) == nil {
+				return false
+			}
+		}
+		return true
+	})
+	c.unconfirmed = err != nil
+}
+
+// notFound returns the code for a topic that this node does not have: the given one, or a
+// retriable one if the node cannot confirm that.
+func (c *call) notFound(code int16) int16 {
+	if c.unconfirmed {
+		return errLeaderNotAvailable
+	}
+	return code
+}
