@@ -67,7 +67,7 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 		if q.vhost != broker.DefaultTenant {
 			return
 		}
-		for t := range q.b.Topics() {
+		for t := range q.b.TopicsOf(q.vhost) {
 			if t.Definition == nil && q.mayLook(t.Name) == nil && !yield(hit{"topic", t.Name, q.link("topic", "name", t.Name), ""}) {
 				return
 			}

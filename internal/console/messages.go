@@ -131,7 +131,7 @@ func places(q *request) (*view, error) {
 		}
 	}
 	if q.vhost == broker.DefaultTenant {
-		for t := range q.b.Topics() {
+		for t := range q.b.TopicsOf(q.vhost) {
 			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && !strings.HasPrefix(t.Name, "__") && q.mayLook(t.Name) == nil {
 				all = append(all, q.logRow(parts))
 			}

@@ -29,6 +29,7 @@ type queuePage struct {
 	Size           int64
 	Durable        bool
 	Kind           string
+	KafkaName      string // if it differs from the name
 	MayRead        bool
 	MayWrite       bool
 	MayAlter       bool
@@ -63,6 +64,9 @@ func queueView(q *request) (*view, error) {
 	}
 	if x.IsStream() {
 		p.Kind = "stream"
+	}
+	if alias := x.Topic().Spelled; alias != nil {
+		p.KafkaName = alias.Name
 	}
 	p.Oldest = q.oldest(p.queueRow)
 	p.explain()

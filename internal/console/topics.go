@@ -29,7 +29,7 @@ func topics(q *request) (*view, error) {
 	p := &topicsPage{Partitions: q.b.DefaultPartitions()}
 	var all []*topicRow
 	if q.vhost == broker.DefaultTenant {
-		for t := range q.b.Topics() {
+		for t := range q.b.TopicsOf(q.vhost) {
 			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && q.mayLook(t.Name) == nil {
 				all = append(all, &topicRow{*q.logRow(parts), keeps(t)})
 			}
@@ -67,6 +67,7 @@ func keeps(t *broker.Topic) string {
 // topicPage is one topic.
 type topicPage struct {
 	messagesPage
+	KafkaName  string
 	Keeps      string
 	Partitions []partitionRow
 	Changed    []configRow // that differ from the defaults
@@ -93,7 +94,7 @@ type configRow struct {
 
 func topicView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	t := q.b.Topic(name)
+	t := q.b.TopicOf(q.vhost, name)
 	if t == nil || t.Definition != nil || q.vhost != broker.DefaultTenant {
 		return nil, missing("topic", name)
 	}
@@ -102,7 +103,7 @@ func topicView(q *request) (*view, error) {
 	}
 	parts := q.b.QueuesOf(q.vhost, name)
 	p := &topicPage{
-		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: keeps(t), Created: t.Created,
+		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: keeps(t), Created: t.Created, KafkaName: q.kafkaName(name),
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.describe(q, parts)
@@ -183,6 +184,15 @@ func newTopic(q *request) (*view, error) {
 	return q.done("topic", []string{"name", name}, "The topic %s is there.", name)
 }
 
+// kafkaName returns the name that the broker's topic operations take for a topic's own name.
+// The two differ if another object had that Kafka name first.
+func (q *request) kafkaName(name string) string {
+	if t := q.b.TopicOf(broker.DefaultTenant, name); t != nil && t.Spelled != nil {
+		return t.Spelled.Name
+	}
+	return name
+}
+
 // alterTopic changes a setting of a topic; an empty value is the default.
 func alterTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
@@ -191,7 +201,7 @@ func alterTopic(q *request) (*view, error) {
 		c.Op = broker.ConfigDelete
 	}
 	err := topicResult(q, func(done func([]broker.TopicResult)) {
-		q.b.AlterTopics([]broker.AlterTopic{{Name: name, Changes: []broker.ConfigChange{c}}}, false, done)
+		q.b.AlterTopics([]broker.AlterTopic{{Name: q.kafkaName(name), Changes: []broker.ConfigChange{c}}}, false, done)
 	})
 	if err != nil {
 		return nil, err
@@ -206,7 +216,7 @@ func growTopic(q *request) (*view, error) {
 		return nil, err
 	}
 	err = topicResult(q, func(done func([]broker.TopicResult)) {
-		q.b.CreatePartitions([]broker.GrowTopic{{Name: name, Partitions: int32(n)}}, false, done)
+		q.b.CreatePartitions([]broker.GrowTopic{{Name: q.kafkaName(name), Partitions: int32(n)}}, false, done)
 	})
 	if err != nil {
 		return nil, err
@@ -216,7 +226,9 @@ func growTopic(q *request) (*view, error) {
 
 func deleteTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	err := topicResult(q, func(done func([]broker.TopicResult)) { q.b.DeleteTopics([]broker.TopicRef{{Name: name}}, done) })
+	err := topicResult(q, func(done func([]broker.TopicResult)) {
+		q.b.DeleteTopics([]broker.TopicRef{{Name: q.kafkaName(name)}}, done)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -225,14 +237,15 @@ func deleteTopic(q *request) (*view, error) {
 
 // emptyTopic deletes all records that a topic has.
 func emptyTopic(q *request) (*view, error) {
-	t := q.b.Topic(q.FormValue("name"))
+	name := q.FormValue("name")
+	t := q.b.Topic(q.kafkaName(name))
 	if t == nil {
-		return nil, missing("topic", q.FormValue("name"))
+		return nil, missing("topic", name)
 	}
 	for _, p := range t.Partitions {
 		if _, err := await(q, func(done func(record.Offset, error)) { p.DeleteRecords(-1, done) }); err != nil {
 			return nil, fmt.Errorf("partition %d: %w", p.Number(), err)
 		}
 	}
-	return q.done("topic", []string{"name", t.Name}, "%s is empty.", t.Name)
+	return q.done("topic", []string{"name", name}, "%s is empty.", name)
 }

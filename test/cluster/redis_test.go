@@ -14,7 +14,8 @@ import (
 // TestRedisAtEveryNode has clients of all three nodes work on the same keys.
 func TestRedisAtEveryNode(t *testing.T) {
 	var clients []*redis.Client
-	for _, s := range three(t) {
+	servers := three(t)
+	for _, s := range servers {
 		c := redis.NewClient(&redis.Options{Addr: s.Address("redis"), ReadTimeout: patience})
 		t.Cleanup(func() { _ = c.Close() })
 		clients = append(clients, c)
@@ -22,6 +23,7 @@ func TestRedisAtEveryNode(t *testing.T) {
 	t.Run("reads are fresh", func(t *testing.T) { freshReads(t, clients) })
 	t.Run("a group delivers once", func(t *testing.T) { sharedGroup(t, clients) })
 	t.Run("WATCH loses no update", func(t *testing.T) { watchedCounter(t, clients) })
+	t.Run("transactions are not counted", func(t *testing.T) { transactionsAndTrims(t, clients, servers[1].Kafka()) })
 }
 
 // freshReads sends each command to another node than the one before.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -49,6 +50,7 @@ func (w *txnProducers) reset(all []topic.Transaction) {
 // InTransaction returns the partition as a part of a transaction.
 func (p *Partition) InTransaction() txn.Partition {
 	t := p.topic.Load()
+	t = cmp.Or(t.Spelled, t) // under its Kafka name
 	return txn.Partition{Topic: t.ID, Name: t.Name, Number: p.number, ID: p.id}
 }
 

@@ -1,7 +1,9 @@
 package redis
 
 import (
+	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -217,4 +219,45 @@ func TestPlainTrimKeepsTheFeatureLevel(t *testing.T) {
 	if c.expectEntries("b"); x.b.Level() >= member.Level2 {
 		t.Error("a trim without transactions has raised the feature level")
 	}
+}
+
+func raiseLevel(t *testing.T, b *broker.Broker) {
+	answer := make(chan error, 1)
+	b.RequireLevel(member.Level2, func(err error) { answer <- err })
+	if err := <-answer; err != nil {
+		t.Fatal(err)
+	}
+}
+
+// oldFormat is a disk on which the data format cannot be raised while it is pinned. The node
+// then answers as one of a cluster whose upgrade is not final.
+type oldFormat struct {
+	vfs.FS
+	pinned atomic.Bool
+}
+
+func (f *oldFormat) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if f.pinned.Load() && strings.Contains(name, "FORMAT") {
+		return nil, errors.New("the format is pinned")
+	}
+	return f.FS.Create(name, category)
+}
+
+func TestBeforeTheUpgradeIsFinal(t *testing.T) {
+	fs := &oldFormat{FS: vfs.NewMem()}
+	b, end := openBroker(t, fs)
+	t.Cleanup(end)
+	fs.pinned.Store(true)
+	c, x := transactionalStream(t, b)
+	for _, v := range []string{"a", "b", "c"} {
+		x.write(v).end(true)
+	}
+	c.do("XTRIM", "s", "MAXLEN", "2")
+	c.expectEntries("b c")
+	c.do("XADD", "s", "MAXLEN", "2", "*", "value", "d")
+	c.expectEntries("c d")
+	c.expect("$3 1-1", "XADD", "a:b", "1-1", "x", "y")
+	c.expectPart("finish-upgrade", "XADD", "a+b", "1-1", "x", "y")
+	fs.pinned.Store(false)
+	c.expect("$3 1-1", "XADD", "a+b", "1-1", "x", "y")
 }

@@ -134,9 +134,12 @@ func TestRandomDialogues(t *testing.T) {
 		t.Fatal(err)
 	}
 	hashes := strings.Fields(string(recorded))
-	address, _ := serve(t)
+	address, server := serve(t)
 	var lines strings.Builder
 	for seed := range randomSeeds + *moreSeeds {
+		if seed == randomSeeds/2 { // from level 2 on, trims go by the logged gaps
+			raiseLevel(t, server.opts.Broker)
+		}
 		var want []string
 		if *oracle != "" {
 			want = randomAnswers(t, *oracle, seed)
