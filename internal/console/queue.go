@@ -111,6 +111,9 @@ func (p *queuePage) look(q *request, x *broker.Queue) error {
 		return err
 	}
 	s := x.Settings()
+	if s == nil { // a stream
+		return nil
+	}
 	p.Settings, p.Target = settingsOf(s, x.OwnSettings()), deadTargetName(s)
 	if p.Scheduled == 0 {
 		return nil
