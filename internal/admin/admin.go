@@ -37,7 +37,11 @@ func New(s *server.Server) http.Handler {
 	}
 	d := definitions{s}
 	for pattern, h := range d.routes() {
-		mux.Handle(pattern, d.guard(h))
+		guarded := d.guard(h)
+		if pattern == clusterRoute {
+			guarded = d.whileStarting(guarded)
+		}
+		mux.Handle(pattern, guarded)
 	}
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusNotFound, adminapi.Failure{Error: fmt.Sprintf("there is no %s %s", r.Method, r.URL.Path)})
@@ -144,7 +148,8 @@ func ready(s *server.Server) string {
 	if s.Broker().CutOff() {
 		return "the node has no contact with a majority of its cluster"
 	}
-	return ""
+	status := s.Members().Status()
+	return status.Lag(s.Broker().NodeID())
 }
 
 // verdict answers a probe.

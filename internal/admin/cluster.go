@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -20,13 +21,16 @@ import (
 const drainTime = 30 * time.Second
 
 // getCluster answers with the nodes and where they keep the shards.
-func (d definitions) getCluster(c *call) (any, error) {
+func (d definitions) getCluster(c *call) (any, error) { return d.describeCluster(c.b), nil }
+
+func (d definitions) describeCluster(b *broker.Broker) adminapi.Cluster {
 	status := d.s.Members().Status()
 	answer := adminapi.Cluster{
-		ID: uuid.UUID(c.b.ClusterID()).String(), Node: uint64(c.b.NodeID()), Leader: uint64(c.b.Controller()),
-		Level: c.b.Level(), HighestLevel: member.HighestLevel, Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
+		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Controller()),
+		Level: b.Level(), HighestLevel: member.HighestLevel, Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()
+	answer.Warning = status.Warning()
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		answer.Nodes = append(answer.Nodes, adminapi.ClusterNode{
@@ -38,9 +42,10 @@ func (d definitions) getCluster(c *call) (any, error) {
 		s := &status.Shards[i]
 		answer.Shards = append(answer.Shards, adminapi.ClusterShard{
 			ID: uint32(s.ID), Leader: uint64(s.Leader), Voters: numbers(s.Voters), Learners: numbers(s.Learners), Behind: s.Behind,
+			Lagging: numbers(s.Lagging),
 		})
 	}
-	return answer, nil
+	return answer
 }
 
 func numbers(nodes []record.NodeID) []uint64 {

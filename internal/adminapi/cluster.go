@@ -24,12 +24,18 @@ type Cluster struct {
 	// while it is above Level.
 	Level        uint32 `json:"level" yaml:"level"`
 	HighestLevel uint32 `json:"highestLevel" yaml:"highestLevel"`
-	// Health is "alone", "copying", "ok" or "degraded"; Why explains it.
-	Health string         `json:"health" yaml:"health"`
-	Why    string         `json:"why,omitempty" yaml:"why,omitempty"`
-	Nodes  []ClusterNode  `json:"nodes" yaml:"nodes"`
-	Shards []ClusterShard `json:"shards" yaml:"shards"`
+	// Health is "alone", "copying", "ok", "degraded" or ClusterStarting; Why explains it.
+	Health string `json:"health" yaml:"health"`
+	Why    string `json:"why,omitempty" yaml:"why,omitempty"`
+	// Warning describes a mistake in the nodes' settings.
+	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`
+	Nodes   []ClusterNode  `json:"nodes" yaml:"nodes"`
+	Shards  []ClusterShard `json:"shards" yaml:"shards"`
 }
+
+// ClusterStarting is Cluster.Health at a node that does not serve yet. Until that node has joined
+// a cluster, only Why is set beside it.
+const ClusterStarting = "starting"
 
 // ClusterNode is a member.
 type ClusterNode struct {
@@ -40,7 +46,8 @@ type ClusterNode struct {
 	// known of those alone.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
-	// State is "alive", "drained", "starting", "disk full", "slow disk" or "unreachable".
+	// State is "alive", "drained", "behind", "starting", "disk full", "slow disk", "unreachable"
+	// or "diverged".
 	State string `json:"state" yaml:"state"`
 	// Leads is how many shards it leads, Keeps how many it has a copy of, metadata among
 	// them.
@@ -60,6 +67,8 @@ type ClusterShard struct {
 	Learners []uint64 `json:"learners,omitempty" yaml:"learners,omitempty"`
 	// Behind is how many entries the member lacks that is furthest behind.
 	Behind uint64 `json:"behind" yaml:"behind"`
+	// Lagging lists the voters and learners that are not in sync with the leader.
+	Lagging []uint64 `json:"lagging,omitempty" yaml:"lagging,omitempty"`
 }
 
 // SafeToStop says whether a node can be stopped without anybody noticing.

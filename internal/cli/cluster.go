@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -121,9 +122,12 @@ var healthMeanings = map[string]string{
 }
 
 func showCluster(w io.Writer, s *adminapi.Cluster, wide bool) error {
-	fmt.Fprintf(w, "cluster %s: %s\n", s.ID, s.Health)
+	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), s.Health)
 	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
 		fmt.Fprintf(w, "  %s\n", why)
+	}
+	if s.Warning != "" {
+		fmt.Fprintf(w, "  warning: %s\n", s.Warning)
 	}
 	if len(s.Nodes) > 0 && s.Level < s.HighestLevel {
 		fmt.Fprintf(w, "  the upgrade is not final (feature level %d of %d); see 'polylog cluster finish-upgrade --help'\n", s.Level, s.HighestLevel)

@@ -80,9 +80,7 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 	if self == nil || address == "" {
 		return nil, 0, errNoAddress
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	conn, err := dial(ctx, address, self.client(l.to))
+	conn, err := l.connect(ctx, address, self.client(l.to))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -43,7 +43,7 @@ type Gate interface {
 	Admit(ctx context.Context, r *Request) (*Admission, error)
 }
 
-// Options holds the dependencies of Peers. All but Gate and Secret are required.
+// Options holds the dependencies of Peers. All but Gate, Secret and Seeds are required.
 type Options struct {
 	Logger *slog.Logger
 	Host   Host
@@ -55,6 +55,8 @@ type Options struct {
 	Level uint32
 	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
 	Secret []byte
+	// Seeds are the addresses at which to look for a node that is not at its known one.
+	Seeds []string
 	// Refused is called, from any goroutine, when a peer rejects this node permanently:
 	// ErrRetired, ErrCloned, ErrOutdated, ErrLevel.
 	Refused func(error)

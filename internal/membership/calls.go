@@ -26,6 +26,10 @@ type Calls struct {
 // callStream keeps calls from waiting behind the messages of any shard.
 const callStream = math.MaxUint32
 
+// Manager returns the manager that carries the calls, nil until there is one. It may not be
+// attached yet.
+func (c *Calls) Manager() *Manager { return c.manager.Load() }
+
 // Handle registers a service's handler. For Ask it runs on its own goroutine; for Tell
 // it runs in the order of arrival and must not block.
 func (c *Calls) Handle(service string, handler func(body []byte) (answer []byte)) {

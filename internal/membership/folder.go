@@ -41,6 +41,8 @@ type identity struct {
 	Starts uint64 `json:"starts"`
 	// Outdated: the folder was found to be an old copy, and is a member no more.
 	Outdated bool `json:"outdated,omitempty"`
+	// Diverged says why it is Outdated: it has committed other entries than the majority.
+	Diverged bool `json:"diverged,omitempty"`
 	// Bound is where it listens for others, Advertise where they reach it.
 	Bound     string `json:"listen"`
 	Advertise string `json:"advertise"`
@@ -210,7 +212,7 @@ func (f *Folder) self(nonce uint64) cluster.Self {
 
 // Alone forgets the other nodes: they are lost for good.
 func (f *Folder) Alone() error {
-	f.Outdated = false // no node is left that relies on its acknowledgements
+	f.Outdated, f.Diverged = false, false // no node is left that relies on its acknowledgements
 	f.Nodes = nil
 	return f.save()
 }

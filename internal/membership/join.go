@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster"
@@ -24,11 +25,25 @@ type Joining struct {
 	Replaces record.NodeID
 	Info     func(peers string) member.Info
 	Logger   *slog.Logger
+	// Waiting is told what the node waits for, whenever that may have changed.
+	Waiting func(reason string)
 	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
 	// as a member.
 	KeepSecretsKey func(key []byte) error
 	// Data is raised to the format of the cluster's feature level, also before that.
 	Data DataFormat
+}
+
+// NoteWaiting is a Joining.Waiting that keeps the reason for WaitsFor.
+func (m *Manager) NoteWaiting(reason string) { m.waitsFor.Store(&reason) }
+
+// WaitsFor returns the latest reason why the node could not join, "" if there was none. It may
+// be called before Attach.
+func (m *Manager) WaitsFor() string {
+	if reason := m.waitsFor.Load(); reason != nil {
+		return *reason
+	}
+	return ""
 }
 
 // ErrNobody is returned when no node that can let others in has answered.
@@ -53,6 +68,7 @@ func (f *Folder) Join(ctx context.Context, j *Joining) error {
 				return fmt.Errorf("joining by %s: %w", address, err)
 			}
 			last = fmt.Errorf("joining by %s: %w", address, err)
+			j.Waiting(last.Error())
 			j.Logger.Debug("cannot join yet", "by", address, "reason", err)
 		}
 		wait(ctx, seedDelay)
@@ -94,8 +110,9 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 		return false, err
 	}
 	seeds := slices.Compact(slices.Sorted(slices.Values(j.Seeds)))
+	logged := map[string]time.Time{}
 	for ctx.Err() == nil {
-		first, empty := []byte(nil), 0
+		first, missing := []byte(nil), []string(nil)
 		for i, address := range seeds {
 			one, cancel := context.WithTimeout(ctx, seedTime)
 			a, err := f.apply(one, j, address)
@@ -104,18 +121,27 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 			case err == nil && !a.Empty:
 				return false, f.admitted(a)
 			case err == nil:
-				if empty++; i == 0 {
+				if i == 0 {
 					first = a.Key
 				}
 			default:
 				if r, ok := errors.AsType[*cluster.Refusal](err); ok && !r.Later {
 					return false, fmt.Errorf("joining by %s: %w", address, err)
 				}
-				j.Logger.Debug("a seed does not answer", "seed", address, "reason", err)
+				missing = append(missing, address)
+				if ctx.Err() == nil && time.Since(logged[address]) >= remindEvery {
+					logged[address] = time.Now()
+					j.Logger.Warn("waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
+				}
 			}
 		}
-		if empty == len(seeds) && bytes.Equal(first, own) {
+		switch {
+		case missing != nil:
+			j.Waiting("waiting for seeds that do not answer: " + strings.Join(missing, ", "))
+		case bytes.Equal(first, own):
 			return true, nil
+		default:
+			j.Waiting("all seeds answer; waiting for " + seeds[0] + " to begin the cluster")
 		}
 		wait(ctx, seedDelay)
 	}

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"errors"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -113,10 +112,7 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 func (m *Manager) condition(s *member.Snapshot) condition {
 	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
 	if n := s.Node(m.broker.NodeID()); n != nil {
-		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool {
-			at, err := netip.ParseAddrPort(a.Address)
-			return err != nil || !at.Addr().IsLoopback()
-		})
+		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool { return !isLoopback(a.Address) })
 	}
 	whole := true
 	for id := range m.told {

@@ -10,8 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// SafeToStop returns why a node should not be stopped now, or "" if it is safe: every
-// shard must keep a majority of voters that are alive and have caught up.
+// SafeToStop is Status.SafeToStop for any node id.
 func (m *Manager) SafeToStop(id record.NodeID) string {
 	if m.members().Node(id) == nil {
 		if id == m.broker.NodeID() {
@@ -19,30 +18,8 @@ func (m *Manager) SafeToStop(id record.NodeID) string {
 		}
 		return "there is no such node"
 	}
-	for _, shard := range m.groups() {
-		g := m.host.Group(shard)
-		if g == nil {
-			continue
-		}
-		s, left := g.Status(), 0
-		for _, v := range s.Voters {
-			if v != id && m.reports.get(v).state().counts() && (v == s.Leader || m.reports.holds(shard, v)) {
-				left++
-			}
-		}
-		switch n := len(s.Voters); {
-		case s.Joint:
-			return fmt.Sprintf("the voters of shard %d are changing", shard)
-		case !slices.Contains(s.Voters, id):
-		case n == 1:
-			return "it alone has a vote"
-		case s.Leader == 0:
-			return fmt.Sprintf("shard %d has no leader", shard)
-		case left <= n/2:
-			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are alive and have caught up", shard, left, n)
-		}
-	}
-	return ""
+	s := m.Status()
+	return s.SafeToStop(id)
 }
 
 // Drain makes this node give up leadership until its process ends. It returns when the

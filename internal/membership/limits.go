@@ -18,6 +18,8 @@ const (
 	partialAfter = 2500 * time.Millisecond
 	steadyAfter  = 10 * time.Second
 	handOverRest = 5 * time.Second
+	// lagTime is how long a replica may lag behind its leader and still count as in sync.
+	lagTime = 3 * time.Second
 	// callTime bounds the wait for an answer of Calls.
 	callTime = 3 * time.Second
 	// commandTime bounds a command about members, answerTime one try of it.
@@ -27,6 +29,8 @@ const (
 	// seedDelay is how often seeds are asked anew, seedTime how long one may take.
 	seedDelay = 300 * time.Millisecond
 	seedTime  = 2 * time.Second
+	// remindEvery is how often a node that waits for a seed logs that.
+	remindEvery = 30 * time.Second
 	// joinTimeout is how long a node with an invitation tries to join.
 	joinTimeout = 30 * time.Second
 	// neededTime bounds how long a stopping node waits until it is safe to stop, leaveTime how

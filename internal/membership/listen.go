@@ -73,7 +73,12 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 		address = f.Bound
 	}
 	if address != "" {
-		return lc.Listen(ctx, "tcp", address)
+		l, err := lc.Listen(ctx, "tcp", address)
+		moved := a.Listen == "" && len(a.Seeds) > 0 && errors.Is(err, syscall.EADDRNOTAVAIL)
+		if !moved { // else the machine has lost the remembered address
+			return l, err
+		}
+		a.Toward = a.Seeds[0]
 	}
 	host, err := ownHost(ctx, a.Toward)
 	if err != nil {

@@ -38,12 +38,15 @@ func (m *Manager) endLives() {
 	}
 }
 
-// turnAway ends the process after the cluster has rejected this node. An outdated
-// folder is marked, since each further start would make it appear newer.
+// turnAway ends the process after the cluster has rejected this node. The folder is marked
+// if it is outdated, since each further start would make it appear newer, or has diverged, since
+// it would serve its data until that is found again.
 func (m *Manager) turnAway(why error) {
-	if errors.Is(why, replica.ErrRolledBack) || errors.Is(why, member.ErrOldFolder) {
+	diverged := errors.Is(why, replica.ErrDiverged)
+	if errors.Is(why, replica.ErrRolledBack) || errors.Is(why, member.ErrOldFolder) || diverged {
 		m.folder.Lock()
 		m.o.Folder.Outdated = true
+		m.o.Folder.Diverged = m.o.Folder.Diverged || diverged
 		why = errors.Join(why, m.o.Folder.save())
 		m.folder.Unlock()
 	}
@@ -52,7 +55,7 @@ func (m *Manager) turnAway(why error) {
 
 // HostFailed takes the error with which the node's replica.Host ends.
 func (m *Manager) HostFailed(err error) {
-	if errors.Is(err, replica.ErrRolledBack) {
+	if errors.Is(err, replica.ErrRolledBack) || errors.Is(err, replica.ErrDiverged) {
 		m.turnAway(err)
 		return
 	}

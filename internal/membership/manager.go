@@ -87,7 +87,8 @@ type Manager struct {
 	wake      chan struct{}
 	asks      asks
 	reports   reports
-	finishing atomic.Int32 // calls of FinishUpgrade under way
+	waitsFor  atomic.Pointer[string] // see NoteWaiting
+	finishing atomic.Int32           // calls of FinishUpgrade under way
 
 	// These belong to Run.
 	told     map[record.NodeID]string // the addresses last passed to Peers.Know
@@ -104,6 +105,8 @@ type Manager struct {
 	absent map[record.NodeID]*absence
 	// formatFailed is set while the data format cannot be raised, which is logged once.
 	formatFailed bool
+	// loggedWarning and loggedAdvice are the latest findings of logFindings.
+	loggedWarning, loggedAdvice string
 	// began is when the process started, wholeAt when it last reached all live nodes,
 	// troubledAt when it was last unfit to lead.
 	began, wholeAt, troubledAt time.Time
@@ -114,10 +117,10 @@ func New(o Options) *Manager {
 	m := &Manager{o: o, wake: make(chan struct{}, 1), told: map[record.NodeID]string{}}
 	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
 	m.asks.waiting = map[uint64]chan answer{}
-	m.reports.of = map[record.NodeID]*report{}
+	m.reports.of, m.reports.inSync = map[record.NodeID]*report{}, inSync{}
 	m.Peers = cluster.New(cluster.Options{
 		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: member.HighestLevel, Secret: o.Secret,
-		Refused: m.turnAway,
+		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
 	})
 	o.Calls.manager.Store(m)
 	return m
@@ -157,6 +160,9 @@ func (m *Manager) members() *member.Snapshot {
 
 // Begin counts a start of a member, durably. It is to be called before Attach.
 func (m *Manager) Begin() (err error) {
+	if m.o.Folder.Diverged {
+		return &TurnedAway{replica.ErrDiverged}
+	}
 	if m.o.Folder.Outdated {
 		return &TurnedAway{replica.ErrRolledBack}
 	}
@@ -179,6 +185,7 @@ func (m *Manager) Listening() bool {
 func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	m.host, m.broker = h, b
 	m.open.Store(true)
+	h.AllowHistories(func() bool { return m.members().Level() >= member.Level2 })
 	f := m.o.Folder
 	if !f.Member() {
 		return nil
@@ -244,6 +251,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	}
 	m.followUpgrade(s)
 	m.report(s)
+	m.logFindings()
 	if m.broker.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
 		m.endLives()
@@ -267,7 +275,9 @@ func (m *Manager) follow(s *member.Snapshot) {
 	if len(now) == 0 || maps.Equal(now, m.told) {
 		return
 	}
+	// Only what has changed in the log: a node's own word, or a search at the seeds, is newer.
 	known := maps.Clone(now)
+	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.told[id] == address })
 	for id := range m.told {
 		if now[id] == "" {
 			known[id] = "" // it has left

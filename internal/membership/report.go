@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ type report struct {
 	Leads map[record.ShardID]led `json:"leads,omitempty"`
 	condition
 	upgrade
+	divergence
 	// Reaches are the other nodes that it has reports of.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
 	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
@@ -56,6 +58,8 @@ type led struct {
 type reports struct {
 	mu sync.Mutex
 	of map[record.NodeID]*report
+	// inSync is derived from all reports so far.
+	inSync inSync
 }
 
 func (r *reports) take(from record.NodeID, text []byte) error {
@@ -72,6 +76,7 @@ func (r *reports) put(from record.NodeID, got *report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.of[from] = got
+	r.inSync.note(from, got)
 }
 
 // forget takes a node for dead until it reports again: its connection has ended.
@@ -79,6 +84,7 @@ func (r *reports) forget(id record.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.of, id)
+	r.inSync.forget(id)
 }
 
 // get returns a node's latest report, or nil if the node is not alive.
@@ -117,18 +123,36 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
-	now, last := m.condition(members), m.reports.get(m.broker.NodeID())
-	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) && time.Since(last.at) < reportEvery {
+	now, leads, last := m.condition(members), m.leads(), m.reports.get(m.broker.NodeID())
+	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) }
+	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
+		maps.EqualFunc(last.Leads, leads, sameHolds) && time.Since(last.at) < reportEvery {
 		return
 	}
-	r := &report{Version: m.o.Version, Leads: map[record.ShardID]led{}, condition: now, Stalled: m.host.Stalled().Milliseconds()}
+	r := &report{Version: m.o.Version, Leads: leads, condition: now, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
 	r.upgrade = m.upgrade(members)
+	if members.Level() >= member.Level2 {
+		r.divergence = m.ownDivergence()
+	}
 	for id := range m.told {
 		if m.reports.get(id) != nil {
 			r.Reaches = append(r.Reaches, id)
 		}
 	}
+	text, err := json.Marshal(r)
+	if err != nil {
+		return // encoding numbers and text cannot fail
+	}
+	for id := range m.told {
+		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
+	}
+	m.reports.put(m.broker.NodeID(), r)
+}
+
+// leads describes the groups that this node leads.
+func (m *Manager) leads() map[record.ShardID]led {
+	leads := map[record.ShardID]led{}
 	for _, id := range m.groups() {
 		g := m.host.Group(id)
 		if g == nil {
@@ -145,16 +169,9 @@ func (m *Manager) report(members *member.Snapshot) {
 			}
 			l.Behind = max(l.Behind, p.Behind)
 		}
-		r.Leads[id] = l
+		leads[id] = l
 	}
-	text, err := json.Marshal(r)
-	if err != nil {
-		return // encoding numbers and text cannot fail
-	}
-	for id := range m.told {
-		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
-	}
-	m.reports.put(m.broker.NodeID(), r)
+	return leads
 }
 
 // groups lists all groups.

@@ -33,7 +33,7 @@ type cluster struct {
 	patience        time.Duration
 
 	newStore func() testStore
-	// histories is Options.Histories. restored is set once a majority has forgotten entries.
+	// histories is for Host.AllowHistories. restored is set once a majority has forgotten entries.
 	histories, restored bool
 
 	// The network.
@@ -134,8 +134,9 @@ func (n *node) start() {
 	life := n.life
 	n.host = newHost(Options{
 		Node: n.id, Transport: nodeTransport{n, life}, Clock: nodeClock{n.c.clock, n, life}, Loops: n.c.loops,
-		Fatal: func(err error) { n.fatal = err }, Histories: func() bool { return n.c.histories },
+		Fatal: func(err error) { n.fatal = err },
 	}, n.store, n.c.tune)
+	n.host.AllowHistories(func() bool { return n.c.histories })
 	n.machines = map[record.ShardID]*machine{}
 	for _, id := range n.c.groups {
 		m := newMachine(id)

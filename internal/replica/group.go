@@ -283,7 +283,7 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		g.stepRaft(m.Raft)
 	case m.Raft != nil:
 		g.stepRaft(m.Raft)
-	case m.Snapshot != nil:
+	case m.Snapshot != nil && g.comparisonWith(from).conflict == 0:
 		g.receiveSnapshot(from, m.Snapshot)
 	}
 }

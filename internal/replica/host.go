@@ -45,10 +45,6 @@ type Options struct {
 	// every group's only member, whatever the log says. Entries that only they had are
 	// lost.
 	Alone bool
-	// Histories reports whether the cluster's feature level allows a summary of the applied
-	// entries in checkpoints and messages; nil means never. Without it, members that have diverged
-	// are detected only by the appends that they receive. Any goroutine may call it.
-	Histories func() bool
 	// Logger receives what an operator must know; nil discards it.
 	Logger *slog.Logger
 	// Fatal is called once, from any goroutine, when the store fails or a
@@ -66,8 +62,8 @@ type Host struct {
 	logger    *slog.Logger
 	fatal     func(error)
 	tune      tuning
-	alone     bool // see Options
-	histories func() bool
+	alone     bool        // see Options
+	histories func() bool // see AllowHistories
 
 	loops  []*loop
 	bytes  atomic.Int64 // of proposals held by all groups
@@ -107,7 +103,6 @@ func New(o Options) *Host {
 func newHost(o Options, s storage, t tuning) *Host {
 	h := &Host{
 		node: o.Node, store: s, transport: o.Transport, clock: o.Clock, logger: o.Logger, fatal: o.Fatal, tune: t, alone: o.Alone,
-		histories: o.Histories,
 	}
 	if h.clock == nil {
 		h.clock = clock.System()

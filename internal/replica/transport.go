@@ -23,7 +23,7 @@ type Message struct {
 	Group    record.ShardID
 	Raft     *raftpb.Message
 	Snapshot *SnapshotMessage
-	// History may accompany Raft, if Options.Histories allows it. It summarizes the entries that
+	// History may accompany Raft; see Host.AllowHistories. It summarizes the entries that
 	// the sender has applied, and is opaque to the transport.
 	History []byte
 }

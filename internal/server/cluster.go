@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/textfile"
@@ -65,7 +66,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 			return nil, refuseData(s.opts.Config.Data.Dir, err)
 		}
 	}
-	if err := s.members.Begin(); errors.Is(err, cluster.ErrOutdated) {
+	if err := s.members.Begin(); errors.Is(err, cluster.ErrOutdated) || errors.Is(err, replica.ErrDiverged) {
 		return nil, &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
 	} else if err != nil {
 		return nil, refuseData(s.opts.Config.Data.Dir, err)
@@ -77,7 +78,11 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 }
 
 // turnedAway is the operator's advice for a node that the cluster no longer accepts.
-const turnedAway = "if no other process runs as this node, let a new one take its place: an empty folder, --cluster-join and --cluster-replace with this node's id"
+const turnedAway = "if no other process runs as this node, let a new one take its place: an empty folder, --cluster-join and --cluster-replace with this node's id. " +
+	"If no majority of the nodes is left, as after a restore from snapshots, run 'polylog cluster recover' on the one folder whose data is to be kept"
+
+// lostData is the advice for an empty node that may have been a member.
+const lostData = ". If this node was a member and has lost its data, also name its former id with --cluster-replace"
 
 // refuseJoin refuses a node that has data of its own: two clusters cannot become one.
 func refuseJoin(text string, own [16]byte) error {
@@ -102,7 +107,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	}
 	err = e.folder.Join(ctx, &membership.Joining{
 		Token: token, Info: s.describe, Replaces: record.NodeID(s.opts.Config.Cluster.Replace), Logger: s.log,
-		KeepSecretsKey: s.keepVaultKey, Data: s.store,
+		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
 	})
 	if err == nil {
 		s.log.Info("joined a cluster", "node", uint64(e.folder.Node))
@@ -110,7 +115,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	}
 	r := &Refusal{Setting: "cluster.join", Err: err, Way: "make sure that a member runs and can be reached from here"}
 	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
-		r.Way = cmp.Or(refusal.Way, "an invitation is good for one node and one hour: 'polylog cluster invite' prints a new one")
+		r.Way = cmp.Or(refusal.Way, "an invitation is good for one node and one hour: 'polylog cluster invite' prints a new one"+lostData)
 	}
 	return errors.Join(r, e.listener.Close())
 }
@@ -129,13 +134,21 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	s.log.Info("looking for a cluster", "seeds", c.Seeds)
 	e.founds, err = e.folder.Gather(ctx, &membership.Joining{
 		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
-		KeepSecretsKey: s.keepVaultKey, Data: s.store,
+		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
 	})
 	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
 		way := cmp.Or(refusal.Way, "all nodes need the same --cluster-seeds and --cluster-secret-file")
 		return &Refusal{Setting: "cluster.seeds", Err: err, Way: way}
 	}
 	return err
+}
+
+// WaitsFor says why a starting server has no Broker yet.
+func (s *Server) WaitsFor() string {
+	if m := s.calls.Manager(); m != nil && m.WaitsFor() != "" {
+		return m.WaitsFor()
+	}
+	return "the data folder is being opened"
 }
 
 // peerAddresses returns the configured addresses for other nodes.

@@ -134,8 +134,9 @@ func (n *node) start() error {
 	p.host = replica.New(replica.Options{
 		Node: n.id, Store: p.store, Transport: transport{p}, Clock: ck, Loops: 1, Logger: logger,
 		KeepLog: o.KeepLog, KeepLogForSlow: 4 * o.KeepLog, EntryBytes: 8 << 10, GroupBytes: o.GroupBytes,
-		Fatal: func(err error) { p.failed = err }, Histories: func() bool { return o.Histories },
+		Fatal: func(err error) { p.failed = err },
 	})
+	p.host.AllowHistories(func() bool { return o.Histories })
 	p.broker, err = broker.Open(broker.Options{
 		Node: n.id, Nodes: n.w.members(), Store: p.store, Host: p.host, Clock: ck, Rand: n.w.seeded(), Logger: logger,
 		Shards: o.Shards, Joins: n.joins, Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},

@@ -103,7 +103,7 @@ func (w *world) startClientsAfterRestore() {
 func (w *world) expectDiverged(n *node, run func()) {
 	n.diverged = true
 	run()
-	w.after(10*time.Second, func() {
+	w.after(3*time.Second, func() { // soon: unchecked, its leader resends without end
 		if n.lost == "" {
 			w.fail("node %d still runs with entries that the majority does not have", n.id)
 		}

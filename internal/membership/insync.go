@@ -1,0 +1,56 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// inSync lists, for each group, the replicas that follow its leader closely. It is derived from
+// the leaders' reports, and is the one judgement of lag behind the cluster's health, a node's
+// readiness and safe-to-stop.
+//
+// A replica enters when a leader reports it caught up, and leaves when leaders have reported the
+// opposite for lagTime. So neither a change of leaders nor a short burst takes a node out of a
+// load balancer. The value is the time of the first such report, zero while it is caught up.
+type inSync map[record.ShardID]map[record.NodeID]time.Time
+
+// note takes in a node's report.
+func (s inSync) note(from record.NodeID, r *report) {
+	for id, l := range r.Leads {
+		if s[id] == nil {
+			s[id] = map[record.NodeID]time.Time{}
+		}
+		replicas := s[id]
+		for node, since := range replicas {
+			switch {
+			case since.IsZero():
+				replicas[node] = r.at
+			case r.at.Sub(since) >= lagTime:
+				delete(replicas, node)
+			}
+		}
+		replicas[from] = time.Time{}
+		for _, node := range l.Holds {
+			replicas[node] = time.Time{}
+		}
+	}
+}
+
+// forget removes a node whose connection has ended: its next process may lack anything.
+func (s inSync) forget(node record.NodeID) {
+	for _, replicas := range s {
+		delete(replicas, node)
+	}
+}
+
+// lagging returns the replicas of a shard that are not in sync.
+func (r *reports) lagging(shard *ShardStatus) []record.NodeID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Concat(shard.Voters, shard.Learners), func(node record.NodeID) bool {
+		_, ok := r.inSync[shard.ID][node]
+		return ok || node == shard.Leader
+	})
+}
