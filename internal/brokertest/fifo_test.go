@@ -2,10 +2,16 @@ package brokertest
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // startFIFO returns a queue with message groups, and a way to receive from it.
@@ -139,5 +145,86 @@ func TestExtendWithAnEarlierLease(t *testing.T) {
 		l.n.Advance(1100 * time.Millisecond)
 		want(t, "again", *l.receive(q, 1, 10_000, nil), "g.0*1")
 		want(t, "returned by the first receiver", l.extend(q, 0, "first")+*l.receive(q, 1, 1000, nil), result)
+	}
+}
+
+// Nodes of the previous release cannot read the settings that move delayed messages.
+func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
+	q, l := startFIFO(t, func(s *broker.QueueSettings) { s.Delay = 100_000 })
+	found := &member.Found{
+		Node: 1, Key: []byte("k"), Authority: member.Authority{Certificate: []byte("c"), Key: []byte("k")},
+		Info: member.Info{Peers: "127.0.0.1:1", Level: 1},
+	}
+	if err := l.n.Ask(func(done func(error)) { l.n.ChangeMembers(found, func(_ member.Result, err error) { done(err) }) }); err != nil {
+		t.Fatal(err)
+	}
+	keyed(t, l.n, q, "a.0")
+	s := q.OwnSettings()
+	s.Delay = 0
+	if err := changed(l.n, q, broker.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.Level() != 1 {
+		t.Fatalf("%v, at level %d with %+v", err, l.n.Level(), q.OwnSettings())
+	}
+	keyed(t, l.n, q, "b.0")
+	want(t, "only the later one", *l.receive(q, 10, 600_000, nil), "b.0")
+	l.n.Advance(101 * time.Second)
+	want(t, "after the old delay", *l.receive(q, 10, 600_000, nil), "a.0")
+}
+
+// fifoModel is a FIFO queue as a list of its unsettled messages.
+type fifoModel struct {
+	values []string // "group.number", in order
+	lent   map[string]bool
+}
+
+// receive takes the groups whose first message waits, each up to its next one in flight.
+func (m *fifoModel) receive(most int) (got []string) {
+	seen := map[byte]bool{}
+	for i, first := range m.values {
+		if seen[first[0]] {
+			continue
+		}
+		seen[first[0]] = true
+		for _, v := range m.values[i:] {
+			if v[0] != first[0] {
+				continue
+			}
+			if m.lent[v] || len(got) == most {
+				break
+			}
+			m.lent[v], got = true, append(got, v)
+		}
+	}
+	return got
+}
+
+// Random sends, receives, deletions, returns and crashes give exactly what the model gives.
+func TestFIFOAgainstModel(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	q, l := startFIFO(t, nil)
+	m := &fifoModel{lent: map[string]bool{}}
+	marks := regexp.MustCompile(`\*\d*`)
+	for step := 0; step < 3000 && !t.Failed(); step++ {
+		inFlight := slices.Sorted(maps.Keys(m.lent))
+		switch op := rng.IntN(100); {
+		case op < 25:
+			m.values = append(m.values, fmt.Sprintf("%c.%d", 'a'+rng.IntN(3), step))
+			keyed(t, l.n, q, m.values[len(m.values)-1])
+		case op < 50:
+			most := 1 + rng.IntN(5)
+			got := marks.ReplaceAllString(*l.receive(q, most, 3_600_000, nil), "")
+			want(t, fmt.Sprint("step ", step), got, strings.Join(m.receive(most), " "))
+		case op == 99:
+			l.n = l.n.Crash(true)
+			l.n.Settle()
+			q = l.n.Queue("", "q")
+		case len(inFlight) > 0:
+			v := inFlight[rng.IntN(len(inFlight))]
+			if delete(m.lent, v); op < 75 {
+				want(t, "returned", l.extend(q, 0, v), "")
+				continue
+			}
+			want(t, "settled", l.settle(q, broker.Accept, v), "")
+			m.values = slices.DeleteFunc(m.values, func(x string) bool { return x == v })
+		}
 	}
 }
