@@ -1,10 +1,26 @@
 package access
 
 // DescribesAll reports whether who may describe every topic of a tenant, whatever its name.
-// It answers false where only judging each name could tell.
+// It answers false where only judging each name could tell, as with any denial.
 func (s *Snapshot) DescribesAll(who Principal, tenant string) bool {
 	u := s.User(who.Name)
-	if u == nil || !s.isCurrent(who, u) || tenant == "" && s.rules.Len() > 0 {
+	if !s.isCurrent(who, u) {
+		return false
+	}
+	wildcard := grant{host: who.Host}
+	for _, set := range [...]*ruleSet{s.ruleSet(principal{name: who.Name}), s.everybody} {
+		if set == nil || tenant != "" { // rules are about the default tenant
+			continue
+		}
+		if set.allowances < set.size {
+			return false
+		}
+		wildcard.sum(set.grants(place{Topic, Literal, Any}))
+	}
+	if wildcard.allow&allowing[Describe] != 0 {
+		return true
+	}
+	if u == nil {
 		return false
 	}
 	p := u.Permission(tenant)
