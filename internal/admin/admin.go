@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/admin/management"
 	"github.com/polylog-mq/polylog/internal/admin/metrics"
 	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/console"
 	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -148,6 +149,10 @@ func ready(s *server.Server) string {
 	if s.Broker().CutOff() {
 		return "the node has no contact with a majority of its cluster"
 	}
+	// A limit of one byte is 0%: the operator has blocked publishers, and consumers must get in.
+	if m := s.Broker().Health().Memory; m.Low && m.Limit > 1 {
+		return "the server is low on memory and refuses messages: see memory.refuse-above"
+	}
 	status := s.Members().Status()
 	return status.Lag(s.Broker().NodeID())
 }
@@ -199,6 +204,20 @@ type memory struct {
 	Used  uint64 `json:"usedBytes"`
 	Limit uint64 `json:"limitBytes,omitempty"`
 	Cache uint64 `json:"cacheBytes"` // not in usedBytes
+	// The two halves of the memory budget.
+	Requests budgetUsage `json:"requests"`
+	Answers  budgetUsage `json:"answers"`
+}
+
+type budgetUsage struct {
+	Limit       int64 `json:"budgetBytes"`
+	Reserved    int64 `json:"reservedBytes"`
+	Waiting     int   `json:"waiting"`
+	Disconnects int64 `json:"disconnects"`
+}
+
+func describeUsage(u budget.Usage) budgetUsage {
+	return budgetUsage{u.Limit, u.Reserved, u.Waiting, u.Disconnects}
 }
 
 func describe(s *server.Server) node {
@@ -216,7 +235,8 @@ func describe(s *server.Server) node {
 	n.Cluster, n.Node = uuid.UUID(b.ClusterID()).String(), uint64(b.NodeID())
 	h := b.Health()
 	n.Disk = &disk{diskStates[h.State], h.Free, h.Total}
-	n.Memory = &memory{"ok", h.Memory.Used, h.Memory.Limit, h.Memory.Cache}
+	requests, answers := s.Budget().Usage()
+	n.Memory = &memory{"ok", h.Memory.Used, h.Memory.Limit, h.Memory.Cache, describeUsage(requests), describeUsage(answers)}
 	if h.Memory.Low {
 		n.Memory.State = "low"
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
@@ -26,6 +27,7 @@ type Node interface {
 	Redis() *redis.Server
 	Members() *membership.Manager
 	Listening() []server.Listener
+	Budget() *budget.Budget
 	State() server.State
 	Version() string
 	Started() time.Time

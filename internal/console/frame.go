@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/membership"
+	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -308,6 +309,9 @@ func (q *request) alarms() (all []string) {
 	}
 	if h.Memory.Low {
 		all = append(all, fmt.Sprintf("The server has %s of memory, more than the %s that it may: messages are refused until it has less.", size(h.Memory.Used), size(h.Memory.Limit)))
+	}
+	if problem := monitor.BudgetProblem(q.c.node.Budget().Usage()); problem != "" {
+		all = append(all, "The server is short of memory: "+problem+".")
 	}
 	cluster := q.c.node.Members().Status()
 	if health, why := cluster.Health(); health == membership.HealthDegraded {

@@ -46,7 +46,7 @@ var checks = []struct {
 	}},
 	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.server.Broker().Health()) }},
 	{"memory", func(_ context.Context, c *checkup) (string, string) {
-		status, message := checkMemory(c.server.Broker().Health())
+		status, message := checkMemoryAndBudget(c.server)
 		if used, limit := c.server.Broker().ItemMemory(); limit > 0 && used >= limit-limit/10 {
 			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
 			if status == ok {

@@ -30,6 +30,21 @@ const (
 	// Each httpBodyStep bytes of a request's body must arrive within httpBodyTime.
 	httpBodyStep = 64 << 10
 	httpBodyTime = 30 * time.Second
+	// httpLargestBody is the most bytes of an HTTP request's body that any route accepts.
+	httpLargestBody = 64 << 20
+	// httpFirstBody is how many bytes of an HTTP request's body are read before all of it is
+	// reserved from the memory budget.
+	httpFirstBody = 8 << 10
+	// httpBodyCopies is the multiple of its size that an HTTP request's body reserves from the
+	// memory budget: it is read, decoded and passed on.
+	httpBodyCopies = 3
+	// httpAnswerCopies is the multiple of its size that an HTTP answer reserves while it is built.
+	httpAnswerCopies = 3
+	// httpGuessedAnswer is the bytes assumed for an HTTP answer while the first one for its URL
+	// is being built.
+	httpGuessedAnswer = 1 << 20
+	// httpKnownAnswers is the number of URLs whose answer sizes are remembered.
+	httpKnownAnswers = 1024
 
 	// memoryShare is the part of a container's memory limit that the garbage
 	// collector may let the heap grow to.
@@ -41,6 +56,9 @@ const (
 	memoryLooks  = time.Second
 	memoryRelief = 10
 	memorySlack  = 16
+	// quietLooks is the number of memory checks with an unused memory budget after which the
+	// garbage of an overload is returned to the system.
+	quietLooks = 2
 	// While the cache holds more than cacheLarge, it is resized often enough for a process
 	// that takes fastestAllocation bytes a second, but at most every cacheLooks.
 	cacheLarge        = 128 << 20

@@ -181,7 +181,8 @@ func (s *Server) serveHTTP() {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler: paced(s.opts.HTTP(s), httpBodyTime), Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
+		Handler: paced(budgeted(s.opts.HTTP(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
+		Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}

@@ -306,7 +306,7 @@ func (s *Server) serveKafka() {
 	s.kafka = kafka.New(kafka.Options{
 		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
 		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
-		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit,
+		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit, Budget: s.Budget(),
 	})
 	s.accept(protocolKafka, s.kafka.Serve)
 }
@@ -316,7 +316,7 @@ func (s *Server) serveAMQP() {
 	s.amqp = amqp.New(amqp.Options{
 		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
 		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
-		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit,
+		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
 	})
 	s.accept(protocolAMQP, s.amqp.Serve)
 }
@@ -325,7 +325,7 @@ func (s *Server) serveAWS() {
 	if len(s.of(protocolAWS)) == 0 {
 		return
 	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Services: []aws.Service{
+	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
 		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
@@ -339,7 +339,7 @@ func (s *Server) serveRedis() {
 	}
 	s.redis = redis.New(redis.Options{
 		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
-		Flush: s.opts.Config.Redis.Flush, Audit: s.audit,
+		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(),
 	})
 	s.accept(protocolRedis, s.redis.Serve)
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
@@ -16,6 +18,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/config"
 )
 
@@ -23,16 +26,22 @@ import (
 // records are refused, as when the disk is full. It counts resident memory, since the
 // log's buffers are outside Go's heap. It releases all the memory it can before
 // refusing any record.
+//
+// Memory that requests and answers have reserved does not count: the budget bounds it, and a
+// request that was admitted frees its memory only by being accepted.
 type watermark struct {
 	readFile func(string) ([]byte, error)
 	giveBack func()
 	cached   func() int64 // reclaimable bytes, which do not count
+	budget   *budget.Budget
 	log      *slog.Logger
 	total    uint64 // of the machine or the container; 0: not known
 
 	mu    sync.Mutex // held during look
 	again time.Time  // the earliest time for the next giveBack
 	last  atomic.Pointer[broker.Memory]
+	waits int64 // of the budget, when the last overload ended
+	quiet int   // consecutive checks that found the budget unused
 }
 
 func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached func() int64, log *slog.Logger) *watermark {
@@ -41,6 +50,7 @@ func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached
 		w.total = n
 	}
 	w.last.Store(new(broker.Memory))
+	w.budget = budget.New(budget.DefaultLimit, log)
 	return w
 }
 
@@ -58,8 +68,20 @@ func (w *watermark) set(to config.Amount) error {
 	m := w.now()
 	m.Limit = limit
 	w.last.Store(&m)
+	w.budget.SetLimit(budget.LimitFor(w.planned(limit)))
 	w.look()
 	return nil
+}
+
+// planned returns the bytes that the budget is derived from: the lowest of the alarm's limit,
+// the machine's memory and the collector's limit, or 0 if none is known.
+func (w *watermark) planned(limit uint64) (least uint64) {
+	for _, n := range [...]uint64{limit, w.total, uint64(debug.SetMemoryLimit(-1))} { // -1 only reads
+		if n > 0 && n < math.MaxInt64 && (least == 0 || n < least) {
+			least = n
+		}
+	}
+	return least
 }
 
 // watch checks memory periodically until ctx is done.
@@ -72,23 +94,42 @@ func (w *watermark) watch(ctx context.Context) {
 			return
 		case <-t.C:
 			w.mu.Lock()
+			if w.overloadEnded() {
+				runtime.GC() // a sync.Pool is emptied by the second collection
+				debug.FreeOSMemory()
+			}
 			w.look()
 			w.mu.Unlock()
 		}
 	}
 }
 
+// overloadEnded reports, once, that clients had to wait for the budget and that it has been
+// unused since. An idle server does not collect garbage for minutes. The caller holds mu.
+func (w *watermark) overloadEnded() bool {
+	requests, answers := w.budget.Usage()
+	waits := requests.Waits + answers.Waits
+	if w.quiet++; waits == w.waits || requests.Reserved+answers.Reserved > 0 {
+		w.quiet = 0
+	}
+	if w.quiet < quietLooks {
+		return false
+	}
+	w.waits = waits
+	return true
+}
+
 // look measures memory and updates the alarm. The caller holds mu.
 func (w *watermark) look() {
 	m := w.now()
 	m.Used, m.Cache = w.used()
-	if began := time.Now(); exceeded(m) && !began.Before(w.again) {
+	if began := time.Now(); w.exceeded(m) && !began.Before(w.again) {
 		w.giveBack()
 		w.again = began.Add(memoryRelief * time.Since(began))
 		m.Used, m.Cache = w.used()
 	}
 	was := m.Low
-	m.Low = exceeded(m)
+	m.Low = w.exceeded(m)
 	w.last.Store(&m)
 	switch {
 	case m.Low && !was:
@@ -100,12 +141,14 @@ func (w *watermark) look() {
 }
 
 // exceeded reports whether usage is above the limit, with hysteresis against flapping.
-func exceeded(m broker.Memory) bool {
+func (w *watermark) exceeded(m broker.Memory) bool {
 	limit := m.Limit
 	if m.Low {
 		limit -= limit / memorySlack
 	}
-	return m.Limit > 0 && m.Used > limit
+	requests, answers := w.budget.Usage()
+	reserved := min(uint64(max(requests.Reserved+answers.Reserved, 0)), m.Used/8*7) // not all of it is allocated yet
+	return m.Limit > 0 && m.Used-reserved > limit
 }
 
 // used returns the process's resident bytes without the cache, and the cache's.
@@ -145,6 +188,9 @@ func machineMemory(readFile func(string) ([]byte, error)) uint64 {
 	kib, _ := strconv.ParseUint(f[1], 10, 64)
 	return kib << 10
 }
+
+// Budget returns the memory budget of requests and answers.
+func (s *Server) Budget() *budget.Budget { return s.memory.budget }
 
 // giveBack releases caches and garbage to the operating system.
 func (s *Server) giveBack() {

@@ -128,3 +128,19 @@ func TestMemoryLimits(t *testing.T) {
 		t.Errorf("%v, %+v", err, nothing.now())
 	}
 }
+
+// A message that is larger than the limit must not wait for an alarm that it keeps up itself.
+func TestReservedMemoryRaisesNoAlarm(t *testing.T) {
+	m := &machine{used: 450}
+	w := newWatermark(m.readFile, m.giveBack, nothingCached, slog.New(slog.DiscardHandler))
+	client := w.budget.Open("publisher", nil, nil)
+	message := client.Requests.NewReservation()
+	message.Resize(256 << 20)
+	if err := w.set("400MiB"); err != nil || w.now().Low || w.budget.Limit() != 100<<20 {
+		t.Errorf("with 256 MiB reserved: %+v, a budget of %d MiB, %v", w.now(), w.budget.Limit()>>20, err)
+	}
+	client.Close()
+	if w.look(); !w.now().Low {
+		t.Error("no alarm although nothing is reserved")
+	}
+}

@@ -118,6 +118,7 @@ func writeResources(s *scrape) {
 	items, itemLimit := s.broker.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
 	s.one(gauge, "polylog_memory_items_limit_bytes", "Above this much they may not grow; 0: no limit.", float64(itemLimit))
+	writeBudget(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a share of what is allowed; at 1 producers wait.", h.Debt)
 }
 

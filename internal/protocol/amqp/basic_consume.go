@@ -72,7 +72,9 @@ func (ch *channel) consume(q *broker.Queue, m *wire.BasicConsume, tag string, pr
 	c := ch.newConsumer(q, m.NoAck, tag)
 	c.setOptions(m)
 	ch.mu.Lock()
-	c.credit = max(c.wantLocked(), 0)
+	want := max(c.wantLocked(), 0)
+	c.credit, _ = c.affordableLocked(want)
+	short := c.credit < want
 	ch.consumers[tag] = c
 	ch.mu.Unlock()
 	err := ch.attachConsumer(c, m.Exclusive, priority, func() {
@@ -82,6 +84,10 @@ func (ch *channel) consume(q *broker.Queue, m *wire.BasicConsume, tag string, pr
 	})
 	if err != nil {
 		ch.abortConsumer(c)
+	} else if short {
+		ch.mu.Lock()
+		c.requestCreditLocked()
+		ch.mu.Unlock()
 	}
 	return err
 }

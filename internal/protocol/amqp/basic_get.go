@@ -25,6 +25,11 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 	if queues[0].IsStream() {
 		return unsupportedForStreams("basic.get", queues[0])
 	}
+	memory, err := ch.awaitOutput(messageSize(queues[0]))
+	if err != nil {
+		return err
+	}
+	defer memory.Release()
 	got, err := ch.getFrom(queues, m.NoAck)
 	if !got && err == nil {
 		if ch.catchUp(queues); readyIn(queues...) > 0 {

@@ -301,7 +301,10 @@ func (ch *channel) unroutable(body []byte) {
 		ch.tx.addReturn(ch, body)
 		return
 	}
-	ch.sendReturn(c.exchange, c.key, c.properties, body)
+	if memory, err := ch.awaitOutput(len(body)); err == nil { // else the connection has ended
+		ch.sendReturn(c.exchange, c.key, c.properties, body)
+		memory.Release()
+	}
 	ch.touch()
 }
 

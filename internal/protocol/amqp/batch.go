@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -20,6 +21,7 @@ type batch struct {
 	single  bool           // takes no more messages: it is accepted or refused as it is
 	limit   int            // bytes of the largest batch that all targets accept
 	stage   atomic.Int32
+	memory  budget.Reservation // of its large messages
 	// onResult, if set, receives the result instead of the channel's confirms.
 	onResult func(error)
 }
@@ -99,6 +101,7 @@ func (ch *channel) enqueue(queues []*broker.Queue, f broker.BatchInfo, body []by
 		ch.enqueue(queues, f, body) // into a new batch
 		return
 	}
+	ch.handOver(p.latest)
 	p.run++
 	if b := &p.latest.builder; b.Count() >= maxBatchCount || b.Size() >= maxBatchBytes {
 		ch.flushBatches()
@@ -261,6 +264,7 @@ func (b *batch) finish() {
 		b.settle(committed)
 	}
 	b.ch, b.Targets, b.onResult, b.Err = nil, nil, nil, nil
+	b.memory.Release()
 	if errors.Is(err, broker.ErrUnknownFate) {
 		b.builder, b.Batch = record.Builder{}, nil // which may yet be written to the log
 	}

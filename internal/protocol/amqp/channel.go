@@ -26,6 +26,8 @@ type channel struct {
 	confirms confirms
 	// tx is the open transaction, nil if the channel has none.
 	tx *transaction
+	// txReserved is the bytes of the memory budget that it holds.
+	txReserved int
 
 	// leases is the broker session that owns the deliveries; created on first use.
 	leases *broker.Session
@@ -121,7 +123,9 @@ func (ch *channel) release() {
 	}
 	ch.flush()
 	ch.closing = true
-	ch.content = content{}
+	ch.releaseMessage(0)
+	ch.releaseTransaction()
+	ch.content, ch.tx = content{}, nil
 	ch.out.append(func(b []byte) []byte { return ch.confirms.end(b, ch.number) })
 	if ch.replier != nil {
 		ch.server.replies.remove(ch.replier)

@@ -24,6 +24,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.session.waitForAlarm, c.session.wakeReader, c.session.connName = c.waitForAlarm, c.interruptRead, c.name
 	c.session.out.wakeWriter, c.session.startHeartbeats, c.session.aborted = c.wakeWriter, c.startHeartbeats, c.aborted
 	c.session.nc = nc
+	c.session.out.startWriter, c.session.disconnect = c.startWriter, c.disconnect
 	if in, ok := nc.(*pipeConn); ok {
 		c.session.principal.Host = in.host
 	}
@@ -92,8 +93,7 @@ func (c *conn) Serve() {
 	err := c.readLoop()
 	c.logEnd("reading", err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		listen.Reset(c.nc)
-		c.Abort() // the writer may be blocked on the dead peer
+		c.disconnect() // the writer may be blocked on the dead peer
 	}
 	c.beat.Stop()
 	c.ending.Store(true)
@@ -139,10 +139,17 @@ func (c *conn) Abort() {
 	c.once.Do(func() {
 		_ = c.nc.Close()
 		c.session.out.close()
+		c.session.memory.Close()
 		close(c.aborted)
 		c.wakeWriter()
 		signal(c.wakeReader)
 	})
+}
+
+// disconnect is Abort for a client that has stopped sending or reading.
+func (c *conn) disconnect() {
+	listen.Reset(c.nc)
+	c.Abort()
 }
 
 // Drain makes the reader send connection.close after handling the input already in
@@ -165,7 +172,9 @@ func (c *conn) readAtShutdown(need int) error {
 		c.sendShutdown()
 		return nil
 	}
-	c.prepareBuffer(need)
+	if err := c.prepareBuffer(need); err != nil {
+		return err
+	}
 	c.hasArmed = false
 	if err := c.setReadDeadline(began.Add(shutdownQuietTime)); err != nil {
 		return err
@@ -260,8 +269,9 @@ func (c *conn) lend() error {
 		late = t.C
 	}
 	c.buf, c.start, c.end = nil, 0, 0
+	c.session.resizeBuffer(0)
 	if c.writing.TryLock() { // the writer may be waiting for a client that waits to be read
-		c.spare = nil
+		c.spare = c.session.out.recycle(nil, true)
 		c.writing.Unlock()
 	}
 	c.silent, c.session.deferred = true, false
@@ -270,6 +280,7 @@ func (c *conn) lend() error {
 	if left := c.session.run.Lend(c.aborted, c.wakeReader, late); len(left) > 0 {
 		c.buf = make([]byte, max(minReadBuffer, len(left)))
 		c.end = copy(c.buf, left)
+		c.session.resizeBuffer(len(c.buf))
 	}
 	c.session.runPosted() // report errors before handling later frames
 	return nil
@@ -278,9 +289,11 @@ func (c *conn) lend() error {
 // read waits for more bytes. need is how long the next frame is, 0 if that is
 // not known yet.
 func (c *conn) read(need int) error {
-	c.prepareBuffer(need)
+	if err := c.prepareBuffer(need); err != nil {
+		return err
+	}
 	deadline := c.deadline
-	if c.session.run.KeepsSocket() && c.quiescent() {
+	if c.session.run.KeepsSocket() && c.quiescent() || c.hasSpareBuffer(need) {
 		if rest := time.Now().Add(c.server.times.idle); deadline.IsZero() || rest.Before(deadline) {
 			deadline = rest
 		}
@@ -313,7 +326,19 @@ func (c *conn) read(need int) error {
 
 // fill reads once.
 func (c *conn) fill() (n int, err error) {
-	n, err = c.nc.Read(c.buf[c.end:])
+	switch s, requests := c.session, &c.session.memory.Requests; {
+	case c.end > 0 || s.assembling > 0:
+		requests.BeginTransfer()
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.EndTransfer(n)
+	case s.uncommitted > 0:
+		requests.Park()
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.Unpark(n)
+	default:
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.Moved(n)
+	}
 	c.end += n
 	c.received += int64(n)
 	c.reads++
@@ -328,35 +353,6 @@ func (c *conn) setReadDeadline(deadline time.Time) error {
 	}
 	c.hasArmed, c.armed, c.armedAt = true, deadline, c.reads
 	return c.nc.SetReadDeadline(deadline)
-}
-
-// prepareBuffer compacts the read buffer. It grows the buffer for a large frame or after a
-// full read, and shrinks it on a quiet connection.
-func (c *conn) prepareBuffer(need int) {
-	have := c.end - c.start
-	size := len(c.buf)
-	switch {
-	case size == 0:
-		size = minReadBuffer
-	case need > size:
-		size = need
-	case c.end == size && size < maxReadBuffer:
-		size, c.idle = 4*size, 0 // the last read filled it
-	case c.end < size/8:
-		if c.idle++; c.idle > 64 && size > minReadBuffer && have == 0 {
-			size, c.idle = minReadBuffer, 0
-		}
-	default:
-		c.idle = 0
-	}
-	if size != len(c.buf) {
-		b := make([]byte, size)
-		copy(b, c.buf[c.start:c.end])
-		c.buf = b
-	} else {
-		copy(c.buf, c.buf[c.start:c.end])
-	}
-	c.start, c.end = 0, have
 }
 
 // delayRefusal keeps a client that failed to log in waiting before the connection
@@ -434,6 +430,10 @@ func (c *conn) waitForAlarm() bool {
 // wakeWriter wakes the writer, or starts one. Any goroutine may call it.
 func (c *conn) wakeWriter() {
 	signal(c.session.out.wake)
+	c.startWriter()
+}
+
+func (c *conn) startWriter() {
 	if !c.writer.Load() && c.writer.CompareAndSwap(false, true) {
 		go c.runWriter()
 	}
@@ -442,6 +442,7 @@ func (c *conn) wakeWriter() {
 func (c *conn) runWriter() {
 	idle, err := c.writeLoop()
 	if idle {
+		c.session.creditMemory.release() // later credit starts a new writer
 		return
 	}
 	c.writing.Lock()
@@ -479,7 +480,7 @@ func (c *conn) writeLoop() (idle bool, err error) {
 			select {
 			case <-out.wake:
 			case <-tick.C:
-				if !worked && c.writerMayExit() {
+				if c.releaseOutput(!worked); !worked && c.writerMayExit() {
 					return true, nil
 				}
 				worked = false
@@ -516,13 +517,10 @@ func (c *conn) writeAll(out *outbox) (some bool, err error) {
 		c.unwritten = c.unwritten[:0]
 	}
 	b := out.take(c.spare)
-	if c.spare = b; cap(b) > maxKeptOutput {
-		c.spare = nil
-	}
-	if len(b) == 0 {
-		return some, nil
-	}
-	return true, c.write(b)
+	c.spare = nil
+	err = c.write(b)
+	c.spare = out.recycle(b, false)
+	return some || len(b) > 0, err
 }
 
 // startHeartbeats starts heartbeats for the negotiated interval; 0 disables them.
@@ -557,7 +555,9 @@ func (c *conn) write(b []byte) error {
 		if err := c.extendWriteDeadline(); err != nil {
 			return err
 		}
-		if _, err := c.nc.Write(part); err != nil {
+		c.session.memory.Answers.BeginTransfer()
+		n, err := c.nc.Write(part)
+		if c.session.memory.Answers.EndTransfer(n); err != nil {
 			return err
 		}
 		c.written(len(part))

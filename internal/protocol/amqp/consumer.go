@@ -14,6 +14,7 @@ import (
 // consumeState is what a connection keeps for its consumers and their deliveries.
 type consumeState struct {
 	creditRequests creditRequests // guards itself
+	creditMemory   creditMemory   // guards itself
 	streamer       streamer       // guards itself
 	// topicConsumers are the consumers of topics; partitionsCheckedAt is when they were last
 	// checked for new partitions, in ms.
@@ -107,15 +108,13 @@ func (s *session) grantCredit() {
 		if c.topic != nil && c.topic.planLocked() {
 			c.replanLaterLocked()
 		}
-		c.each(func(p *consumer) {
-			if n := p.creditDeltaLocked(); n != 0 {
-				p.credit += n
-				p.broker.Grant(int32(n))
-			}
-		})
+		granted := true
+		c.each(func(p *consumer) { granted = p.grantLocked() && granted })
 		if c.ch.fullLocked() {
 			c.requested = true
 			c.ch.parked = append(c.ch.parked, c)
+		} else if !granted {
+			c.requestCreditLocked()
 		}
 		c.ch.mu.Unlock()
 	}
@@ -143,6 +142,7 @@ func (c *consumer) deliver(ds []broker.Delivery) {
 		}
 		return b
 	})
+	c.deliveredLocked()
 	c.requestCreditLocked()
 	ch.mu.Unlock()
 }

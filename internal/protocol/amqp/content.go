@@ -1,8 +1,6 @@
 package amqp
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -23,6 +21,7 @@ type content struct {
 	properties           []byte // encoded
 	size                 uint64 // of the body
 	body                 []byte // as far as it has come, if it comes in several frames
+	reserved             int    // bytes of the memory budget; see input.go
 }
 
 // expectation is what kind of frame must come next.
@@ -87,9 +86,13 @@ func (ch *channel) contentHeader(payload []byte) error {
 	if h.Size > maxBatchBytes { // block now, before a partial body holds memory
 		ch.awaitUnblocked()
 	}
+	if isLarge(h.Size, len(h.Properties)) {
+		if err := ch.reserveMessage(int(h.Size), len(h.Properties)); err != nil {
+			return err
+		}
+	}
 	c.properties = append(c.properties[:0], h.Properties...)
 	c.size = h.Size
-	c.body = c.body[:0]
 	c.expects = expectBody
 	if c.size == 0 {
 		return ch.message(nil)
@@ -109,24 +112,37 @@ func (ch *channel) contentBody(payload []byte) error {
 	if len(c.body) == 0 && uint64(len(payload)) == c.size {
 		return ch.message(payload)
 	}
-	if need := len(c.body) + len(payload); need > cap(c.body) { // at most twice the bytes received
-		c.body = slices.Grow(c.body, min(int(c.size), 2*need)-len(c.body))
+	if err := ch.reserveMessage(int(c.size), len(c.properties)); err != nil {
+		return err
+	}
+	if need := len(c.body) + len(payload); need > cap(c.body) {
+		ch.growBody(need)
 	}
 	c.body = append(c.body, payload...)
 	if uint64(len(c.body)) < c.size {
 		return nil
 	}
 	err := ch.message(c.body)
-	if cap(c.body) > maxKeptBatch {
-		c.body = nil
-	}
+	ch.recycleBody()
 	return err
 }
 
 // message handles a complete message.
 func (ch *channel) message(body []byte) error {
-	ch.content.expects = expectMethod
-	return ch.publishMessage(body)
+	c, kept := &ch.content, 0
+	c.expects = expectMethod
+	if ch.tx != nil {
+		if err := ch.reserveMessage(len(body), len(c.properties)); err != nil {
+			return err
+		}
+		kept = len(body) + len(c.properties) + overheadGuess
+	}
+	err := ch.publishMessage(body)
+	ch.releaseMessage(kept)
+	if cap(c.properties) > maxKeptProperties {
+		c.properties = nil
+	}
+	return err
 }
 
 // appendClean appends a name without its line breaks.

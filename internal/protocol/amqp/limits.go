@@ -40,6 +40,18 @@ const (
 	// idleTime is the idle time after which the socket is lent to the poller.
 	idleTime = time.Second
 
+	// bodyCopies is the multiple of its size that a message reserves from the memory budget: it
+	// is assembled from its frames, and then copied into a batch.
+	bodyCopies = 2
+	// bodyGrowth is the factor by which the buffer of a large message grows as its frames arrive.
+	bodyGrowth = 4
+	// maxKeptProperties is the largest buffer for properties, in bytes, that a channel has
+	// without reserving it.
+	maxKeptProperties = 4 << 10
+	// maxUnfinished bounds the unfinished messages and open transactions of one connection, as a
+	// multiple of the memory budget.
+	maxUnfinished = 2
+
 	// maxFrameBody is the hard limit on an announced body size.
 	maxFrameBody = 512 << 20
 
@@ -71,6 +83,9 @@ const (
 	// maxKeptOutput is the largest outbox buffer that is used again, in bytes. It must
 	// hold a window on top of outboxHigh, or a busy consumer would allocate one for each write.
 	maxKeptOutput = 2 * (outboxHigh + windowBytes)
+	// smallOutput is the largest outbox buffer, in bytes, that is kept while the connection is idle
+	// or memory is scarce, and how many bytes of credit a consumer gets without reserving them.
+	smallOutput = 8 << 10
 	// A consumer's window is how many deliveries it may have on their way to
 	// the outbox, whatever its prefetch count: as many messages of the usual
 	// size as fill windowBytes, within these bounds.
@@ -87,6 +102,10 @@ const (
 	// streamQuantum is how many bytes a consumer of a stream is given before others of
 	// its connection have their turn.
 	streamQuantum = 64 << 10
+	// minStreamRead and maxStreamRead bound the bytes that are reserved for one read of a stream,
+	// unless its next batch is larger.
+	minStreamRead = 2 << 10
+	maxStreamRead = 64 << 10
 	// maxStreamSegment is the largest segment of a stream that can be asked for, in
 	// bytes (RabbitMQ's).
 	maxStreamSegment = 3_000_000_000

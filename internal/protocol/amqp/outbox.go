@@ -3,6 +3,7 @@ package amqp
 import (
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -15,16 +16,23 @@ type outbox struct {
 	// confirming are the channels with publishes to confirm.
 	confirming []*channel
 
+	// memory is reserved for the capacity of b and of the buffer that the writer has taken.
+	account *budget.Account
+	memory  budget.Reservation
+	taken   int
+
 	// wake signals the writer. wakeWriter sends on it and starts a writer if needed.
 	wake       chan struct{}
 	wakeWriter func()
+	// startWriter starts a writer if there is none.
+	startWriter func()
 	// scheduleFlush schedules a write of pending confirms.
 	scheduleFlush func()
 	held          bool // wake-ups are suppressed; the holder will write
 }
 
-func newOutbox() *outbox {
-	o := &outbox{wake: make(chan struct{}, 1)}
+func newOutbox(account *budget.Account) *outbox {
+	o := &outbox{wake: make(chan struct{}, 1), startWriter: func() {}, account: account, memory: account.NewReservation()}
 	o.wakeWriter = func() { signal(o.wake) }
 	o.scheduleFlush = func() { o.wakeWriter() }
 	return o
@@ -36,6 +44,7 @@ func (o *outbox) append(fn func(b []byte) []byte) {
 	first := o.emptyLocked() && !o.held
 	if !o.closed {
 		o.b = fn(o.b)
+		o.memory.Resize(cap(o.b) + o.taken)
 	}
 	o.mu.Unlock()
 	if first {
@@ -81,7 +90,7 @@ func (o *outbox) unhold() (some bool) {
 func (o *outbox) congested() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.b) >= outboxHigh
+	return len(o.b) >= outboxHigh || len(o.b) > budget.Allowance/2 && o.account.Scarce()
 }
 
 // take returns the pending output and continues in spare. Confirms are encoded here, so
@@ -109,7 +118,31 @@ func (o *outbox) takeLocked(spare []byte) []byte {
 	}
 	o.confirming = o.confirming[:0]
 	b := o.b
-	o.b = spare[:0]
+	o.b, o.taken = spare[:0], cap(b)
+	o.memory.Resize(cap(o.b) + o.taken)
+	return b
+}
+
+// recycle takes the buffer that the writer has written, and returns it as the next spare, or
+// nil if it is too large to keep.
+func (o *outbox) recycle(b []byte, idle bool) []byte {
+	kept := maxKeptOutput
+	if idle || o.account.Scarce() {
+		kept = smallOutput
+	}
+	if cap(b) <= kept && !idle {
+		return b
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if cap(b) > kept {
+		b = nil
+	}
+	if len(o.b) == 0 && cap(o.b) > kept {
+		o.b = nil
+	}
+	o.taken = cap(b)
+	o.memory.Resize(cap(o.b) + o.taken)
 	return b
 }
 

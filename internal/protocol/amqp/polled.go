@@ -5,7 +5,7 @@ import "github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 // This file is the poller's part of a connection; see listen.Runner. The poller handles
 // frames that never block: publishes, settlements and heartbeats. It leaves to the
 // connection's goroutine all other methods, partial frames, large reads, back-pressure,
-// traced vhosts, and errors, since closing a channel blocks.
+// messages that reserve memory, traced vhosts, and errors, since closing a channel blocks.
 
 // lendable reports whether the socket may be lent to the poller.
 func (c *conn) lendable() bool { return c.session.run.MayLend() && c.quiescent() }
@@ -14,7 +14,7 @@ func (c *conn) lendable() bool { return c.session.run.MayLend() && c.quiescent()
 // buffer.
 func (c *conn) quiescent() bool {
 	s := c.session
-	return c.start == c.end && s.phase == running && len(s.topicConsumers) == 0 && !s.server.Traced(s.tenant)
+	return c.start == c.end && s.assembling+s.uncommitted == 0 && s.phase == running && len(s.topicConsumers) == 0 && !s.server.Traced(s.tenant)
 }
 
 // handlePolled handles the bytes that the poller read and returns how many it consumed; see
@@ -61,8 +61,10 @@ func (s *session) nonBlocking(f wire.Frame) bool {
 	switch {
 	case ch == nil, ch.closing:
 		return false
+	case f.Type == wire.FrameHeader:
+		return ch.tx == nil && s.header.Parse(f.Payload) == nil && !isLarge(s.header.Size, len(s.header.Properties))
 	case f.Type != wire.FrameMethod:
-		return f.Type == wire.FrameHeader || f.Type == wire.FrameBody
+		return f.Type == wire.FrameBody && ch.tx == nil && uint64(len(f.Payload)) == ch.content.size
 	}
 	switch id, _, _ := wire.SplitMethod(f.Payload); id {
 	case wire.IDBasicPublish, wire.IDBasicAck, wire.IDBasicNack, wire.IDBasicReject:

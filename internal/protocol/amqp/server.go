@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -28,6 +29,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
+	// Budget bounds the memory of publishes and deliveries; default: one of this server's own.
+	Budget *budget.Budget
 	// Cluster; default none.
 	Cluster Cluster
 	// Clock tells the time that is written into messages.
@@ -65,6 +68,7 @@ type Server struct {
 	times   timeouts
 	replies replyDirectory
 	batches sync.Pool // of *batch
+	bodies  sync.Pool // of *[]byte, for messages that come in several frames
 
 	poller   *listen.Poller
 	flushers *listen.Flushers
@@ -102,6 +106,9 @@ func New(opts Options) *Server {
 	}
 	if opts.MaxMessage == 0 {
 		opts.MaxMessage = DefaultMaxMessage
+	}
+	if opts.Budget == nil {
+		opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
 	}
 	s := &Server{
 		opts:  opts,

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -44,6 +45,8 @@ type session struct {
 	server *Server
 	out    *outbox // what goes to the client
 	phase  phase
+	// memory is the connection's share of the memory budget. Any goroutine may use it.
+	memory *budget.Client
 
 	channels map[uint16]*channel
 	// owner is the broker session that owns this connection's exclusive queues, or nil.
@@ -53,6 +56,7 @@ type session struct {
 	negotiated   // limits that both sides have agreed on
 	transport    // what the session asks of its connection
 	readState    // how far the reader has come
+	inputState   // the memory of what was read
 	burst        // what is gathered until all that was read is handled
 	publishState // buffers for the message that is being published
 	mailbox      // what other goroutines have for the reader
@@ -73,6 +77,8 @@ type transport struct {
 	startHeartbeats func(seconds uint16)
 	// connName returns the connection's name.
 	connName func() string
+	// disconnect ends the connection of a client that stalls. Any goroutine may call it.
+	disconnect func()
 	// aborted is closed when the connection is given up.
 	aborted <-chan struct{}
 }
@@ -89,13 +95,16 @@ type readState struct {
 
 func newSession(s *Server, client string, loopback bool) *session {
 	x := &session{
-		server: s, out: newOutbox(), channels: make(map[uint16]*channel),
+		server: s, channels: make(map[uint16]*channel),
 		identity:   identity{client: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
 		negotiated: negotiated{frameMax: handshakeFrame},
-		transport:  transport{startHeartbeats: func(uint16) {}, connName: func() string { return client }},
+		transport:  transport{startHeartbeats: func(uint16) {}, disconnect: func() {}, connName: func() string { return client }},
 		readState:  readState{run: listen.NewRunner(s.opts.Broker, maxPolledRead)},
 		mailbox:    mailbox{wakeReader: func() {}, answer: make(chan struct{}, 1)},
 	}
+	x.memory = s.opts.Budget.Open(client, nil, func() { x.disconnect() })
+	x.out, x.input = newOutbox(&x.memory.Answers), x.memory.Requests.NewReservation()
+	x.creditMemory.reserved = x.memory.Answers.NewReservation()
 	x.flush = func() { x.out.wakeWriter() }
 	x.streamer.init(x)
 	x.answered = func() { x.answer <- struct{}{} }
@@ -188,7 +197,7 @@ func (s *session) channelFrame(f wire.Frame) error {
 	case wire.FrameBody:
 		id, err = ch.content.of(), ch.contentBody(f.Payload)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errChannelClosed) {
 		return s.fail(ch, id, err, false)
 	}
 	return nil
@@ -320,6 +329,7 @@ func (s *session) releaseChannels() {
 // end releases the connection's broker resources. It is called once, after reader and
 // writer have stopped.
 func (s *session) end() {
+	s.memory.Close() // the streamer may be waiting for it
 	s.releaseChannels()
 	for _, ch := range s.channels {
 		s.removeChannel(ch)

@@ -132,6 +132,8 @@ type stream struct {
 	unfiltered bool
 	table      wire.Table // see stamp
 	stamped    []byte
+	reserved   int  // its bytes of the streamer's memory
+	starved    bool // its last turn found no credit
 
 	queued bool // guarded by the streamer's mu
 }

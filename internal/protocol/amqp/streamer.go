@@ -2,11 +2,11 @@ package amqp
 
 import (
 	"errors"
-	"math"
 	"sync"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 )
 
 // streamer serves a connection's stream consumers round-robin, within their prefetch
@@ -19,13 +19,15 @@ type streamer struct {
 	done    chan struct{} // closed when the goroutine has ended; nil before it began
 	// stopped is set when it is to end, parked while it waits for the writer.
 	stopped, parked atomic.Bool
+	// memory is reserved for the records that were read for all consumers. The goroutine owns it.
+	memory budget.Reservation
 
 	mu    sync.Mutex
 	ready []*consumer
 }
 
 func (x *streamer) init(s *session) {
-	x.session, x.wake = s, make(chan struct{}, 1)
+	x.session, x.wake, x.memory = s, make(chan struct{}, 1), s.memory.Answers.NewReservation()
 }
 
 // begin starts serving a consumer. Only the reader calls it.
@@ -116,16 +118,20 @@ func (c *consumer) serve() (more bool) {
 	ch.mu.Unlock()
 	switch {
 	case over:
+		c.dropStreamBuffer()
 		s.reader.Close()
 		return false
 	case c.queue.Deleted():
 		c.failStream(broker.ErrUnknownQueue)
 		return false
-	case credit <= 0: // an ack or the stream's deletion requeues the consumer
-		s.waiter.Wait([]broker.Interest{s.reader.Skip()}, math.MaxInt, streamWaitTimeout)
+	case credit <= 0:
+		c.awaitStreamCredit()
 		return false
 	}
-	switch ok, err := s.reader.Fill(); {
+	s.starved = false
+	switch ok, err := c.fillStream(); {
+	case errors.Is(err, budget.ErrClosed): // the end of the session requeues the consumer
+		return false
 	case err != nil:
 		c.failStream(err)
 		return false
@@ -161,6 +167,7 @@ func (c *consumer) serve() (more bool) {
 // to the reader, so that it follows a pending queue.delete-ok.
 func (c *consumer) failStream(err error) {
 	s := c.ch.session
+	c.dropStreamBuffer()
 	c.stream.reader.Close()
 	if !errors.Is(err, broker.ErrUnknownQueue) {
 		s.server.log.Error("a stream cannot be read", "stream", c.queue.Name(), "client", s.client, "error", err)

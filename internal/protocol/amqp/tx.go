@@ -44,6 +44,7 @@ func txSelect(ch *channel, _ *wire.TxSelect) error {
 
 func (ch *channel) beginTx() {
 	ch.tx = new(transaction)
+	ch.releaseTransaction()
 	ch.mu.Lock()
 	ch.unacked.keep = true
 	ch.mu.Unlock()

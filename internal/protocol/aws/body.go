@@ -3,111 +3,87 @@ package aws
 import (
 	"errors"
 	"io"
-	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // buffer is the memory of a request or an answer.
 type buffer struct {
-	b       []byte
-	charged int64 // to the budget
+	b        []byte
+	reserved budget.Reservation
+	// reading is the part of an answer's reservation that is for the records being read.
+	reading int
 }
 
-// memory is that of all requests under way. All methods may be called from any
-// goroutine.
-type memory struct {
-	pool  sync.Pool // of *buffer
+// buffers recycles buffers. It is safe for concurrent use.
+type buffers struct {
+	small sync.Pool // of *buffer
 	large sync.Pool // of *[]byte, above keptBuffer
-	left  atomic.Int64
 }
 
-func newMemory(budget int64) *memory {
-	m := &memory{pool: sync.Pool{New: func() any { return new(buffer) }}}
-	m.left.Store(budget)
-	return m
+// get returns an empty buffer that reserves from an account.
+func (m *buffers) get(a *budget.Account) *buffer {
+	x, ok := m.small.Get().(*buffer)
+	if !ok {
+		x = new(buffer)
+	}
+	x.reserved = a.NewReservation()
+	return x
 }
-
-func (m *memory) get() *buffer { return m.pool.Get().(*buffer) }
 
 // put takes a buffer back.
-func (m *memory) put(x *buffer) {
+func (m *buffers) put(x *buffer) {
 	m.empty(x)
-	m.pool.Put(x)
+	m.small.Put(x)
 }
 
-// empty empties a buffer, and takes from it what it has beyond a small one.
-func (m *memory) empty(x *buffer) {
-	m.left.Add(x.charged)
-	x.charged = 0
+// empty empties a buffer and releases its reservation.
+func (m *buffers) empty(x *buffer) {
+	x.reserved.Release()
 	if cap(x.b) > keptBuffer {
 		b := x.b[:0]
 		m.large.Put(&b)
 		x.b = nil
 	}
-	x.b = x.b[:0]
+	x.b, x.reading = x.b[:0], 0
 }
 
-// charge charges the budget for a buffer of a size, and reports whether it could.
-func (m *memory) charge(x *buffer, size int) bool {
-	if more := int64(size) - freeBody - x.charged; more > 0 {
-		if m.left.Add(-more) < 0 {
-			m.left.Add(more)
-			return false
-		}
-		x.charged += more
-	}
-	return true
-}
-
-// reserve makes room for n more bytes of an answer, and reports whether the budget has it.
-func (m *memory) reserve(x *buffer, n int) bool {
-	size := len(x.b) + n
-	if size <= cap(x.b) {
-		return true
-	}
+// grow gives a buffer a capacity of at least size bytes, which the caller has reserved. It uses
+// a recycled buffer if the reservation can grow to that one's size.
+func (m *buffers) grow(x *buffer, size int) {
 	if size > keptBuffer {
-		if b, ok := m.large.Get().(*[]byte); ok && cap(*b) >= size && m.charge(x, cap(*b)) {
+		if b, ok := m.large.Get().(*[]byte); ok && cap(*b) >= size && x.reserved.Try(cap(*b)+x.reading) {
 			x.b = append(*b, x.b...)
-			return true
+			return
 		}
-	}
-	if size = max(size, 2*cap(x.b)); !m.charge(x, size) {
-		return false
 	}
 	x.b = append(make([]byte, 0, size), x.b...)
-	return true
 }
 
-// grow makes room for another piece. A request is given memory as its bytes come, not
-// as it says that they will.
-func (m *memory) grow(x *buffer) error {
-	size := max(4<<10, 2*cap(x.b))
-	if !m.charge(x, size) {
-		return ErrUnavailable.Say("Too many large requests are under way.")
-	}
-	b := make([]byte, len(x.b), size)
-	copy(b, x.b)
-	x.b = b
-	return nil
+// errNoMemory refuses a request that the memory budget has no room for.
+func errNoMemory() error {
+	return ErrUnavailable.Say("The server's memory budget is used up. Try again.")
 }
 
-// read reads the body of a request.
-func (m *memory) read(x *buffer, r *http.Request) error {
-	if r.ContentLength > maxBody {
+// readBody reads the body of the request into in.
+func (x *exchange) readBody() error {
+	in := x.in
+	if x.r.ContentLength > maxBody {
 		return ErrTooLarge.Say("A request has at most %d bytes.", maxBody)
 	}
 	for {
-		if len(x.b) == cap(x.b) && (r.ContentLength < 0 || int64(len(x.b)) <= r.ContentLength) {
-			if err := m.grow(x); err != nil {
+		if len(in.b) == cap(in.b) {
+			if err := x.growBody(); err != nil {
 				return err
 			}
 		}
-		n, err := r.Body.Read(x.b[len(x.b):cap(x.b)])
-		x.b = x.b[:len(x.b)+n]
+		n, err := listen.ReadRequest(x.memory, x.r.Body, in.b[len(in.b):cap(in.b)])
+		in.b = in.b[:len(in.b)+n]
 		switch {
-		case len(x.b) > maxBody:
+		case len(in.b) > maxBody:
 			return ErrTooLarge.Say("A request has at most %d bytes.", maxBody)
 		case errors.Is(err, io.EOF):
 			return nil
@@ -115,6 +91,70 @@ func (m *memory) read(x *buffer, r *http.Request) error {
 			return ErrSerialization.Say("The body of the request did not arrive in time.")
 		}
 	}
+}
+
+// growBody makes room for more of the request. It reserves the whole body once firstBody
+// bytes have arrived: announcing a length takes no memory, and an admitted request does not
+// wait again.
+func (x *exchange) growBody() error {
+	size := max(4<<10, 2*cap(x.in.b))
+	if len(x.in.b) >= firstBody && x.r.ContentLength >= int64(len(x.in.b)) {
+		size = int(x.r.ContentLength) + 1 // the last read finds the end
+	}
+	if cost := budget.Cost(size, bodyCopies); !x.in.reserved.Try(cost) {
+		setReadDeadline(x.w, 0) // the wait is not the client's fault
+		setWriteDeadline(x.w, 0)
+		if x.in.reserved.Await(cost) != nil {
+			return errNoMemory()
+		}
+		setReadDeadline(x.w, transferTimeout(x.r.ContentLength))
+	}
+	x.s.buffers.grow(x.in, size)
+	return nil
+}
+
+// Reserve makes room for n more bytes, and reports false if the server cannot spare the
+// memory now: the answer should then end soon. Writing works either way.
+func (w *Writer) Reserve(n int) bool {
+	out := w.out
+	size := len(out.b) + n
+	if size <= cap(out.b) {
+		return true
+	}
+	for _, size := range [...]int{max(size, 2*cap(out.b)), size + size/8} {
+		if out.reserved.Try(size + out.reading) {
+			w.x.s.buffers.grow(out, size)
+			return true
+		}
+	}
+	return false
+}
+
+// ReserveRead reserves memory for reading from least to most bytes of a log and encoding
+// them, and returns how many. If not even least can be spared, it returns 0, or with wait
+// blocks until it can.
+func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
+	out := w.out
+	if size := len(out.b) + readCopies*least; !out.reserved.Try(size) {
+		if !wait {
+			return 0, nil
+		}
+		setWriteDeadline(w.x.w, 0) // each write sets its own
+		if out.reserved.Await(size) != nil {
+			return 0, errNoMemory()
+		}
+	}
+	room := (out.reserved.Offer(len(out.b)+readCopies*most) - len(out.b)) / readCopies
+	out.reading = max(least, min(most, room))
+	return out.reading, nil
+}
+
+// send writes the answer that is in out, whose reservation shrinks to what it still needs.
+func (x *exchange) send() error {
+	x.out.reserved.Resize(cap(x.out.b))
+	setWriteDeadline(x.w, transferTimeout(int64(len(x.out.b))))
+	_, err := listen.WriteAnswer(x.memory, x.w, x.out.b)
+	return err
 }
 
 // transferTimeout returns how long so many bytes may take on their way.

@@ -22,6 +22,7 @@ const (
 // reports whether the client is still there.
 func (w *Writer) BeginEvents() bool {
 	w.x.streaming = true
+	w.x.memory.Requests.Park() // the request stays in memory for as long as the client listens
 	h := w.x.w.Header()
 	h.Set("X-Amzn-Requestid", w.x.call.RequestID)
 	h.Set("Content-Type", "application/vnd.amazon.eventstream")
@@ -51,9 +52,8 @@ func (w *Writer) SendEvent() bool {
 	binary.BigEndian.PutUint32(b, uint32(len(b)+crc32.Size))
 	binary.BigEndian.PutUint32(b[8:], crc32.ChecksumIEEE(b[:8]))
 	w.out.b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
-	setWriteDeadline(w.x.w, transferTimeout(int64(len(b))))
-	_, err := w.x.w.Write(w.out.b)
-	w.x.s.memory.empty(w.out)
+	err := w.x.send()
+	w.x.s.buffers.empty(w.out)
 	return err == nil && http.NewResponseController(w.x.w).Flush() == nil
 }
 

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // exchange is a request with what answers it.
@@ -16,6 +19,7 @@ type exchange struct {
 	w       http.ResponseWriter
 	r       *http.Request
 	call    Call
+	memory  *budget.Client
 	in, out *buffer
 
 	service    *Service // nil as long as it is not known
@@ -29,9 +33,11 @@ type exchange struct {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	x := &exchange{s: s, w: w, r: r, in: s.memory.get(), out: s.memory.get()}
-	defer s.memory.put(x.in)
-	defer s.memory.put(x.out)
+	memory := listen.OpenRequest(s.opts.Budget, r)
+	defer memory.Close()
+	x := &exchange{s: s, w: w, r: r, memory: memory, in: s.buffers.get(&memory.Requests), out: s.buffers.get(&memory.Answers)}
+	defer s.buffers.put(x.in)
+	defer s.buffers.put(x.out)
 	id, err := uuid.NewRandom()
 	if err != nil {
 		http.Error(w, "no random numbers", http.StatusInternalServerError)
@@ -68,7 +74,7 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	}
 	setReadDeadline(x.w, transferTimeout(x.r.ContentLength))
 	setWriteDeadline(x.w, transferTimeout(x.r.ContentLength)) // for "100 Continue"; that of the last answer has passed
-	if err := x.s.memory.read(x.in, x.r); err != nil {
+	if err := x.readBody(); err != nil {
 		return result, err
 	}
 	setReadDeadline(x.w, 0) // or a long poll would end with it
@@ -231,13 +237,18 @@ func (x *exchange) refuse(err error) {
 
 // write sends the answer that is in out.
 func (x *exchange) write(status int) {
+	if status == http.StatusOK && !x.out.reserved.Overdraw(len(x.out.b)) {
+		x.s.buffers.empty(x.out)
+		x.refuse(errNoMemory())
+		return
+	}
+	x.s.buffers.empty(x.in)
 	h := x.w.Header()
 	h.Set("X-Amzn-Requestid", x.call.RequestID)
 	h.Set("Content-Length", strconv.Itoa(len(x.out.b)))
 	h.Set("Content-Type", x.contentType())
-	setWriteDeadline(x.w, transferTimeout(int64(len(x.out.b))))
 	x.w.WriteHeader(status)
-	_, _ = x.w.Write(x.out.b) // whoever is gone cannot be told
+	_ = x.send() // whoever is gone cannot be told
 }
 
 const contentCBOR = "application/x-amz-cbor-1.1"

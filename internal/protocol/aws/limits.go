@@ -8,13 +8,17 @@ const (
 	maxBody = 16 << 20
 	// maxDocument is the largest request that no Shape bounds; see OnJSON.
 	maxDocument = 1 << 20
-	// freeBody is how many bytes of a request are taken without asking the budget,
-	// and bodyBudget how many more all requests together may have in memory.
-	freeBody   = 32 << 10
-	bodyBudget = 256 << 20
-	// keptBuffer is the largest buffer that is kept for any next request. Larger ones
-	// are kept for answers that reserve as much.
-	keptBuffer = 256 << 10
+	// firstBody is how many bytes of a request are read before all of it is reserved from the
+	// memory budget.
+	firstBody = 16 << 10
+	// bodyCopies is the multiple of its size that a request reserves: it is read and decoded.
+	bodyCopies = 2
+	// readCopies is the multiple of their size that records reserve on their way into an
+	// answer: they are read, and then encoded in base64.
+	readCopies = 3
+	// keptBuffer is the largest buffer, in bytes, that is kept for any next request. Larger
+	// ones are kept for requests and answers that reserve as much.
+	keptBuffer = 32 << 10
 
 	// maxDepth bounds the nesting of a request, maxItems the items of a list and
 	// maxEntries the entries of a map, each of which is compared with the others.

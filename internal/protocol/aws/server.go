@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -15,6 +16,8 @@ import (
 // Options says what a server offers.
 type Options struct {
 	Services []Service
+	// Budget bounds the memory of requests and answers; default: one of this server's own.
+	Budget *budget.Budget
 	// Keys, if not nil, knows the access keys.
 	Keys Keys
 	// Clock is the time that signatures are judged by.
@@ -31,7 +34,7 @@ type Server struct {
 	opts     Options
 	log      *slog.Logger
 	services []*Service
-	memory   *memory
+	buffers  buffers
 	http     *http.Server
 	halt     context.CancelFunc // has operations that wait answer
 }
@@ -45,7 +48,10 @@ func New(opts Options) *Server {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
-	s := &Server{opts: opts, log: opts.Logger.With("protocol", protocolName), memory: newMemory(bodyBudget)}
+	if opts.Budget == nil {
+		opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
+	}
+	s := &Server{opts: opts, log: opts.Logger.With("protocol", protocolName)}
 	for i := range opts.Services {
 		s.services = append(s.services, &opts.Services[i])
 	}
@@ -61,6 +67,7 @@ func New(opts Options) *Server {
 		ReadHeaderTimeout: headerTime, IdleTimeout: idleTime, MaxHeaderBytes: headerBytes,
 		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		BaseContext: func(net.Listener) context.Context { return ctx },
+		ConnContext: listen.WithConn,
 		ConnState:   listen.Clients().Watch(s.log),
 	}
 	return s

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -161,15 +162,22 @@ func TestLargeRequests(t *testing.T) {
 	if status, body, _ := ask(t, http.DefaultClient, "POST", url, strings.Repeat(" ", maxBody+1), "X-Amz-Target", "Echo_1.Void"); status != 413 {
 		t.Errorf("larger: %d %s", status, body)
 	}
-	if left := s.memory.left.Load(); left != bodyBudget {
-		t.Errorf("%d bytes are left of the budget when nothing is under way", left)
+	s.opts.Budget.SetLimit(1 << 20)
+	others := s.opts.Budget.Open("others", nil, nil)
+	taken := others.Requests.NewReservation()
+	taken.Resize(1 << 20)
+	if status, body, _ := ask(t, http.DefaultClient, "POST", url, "{}", "X-Amz-Target", "Echo_1.Void"); status != 200 {
+		t.Errorf("a small request while the budget is used up: %d %s", status, body)
 	}
-	s.memory.left.Store(1 << 20)
-	if status, body, _ := ask(t, http.DefaultClient, "POST", url, strings.Repeat(" ", 4<<20), "X-Amz-Target", "Echo_1.Void"); status != 503 {
-		t.Errorf("no memory left: %d %s", status, body)
-	}
-	if left := s.memory.left.Load(); left != 1<<20 {
-		t.Errorf("%d bytes are left after a refusal", left)
+	go func() {
+		defer others.Close()
+		for u, _ := s.opts.Budget.Usage(); u.Waiting == 0 && t.Context().Err() == nil; u, _ = s.opts.Budget.Usage() {
+			runtime.Gosched()
+		}
+	}()
+	status, body, _ := ask(t, http.DefaultClient, "POST", url, strings.Repeat(" ", 4<<20), "X-Amz-Target", "Echo_1.Void")
+	if status != 200 || !others.Requests.Closed() {
+		t.Errorf("a large one must wait for memory: %d %s", status, body)
 	}
 }
 
@@ -190,8 +198,8 @@ func TestPromisedBytes(t *testing.T) {
 	if err != nil || !strings.Contains(line, "100 Continue") {
 		t.Fatalf("%q, %v", line, err)
 	}
-	if left := s.memory.left.Load(); left != bodyBudget {
-		t.Errorf("%d bytes are taken for a promise", bodyBudget-left)
+	if u, _ := s.opts.Budget.Usage(); u.Reserved != 0 {
+		t.Errorf("%d bytes are taken for a promise", u.Reserved)
 	}
 }
 

@@ -62,10 +62,6 @@ type Writer struct {
 
 func (x *exchange) writer() *Writer { return &Writer{x: x, out: x.out, cbor: x.cbor} }
 
-// Reserve makes room for n more bytes, and reports false if the server cannot spare the
-// memory: the answer should then end soon. Writing works either way.
-func (w *Writer) Reserve(n int) bool { return w.x.s.memory.reserve(w.out, n) }
-
 // member returns the answer so far with the name of a member behind it.
 func (w *Writer) member(name string) []byte {
 	b := w.out.b

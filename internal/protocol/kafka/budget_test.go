@@ -1,50 +1,41 @@
 package kafka
 
 import (
+	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-func TestBudgetCutsDownButNeverRefuses(t *testing.T) {
-	var b budget
-	for _, c := range []struct{ used, want, got int }{
-		{0, 100, 100},
-		{0, maxFetchBytes, maxFetchBytes},
-		{maxOutbound - 100_000, maxFetchBytes, 100_000},
-		{maxOutbound - 10, maxFetchBytes, minOutbound},
-		{maxOutbound + 10, maxFetchBytes, minOutbound},
-		{maxOutbound, 10, 10},
-		{0, 0, 0},
-	} {
-		b.used.Store(int64(c.used))
-		if got := b.grant(c.want); got != c.got || b.used.Load() != int64(c.used+c.got) {
-			t.Errorf("%+v: granted %d, used %d", c, got, b.used.Load())
-		}
-	}
-}
-
-func TestFetchGivesBackWhatItWasGranted(t *testing.T) {
-	r := newRig(t)
+func TestFetchesWithinAFullBudget(t *testing.T) {
+	b := budget.New(8<<20, slog.New(slog.DiscardHandler))
+	r := newRig(t, func(s *Server) { s.opts.Budget = b })
 	r.topic("t", 1)
+	r.write("t", "small")
 	r.produce(9, "t", [16]byte{}, batchOf(t, record.Template(record.None), now(), strings.Repeat("x", 100_000)))
-	r.write("t", "y")
-	r.server.outbound.add(maxOutbound)
-	got := r.fetch(fetchRequest(11, "t", [16]byte{}, 0))
-	if n := len(values(t, got.RecordBatches)); n != 1 {
-		t.Errorf("%d records came while everything was used up", n)
+	others := b.Open("others", nil, nil)
+	taken := others.Answers.NewReservation()
+	taken.Resize(8 << 20)
+	if got := values(t, r.fetch(fetchRequest(11, "t", [16]byte{}, 0)).RecordBatches); len(got) != 1 {
+		t.Fatalf("%d records came, want the small one", len(got))
 	}
-	r.server.outbound.add(-maxOutbound)
-	got = r.fetch(fetchRequest(11, "t", [16]byte{}, 0))
-	if n := len(values(t, got.RecordBatches)); n != 2 {
-		t.Errorf("%d records came", n)
+	go func() {
+		defer others.Close()
+		for _, answers := b.Usage(); answers.Waiting == 0 && t.Context().Err() == nil; _, answers = b.Usage() {
+			runtime.Gosched()
+		}
+	}()
+	if got := values(t, r.fetch(fetchRequest(11, "t", [16]byte{}, 1)).RecordBatches); len(got) != 1 || !others.Answers.Closed() {
+		t.Fatalf("%d records came, want the large one once there is memory", len(got))
 	}
-	wait := fetchRequest(11, "t", [16]byte{}, 2)
-	wait.MaxWaitMillis = 20
-	r.fetch(wait)
-	r.ask(apiVersionsRequest(0)) // all before it is written by now
-	if n := r.server.outbound.used.Load(); n != 0 {
-		t.Errorf("%d bytes are still counted", n)
+	r.ask(kmsg.NewPtrApiVersionsRequest()) // the fetch is freed by the time the second is answered
+	r.ask(kmsg.NewPtrApiVersionsRequest())
+	if requests, answers := b.Usage(); requests.Reserved != 0 || answers.Reserved != 0 {
+		t.Errorf("still reserved: %+v, %+v", requests, answers)
 	}
 }

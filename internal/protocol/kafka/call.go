@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
@@ -19,6 +20,8 @@ type call struct {
 	header wire.Header
 	body   []byte // aliases frame
 	frame  *wire.Frame
+	// frameMemory is reserved for frame.
+	frameMemory budget.Reservation
 	// request is the decoded body, nil for handlers that read the bytes themselves.
 	request kmsg.Request
 	// targets are the definitions that the call changes, for the audit log.
@@ -134,6 +137,7 @@ func (s *Server) newCall() *call {
 // and whose own files see to it that nothing uses it afterwards, the call.
 func (c *call) free() {
 	c.frame.Free()
+	c.frameMemory.Release()
 	if c.release == nil {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -28,6 +29,10 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	}
 	c.session = newSession(s, addrPort(nc.RemoteAddr()), addrPort(nc.LocalAddr()))
 	c.session.nc = nc
+	c.session.abort = func() {
+		listen.Reset(nc)
+		c.Abort()
+	}
 	if _, c.session.secure = nc.(*tls.Conn); c.session.secure {
 		c.identify()
 	}
@@ -79,6 +84,7 @@ var (
 	errDraining = errors.New("the server is stopping")
 	errGone     = errors.New("the connection was given up")
 	errIdle     = errors.New("idle for too long")
+	errNoMemory = errors.New("the memory budget for answers is used up")
 )
 
 // Serve runs until the connection closes.
@@ -102,7 +108,7 @@ func (c *conn) Serve() {
 func (c *conn) note(doing string, err error) {
 	log := c.session.server.log
 	switch {
-	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, net.ErrClosed),
+	case err == nil, errors.Is(err, errGone), errors.Is(err, errIdle), errors.Is(err, net.ErrClosed), errors.Is(err, budget.ErrClosed),
 		errors.Is(err, errRefused), errors.Is(err, errAnonymous), errors.Is(err, errExpired), // in the audit log
 		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
@@ -118,6 +124,7 @@ func (c *conn) Abort() {
 	c.once.Do(func() {
 		_ = c.nc.Close()
 		c.pipe.abandon()
+		c.session.memory.Close()
 	})
 }
 
@@ -255,22 +262,46 @@ func (c *conn) readFrame() (*wire.Frame, error) {
 	}
 	c.heard = true
 	c.session.run.Read(n)
-	f := wire.NewFrame(min(n, max(firstRead, c.last)))
+	size := min(n, max(firstRead, c.last))
 	c.last = min(n, trustedRead)
+	if err := c.session.incoming.Await(wire.FrameMemory(size)); err != nil {
+		return nil, err
+	}
+	f := wire.NewFrame(size)
 	for have := 0; ; {
-		if c.idle.IsZero() {
-			if err := c.nc.SetReadDeadline(time.Now().Add(c.session.server.times.read)); err != nil {
-				return nil, err
-			}
-		}
-		if _, err := io.ReadFull(c.in, f.B[have:]); err != nil {
+		if err := c.readFull(f.B[have:]); err != nil {
 			return nil, fmt.Errorf("reading a request of %d bytes: %w", n, err)
 		}
 		if have = len(f.B); have == n {
 			return f, nil
 		}
-		f = f.Grow(min(n, readGrowth*have))
+		if err := c.session.incoming.Await(wire.FrameMemory(n)); err != nil {
+			return nil, err
+		}
+		if size *= readGrowth; size*readGrowth > n {
+			size = n // the last buffer and this one together are little more than the reservation
+		}
+		f = f.Grow(size)
 	}
+}
+
+// readFull fills b with the next bytes of a frame.
+func (c *conn) readFull(b []byte) error {
+	if c.idle.IsZero() {
+		if err := c.nc.SetReadDeadline(time.Now().Add(c.session.server.times.read)); err != nil {
+			return err
+		}
+	}
+	requests := &c.session.memory.Requests
+	for len(b) > 0 {
+		requests.BeginTransfer()
+		n, err := c.in.Read(b)
+		requests.EndTransfer(n)
+		if b = b[n:]; err != nil && len(b) > 0 {
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitFrame waits for the first bytes of a frame, and returns how long it is without
@@ -325,7 +356,7 @@ func (c *conn) await(enough int) ([]byte, error) {
 func (c *conn) writeLoop() error {
 	for {
 		if !c.pipe.claim() {
-			if !c.pipe.wait() {
+			if !c.awaitWork() {
 				return nil
 			}
 			continue
@@ -339,6 +370,16 @@ func (c *conn) writeLoop() error {
 			return err
 		}
 	}
+}
+
+// awaitWork is pipeline.wait. The client chooses how long a long poll lasts, and the frames
+// of its calls stay in memory meanwhile.
+func (c *conn) awaitWork() bool {
+	if requests := &c.session.memory.Requests; c.pipe.polls() {
+		requests.Park()
+		defer requests.Unpark(0)
+	}
+	return c.pipe.wait()
 }
 
 // work answers the ready calls (only prompt ones with promptOnly) and writes the
@@ -358,7 +399,7 @@ func (c *conn) work(promptOnly bool) error {
 		}
 		c.pipe.pop()
 		c.done = append(c.done, x)
-		if c.out.Size() >= maxGathered {
+		if c.out.Size() >= maxGathered || len(c.out.B) > budget.Allowance/2 && c.session.memory.Answers.Scarce() {
 			if err := c.flush(promptOnly); err != nil || c.out.Size() > 0 {
 				return err
 			}
@@ -377,19 +418,41 @@ func (c *conn) flush(promptOnly bool) error {
 		c.flushed()
 		return err
 	}
-	var err error
+	err := c.write()
+	c.flushed()
+	return err
+}
+
+// write writes the rest of out. Its records are reserved by their calls; the other bytes
+// are reserved here, since their size was not known before.
+func (c *conn) write() error {
+	if c.out.Size() == 0 {
+		return nil
+	}
+	memory := c.session.memory
+	encoded := memory.Answers.NewReservation()
+	defer encoded.Release()
+	if n := len(c.out.B); n > budget.Allowance && !encoded.Overdraw(n) {
+		return errNoMemory
+	}
+	memory.Requests.Park()
+	defer memory.Requests.Unpark(0)
 	rest := c.out.Buffers()
 	if c.sent > 0 {
 		cut(&rest, c.sent)
 	}
-	for len(rest) > 0 && err == nil {
+	for len(rest) > 0 {
 		c.part = cut(&rest, maxWrite)
-		if err = c.mayWrite(); err == nil {
-			_, err = c.part.WriteTo(c.nc)
+		if err := c.mayWrite(); err != nil {
+			return err
+		}
+		memory.Answers.BeginTransfer()
+		n, err := c.part.WriteTo(c.nc)
+		if memory.Answers.EndTransfer(int(n)); err != nil {
+			return err
 		}
 	}
-	c.flushed()
-	return err
+	return nil
 }
 
 // flushed resets the output and frees its calls.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -33,7 +34,8 @@ type fetchCall struct {
 	deadline    time.Duration // of the wait, on the monotonic clock
 	minBytes    int
 	maxBytes    int
-	charged     int // bytes that the server's budget counts for this call
+	records     budget.Reservation
+	lacks       int // bytes of a first batch that could not be reserved, or 0
 
 	rights *access.Snapshot // as of the latest authorization
 
@@ -83,6 +85,7 @@ func fetch(c *call) {
 	}
 	f := c.server.fetchCall()
 	f.call, f.req, f.incremental, f.code = c, req, nil, errNone
+	f.records, f.lacks = c.memory.Answers.NewReservation(), 0
 	c.release = f.releaseFn
 	f.maxBytes = min(max(int(req.MaxBytes), 0), maxFetchBytes)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
@@ -91,7 +94,7 @@ func fetch(c *call) {
 	f.deadline = f.began + wait
 	f.rights = c.server.opts.Broker.AccessSnapshot()
 	f.open()
-	if f.code != errNone || f.read() || wait == 0 || c.pipe.stopped() {
+	if f.code != errNone || f.read() || !f.mayWait(wait > 0) {
 		c.then(f.answerFn)
 		return
 	}
@@ -211,9 +214,8 @@ func (f *fetchCall) unknown() int16 {
 // read reads all partitions, and reports whether there is an answer to give:
 // enough bytes, an error that only reading could show, or nothing to wait for.
 func (f *fetchCall) read() (ready bool) {
-	f.charge(0)
-	maxBytes := f.server.outbound.grant(f.maxBytes)
-	f.charged = maxBytes
+	maxBytes := min(f.records.Offer(f.maxBytes), f.maxBytes)
+	f.lacks = 0
 	size, readable := 0, 0
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -223,19 +225,13 @@ func (f *fetchCall) read() (ready bool) {
 			continue
 		}
 		readable++
-		f.readPart(p, maxBytes-size, size == 0)
+		f.readReserved(p, maxBytes-size, size == 0)
 		size += p.found.result.Size
 		// Do not wait if records were left out because of a limit.
 		ready = ready || p.found.code != errNone || p.found.diverges || p.found.result.More
 	}
-	f.charge(size)
-	return ready || readable == 0 || size >= min(f.minBytes, maxBytes)
-}
-
-// charge makes the server's budget count n bytes for this call.
-func (f *fetchCall) charge(n int) {
-	f.server.outbound.add(n - f.charged)
-	f.charged = n
+	f.records.Resize(size)
+	return f.lacks == 0 && (ready || readable == 0 || size >= min(f.minBytes, max(maxBytes, 1)))
 }
 
 // readPart reads one partition, at most left bytes of it, unless first says
@@ -265,11 +261,11 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	if f.committed() {
 		limit = stable
 	}
-	budget := min(int(p.maxBytes), left)
-	if a.diverges || from >= limit || budget <= 0 && !first {
+	maxBytes := min(int(p.maxBytes), left)
+	if a.diverges || from >= limit || maxBytes <= 0 && !first {
 		return
 	}
-	if err := p.partition.Read(&a.result, from, limit, budget, first); err != nil {
+	if err := p.partition.Read(&a.result, from, limit, maxBytes, first); err != nil {
 		a.code = codeOf(err)
 		a.highWatermark, a.lastStable, a.logStart = -1, -1, -1
 		return
@@ -297,6 +293,10 @@ func (f *fetchCall) diverging(p *fetchPart) (code int16) {
 
 // wait lets the call sleep until there is more, or the time is over.
 func (f *fetchCall) wait(timeout time.Duration) {
+	if f.lacks > 0 {
+		f.awaitMemory()
+		return
+	}
 	s := f.session
 	if s.waiter == nil {
 		s.waiter = f.server.opts.Broker.NewWaiter(f.pipe.wake)
@@ -318,6 +318,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 		})
 	}
 	s.interests = interests
+	f.releaseRecords() // resume reads them again
 	f.pipe.poll(f.call)
 	s.waiter.Wait(interests, max(f.minBytes-size, 1), timeout)
 }
@@ -328,7 +329,7 @@ func (f *fetchCall) resume(c *call, out *wire.Output) bool {
 	ready := f.read()
 	if f.refuseRevoked() { // after the read, so that nothing written after a revocation is sent
 		f.read()
-	} else if !ready && left > 0 && !f.pipe.stopped() {
+	} else if !ready && f.mayWait(left > 0) {
 		f.wait(left)
 		return false
 	}
@@ -458,11 +459,10 @@ var noneAborted = []wire.AbortedTransaction{}
 
 // recycle gives back the record bytes, and the call to the pool.
 func (f *fetchCall) recycle() {
+	f.releaseRecords()
 	for i := range f.parts {
-		f.parts[i].found.result.Release()
 		f.parts[i].partition = nil
 	}
-	f.charge(0)
 	pool := &f.server.fetchCalls
 	f.call, f.incremental, f.rights = nil, nil, nil
 	if cap(f.parts) <= maxPooledParts {

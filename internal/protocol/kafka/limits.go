@@ -18,8 +18,8 @@ const (
 	// maxLoginFrame bounds a request or token of an unauthenticated client.
 	maxLoginFrame = 128 << 10
 	// firstRead is the initial buffer size for a frame, unless the previous frame was
-	// larger. The buffer grows by a factor of readGrowth as it fills, so a client cannot
-	// claim memory just by announcing a large frame.
+	// larger. Once it is full the whole frame is reserved, and the buffer grows by a factor
+	// of readGrowth as it fills, so a client cannot claim memory just by announcing a frame.
 	firstRead  = 16 << 10
 	readGrowth = 4
 	// trustedRead caps the initial size taken from the previous frame.
@@ -51,11 +51,6 @@ const (
 	// for a first batch that is larger. Clients ask for 50 MiB and more, and
 	// are as fast with less.
 	maxFetchBytes = 8 << 20
-	// maxOutbound bounds the record bytes read but not yet sent, across all connections.
-	// Beyond it a Fetch gets minOutbound bytes, so every client makes progress and each
-	// stalled one costs only that much.
-	maxOutbound = 256 << 20
-	minOutbound = 64 << 10
 	// maxPooledParts is the largest number of partitions for which the scratch
 	// memory of a Fetch is kept.
 	maxPooledParts = 1024

@@ -170,6 +170,13 @@ func (p *pipeline) poll(c *call) {
 	}
 }
 
+// polls reports whether the head is in a long poll.
+func (p *pipeline) polls() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.polling != nil
+}
+
 // wake makes the call that polls ready. Any goroutine may call it.
 func (p *pipeline) wake() {
 	p.mu.Lock()

@@ -10,8 +10,8 @@ import (
 
 // This file is the poller's part of a connection, and the hand-back to the connection's
 // goroutine; see listen.Runner. The poller starts calls whose frames are complete. It
-// hands back on a partial or large frame, a full pipeline, back-pressure, a batch that
-// needs decompression, and any error.
+// hands back on a partial or large frame, a full pipeline or memory budget, back-pressure,
+// a batch that needs decompression, and any error.
 
 // lendable reports whether the socket may be lent to the poller.
 func (c *conn) lendable() bool {
@@ -92,7 +92,7 @@ func (c *conn) cut(b []byte) *wire.Frame {
 		return nil
 	}
 	n, err := wire.FrameLength(head, min(maxLent, c.session.server.table.maxFrameOf(b)))
-	if err != nil || n > len(b) || !c.pipe.fits(n) {
+	if err != nil || n > len(b) || !c.pipe.fits(n) || !c.session.incoming.Try(wire.FrameMemory(n)) {
 		return nil // the connection's goroutine will parse it again
 	}
 	f := wire.NewFrame(n)

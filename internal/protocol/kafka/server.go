@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -29,6 +30,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
+	// Budget bounds the memory of requests and answers; default: one of this server's own.
+	Budget *budget.Budget
 	// Policy says who may ask for things without having said who it is.
 	Policy access.Policy
 	// AllowWithoutRules lets clients that have logged in do everything with a resource that no
@@ -62,7 +65,6 @@ type Server struct {
 
 	sessions     *fetchSessions
 	meters       meters    // of what clients use
-	outbound     budget    // of record bytes read for answers and not yet written
 	calls        sync.Pool // of *call
 	produceCalls sync.Pool // of *produceCall
 	fetchCalls   sync.Pool // of *fetchCall
@@ -91,6 +93,9 @@ func New(opts Options) *Server {
 	}
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
+	}
+	if opts.Budget == nil {
+		opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
 	}
 	s := &Server{
 		opts:  opts,

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -30,6 +31,9 @@ type session struct {
 	local netip.AddrPort
 	// secure says that it came in by TLS.
 	secure bool
+	// memory is the connection's share of the memory budget, which calls abort if it stalls.
+	memory *budget.Client
+	abort  func()
 
 	// software is what the client said it is (ApiVersions v3), "" if nothing.
 	softwareName, softwareVersion string
@@ -46,6 +50,8 @@ type session struct {
 	run  listen.Runner
 	slow []*producePart
 	met  bool // about has the client's name
+	// incoming is the memory of the frame that is being read.
+	incoming budget.Reservation
 
 	// The writer's: what its long polls use, one at a time.
 	waiter    *broker.Waiter
@@ -62,13 +68,16 @@ type session struct {
 }
 
 func newSession(s *Server, remote, local netip.AddrPort) *session {
-	return &session{
+	x := &session{
 		server:    s,
 		run:       listen.NewRunner(s.opts.Broker, maxLent),
 		principal: access.Principal{Loopback: remote.Addr().Unmap().IsLoopback(), Host: remote.Addr().Unmap().String()},
 		client:    "/" + remote.Addr().Unmap().String(),
 		local:     netip.AddrPortFrom(local.Addr().Unmap(), local.Port()),
 	}
+	x.memory = s.opts.Budget.Open(remote.String(), nil, func() { x.abort() })
+	x.incoming = x.memory.Requests.NewReservation()
+	return x
 }
 
 // open makes a call of a frame. An error ends the connection, which is Kafka's
@@ -76,6 +85,7 @@ func newSession(s *Server, remote, local netip.AddrPort) *session {
 func (s *session) open(p *pipeline, f *wire.Frame) (*call, error) {
 	c := s.server.newCall()
 	c.session, c.pipe, c.frame = s, p, f
+	s.incoming.Move(&c.frameMemory, s.incoming.Size())
 	if s.login.bare {
 		c.api = &s.server.table.token
 		return c, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -32,7 +33,7 @@ type shareCall struct {
 	locks    *broker.ShareSession
 	req      broker.ShareRequest
 	maxBytes int
-	charged  int           // bytes that the server's budget counts for this call
+	records  budget.Reservation
 	deadline time.Duration // of the wait, on the monotonic clock
 	rounds   int           // of exchanges
 
@@ -154,8 +155,9 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 	if s.pipe.stopped() { // what it acquired would be released at once, and counted
 		s.req.MaxRecords = 0
 	}
-	s.req.MaxBytes = s.server.outbound.grant(s.maxBytes)
-	s.charged += s.req.MaxBytes
+	s.records.Release()
+	s.records = s.memory.Answers.NewReservation()
+	s.req.MaxBytes = s.records.Offer(s.maxBytes)
 	s.locks.Exchange(&s.req, func() {
 		if s.epoch == finalEpoch {
 			s.locks.Close(func() { s.then(s.answer) })
@@ -163,7 +165,7 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 		}
 		s.then(s.answerOrWait)
 	})
-	s.charge(s.size())
+	s.records.Resize(s.size()) // the first batch is acquired whatever its size
 	return false
 }
 
@@ -202,16 +204,10 @@ func (s *shareCall) size() (n int) {
 	return n
 }
 
-// charge makes the server's budget count n bytes for this call.
-func (s *shareCall) charge(n int) {
-	s.server.outbound.add(n - s.charged)
-	s.charged = n
-}
-
 // free gives back what the call holds, when its answer is written or its connection gone.
 func (s *shareCall) free() {
 	s.req.Release()
-	s.charge(0)
+	s.records.Release()
 	if s.session.sharing == s {
 		s.session.sharing = nil
 	}

@@ -44,9 +44,12 @@ type page struct {
 	encryption         aws.Text
 
 	count, bytes int
-	// full says that the record at next was left out, which arrived at unread.
+	// full says that the record at next was left out, which arrived at unread or later.
 	full   bool
 	unread int64
+	// lacks is the bytes of a batch, or of the page's first record, that the latest read had no
+	// memory for; waited those that were reserved for it.
+	lacks, waited int
 }
 
 // recordRoom is about what a record takes in an answer beside its key and data.
@@ -57,8 +60,13 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 	if arrival < 0 {
 		arrival = int64(id.Time)
 	}
-	if p.count > 0 && (p.count == p.maxCount || p.bytes+size > p.maxBytes || !p.w.Reserve(size/3*4+recordRoom)) {
-		p.next, p.full, p.unread = r.Offset, true, arrival
+	p.unread = arrival
+	switch encoded := size/3*4 + recordRoom; {
+	case p.count > 0 && (p.count == p.maxCount || p.bytes+size > p.maxBytes || !p.w.Reserve(encoded)):
+		p.next, p.full = r.Offset, true
+		return record.SkipRest
+	case p.count == 0 && !p.w.Reserve(encoded) && size > p.waited:
+		p.next, p.lacks = r.Offset, size
 		return record.SkipRest
 	}
 	p.count, p.bytes = p.count+1, p.bytes+size
@@ -77,6 +85,24 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 	return nil
 }
 
+// readStep reads once, within the memory budget, and returns where the read ended. An empty
+// page waits for memory; any other is full without it.
+func (p *page) readStep(res *broker.Result, part *broker.Partition, to record.Offset) (record.Offset, error) {
+	p.waited, p.lacks = max(p.waited, p.lacks), 0
+	size := min(readStep, (p.maxCount-p.count+1)<<10)
+	room, err := p.w.ReserveRead(max(p.waited, recordRoom), size, p.count == 0)
+	if p.full = room == 0; p.full {
+		return p.next, err
+	}
+	defer res.Release()
+	res.MaxBatch = room
+	next, err := part.Entries(res, p.next, to, min(size, room), p.add)
+	if p.lacks = max(p.lacks, res.Oversize); p.lacks == 0 {
+		p.waited = 0
+	}
+	return next, err
+}
+
 // read begins a structure with the records that a page has room for, and moves its cursor.
 func (r *request) read(p *page) (progress, error) {
 	res := r.reads.Get().(*broker.Result)
@@ -87,14 +113,13 @@ func (r *request) read(p *page) (progress, error) {
 	x := r.stream.Extent(p.shard)
 	for p.next = max(p.next, x.From); p.next < x.To && !p.full; {
 		part := r.stream.Partitions[p.shard.Partition]
-		next, err := part.Entries(res, p.next, x.To, min(readStep, (p.maxCount-p.count+1)<<10), p.add)
-		res.Release()
+		next, err := p.readStep(res, part, x.To)
 		switch {
 		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.Floor() > p.next: // retention was faster
 			p.next = part.Floor()
 		case err != nil:
 			return progress{}, err
-		case !p.full:
+		case !p.full && p.lacks == 0:
 			p.next = max(next, p.next+1)
 		}
 	}

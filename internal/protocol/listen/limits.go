@@ -22,9 +22,12 @@ const (
 	// maxPEM bounds a file of certificates or keys, in bytes.
 	maxPEM = 4 << 20
 
-	// pollBuffer is how much a Poller reads from a socket at a time, in bytes;
-	// one buffer serves all connections of one of its goroutines.
-	pollBuffer = 128 << 10
+	// pollBuffer is how much a Poller reads from a socket at a time, in bytes. A connection
+	// may have to keep that much while it waits for the memory budget.
+	pollBuffer = 32 << 10
+	// httpWriteStep is how many bytes of an HTTP answer are written at a time, so that the
+	// memory budget sees the client's progress.
+	httpWriteStep = 256 << 10
 	// maxEvents is the number of events per epoll_wait.
 	maxEvents = 128
 	// aloneAfter is the number of consecutive polls with one ready socket after which a

@@ -1,8 +1,10 @@
 package redis
 
 import (
+	"cmp"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
@@ -12,6 +14,12 @@ import (
 type answers struct {
 	resp.Writer
 	ids idWriter
+	// memory is reserved for B, and for what is read to be written there.
+	memory budget.Reservation
+	// lastRead is the bytes of the latest read of a log.
+	lastRead int
+	// broken returns an error if the client can no longer receive answers.
+	broken func() error
 
 	// answering is the command whose answer is being written, nil if none was run.
 	answering *command
@@ -84,13 +92,37 @@ func (a *answers) complete() {
 	a.gaps = a.gaps[:0]
 }
 
-// written empties the answers once they are on their way.
-func (a *answers) written() {
+// written empties the answers once they are on their way. It keeps buffers of up to kept bytes.
+func (a *answers) written(kept int) {
 	a.B = a.B[:0]
-	if cap(a.B) > gathered*2 {
+	if cap(a.B) > kept {
 		a.B = nil
 	}
-	if cap(a.spare) > gathered*2 {
+	if cap(a.spare) > kept {
 		a.spare = nil
 	}
+	a.memory.Release()
+}
+
+// cost returns the bytes to reserve for the answers once they have grown by n.
+func (a *answers) cost(n int) int { return budget.Cost(len(a.B)+n, copies) }
+
+// mayGrow reports whether the answers can grow without waiting for the memory budget.
+func (a *answers) mayGrow() bool { return a.memory.Try(a.cost(0)) }
+
+// reserveRead reserves memory for reading from least to most bytes of a log and answering
+// with them, and returns how many. It waits for least; a large answer waits for most, so that
+// it needs few turns.
+func (a *answers) reserveRead(least, most int) (int, error) {
+	if len(a.B) > budget.Allowance/2 {
+		least = max(least, most)
+	}
+	if size := a.cost(least) + least; !a.memory.Try(size) {
+		// Many waiters may have left meanwhile, and answering them would delay the others.
+		if err := cmp.Or(a.memory.Await(size), a.broken()); err != nil {
+			return 0, err
+		}
+	}
+	most = max(most, min(a.lastRead, mostRead)) // the next batch is probably like the last
+	return max(least, (a.memory.Offer(a.cost(most)+most)-a.cost(0))/2), nil
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
@@ -29,6 +30,11 @@ type conn struct {
 	in         []byte
 	start, end int
 	slow       time.Time // the write deadline
+	due        int       // bytes that may be read before the unfinished command gets more time
+	dueBy      time.Time // the deadline for them
+
+	memory *budget.Client
+	input  budget.Reservation // for in, and for the commands of a transaction
 
 	resume func()        // given to the broker when it asks for a pause
 	room   chan struct{} // gets something when the pause is over
@@ -36,6 +42,7 @@ type conn struct {
 
 var (
 	errDraining = errors.New("the server is stopping")
+	errNoMemory = errors.New("the memory budget for answers is used up")
 	errTooMuch  = resp.ProtocolError("invalid bulk length")
 )
 
@@ -44,6 +51,12 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c := &conn{nc: nc, run: listen.NewRunner(s.opts.Broker, keptBuffer), room: make(chan struct{}, 1)}
 	c.session = newSession(s, c, listen.Peer(nc.RemoteAddr().String()))
 	c.session.about.address, c.session.about.local = nc.RemoteAddr().String(), nc.LocalAddr().String()
+	c.memory = s.opts.Budget.Open(c.session.about.address, nil, func() {
+		listen.Reset(nc)
+		c.Abort()
+	})
+	c.input, c.session.memory = c.memory.Requests.NewReservation(), c.memory.Answers.NewReservation()
+	c.session.broken = c.broken
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
 	c.run.Watch(s.poller, c.socket, func([]byte, bool) (int, bool) { return 0, false })
@@ -59,6 +72,8 @@ func signal(c chan struct{}) {
 
 // Serve runs the connection to its end.
 func (c *conn) Serve() {
+	c.session.server.open.Add(1)
+	defer c.session.server.open.Add(-1)
 	err := c.serve()
 	c.session.close()
 	c.Abort()
@@ -70,7 +85,7 @@ func (c *conn) Serve() {
 func (c *conn) note(err error) {
 	log := c.session.server.log
 	switch {
-	case err == nil, errors.Is(err, errDraining), errors.Is(err, net.ErrClosed), errors.Is(err, io.EOF),
+	case err == nil, errors.Is(err, errDraining), errors.Is(err, net.ErrClosed), errors.Is(err, io.EOF), errors.Is(err, budget.ErrClosed),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		log.Info("disconnecting a client that is too slow", "client", c.session.about.address)
@@ -84,6 +99,7 @@ func (c *conn) Abort() {
 	c.once.Do(func() {
 		_ = c.nc.Close()
 		close(c.session.aborted)
+		c.memory.Close()
 	})
 	c.Drain()
 }
@@ -131,11 +147,11 @@ func (c *conn) pipeline() error {
 		if n == 0 {
 			break
 		}
-		c.start += n
+		c.start, c.due = c.start+n, 0
 		if len(args) > 0 {
 			s.exec(args)
 		}
-		if len(s.B) > gathered {
+		if len(s.B) > gathered || len(s.B) > budget.Allowance/4 && c.memory.Answers.Scarce() {
 			if err := c.write(); err != nil {
 				return err
 			}
@@ -154,8 +170,14 @@ func (c *conn) write() error {
 	s.track(nil)
 	s.settle()
 	if len(s.B) == 0 {
+		s.written(c.kept(2 * gathered))
 		return nil
 	}
+	if !s.memory.Overdraw(len(s.B)) {
+		return errNoMemory
+	}
+	c.memory.Requests.Park()
+	defer c.memory.Requests.Unpark(0)
 	if now := time.Now(); c.slow.Sub(now) < writeTimeout/2 {
 		c.slow = now.Add(writeTimeout)
 		if err := c.nc.SetWriteDeadline(c.slow); err != nil {
@@ -163,8 +185,9 @@ func (c *conn) write() error {
 		}
 	}
 	for b := s.B; len(b) > 0; { // a large answer has time for each part
+		c.memory.Answers.BeginTransfer()
 		n, err := c.nc.Write(b[:min(len(b), mostRead)])
-		if err != nil {
+		if c.memory.Answers.EndTransfer(n); err != nil {
 			return err
 		}
 		if b = b[n:]; len(b) > 0 {
@@ -174,8 +197,17 @@ func (c *conn) write() error {
 			}
 		}
 	}
-	s.written()
+	s.written(c.kept(2 * gathered))
 	return nil
+}
+
+// kept returns the size of the largest buffer that the connection keeps between commands:
+// usual, unless there are too many connections for that.
+func (c *conn) kept(usual int) int {
+	if s := c.session.server; s.open.Load()*keptBytes*keptDivisor > s.opts.Budget.Limit() {
+		return firstBuffer
+	}
+	return usual
 }
 
 // pause waits while the broker has too much under way.
@@ -193,14 +225,14 @@ func (c *conn) pause() error {
 func (c *conn) fill() error {
 	if c.start == c.end {
 		c.start, c.end = 0, 0
-		if len(c.in) > keptBuffer {
+		if len(c.in) > c.kept(keptBuffer) {
 			c.in = nil
 		}
 	}
 	if err := c.grow(c.parser.Missing(c.in[c.start:c.end])); err != nil {
 		return err
 	}
-	n, err := c.nc.Read(c.in[c.end:])
+	n, err := c.read()
 	c.end += n
 	if n > 0 {
 		return nil
@@ -208,25 +240,73 @@ func (c *conn) fill() error {
 	return err
 }
 
-// grow makes room for more bytes behind those that there are, if possible for as many as
-// are wanted.
-func (c *conn) grow(want int) error {
-	have := c.end - c.start
+// read reads once: without a deadline between commands, and with one within a command.
+func (c *conn) read() (n int, err error) {
+	requests := &c.memory.Requests
+	if c.start == c.end {
+		requests.Park() // a transaction may be open
+		n, err = c.nc.Read(c.in[c.end:])
+		requests.Unpark(n)
+		return n, err
+	}
+	if c.due <= 0 {
+		c.due, c.dueBy = readStep, time.Now().Add(c.session.server.readTimeout)
+	}
+	c.setReadDeadline(c.dueBy)
+	defer c.setReadDeadline(time.Time{})
+	requests.BeginTransfer()
+	n, err = c.nc.Read(c.in[c.end:])
+	requests.EndTransfer(n)
+	c.due -= n
+	return n, err
+}
+
+// setReadDeadline sets the deadline, unless Drain has ended reading.
+func (c *conn) setReadDeadline(t time.Time) {
+	_ = c.nc.SetReadDeadline(t) // if the socket is closed, the next read says so
+	if c.drained.Load() {
+		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+	}
+}
+
+// grow makes room for more bytes behind those that there are. Once a command has half
+// filled the first buffer, that is room for all of the bytes that it is known to lack.
+func (c *conn) grow(missing int) error {
+	have, want := c.end-c.start, firstBuffer/4
 	if have >= maxCommand {
 		return errTooMuch
 	}
-	want = max(min(want, max(trustedRead, have)), firstBuffer/4)
-	if len(c.in)-c.end >= want {
-		return nil
+	if missing > 0 && have >= firstBuffer/2 {
+		want = missing
 	}
-	if len(c.in)-have >= want && have <= c.start { // there is room in front
-		copy(c.in, c.in[c.start:c.end])
-	} else {
-		in := make([]byte, max(firstBuffer, have+want, min(2*have, maxCommand)))
-		copy(in, c.in[c.start:c.end])
-		c.in = in
+	size, fits := len(c.in), len(c.in)-c.end >= want
+	if !fits && size-have < want {
+		size = max(firstBuffer, have+want+firstBuffer/4, min(2*have, maxCommand))
 	}
-	c.start, c.end = 0, have
+	if err := c.reserve(size); err != nil || fits {
+		return err
+	}
+	in := c.in
+	if size != len(in) {
+		in = make([]byte, size)
+	}
+	copy(in, c.in[c.start:c.end])
+	c.in, c.start, c.end = in, 0, have
+	return nil
+}
+
+// reserve sets the connection's reservation to a read buffer of size bytes and the open
+// transaction. A buffer that is only kept for later commands does not count.
+func (c *conn) reserve(size int) error {
+	if size <= c.kept(keptBuffer) {
+		size = 0
+	}
+	size = budget.Cost(size, copies) + c.session.multi.bytes
+	if !c.input.Try(size) {
+		c.due = 0 // the wait is not the client's fault
+		return c.input.Await(size)
+	}
+	c.input.Resize(size)
 	return nil
 }
 
@@ -243,6 +323,8 @@ func (c *conn) flush() bool {
 // blocks has its arguments in the buffer, so that this must not be moved.
 func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 	s := c.session
+	c.memory.Requests.Park()
+	defer c.memory.Requests.Unpark(0)
 	for !c.drained.Load() {
 		if s.roused.Swap(false) || isClosed(over) {
 			return true
@@ -256,7 +338,7 @@ func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 			}
 		case c.run.MayLend():
 			left := c.run.Lend(over, s.wake, nil)
-			if c.keep(left); len(left) == 0 && !s.roused.Load() && !isClosed(over) && c.gone() {
+			if c.keep(left); len(left) == 0 && !s.roused.Load() && !isClosed(over) && c.probe() != nil {
 				return false
 			}
 		case !c.listen(over):
@@ -281,17 +363,30 @@ func (c *conn) keep(b []byte) {
 		in := make([]byte, max(firstBuffer, 2*(c.end-c.start+len(b))))
 		c.end = copy(in, c.in[c.start:c.end])
 		c.in, c.start = in, 0
+		c.input.Resize(max(c.input.Size(), len(in)))
 	}
 	c.end += copy(c.in[c.end:], b)
 }
 
-// gone reports whether the client has ended the connection. What it has said instead is
-// kept.
-func (c *conn) gone() bool {
+// probe reads without waiting, and returns an error if the client has ended the connection.
+// What it has sent instead is kept.
+func (c *conn) probe() error {
 	var b [512]byte
 	n, err := c.socket.Read(b[:])
 	c.keep(b[:n])
-	return err != nil
+	return err
+}
+
+// broken returns an error if the connection was reset. A client that has only closed its
+// sending side still gets its answers.
+func (c *conn) broken() error {
+	if c.socket == nil || c.end-c.start >= keptBuffer {
+		return nil
+	}
+	if err := c.probe(); !errors.Is(err, io.EOF) {
+		return err
+	}
+	return nil
 }
 
 // listen is rest where the poller cannot read: with a goroutine of its own. It reports
@@ -315,9 +410,6 @@ func (c *conn) listen(over <-chan struct{}) bool {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	<-read
 	c.keep(b[:n])
-	_ = c.nc.SetReadDeadline(time.Time{})
-	if c.drained.Load() {
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	}
+	c.setReadDeadline(time.Time{})
 	return true
 }

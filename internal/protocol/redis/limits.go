@@ -19,12 +19,20 @@ const (
 	// that is kept for the next command.
 	firstBuffer = 16 << 10
 	keptBuffer  = 64 << 10
-	// trustedRead is how much is taken of a command's word about its length.
-	trustedRead = 128 << 10
+	// keptBytes is the most bytes of buffers that a connection keeps between commands.
+	keptBytes = keptBuffer + 4*gathered
+	// keptDivisor bounds the kept buffers of all connections: they are at most the memory budget
+	// divided by this number. With more connections only small buffers are kept.
+	keptDivisor = 4
+	// copies is the multiple of its size that a command or an answer reserves from the memory
+	// budget: a command is copied into a batch, and an answer when its buffer grows.
+	copies = 2
+	// entryOverhead is about how many bytes an entry takes in an answer beside its fields.
+	entryOverhead = 64
 
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10
-	// maxReply bounds one answer, in bytes.
+	// maxReply bounds one answer, in bytes, as does the memory budget.
 	maxReply = 256 << 20
 	// maxListed bounds the pending entries that one answer lists.
 	maxListed = 1 << 20
@@ -66,6 +74,10 @@ const (
 	// leastPause is the least time between two tries of a blocked read that nothing has woken.
 	leastPause = 20 * time.Millisecond
 
+	// readTimeout is how long a client may take for the next readStep bytes of a command that
+	// it has begun. A connection without an unfinished command may stay idle for ever.
+	readTimeout = 30 * time.Second
+	readStep    = 64 << 10
 	// writeTimeout is how long a client may take to read some of its answer.
 	writeTimeout = 60 * time.Second
 	// forever is as long as a wait without an end lasts.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -29,6 +30,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
+	// Budget bounds the memory of commands and answers; default: one of this server's own.
+	Budget *budget.Budget
 	// Clock is the time of entries and of commands that block.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
@@ -43,13 +46,15 @@ type Options struct {
 
 // Server answers Redis clients. All methods may be called from any goroutine.
 type Server struct {
-	opts    Options
-	table   *table
-	log     *slog.Logger
-	started time.Time
+	opts        Options
+	table       *table
+	log         *slog.Logger
+	started     time.Time
+	readTimeout time.Duration // tests shorten it
 
 	ids      atomic.Int64 // of clients
 	accepted atomic.Int64 // connections so far
+	open     atomic.Int64 // connections now
 	batches  sync.Pool    // of *adding
 	errors   tally        // replies, by code
 	tuning   tuning
@@ -72,9 +77,12 @@ func New(opts Options) *Server {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
+	if opts.Budget == nil {
+		opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
+	}
 	s := &Server{
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
-		poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
+		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	s.tuning.init()
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)

@@ -15,34 +15,54 @@ var errMuch = errors.New("the answer would be too large: ask for fewer entries a
 
 // walk calls fn for the entries of a stream in the offsets [from, to), until it returns
 // false. The record is valid only during the call. want is about how many will be needed.
+// It waits while the memory budget has no room for the next entry.
 func (s *session) walk(p *broker.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
+	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
 	limit := p.LastStable()
-	slack := leastRead
+	slack, lacks := leastRead, 0 // lacks is the bytes of a batch or an entry that did not fit
 	for from = max(from, p.Floor()); from < min(to, limit); {
-		done := false
 		size := min(int(min(max(want, 0), int64(to-from), mostRead))*s.entrySize+slack, mostRead)
-		next, err := p.Entries(&s.result, from, limit, size, func(i id, r *record.Record) error {
+		room, err := s.reserveRead(max(lacks, leastRead), size)
+		if err != nil {
+			return err
+		}
+		done, waited, resume := false, lacks, from
+		s.result.MaxBatch, lacks = room, 0
+		next, err := p.Entries(&s.result, from, limit, min(size, room), func(i id, r *record.Record) error {
+			n := len(r.Key) + len(r.Value) + entryOverhead
+			if r.Offset < to && n > waited && !s.memory.Try(s.cost(n)+s.result.Size) {
+				lacks, resume = max(n, s.result.Size), r.Offset
+				return record.SkipRest
+			}
+			waited = 0
 			if want--; r.Offset >= to || !fn(i, r) {
 				done = true
 				return record.SkipRest
 			}
 			return nil
 		})
-		s.entrySize = min(s.result.Size/max(int(next-from), 1), firstBuffer)
+		if lacks = max(lacks, s.result.Oversize); s.result.Size > 0 {
+			s.entrySize, s.lastRead = min(s.result.Size/max(int(next-from), 1), firstBuffer), s.result.Size
+		}
 		s.result.Release()
 		switch {
 		case errors.Is(err, broker.ErrOffsetOutOfRange) && p.Floor() > from: // trimmed meanwhile
 			from = p.Floor()
-			continue
 		case err != nil:
 			return err
+		case lacks > 0:
+			from = resume
 		case done, next <= from:
 			return nil
+		default:
+			from, slack = next, min(2*slack, mostRead)
 		}
-		from, slack = next, min(2*slack, mostRead)
 	}
 	return nil
 }
+
+// maxReply returns the bytes that one answer may have.
+func (s *session) maxReply() int { return int(min(maxReply, s.server.opts.Budget.Limit())) }
 
 // firstEntry returns the id and the offset of the first entry from an offset on; zero and -1
 // if there is none.
@@ -98,8 +118,8 @@ func (s *session) writeEntries(p *broker.Partition, from, to record.Offset, coun
 // writeRange is writeEntries for an answer that must be complete. errMuch.
 func (s *session) writeRange(p *broker.Partition, from, to record.Offset, count int64) error {
 	mark := len(s.B)
-	_, err := s.writeEntries(p, from, to, count, maxReply)
-	if len(s.B) >= maxReply {
+	_, err := s.writeEntries(p, from, to, count, s.maxReply())
+	if len(s.B) >= s.maxReply() {
 		s.B, err = s.B[:mark], errMuch
 	}
 	return err
@@ -201,12 +221,12 @@ func (s *session) writeReversed(p *broker.Partition, from, to record.Offset, cou
 		if err := s.walk(p, begin, to, int64(step), func(i id, r *record.Record) bool {
 			starts = append(starts, len(s.B))
 			s.writeEntry(i, r)
-			return len(s.B) <= maxReply
+			return len(s.B) <= s.maxReply()
 		}); err != nil {
 			s.B = s.B[:mark]
 			return err
 		}
-		if len(s.B) > maxReply {
+		if len(s.B) > s.maxReply() {
 			s.B = s.B[:mark]
 			return errMuch
 		}

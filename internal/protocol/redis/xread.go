@@ -86,10 +86,10 @@ func (x *reads) parseStreams(args [][]byte, group bool) (refused string) {
 // or -1 to leave the stream out.
 func (s *session) readStreams(x *reads, each func(i int, count int64, full int) (int, error)) (bool, error) {
 	mark, found, left := len(s.B), 0, x.maxCount
-	if mark >= maxReply { // in a transaction
+	if mark >= s.maxReply() { // in a transaction
 		return true, errMuch
 	}
-	full := mark + int(min(x.maxSize, int64(maxReply-mark)))
+	full := mark + int(min(x.maxSize, int64(s.maxReply()-mark)))
 	for i := 0; i < len(x.keys) && left > 0 && (len(s.B) < full || left == x.maxCount); i++ {
 		at := len(s.B)
 		if !s.Three {

@@ -151,7 +151,7 @@ func (s *session) deliver(g *broker.CursorGroup, x *groupRead, most, full int) (
 			s.writeEntry(i, r)
 		}
 		bounds = append(bounds, len(s.B))
-		return len(s.B) < full
+		return len(s.B) < full && s.mayGrow()
 	}
 	for ; ; bounds = bounds[:1] {
 		var got cursor.Taken
@@ -232,9 +232,9 @@ func (s *session) walkLoans(st *stream, list []cursor.Loan, write func(*cursor.L
 			}
 			write(&list[at], r)
 			at++
-			return len(s.B) < maxReply
+			return len(s.B) < s.maxReply()
 		})
-		if err != nil || len(s.B) >= maxReply {
+		if err != nil || len(s.B) >= s.maxReply() {
 			return cmp.Or(err, errMuch)
 		}
 		for ; at < n; at++ {

@@ -30,6 +30,16 @@ func NewFrame(n int) *Frame {
 	return &Frame{B: make([]byte, n)}
 }
 
+// FrameMemory returns the bytes that a frame of n bytes occupies.
+func FrameMemory(n int) int {
+	for _, size := range frameSizes {
+		if n <= size {
+			return size
+		}
+	}
+	return n
+}
+
 // Grow returns a frame of n bytes that begins with f's, and frees f.
 func (f *Frame) Grow(n int) *Frame {
 	if n <= cap(f.B) {

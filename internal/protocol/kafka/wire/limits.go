@@ -17,5 +17,5 @@ const (
 // larger is left to the garbage collector. The larger ones leave room for a
 // request around a power of two of records, which is how clients size batches.
 var frameSizes = [...]int{
-	4 << 10, 16 << 10, 68 << 10, 132 << 10, 260 << 10, 516 << 10, 1028 << 10, 1540 << 10, 2056 << 10, 3084 << 10, 4112 << 10, 6168 << 10, 8224 << 10,
+	4 << 10, 16 << 10, 32 << 10, 68 << 10, 132 << 10, 260 << 10, 516 << 10, 1028 << 10, 1540 << 10, 2056 << 10, 3084 << 10, 4112 << 10, 6168 << 10, 8224 << 10,
 }

@@ -1,0 +1,64 @@
+package amqp
+
+import "github.com/polylog-mq/polylog/internal/budget"
+
+// prepareBuffer compacts the read buffer and sets its size. need is the length of the next
+// frame, 0 if that is unknown. It may wait for the memory budget.
+func (c *conn) prepareBuffer(need int) error {
+	size, have := c.bufferSize(need), c.end-c.start
+	if size == len(c.buf) {
+		copy(c.buf, c.buf[c.start:c.end])
+		c.start, c.end = 0, have
+		return nil
+	}
+	if err := c.session.reserveBuffer(size); err != nil {
+		return err
+	}
+	if size > len(c.buf) && !c.silent && c.session.phase == running {
+		c.extendDeadline() // a wait is not the client's fault
+	}
+	b := make([]byte, size)
+	copy(b, c.buf[c.start:c.end])
+	c.buf, c.start, c.end = b, 0, have
+	return nil
+}
+
+// bufferSize returns the size for the read buffer. It grows for a large frame or after a full
+// read, and shrinks on a quiet connection or when memory is scarce.
+func (c *conn) bufferSize(need int) int {
+	have, size := c.end-c.start, len(c.buf)
+	switch {
+	case size == 0:
+		size = minReadBuffer
+	case need > size:
+		size = need
+	case c.hasSpareBuffer(need) && (c.silent || c.session.memory.Requests.Scarce()):
+		size, c.idle = max(need, have+1, minReadBuffer), 0
+	case c.end == size && size < maxReadBuffer && c.session.mayGrowBuffer(4*size):
+		size, c.idle = 4*size, 0 // the last read filled it
+	case c.end < size/8:
+		if c.idle++; c.idle > 64 && size > minReadBuffer && have == 0 {
+			size, c.idle = minReadBuffer, 0
+		}
+	default:
+		c.idle = 0
+	}
+	return size
+}
+
+// hasSpareBuffer reports whether the read buffer uses the memory budget although the next
+// frame does not need all of it.
+func (c *conn) hasSpareBuffer(need int) bool {
+	return len(c.buf) > max(budget.Allowance/2, need, c.end-c.start+1)
+}
+
+// releaseOutput is called by the writer from time to time. It releases the memory for credit
+// that no delivery has used, and on an idle connection the outbox's large buffers.
+func (c *conn) releaseOutput(idle bool) {
+	c.session.creditMemory.release()
+	if idle {
+		c.writing.Lock()
+		c.spare = c.session.out.recycle(c.spare, true)
+		c.writing.Unlock()
+	}
+}

@@ -1,0 +1,180 @@
+package amqp
+
+import (
+	"math"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
+)
+
+// This file is the consumers' use of the memory budget. The broker pushes deliveries into the
+// outbox on a shard's loop, which cannot wait, so memory is reserved before credit is granted.
+// The size of a message is estimated from its queue; the outbox accounts for the actual bytes.
+
+// creditMemory is reserved for the deliveries that a connection's consumers were just given
+// credit for. It is released when they arrive, or when the writer finds the connection idle.
+// It is safe for concurrent use.
+type creditMemory struct {
+	mu       sync.Mutex
+	reserved budget.Reservation
+	promised int  // bytes of reserved that credit was granted for
+	waiting  bool // a goroutine waits for the budget
+	admitted bool // and has succeeded: the next consumer gets credit
+}
+
+// take reserves up to n messages of size bytes, and returns how many.
+func (m *creditMemory) take(n, size int) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n = min(n, (m.reserved.Offer(m.promised+n*size)-m.promised)/size)
+	if m.admitted || n == 0 && m.reserved.Try(m.promised+size) {
+		n, m.admitted = max(n, 1), false
+	}
+	m.promised += n * size
+	m.reserved.Resize(m.promised)
+	return n
+}
+
+func (m *creditMemory) release() {
+	m.mu.Lock()
+	m.promised = 0
+	m.reserved.Release()
+	m.mu.Unlock()
+}
+
+// awaitCredit grants credit again once there is memory for a message of size bytes.
+func (s *session) awaitCredit(size int) {
+	m := &s.creditMemory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.waiting {
+		return
+	}
+	m.waiting = true
+	go func() {
+		r := s.memory.Answers.NewReservation()
+		if r.Await(size) != nil {
+			return
+		}
+		m.mu.Lock()
+		r.Move(&m.reserved, size)
+		m.waiting, m.admitted = false, true
+		m.mu.Unlock()
+		s.out.wakeWriter() // which grants credit
+	}()
+}
+
+// messageSize returns the mean bytes of a queue's messages, 0 if none is ready.
+func messageSize(q *broker.Queue) int {
+	s := q.Stats()
+	if s.Ready <= 0 {
+		return 0
+	}
+	return int(max(s.Bytes, 0)/(s.Ready+max(s.Unacked+s.Scheduled, 0))) + overheadGuess
+}
+
+// affordableLocked returns for how many of n more deliveries there is memory, and the size
+// that it has assumed. An empty queue reserves nothing unless memory is scarce.
+func (c *consumer) affordableLocked(n int) (affordable, size int) {
+	s := c.ch.session
+	if n <= 0 {
+		return n, 0
+	}
+	if size = messageSize(c.queue); size == 0 && s.memory.Answers.Scarce() {
+		size = c.average
+	}
+	if n*size <= smallOutput {
+		return n, size
+	}
+	if n = s.creditMemory.take(n, size); n > 0 {
+		s.out.startWriter() // it releases the reservation if no delivery comes
+	}
+	return n, size
+}
+
+// grantLocked brings the consumer's credit towards what it should have. It returns false if
+// the consumer has none for lack of memory, and must ask again.
+func (c *consumer) grantLocked() bool {
+	want := c.creditDeltaLocked()
+	n, size := c.affordableLocked(want)
+	if n != 0 {
+		c.credit += n
+		c.broker.Grant(int32(n))
+	}
+	if want > 0 && c.credit <= 0 {
+		c.ch.awaitCredit(size)
+		return false
+	}
+	return true
+}
+
+// deliveredLocked accounts for deliveries that the outbox has taken. While memory is scarce,
+// a client that is behind loses the rest of its credit.
+func (c *consumer) deliveredLocked() {
+	s := c.ch.session
+	s.creditMemory.release()
+	if c.credit > 0 && c.broker != nil && s.memory.Answers.Scarce() && s.out.congested() {
+		c.broker.Grant(int32(-c.credit))
+		c.credit = 0
+	}
+}
+
+// awaitOutput waits until there is memory for n more bytes of output that the client has asked
+// for. The caller releases the result once the outbox holds them.
+func (s *session) awaitOutput(n int) (r budget.Reservation, err error) {
+	r = s.memory.Answers.NewReservation()
+	if s.run.Polled || r.Try(n) {
+		return r, nil
+	}
+	s.endBurst()
+	if r.Await(n) != nil {
+		return r, errClosed
+	}
+	return r, nil
+}
+
+// fillStream is Reader.Fill within the memory budget; it may wait. Records are reserved twice:
+// in the reader and in the outbox.
+func (c *consumer) fillStream() (bool, error) {
+	s, memory := c.stream, &c.ch.streamer.memory
+	if s.reader.Buffered() > 0 {
+		return true, nil
+	}
+	c.dropStreamBuffer()
+	others := memory.Size()
+	defer func() {
+		s.reserved = 2 * s.reader.Buffered()
+		memory.Resize(others + s.reserved)
+	}()
+	for least := minStreamRead; ; {
+		if err := memory.Await(others + 2*least); err != nil {
+			return false, err
+		}
+		ok, oversize, err := s.reader.FillWithin((memory.Offer(others+2*maxStreamRead) - others) / 2)
+		if oversize == 0 {
+			return ok, err
+		}
+		least = oversize
+	}
+}
+
+// dropStreamBuffer releases the records that were read for a stream consumer.
+func (c *consumer) dropStreamBuffer() {
+	s, memory := c.stream, &c.ch.streamer.memory
+	s.reader.DropBuffer()
+	memory.Resize(memory.Size() - s.reserved)
+	s.reserved = 0
+}
+
+// awaitStreamCredit waits for an acknowledgement or the stream's deletion, either of which
+// requeues the consumer. Records that were read ahead are kept only briefly.
+func (c *consumer) awaitStreamCredit() {
+	s, timeout := c.stream, idleTime
+	if s.starved || s.reader.Buffered() == 0 || c.ch.memory.Answers.Scarce() {
+		c.dropStreamBuffer()
+		timeout = streamWaitTimeout
+	}
+	s.starved = true
+	s.waiter.Wait([]broker.Interest{s.reader.Skip()}, math.MaxInt, timeout)
+}

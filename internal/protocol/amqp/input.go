@@ -1,0 +1,148 @@
+package amqp
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/budget"
+)
+
+// This file is the reader's use of the memory budget. One reservation holds all that cannot
+// be freed unless the reader goes on: the read buffer, unfinished messages and open
+// transactions. A complete message takes its share along into its batch.
+//
+// A small message in one frame reserves nothing. The read buffer covers it, and the broker
+// bounds the batches in flight.
+
+// errChannelClosed drops a message whose channel was closed while it waited for memory.
+var errChannelClosed = errors.New("the channel was closed")
+
+// inputState is the memory of what the client sends. The reader owns it.
+//
+// Invariant: input.Size() = buffered + assembling + uncommitted.
+type inputState struct {
+	input budget.Reservation
+	// Bytes that are reserved for the read buffer, unfinished messages and open transactions.
+	buffered, assembling, uncommitted int
+}
+
+// reserveInput grows the reservation by n bytes. It may wait, so the poller must not call it.
+func (s *session) reserveInput(n int) error {
+	if s.input.Try(s.input.Size() + n) {
+		return nil
+	}
+	s.endBurst() // open batches hold memory, and only the reader submits them
+	if s.input.Await(s.input.Size()+n) != nil {
+		return errClosed
+	}
+	return nil
+}
+
+// reserveBuffer accounts for a read buffer of size bytes. It does not wait while a message is
+// unfinished: that was admitted, and has not allocated its second copy yet.
+func (s *session) reserveBuffer(size int) error {
+	if size <= minReadBuffer {
+		size = 0
+	}
+	if size > s.buffered && s.assembling == 0 {
+		if err := s.reserveInput(size - s.buffered); err != nil {
+			return err
+		}
+	}
+	s.resizeBuffer(size)
+	return nil
+}
+
+// resizeBuffer accounts for a read buffer that exists already.
+func (s *session) resizeBuffer(size int) {
+	s.buffered = size
+	s.settleInput()
+}
+
+func (s *session) settleInput() { s.input.Resize(s.buffered + s.assembling + s.uncommitted) }
+
+// mayGrowBuffer reserves a larger read buffer if memory is plentiful.
+func (s *session) mayGrowBuffer(size int) bool {
+	if s.memory.Requests.Scarce() || !s.input.Try(s.input.Size()+size-s.buffered) {
+		return false
+	}
+	s.buffered = size
+	return true
+}
+
+// isLarge reports whether a message reserves memory as soon as its header arrives.
+func isLarge(body uint64, properties int) bool {
+	return body > budget.Allowance || properties > maxKeptProperties
+}
+
+// reserveMessage reserves memory for the channel's message, unless that was done.
+func (ch *channel) reserveMessage(body, properties int) error {
+	if ch.content.reserved > 0 {
+		return nil
+	}
+	if limit := maxUnfinished * ch.server.opts.Budget.Limit(); int64(ch.assembling+ch.uncommitted) > limit {
+		return refuse(codePreconditionFailed, "the unfinished messages and transactions of this connection exceed %d bytes of memory; "+
+			"commit more often, or publish fewer large messages at a time", limit)
+	}
+	n := budget.Cost(body, bodyCopies) + properties + overheadGuess
+	if err := ch.reserveInput(n); err != nil {
+		return err
+	}
+	if ch.closing {
+		ch.settleInput()
+		return errChannelClosed
+	}
+	ch.content.reserved = n
+	ch.assembling += n
+	return nil
+}
+
+// handOver moves the reservation of the channel's message to the batch that holds it now.
+func (ch *channel) handOver(b *batch) {
+	if c := &ch.content; c.reserved > 0 {
+		ch.input.Move(&b.memory, c.reserved)
+		ch.assembling -= c.reserved
+		c.reserved = 0
+	}
+}
+
+// releaseMessage releases what is still reserved for the channel's message. An open
+// transaction keeps the given number of bytes.
+func (ch *channel) releaseMessage(kept int) {
+	if c := &ch.content; c.reserved > 0 {
+		ch.assembling -= c.reserved
+		c.reserved = 0
+		ch.txReserved += kept
+		ch.uncommitted += kept
+		ch.settleInput()
+	}
+}
+
+// releaseTransaction releases the memory of the channel's transaction.
+func (ch *channel) releaseTransaction() {
+	ch.uncommitted -= ch.txReserved
+	ch.txReserved = 0
+	ch.settleInput()
+}
+
+// growBody makes room for need bytes of the channel's message, which is reserved.
+func (ch *channel) growBody(need int) {
+	c := &ch.content
+	size := int(c.size)
+	if c.body == nil && size <= maxKeptBatch {
+		if b, ok := ch.server.bodies.Get().(*[]byte); ok && cap(*b) >= size && cap(*b) <= bodyCopies*size {
+			c.body = *b
+			return
+		}
+	} else if size > bodyGrowth*bodyGrowth*need {
+		size = bodyGrowth * need
+	}
+	c.body = append(make([]byte, 0, size), c.body...)
+}
+
+// recycleBody gives up the buffer of the channel's message.
+func (ch *channel) recycleBody() {
+	if b := ch.content.body[:0]; cap(b) <= maxKeptBatch {
+		ch.server.bodies.Put(&b)
+	}
+	ch.content.body = nil
+}

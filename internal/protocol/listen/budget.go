@@ -1,0 +1,42 @@
+package listen
+
+import (
+	"io"
+	"net"
+	"net/http"
+
+	"github.com/polylog-mq/polylog/internal/budget"
+)
+
+// OpenRequest returns the memory budget's client for one HTTP request, which the caller must
+// close. If it stalls, its connection is closed; the server must use WithConn.
+func OpenRequest(b *budget.Budget, r *http.Request) *budget.Client {
+	return b.Open(r.RemoteAddr, r.Context().Done(), func() {
+		if nc, ok := r.Context().Value(connKey{}).(net.Conn); ok {
+			Reset(nc)
+			_ = nc.Close()
+		}
+	})
+}
+
+// ReadRequest reads once from the body of a request, and reports the progress to c.
+func ReadRequest(c *budget.Client, body io.Reader, p []byte) (int, error) {
+	c.Requests.BeginTransfer()
+	n, err := body.Read(p)
+	c.Requests.EndTransfer(n)
+	return n, err
+}
+
+// WriteAnswer writes a part of an HTTP answer, and reports the progress to c.
+func WriteAnswer(c *budget.Client, w io.Writer, p []byte) (written int, err error) {
+	c.Requests.Park()
+	defer c.Requests.Unpark(0)
+	for {
+		c.Answers.BeginTransfer()
+		n, err := w.Write(p[written:min(len(p), written+httpWriteStep)])
+		c.Answers.EndTransfer(n)
+		if written += n; err != nil || written == len(p) {
+			return written, err
+		}
+	}
+}
