@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server"
 )
@@ -25,10 +27,12 @@ func current(s *server.Server, h http.Handler) http.Handler {
 		switch {
 		case err == nil:
 			h.ServeHTTP(w, r)
-		case r.Method != http.MethodGet && r.Method != http.MethodHead || listen.Abandoned(r):
-			unavailable(w, r, err)
-		default:
+		case errors.Is(err, broker.ErrUnavailable) && (r.Method == http.MethodGet || r.Method == http.MethodHead):
 			h.ServeHTTP(&unconfirmed{ResponseWriter: w, request: r, why: err}, r)
+		case errors.Is(err, broker.ErrAbandoned):
+			w.WriteHeader(http.StatusServiceUnavailable) // nobody reads a reason
+		default:
+			unavailable(w, r, err)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // This file keeps a node of a cluster from answering by outdated definitions, and from
@@ -17,7 +16,7 @@ func (s *session) admit() error {
 		return nil
 	}
 	s.endQuiet()
-	err := b.AdmitRequest(func() bool { return listen.HungUp(s.nc) })
+	err := b.AdmitRequest(s.hungUp)
 	if errors.Is(err, broker.ErrAbandoned) {
 		return errClosed
 	}

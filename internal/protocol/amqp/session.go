@@ -3,7 +3,6 @@ package amqp
 import (
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -66,8 +65,8 @@ type session struct {
 
 // transport is what the session asks of its connection.
 type transport struct {
-	// nc is only asked whether the client has hung up.
-	nc net.Conn
+	// hungUp reports whether the client has closed the connection.
+	hungUp func() bool
 	// waitForAlarm waits briefly for a resource alarm to clear; awaitAccepting waits until
 	// the broker accepts publishes. Both return false if the connection must end.
 	waitForAlarm, awaitAccepting func() bool
@@ -98,7 +97,7 @@ func newSession(s *Server, client string, loopback bool) *session {
 		server: s, channels: make(map[uint16]*channel),
 		identity:   identity{client: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
 		negotiated: negotiated{frameMax: handshakeFrame},
-		transport:  transport{startHeartbeats: func(uint16) {}, disconnect: func() {}, connName: func() string { return client }},
+		transport:  transport{hungUp: func() bool { return false }, startHeartbeats: func(uint16) {}, disconnect: func() {}, connName: func() string { return client }},
 		readState:  readState{run: listen.NewRunner(s.opts.Broker, maxPolledRead)},
 		mailbox:    mailbox{wakeReader: func() {}, answer: make(chan struct{}, 1)},
 	}

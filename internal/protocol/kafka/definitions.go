@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // This file keeps a node of a cluster from answering by outdated definitions, and from
@@ -20,7 +19,7 @@ func (c *call) begin() {
 		c.api.handle(c)
 		return
 	}
-	err := b.AdmitRequest(func() bool { return listen.HungUp(c.nc) })
+	err := b.AdmitRequest(c.hungUp)
 	if err == nil && looksUpDefinitions(key) {
 		err = b.AwaitDefinitions()
 	}
@@ -28,7 +27,7 @@ func (c *call) begin() {
 	// codes, and clients need the addresses of the other nodes. With a leader, a change that
 	// has waited too long would succeed. Closing the connection makes a client that still
 	// waits ask again.
-	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Controller() != 0 || listen.HungUp(c.nc)) {
+	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Controller() != 0 || c.hungUp()) {
 		c.fail(err)
 		return
 	}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -19,7 +18,8 @@ import (
 // and the writer each have their own part.
 type session struct {
 	server *Server
-	nc     net.Conn // only to ask whether the client has hung up
+	// hungUp reports whether the client has closed the connection.
+	hungUp func() bool
 	// principal is who the connection speaks for, and login how that came to be.
 	principal access.Principal
 	login     login
@@ -70,6 +70,7 @@ type session struct {
 func newSession(s *Server, remote, local netip.AddrPort) *session {
 	x := &session{
 		server:    s,
+		hungUp:    func() bool { return false },
 		run:       listen.NewRunner(s.opts.Broker, maxLent),
 		principal: access.Principal{Loopback: remote.Addr().Unmap().IsLoopback(), Host: remote.Addr().Unmap().String()},
 		client:    "/" + remote.Addr().Unmap().String(),
