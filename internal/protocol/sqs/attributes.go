@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
@@ -59,7 +58,7 @@ func checkAttribute(name string, v *attributeValue) error {
 	switch {
 	case name == "" || len(name) > maxAttributeLen:
 		return errValue.Say("Message (user) attribute names must be shorter than 256 Bytes")
-	case !hasAttributeCharacters(name):
+	case !consistsOf(name, nameCharacters+"."):
 		return errValue.Say("The message attribute name '%s' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.", name)
 	case !attributeNamed(name):
 		return errValue.Say("You can't use message attribute names beginning with 'AWS.' or 'Amazon.'. These strings are reserved for internal use. Additionally, they cannot start or end with '.'.")
@@ -75,14 +74,6 @@ func checkAttribute(name string, v *attributeValue) error {
 		return checkNumber(name, v.StringValue)
 	}
 	return nil
-}
-
-// hasAttributeCharacters reports whether an attribute may be named with these characters.
-// Amazon documents letters of ASCII, and accepts all.
-func hasAttributeCharacters(name string) bool {
-	return !strings.ContainsFunc(name, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' && r != '.'
-	})
 }
 
 // checkNumber returns nil if text is a decimal number of Amazon's precision and range.

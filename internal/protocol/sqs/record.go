@@ -157,7 +157,7 @@ func (m *received) foreign(name string, value []byte) {
 }
 
 func isAttributeName(name string) bool {
-	return name != "" && len(name) <= maxAttributeLen && hasAttributeCharacters(name) && attributeNamed(name)
+	return name != "" && len(name) <= maxAttributeLen && consistsOf(name, nameCharacters+".") && attributeNamed(name)
 }
 
 // isID reports whether b can be the id of a group, or of a deduplication: letters,

@@ -147,8 +147,7 @@ func TestMessageAttributeValidation(t *testing.T) {
 		{"n", "Number", "NaN", noNumber},
 		{"n", "Number", "0x1p0", noNumber},
 		{"n", "Number", "1_000", noNumber},
-		{"attr.1øßä", "String", "x", ""},
-		{"a§b", "String", "x", "is invalid"},
+		{"größe", "String", "x", "is invalid"},
 		{strings.Repeat("L", 256), "String", "x", ""},
 		{strings.Repeat("L", 257), "String", "x", "256"},
 	} {
