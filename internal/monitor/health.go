@@ -137,7 +137,11 @@ func size(bytes uint64) string {
 }
 
 func checkCluster(s membership.Status) (status, message string) {
-	switch health, why := s.Health(); health {
+	health, why := s.Health()
+	if mistake := s.Warning(); mistake != "" && health != membership.HealthDegraded {
+		return warning, mistake
+	}
+	switch health {
 	case membership.HealthAlone:
 		return ok, "a single node"
 	case membership.HealthOK:
