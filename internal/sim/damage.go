@@ -2,7 +2,9 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	membership "github.com/polylog-mq/polylog/internal/state/member"
@@ -50,6 +52,15 @@ func (w *world) unrepaired() (what string) {
 		}
 	})
 	return what
+}
+
+// writeBackSeals syncs the sealed WAL files of a directory, as the kernel does in time. The
+// product never syncs a seal, so they would not count as being at rest.
+func (d *directory) writeBackSeals() {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(d.now)), func(name string) bool { return !strings.HasSuffix(name, ".wal") })
+	for _, name := range names[:max(len(names)-1, 0)] {
+		d.now[name].sync()
+	}
 }
 
 // smallFiles adjusts a scenario of the given length so that it fills many files.

@@ -402,6 +402,7 @@ func (d *disk) flip(rng *rand.Rand, part string) (name string, at int) {
 	defer d.mu.Unlock()
 	var names []string
 	for dir, entries := range d.dirs {
+		entries.writeBackSeals()
 		for base, f := range entries.now {
 			p := path.Join(dir, base)
 			if strings.Contains(p, part) && len(f.dirty) == 0 && bytes.ContainsFunc(f.data, func(r rune) bool { return r != 0 }) {
