@@ -46,7 +46,7 @@ type ClusterNode struct {
 	// known of those alone.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
-	// State is "alive", "drained", "behind", "starting", "disk full", "slow disk", "unreachable"
+	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unreachable"
 	// or "diverged".
 	State string `json:"state" yaml:"state"`
 	// Leads is how many shards it leads, Keeps how many it has a copy of, metadata among

@@ -25,7 +25,7 @@ type candidate struct {
 // rank says how well suited a node is to lead; 0 is not at all.
 func (r *report) rank() int {
 	switch {
-	case r.Draining || r.Full || r.Stalled >= slowDisk.Milliseconds():
+	case r.Draining || r.Full || r.Unreadable || r.Stalled >= slowDisk.Milliseconds():
 		return 0
 	case r.Starting:
 		return 1
@@ -35,6 +35,16 @@ func (r *report) rank() int {
 		return 3
 	}
 	return 4
+}
+
+// in returns the report as it concerns one group: damage in others does not count.
+func (r *report) in(id record.ShardID) *report {
+	if !r.Unreadable || slices.Contains(r.UnreadableGroups, id) {
+		return r
+	}
+	c := *r
+	c.Unreadable = false
+	return &c
 }
 
 // successor returns the node that should lead a group instead of own, 0 if none. others
@@ -77,14 +87,14 @@ func (m *Manager) lead(s *member.Snapshot) {
 			v := voters[(i+int(id)/len(voters))%len(voters)]
 			if r := m.reports.get(v); r != nil && v != self && slices.Contains(status.Voters, v) {
 				caughtUp := slices.ContainsFunc(status.Peers, func(p replica.Peer) bool { return p.Node == v && p.CaughtUp })
-				others = append(others, candidate{v, r, caughtUp})
+				others = append(others, candidate{v, r.in(id), caughtUp})
 			}
 		}
 		preferred := voters[int(id)%len(voters)]
 		if id == record.MetadataShard {
 			preferred = self // shovels move with it
 		}
-		if to := successor(own, others, preferred); to != 0 {
+		if to := successor(own.in(id), others, preferred); to != 0 {
 			m.handOver(id, to)
 		}
 	}
@@ -114,6 +124,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	if n := s.Node(m.broker.NodeID()); n != nil {
 		c.Loopback = len(n.Addresses) > 0 && !slices.ContainsFunc(n.Addresses, func(a member.Address) bool { return !isLoopback(a.Address) })
 	}
+	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	whole := true
 	for id := range m.told {
 		whole = whole && (m.reports.get(id) != nil || !m.reports.reached(id))
@@ -122,7 +133,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 		m.wholeAt = time.Now()
 	}
 	c.Partial = time.Since(m.wholeAt) > partialAfter
-	if c.Full || c.Partial || m.host.Stalled() >= slowDisk || m.broker.CutOff() {
+	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.broker.CutOff() {
 		m.troubledAt = time.Now()
 	}
 	c.Steady = time.Since(m.troubledAt) > steadyAfter

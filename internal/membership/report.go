@@ -20,6 +20,8 @@ type report struct {
 	condition
 	upgrade
 	divergence
+	// UnreadableGroups are the groups of which it cannot read some records.
+	UnreadableGroups []record.ShardID `json:"unreadableGroups,omitempty"`
 	// Reaches are the other nodes that it has reports of.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
 	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
@@ -38,6 +40,10 @@ type condition struct {
 	Starting bool `json:"starting,omitempty"`
 	// Full: its disk takes no records.
 	Full bool `json:"full,omitempty"`
+	// Damaged: it has files that are not repaired yet. Unreadable: it cannot read some of their
+	// records, which are of the groups in report.UnreadableGroups.
+	Damaged    bool `json:"damaged,omitempty"`
+	Unreadable bool `json:"unreadable,omitempty"`
 	// Partial: it does not reach a node that others reach.
 	Partial bool `json:"partial,omitempty"`
 	// Loopback: Kafka's clients on other machines cannot reach it.
@@ -131,7 +137,7 @@ func (m *Manager) report(members *member.Snapshot) {
 	}
 	r := &report{Version: m.o.Version, Leads: leads, condition: now, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
-	r.upgrade = m.upgrade(members)
+	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	if members.Level() >= member.Level2 {
 		r.divergence = m.ownDivergence()
 	}

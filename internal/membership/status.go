@@ -41,6 +41,7 @@ const (
 	Alive       State = "alive"
 	Drained     State = "drained"
 	Behind      State = "behind"
+	Damaged     State = "damaged" // it counts like one that is alive, and repairs its files
 	Starting    State = "starting"
 	DiskFull    State = "disk full"
 	SlowDisk    State = "slow disk"
@@ -68,6 +69,8 @@ func (r *report) state() State {
 		return SlowDisk
 	case r.Starting:
 		return Starting
+	case r.Damaged:
+		return Damaged
 	case r.Draining:
 		return Drained
 	}

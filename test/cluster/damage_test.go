@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
@@ -109,15 +110,17 @@ func flipBit(t *testing.T, path string, at int, bit byte) {
 }
 
 // damageRecord flips a bit of an archived record in a server's files.
-func damageRecord(t *testing.T, s *harness.Server, n int) {
+func damageRecord(t *testing.T, s *harness.Server, n int) (undo func()) {
 	t.Helper()
 	for path, b := range storedFiles(t, s) {
 		if at := bytes.Index(b, archivedValue(n)); at >= 0 {
-			flipBit(t, path, at+500, 3)
-			return
+			flip := func() { flipBit(t, path, at+500, 3) }
+			flip()
+			return flip
 		}
 	}
 	t.Fatalf("record %d is in no file", n)
+	return nil
 }
 
 // storeMetric returns the value of a metric without labels, -1 if the server does not have it.
@@ -246,6 +249,63 @@ func TestRandomBitFlips(t *testing.T) {
 	leaveAlone(t, servers, victim)
 	readArchive(t, victim.Kafka())
 	l.check(victim.Kafka())
+}
+
+// TestNoGoodCopy: the status shows the damage for as long as no node has a good copy.
+func TestNoGoodCopy(t *testing.T) {
+	t.Parallel()
+	servers := three(t, eagerScrubber...)
+	fillArchive(t, servers)
+	until(t, servers[1], "healthy", healthy)
+	var undo func()
+	for _, s := range servers { // frozen, so that none repairs its copy before all are damaged
+		s.Freeze()
+	}
+	for _, s := range servers {
+		undo = damageRecord(t, s, 100)
+	}
+	for _, s := range servers {
+		s.Thaw()
+	}
+	eventually(t, "the status shows three damaged nodes", func() bool {
+		out, _, _ := servers[1].CLI("", "cluster", "status", "--format", "json")
+		return strings.Count(out, `"damaged"`) == 3
+	})
+	undo()
+	for _, s := range servers {
+		awaitRepair(t, s)
+	}
+	readArchive(t, servers[1].Kafka())
+}
+
+// TestUpgradeWithDamage: until the upgrade is final nothing is fetched, so the consumer can go on
+// only because another node takes the shard over.
+func TestUpgradeWithDamage(t *testing.T) {
+	t.Parallel()
+	servers := threeReleased(t)
+	for _, s := range servers {
+		s.Machine.Binary = "" // from the restart on
+	}
+	fillArchive(t, servers)
+	until(t, servers[1], "balanced", spread)
+	c, err := kgo.NewClient(options(servers[1].Kafka())...)
+	check(t, err)
+	defer c.Close()
+	ask := kmsg.NewPtrMetadataRequest()
+	ask.Topics = []kmsg.MetadataRequestTopic{{Topic: new(archive)}}
+	answer, err := ask.RequestWith(t.Context(), c)
+	check(t, err)
+	s := servers[uint64(answer.Topics[0].Partitions[0].Leader)]
+	damageRecord(t, s, 100)
+	readArchive(t, s.Kafka())
+	if storeMetric(t, s, "polylog_damaged_files") != 1 || storeMetric(t, s, "polylog_repair_fetched_bytes_total") != 0 {
+		t.Error("the former leader does not show its damage, or has fetched records")
+	}
+	eventually(t, "the upgrade is finished", func() bool {
+		_, _, code := s.CLI("", "cluster", "finish-upgrade")
+		return code == 0
+	})
+	awaitRepair(t, s)
 }
 
 // TestScrubberOfASingleNode: nobody reads the damaged record, and there is no other copy.
