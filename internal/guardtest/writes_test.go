@@ -119,7 +119,7 @@ var writeWays = []writeWay{
 			return strings.Contains(n.askAWS("sqs:ListMessageMoveTasks", `{"SourceArn":%q}`, sqsARN(source)), "FAILED")
 		})
 	}},
-	// Federation links publish through the same client as shovels.
+	{"federation", nil, allObjects, false, false, (*node).federate},
 	{"shovel", []string{"http PUT /api/parameters/{component}/{vhost}/{name}"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		n.acknowledged(n.askHTTP("PUT /api/parameters/shovel/%2F/"+source, fmt.Sprintf(
@@ -129,6 +129,25 @@ var writeWays = []writeWay{
 			return strings.Contains(n.askHTTP("GET /api/shovels/vhost/%2F/"+source, ""), refusedWrite)
 		})
 	}},
+}
+
+// federate publishes to an exchange of another vhost, from which a link takes the message.
+func (n *node) federate(target string, r record.Record) (stored bool) {
+	n.askHTTP("PUT /api/vhosts/up", "{}")
+	n.askHTTP("PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp:///up"}}`)
+	n.askHTTP("PUT /api/exchanges/%2F/"+target, `{"type":"fanout"}`)
+	defer n.askHTTP("DELETE /api/exchanges/%2F/"+target, "")
+	n.askHTTP("POST /api/bindings/%2F/e/"+target+"/q/"+target, "{}")
+	n.askHTTP("PUT /api/policies/%2F/federated", `{"pattern":"^`+target+`$","apply-to":"exchanges","definition":{"federation-upstream":"up"}}`)
+	n.until("the link has bound its queue upstream", func() bool {
+		body := fmt.Sprintf(`{"routing_key":"","payload":%q,"properties":{}}`, r.Value)
+		return strings.Contains(n.askHTTP("POST /api/exchanges/up/"+target+"/publish", body), `"routed":true`)
+	})
+	n.until("the link has published the message or is refused", func() bool {
+		stored = n.recordsIn(target) > 0
+		return stored || strings.Contains(n.askHTTP("GET /api/federation-links", ""), target+`\" `+refusedWrite)
+	})
+	return stored
 }
 
 // amqpMessages returns the frames that publish bodies to a queue or topic.

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
 
@@ -130,7 +130,7 @@ func (d *Definition) check(in *createStreamInput) error {
 // Create creates the stream. One that exists stays as it is, and the error wraps
 // broker.ErrNotEquivalent if it differs.
 func (d *Definition) Create(b *broker.Broker) error {
-	n, shards, err := d.plan(time.Now().Unix())
+	n, shards, err := d.plan(clock.System().Now().Unix())
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	case d.Shards != 0 || d.RetentionHours != 0:
 		return errors.New("the definitions also have it as a topic or stream, which says its shards and retention")
 	}
-	n, _, err := d.plan(time.Now().Unix())
+	n, _, err := d.plan(clock.System().Now().Unix())
 	if err != nil {
 		return err
 	}
