@@ -20,6 +20,9 @@ const (
 	handOverRest = 5 * time.Second
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
+	// adviceAfter is how long replicas must be known to differ before the log says what to do.
+	// A node that is about to stop sees no majority for a moment, and would give the wrong advice.
+	adviceAfter = 2 * time.Second
 	// callTime bounds the wait for an answer of Calls.
 	callTime = 3 * time.Second
 	// commandTime bounds a command about members, answerTime one try of it.

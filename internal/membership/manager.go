@@ -105,8 +105,9 @@ type Manager struct {
 	absent map[record.NodeID]*absence
 	// formatFailed is set while the data format cannot be raised, which is logged once.
 	formatFailed bool
-	// loggedWarning and loggedAdvice are the latest findings of logFindings.
-	loggedWarning, loggedAdvice string
+	// loggedWarning and advice are the latest findings of logFindings.
+	loggedWarning string
+	advice        pendingAdvice
 	// began is when the process started, wholeAt when it last reached all live nodes,
 	// troubledAt when it was last unfit to lead.
 	began, wholeAt, troubledAt time.Time

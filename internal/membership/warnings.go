@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -54,6 +55,13 @@ func listed(ids []record.NodeID) string {
 	return fmt.Sprintf("%s and %d", strings.Join(texts, ", "), ids[len(ids)-1])
 }
 
+// pendingAdvice is the latest divergenceAdvice, which is logged once it has lasted adviceAfter.
+type pendingAdvice struct {
+	text   string
+	since  time.Time
+	logged bool
+}
+
 // logFindings logs what only an operator can correct, whenever it changes.
 func (m *Manager) logFindings() {
 	s := m.Status()
@@ -61,8 +69,12 @@ func (m *Manager) logFindings() {
 	if warning != "" && warning != m.loggedWarning {
 		m.o.Logger.Warn(warning)
 	}
-	if advice != "" && advice != m.loggedAdvice {
+	m.loggedWarning = warning
+	switch a := &m.advice; {
+	case advice != a.text:
+		*a = pendingAdvice{text: advice, since: time.Now()}
+	case advice != "" && !a.logged && time.Since(a.since) >= adviceAfter:
+		a.logged = true
 		m.o.Logger.Error("replicas have diverged", "advice", advice)
 	}
-	m.loggedWarning, m.loggedAdvice = warning, advice
 }
