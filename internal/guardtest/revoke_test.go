@@ -73,6 +73,10 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 				if allowed := i == len(all)-1; leaks(answer) != allowed || r.refused.MatchString(answer) == allowed {
 					t.Errorf("%s on %s, %s: %.400q", r.name, o.in(r.protocol), all[i].name, answer)
 				}
+				// A message may be on its way to a no-ack consumer while its channel closes.
+				if q := n.Broker().QueuesOf("", o.own)[0]; i < len(all)-1 && q.Definition() != nil && !q.IsStream() && !strings.HasSuffix(r.name, "no-ack") {
+					n.eventually("the message is ready for other consumers", func() bool { return q.Stats().Ready == 1 })
+				}
 			}
 		}
 	}
@@ -156,5 +160,19 @@ func TestEveryWaitingOperationHasAReader(t *testing.T) {
 		if waiting := slices.Sorted(slices.Values(find(n))); !slices.Equal(waiting, slices.Compact(covered)) {
 			t.Errorf("%s: %q wait for messages, and there are readers for %q", p.name, waiting, covered)
 		}
+	}
+}
+
+// Redis authorizes a command of a transaction when it is queued, and again when it runs.
+func TestWithdrawnRightsReachQueuedCommands(t *testing.T) {
+	n, o := start(t), namedStream("pay")
+	queued := &reader{protocol: &redisProtocol, refused: regexp.MustCompile(`^\*1\r\n-NOPERM `)}
+	queued.wait = func(n *node, c net.Conn, _ string, o named) func() string {
+		_, _ = c.Write(append(redisCommand("MULTI"), redisCommand("XRANGE "+o.own+" - +")...))
+		n.readUntil(c, "+QUEUED\r\n")
+		return func() string { return n.ask(&redisProtocol, c.(*net.TCPConn), redisCommand("EXEC")) }
+	}
+	if answer := n.readAcross(queued, o, "ann", withdrawals(queued, o)[0]); !queued.refused.MatchString(answer) {
+		t.Errorf("EXEC answers %q", answer)
 	}
 }
