@@ -34,12 +34,12 @@ type floor struct {
 
 // floors is the drawing of ARCHITECTURE.md, lowest first.
 var floors = []floor{
-	{folders: []string{"internal/record", "internal/page", "internal/clock", "internal/due", "internal/crashfs", "internal/osfs", "internal/codec", "internal/amqpdata", "internal/script", "internal/fault", "internal/immutable", "internal/textfile", "internal/promise", "internal/regex", "internal/budget"}},
+	{folders: []string{"internal/record", "internal/page", "internal/clock", "internal/due", "internal/crashfs", "internal/osfs", "internal/codec", "internal/amqpdata", "internal/script", "internal/fault", "internal/immutable", "internal/ipaddr", "internal/textfile", "internal/promise", "internal/regex", "internal/budget"}},
 	{folders: []string{"internal/setting", "internal/store/cache"}},
 	{folders: []string{"internal/store/wal", "internal/store/segment", "internal/store/checkpoint"}},
 	{folders: []string{"internal/store"}},
 	{folders: []string{"internal/replica"}},
-	{folders: []string{"internal/state"}, family: true, pure: []string{"internal/record", "internal/page", "internal/codec", "internal/due", "internal/fault", "internal/immutable", "internal/regex", "internal/setting"}},
+	{folders: []string{"internal/state"}, family: true, pure: []string{"internal/record", "internal/page", "internal/codec", "internal/due", "internal/fault", "internal/immutable", "internal/ipaddr", "internal/regex", "internal/setting"}},
 	{folders: []string{"internal/cluster"}}, // what nodes say to each other
 	{folders: []string{"internal/broker/deadletter", "internal/broker/shard"}},
 	{folders: []string{"internal/broker/coordinator", "internal/broker/cursors", "internal/broker/dispatch", "internal/broker/items", "internal/broker/metadata", "internal/broker/shares"}},

@@ -276,7 +276,7 @@ func TestAuthentication(t *testing.T) {
 		{"from elsewhere", "JSON", func(r *http.Request) { r.RemoteAddr = "192.0.2.1:1" }, nil, service, 200, "", DefaultAccount, access.Principal{}},
 		{"from a page", "JSON", func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }, nil, service, 200, "", DefaultAccount, access.Principal{}},
 		{"from an old browser", "JSON", func(r *http.Request) { r.Header.Set("Origin", "http://localhost:4566") }, nil, service, 200, "", DefaultAccount, access.Principal{}},
-		{"signed", "JSON", nil, known, service, 200, "", "shop", access.Principal{Tenant: "shop", Name: "anna"}},
+		{"signed", "JSON", nil, known, service, 200, "", "shop", access.Principal{Tenant: "shop", Name: "anna", AccessKey: key}},
 		{"not signed", "JSON", func(r *http.Request) { r.Header.Del("Authorization") }, known, service, 403, "MissingAuthenticationToken", "", access.Principal{}},
 		{"an unknown key", "JSON", nil, keyring{"x": {}}, service, 403, "InvalidClientTokenId", "", access.Principal{}},
 		{"a forged request", "JSON", func(r *http.Request) { r.Host = "elsewhere" }, known, service, 403, "SignatureDoesNotMatch", "", access.Principal{}},

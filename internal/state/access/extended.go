@@ -2,9 +2,10 @@ package access
 
 import (
 	"fmt"
-	"net/netip"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/ipaddr"
 )
 
 // Kafka stores ACLs that have no effect, and tools that import or reconcile ACLs expect to read
@@ -15,19 +16,16 @@ import (
 // CanonicalHost returns the form of an IP address in which it is compared, and any other text
 // as it is.
 func CanonicalHost(host string) string {
-	if host == Any {
-		return host
-	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip.Unmap().String()
+	if host != Any {
+		host, _ = ipaddr.Canonical(host)
 	}
 	return host
 }
 
 // hasAddress reports whether the rule's host is an IP address or Any.
 func (r Rule) hasAddress() bool {
-	_, err := netip.ParseAddr(r.Host)
-	return err == nil || r.Host == Any
+	_, ok := ipaddr.Canonical(r.Host)
+	return ok || r.Host == Any
 }
 
 // Extended reports whether only PutExtendedRules can store and enforce the rule.
