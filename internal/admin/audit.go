@@ -13,7 +13,7 @@ import (
 // may hold secrets, are left out.
 func audited(log *audit.Log, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e := &audit.Request{Entry: audit.Entry{Protocol: "http", Who: listen.Caller(r), Operation: r.Method + " " + r.URL.EscapedPath()}}
+		e := &audit.Request{Entry: audit.Entry{Protocol: "http", Who: listen.Peer(r.RemoteAddr), Operation: r.Method + " " + r.URL.EscapedPath()}}
 		query := r.URL.Query()
 		e.Who.Tenant, e.Target = query.Get("tenant"), query.Get("name")
 		a := &answered{ResponseWriter: w, status: http.StatusOK}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -141,7 +142,8 @@ func authorize(s *server.Server, r *http.Request) error {
 	case err == nil:
 		return nil
 	case who.Name == "":
-		return statusError{http.StatusUnauthorized, fmt.Errorf("a request from another machine, or for the host %q, needs a name and password, or a token", r.Host)}
+		return statusError{http.StatusUnauthorized, fmt.Errorf("the request needs a name and password, or a token: %s",
+			cmp.Or(who.NotLocal, "it comes from another machine"))}
 	}
 	return statusError{http.StatusForbidden, err}
 }

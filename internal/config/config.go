@@ -87,6 +87,7 @@ type Config struct {
 	}
 	Definitions string
 	Insecure    bool
+	LocalHosts  string
 }
 
 // TLS is a protocol's listener with TLS.

@@ -311,6 +311,10 @@ var settings = []setting{
 		"insecure", "trust clients on any machine without a login, like those on this one",
 		func(c *Config) any { return &c.Insecure }, nil,
 	},
+	{
+		"local-hosts", "comma-separated host names besides localhost, such as host.docker.internal, that clients on this machine may use for HTTP and Amazon's services without a login",
+		func(c *Config) any { return &c.LocalHosts }, hostNames,
+	},
 }
 
 // spelling turns a key into one of the names it goes by.

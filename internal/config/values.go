@@ -280,6 +280,18 @@ func seedAddresses(v any) error {
 	return nil
 }
 
+// hostNames accepts a comma-separated list of host names or IP addresses.
+func hostNames(v any) error {
+	s, _ := v.(string)
+	for name := range strings.SplitSeq(s, ",") {
+		name = strings.TrimSpace(name)
+		if s != "" && net.ParseIP(name) == nil && (name == "" || strings.ContainsAny(name, ":/*[] ")) {
+			return fmt.Errorf("%q is not a host name: give whole names, without scheme or port", name)
+		}
+	}
+	return nil
+}
+
 // collectorURL refuses credentials, since settings are printed and logged.
 func collectorURL(v any) error {
 	s, _ := v.(string)

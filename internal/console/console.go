@@ -32,6 +32,8 @@ type Node interface {
 	Version() string
 	Started() time.Time
 	Logger() *slog.Logger
+	// Caller returns where a request comes from.
+	Caller(*http.Request) access.Principal
 	// Identify returns who sends a request; see server.Server.
 	Identify(*http.Request) (access.Principal, error)
 	CheckPassword(r *http.Request, name, password string) error

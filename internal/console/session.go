@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -87,7 +86,11 @@ func (q *request) toLogin() {
 }
 
 func showLogin(q *request) (*view, error) {
-	return &view{page: "login", Title: "Log in", Data: loginPage{To: q.FormValue("to")}}, nil
+	p := loginPage{To: q.FormValue("to")}
+	if why := q.c.node.Caller(q.Request).NotLocal; why != "" {
+		p.Problem = "A login is needed: " + why + "."
+	}
+	return &view{page: "login", Title: "Log in", Data: p}, nil
 }
 
 func login(q *request) (*view, error) {
@@ -96,10 +99,9 @@ func login(q *request) (*view, error) {
 		q.show(http.StatusUnauthorized, &view{page: "login", Title: "Log in", Data: loginPage{To: to, Name: name, Problem: why}})
 		return nil, nil
 	}
-	here := listen.FromThisMachine(q.Request)
 	if q.c.node.CheckPassword(q.Request, name, password) != nil {
-		if name == "guest" && !here {
-			return again("The user guest can log in from the server's own machine only.")
+		if from := q.c.node.Caller(q.Request); name == access.GuestName && !from.Loopback {
+			return again(strings.TrimSuffix("The user guest can log in from the server's own machine only: "+from.NotLocal, ": ") + ".")
 		}
 		return again("There is no such user, or the password is another one.")
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -66,12 +67,22 @@ func (s *Server) closeAudit() {
 // Audit returns the node's audit log.
 func (s *Server) Audit() *audit.Log { return s.audit }
 
+// Caller returns the anonymous sender of an HTTP request; see listen.Caller.
+func (s *Server) Caller(r *http.Request) access.Principal {
+	return listen.Caller(r, s.localHosts()...)
+}
+
+// localHosts returns the names in the setting local-hosts.
+func (s *Server) localHosts() []string {
+	return strings.FieldsFunc(s.opts.Config.LocalHosts, func(c rune) bool { return c == ',' || c == ' ' })
+}
+
 // Identify returns who sends an HTTP request, by its Basic credentials or its Bearer token.
 // A token also works as its user's password, for tools that only know Basic. Without
 // credentials the principal has no name. Wrong ones are audited, and the error is returned
 // after the delay of a failed login. The server must be serving.
 func (s *Server) Identify(r *http.Request) (access.Principal, error) {
-	who := listen.Caller(r)
+	who := s.Caller(r)
 	owner := func(token string) string {
 		return s.Broker().UserSnapshot().TokenUser(token, s.opts.Clock.Now().UnixMilli(), who.Loopback)
 	}
@@ -89,7 +100,7 @@ func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 // CheckPassword is Identify for a name and a password from a login form. It takes no token,
 // which the session that follows would outlive.
 func (s *Server) CheckPassword(r *http.Request, name, password string) error {
-	who := listen.Caller(r)
+	who := s.Caller(r)
 	who.Name = name
 	return s.concludeLogin(r, who, "form", s.Broker().Authenticate(name, password, who.Loopback))
 }
@@ -102,5 +113,8 @@ func (s *Server) concludeLogin(r *http.Request, who access.Principal, mechanism 
 	}
 	entry.Recorded = true
 	s.audit.FailLogin(audit.Entry{Protocol: protocolHTTP, Who: who, Operation: mechanism, Error: errLogin.Error()}, r.Context().Done())
+	if who.Name == access.GuestName && who.NotLocal != "" {
+		return fmt.Errorf("%w: guest may log in from this machine only, and %s", errLogin, who.NotLocal)
+	}
 	return errLogin
 }

@@ -236,7 +236,11 @@ func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil || who.Name == "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
-		fail(w, http.StatusUnauthorized, "not_authorized", "Login failed")
+		reason := "Login failed"
+		if who.Name == access.GuestName && who.NotLocal != "" {
+			reason += ": guest may log in from this machine only, and " + who.NotLocal
+		}
+		fail(w, http.StatusUnauthorized, "not_authorized", reason)
 		return
 	}
 	u := b.User(who.Name)

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"net/http"
 	"strings"
@@ -32,7 +33,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	if err != nil {
 		return nil, err
 	}
-	c.Account, c.Region, c.Caller = DefaultAccount, defaultRegion, listen.Caller(r)
+	c.Account, c.Region, c.Caller = DefaultAccount, defaultRegion, listen.Caller(r, s.opts.LocalHosts...)
 	if sig != nil {
 		c.Region, c.Key = sig.region, sig.key
 	}
@@ -40,7 +41,9 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 		if isAccount(c.Key) {
 			c.Account = c.Key
 		}
-		c.Caller.Tenant, c.Caller.Loopback = TenantOf(c.Account), c.Caller.Loopback && !ofAnotherSite(r)
+		if c.Caller.Tenant = TenantOf(c.Account); c.Caller.Loopback && ofAnotherSite(r) {
+			c.Caller.Loopback, c.Caller.NotLocal = false, "a request from a web page of another origin does not count as local"
+		}
 		return sig, nil
 	}
 	if sig == nil {
@@ -56,6 +59,15 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	c.Account = AccountOf(key.Tenant)
 	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User, Host: c.Caller.Host, AccessKey: sig.key}
 	return sig, nil
+}
+
+// explain adds to the refusal of a client without an access key why it is not trusted.
+func (c *Call) explain(e *Error) *Error {
+	if c.Caller.Name != "" || c.Caller.Loopback || !e.Is(ErrAccessDenied) {
+		return e
+	}
+	why := cmp.Or(c.Caller.NotLocal, "the request comes from another machine")
+	return e.Say("%s. Without an access key ('polylog access-key create') only local clients are trusted, and %s.", strings.TrimSuffix(e.Message, "."), why)
 }
 
 // isAccount reports whether the id of an access key is the number of an account: who

@@ -202,7 +202,7 @@ func (x *exchange) refuse(err error) {
 	if _, told := errors.AsType[*Error](err); !told {
 		x.s.log.Error("a request failed", "operation", x.operation.Name, "request", x.call.RequestID, "error", err)
 	}
-	e := AsError(err)
+	e := x.call.explain(AsError(err))
 	if x.out.b = x.out.b[:0]; x.streaming {
 		x.writer().sendException(e)
 		return

@@ -20,6 +20,8 @@ type Options struct {
 	Budget *budget.Budget
 	// Keys, if not nil, knows the access keys.
 	Keys Keys
+	// LocalHosts are further host names under which a client counts as local; see listen.Caller.
+	LocalHosts []string
 	// Clock is the time that signatures are judged by.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.

@@ -298,6 +298,9 @@ func TestAuthentication(t *testing.T) {
 		if c.status == http.StatusOK {
 			c.caller.Host, _, _ = strings.Cut(r.RemoteAddr, ":")
 		}
+		if r.Header.Get("Origin")+r.Header.Get("Sec-Fetch-Site") != "" {
+			c.caller.NotLocal = "a request from a web page of another origin does not count as local"
+		}
 		if w.Code != c.status || code != c.code || who.Account != c.account || who.Caller != c.caller {
 			t.Errorf("%s: %d %s, %q %+v", c.name, w.Code, w.Body, who.Account, who.Caller)
 		}

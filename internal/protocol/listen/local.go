@@ -1,19 +1,33 @@
 package listen
 
 import (
+	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Caller returns the anonymous sender of an HTTP request. It counts as loopback only if
-// the request is FromThisMachine.
-func Caller(r *http.Request) access.Principal {
+// Caller returns the anonymous sender of an HTTP request. It counts as loopback only if it comes
+// from a loopback address, has no forwarding headers, and its Host is localhost, a loopback
+// address, one of localHosts, or empty (browsers always send one). This
+// excludes DNS rebinding and requests forwarded by a local proxy.
+func Caller(r *http.Request, localHosts ...string) access.Principal {
 	who := Peer(r.RemoteAddr)
-	who.Loopback = FromThisMachine(r)
+	if !who.Loopback {
+		return who
+	}
+	switch host := (&url.URL{Host: r.Host}).Hostname(); {
+	case r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "":
+		who.NotLocal = "a request that a proxy has forwarded (X-Forwarded-For, Forwarded) does not count as local"
+	case !isLocalHost(host, localHosts):
+		who.NotLocal = fmt.Sprintf("a request for the host %q does not count as local, because a web page could have sent it "+
+			"(DNS rebinding); use localhost, or add the name to the setting local-hosts", host)
+	}
+	who.Loopback = who.NotLocal == ""
 	return who
 }
 
@@ -27,16 +41,8 @@ func Peer(address string) access.Principal {
 	return access.Principal{Host: ip.String(), Loopback: ip.IsLoopback()}
 }
 
-// FromThisMachine reports whether a request may be trusted without a password: it comes
-// from a loopback address, has no forwarding headers, and its Host is localhost, a
-// loopback address or empty (browsers always send one). This excludes DNS rebinding and
-// requests forwarded by a local proxy.
-func FromThisMachine(r *http.Request) bool {
-	remote, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || !remote.Addr().Unmap().IsLoopback() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "" {
-		return false
-	}
-	host := (&url.URL{Host: r.Host}).Hostname()
-	asked, err := netip.ParseAddr(host)
-	return host == "" || strings.EqualFold(host, "localhost") || err == nil && asked.Unmap().IsLoopback()
+func isLocalHost(host string, localHosts []string) bool {
+	is := func(name string) bool { return strings.EqualFold(host, name) }
+	ip, err := netip.ParseAddr(host)
+	return host == "" || is("localhost") || err == nil && ip.Unmap().IsLoopback() || slices.ContainsFunc(localHosts, is)
 }

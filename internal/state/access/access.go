@@ -102,6 +102,8 @@ type Principal struct {
 	Name string
 	// Loopback says that the connection comes from this machine.
 	Loopback bool
+	// NotLocal tells an HTTP client on this machine why Loopback is false, and what to do about it.
+	NotLocal string
 	// Host is the address that it comes from, "" if that is not known.
 	Host string
 	// Stored says that Name was a stored user at login, and not only a name from a token or a
