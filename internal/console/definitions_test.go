@@ -51,6 +51,7 @@ func TestUserPages(t *testing.T) {
 	if tags := b.User("app").Tags; len(tags) > 0 {
 		t.Errorf("the form that showed the tags was emptied, and they are %q", tags)
 	}
+	w.do("put-user", url.Values{"user": {"app"}, "password": {"geheim"}, "tags": {"management, monitoring"}}, "The user app was changed")
 	w.host = "broker.example"
 	w.do("login", url.Values{"user": {"app"}, "password": {"geheim"}}, "Log out")
 	w.refused(http.MethodGet, "users", nil, 403, "Only administrators")

@@ -80,7 +80,7 @@ var (
 var readers = []*reader{
 	{&kafkaProtocol, "Fetch, by name", logs, waitInFetch(12), regexp.MustCompile(`ErrorCode:29 `)},
 	{&kafkaProtocol, "Fetch, by id", logs, waitInFetch(16), regexp.MustCompile(`ErrorCode:29 `)},
-	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:29 `)},
+	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // 30 if the request was late
 	{&amqpProtocol, "basic.consume", []func(string) named{namedQueue, namedTopic, namedStream}, waitAsConsumer(false), amqpClosed},
 	{&amqpProtocol, "basic.consume, no-ack", queues, waitAsConsumer(true), amqpClosed},
 	{&redisProtocol, "XREAD", logs, waitBlocked("XREAD BLOCK 0 STREAMS %s 0"), noPerm},
