@@ -325,7 +325,7 @@ func (s *Server) serveAWS() {
 	if len(s.of(protocolAWS)) == 0 {
 		return
 	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
+	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
 		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),

@@ -25,8 +25,8 @@ type question struct {
 // Authorize returns nil if the caller may do a to r. Services ask through it, so that the
 // audit log can name what was denied or changed. It is for the request's own goroutine.
 func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) error {
-	err := by.Authorize(c.Caller, a, r)
-	if err != nil {
+	var err error
+	if !c.Find(func() bool { err = by.Authorize(c.Caller, a, r); return err == nil }) {
 		c.denied = question{a, r}
 	} else if audit.Changes(a) {
 		c.change = question{a, r}

@@ -49,8 +49,8 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	if sig == nil {
 		return nil, ErrNoSignature.Say("Request is missing Authentication Token")
 	}
-	key, ok := s.opts.Keys.Key(sig.key)
-	if !ok {
+	var key Key
+	if !c.Find(func() (ok bool) { key, ok = s.opts.Keys.Key(sig.key); return ok }) {
 		return nil, ErrUnknownKey.Say("The security token included in the request is invalid.")
 	}
 	if err := sig.verify(r, sha256.Sum256(body), key.Secret, s.opts.Clock.Now()); err != nil {

@@ -46,6 +46,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r)}
 	x.call.TraceID = r.Header.Get("X-Amzn-Trace-Id")
 	result, err := x.serve()
+	err = x.call.confirmed(err)
 	x.audit(err)
 	if err != nil {
 		x.refuse(err)
@@ -78,6 +79,9 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 		return result, err
 	}
 	setReadDeadline(x.w, 0) // or a long poll would end with it
+	if err := x.admit(); err != nil {
+		return result, err
+	}
 	sig, err := x.s.authenticate(&x.call, x.r, x.in.b)
 	if err != nil {
 		return result, x.failLogin(err)

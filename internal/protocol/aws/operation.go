@@ -80,6 +80,9 @@ type Call struct {
 	// The latest permission that was denied, and the latest granted one that changes
 	// definitions; see Authorize.
 	denied, change question
+	// definitions is nil once Find has passed the metadata barrier; unconfirmed is why that failed.
+	definitions Definitions
+	unconfirmed error
 }
 
 // DefaultAccount is the account of the default tenant.

@@ -22,6 +22,8 @@ type Options struct {
 	Keys Keys
 	// LocalHosts are further host names under which a client counts as local; see listen.Caller.
 	LocalHosts []string
+	// Definitions, if not nil, brings the node up to date with its cluster.
+	Definitions Definitions
 	// Clock is the time that signatures are judged by.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.

@@ -133,7 +133,11 @@ func (r *request) find(name string) error {
 	if err := r.allowed(access.Topic, name); err != nil {
 		return err
 	}
-	t := r.Broker.TopicOf(r.tenant, name)
+	var t *broker.Topic
+	r.Find(func() bool {
+		t = r.Broker.TopicOf(r.tenant, name)
+		return isStream(t) && (r.consumer.name == "" || streamOf(t).notes.consumer(r.consumer) != nil)
+	})
 	if !isStream(t) || r.stream != nil && r.stream.ID != t.ID {
 		return r.noStream(name)
 	}

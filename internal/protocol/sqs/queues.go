@@ -80,7 +80,7 @@ func (r *request) getQueueURL(in *getQueueURLInput) (*queueURLOutput, error) {
 	if err := r.allowed(access.Describe, in.QueueName); err != nil {
 		return nil, err
 	}
-	if r.engine.Queue(r.tenant, in.QueueName) == nil {
+	if r.lookup(r.tenant, in.QueueName) == nil {
 		return nil, errNoQueue
 	}
 	return &queueURLOutput{r.urlOf(in.QueueName)}, nil

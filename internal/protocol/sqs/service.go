@@ -109,7 +109,7 @@ func (r *request) find(queueURL string, need access.Action) error {
 	if err := r.allowed(need, name); err != nil {
 		return err
 	}
-	if r.queue = r.engine.Queue(tenant, name); r.queue == nil {
+	if r.queue = r.lookup(tenant, name); r.queue == nil {
 		return errNoQueue
 	}
 	return nil
@@ -121,7 +121,13 @@ func (r *request) byARN(text string) (Queue, error) {
 	if !ok {
 		return nil, errValue.Say("You must use this format to specify an ARN: arn:<partition>:<service>:<region>:<account-id>:<resource-id>")
 	}
-	return r.engine.Queue(tenant, name), nil
+	return r.lookup(tenant, name), nil
+}
+
+// lookup returns a queue, or nil if the cluster has none of this name.
+func (r *request) lookup(tenant, name string) (q Queue) {
+	r.Find(func() bool { q = r.engine.Queue(tenant, name); return q != nil })
+	return q
 }
 
 // now returns the time in ms since the Unix epoch.

@@ -1,0 +1,46 @@
+package aws
+
+import "github.com/polylog-mq/polylog/internal/protocol/listen"
+
+// Definitions keeps a node of a cluster from answering by outdated definitions.
+// *broker.Broker implements it and documents the methods.
+type Definitions interface {
+	AdmitRequest(gone func() bool) error
+	Lookup(find func() bool) (found bool, err error)
+}
+
+// admit holds a request back while the node is out of contact with its cluster.
+func (x *exchange) admit() error {
+	d := x.s.opts.Definitions
+	if d == nil {
+		return nil
+	}
+	x.call.definitions = d
+	if err := d.AdmitRequest(func() bool { return listen.Abandoned(x.r) }); err != nil {
+		return ErrUnavailable.Say("%v", err)
+	}
+	return nil
+}
+
+// Find reports whether find finds a queue, stream, access key or permission, if need be
+// after the node has caught up with its cluster. If that fails, the client is told that the
+// service is unavailable, whichever error the operation returns. It is for the request's own
+// goroutine.
+func (c *Call) Find(find func() bool) bool {
+	if c.definitions == nil {
+		return find()
+	}
+	found, err := c.definitions.Lookup(find)
+	if !found {
+		c.definitions, c.unconfirmed = nil, err // one barrier is enough for a request
+	}
+	return found
+}
+
+// confirmed returns err, or ErrUnavailable if err may be due to outdated definitions.
+func (c *Call) confirmed(err error) error {
+	if err != nil && c.unconfirmed != nil {
+		return ErrUnavailable.Say("%v", c.unconfirmed)
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+// proxied is a cluster of three whose nodes reach each other through TCP proxies on the
+// loopback interface, so that a test can cut one node off without privileges. Like a real
+// cut, this delays bytes rather than refusing them.
+type proxied struct {
+	t       *testing.T
+	servers map[uint64]*harness.Server
+
+	mu  sync.Mutex
+	cut *partition // nil while the network is whole
+}
+
+// partition is the isolation of one node.
+type partition struct {
+	node uint64
+	pid  int
+	// ports are the local ports that the node had at the time began.
+	ports  map[int]bool
+	began  time.Time
+	healed chan struct{}
+}
+
+// proxiedConn is a connection to a node.
+type proxiedConn struct {
+	node     uint64
+	port     int // of the node that has dialled
+	accepted time.Time
+
+	mu      sync.Mutex
+	checked *partition // the latest one that crosses is known for
+	crosses bool
+}
+
+// affectedBy reports whether the connection is to or from the isolated node.
+func (c *proxiedConn) affectedBy(cut *partition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.checked != cut {
+		c.checked = cut
+		c.crosses = c.node == cut.node || cut.ports[c.port] || c.accepted.After(cut.began) && portsOf(cut.pid)[c.port]
+	}
+	return c.crosses
+}
+
+// threeProxied starts such a cluster.
+func threeProxied(t *testing.T) *proxied {
+	t.Helper()
+	p := &proxied{t: t}
+	listen, advertise := p.proxy(1)
+	first := harness.Start(t)
+	tokens := []string{invite(t, first, "--listen", listen, "--advertise", advertise), invite(t, first)}
+	p.servers = map[uint64]*harness.Server{1: first}
+	for i, token := range tokens {
+		id := uint64(i + 2)
+		listen, advertise = p.proxy(id)
+		p.servers[id] = harness.Start(t, "--cluster-join", token, "--cluster-listen", listen, "--cluster-advertise", advertise)
+	}
+	until(t, first, "healthy", healthy)
+	return p
+}
+
+// proxy starts the proxy in front of a node, and returns the node's address and its own.
+func (p *proxied) proxy(node uint64) (listen, advertise string) {
+	listen, advertise = harness.Reserve(p.t), harness.Reserve(p.t)
+	l, err := net.Listen("tcp", advertise)
+	check(p.t, err)
+	p.t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			server, err := net.Dial("tcp", listen)
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			c := &proxiedConn{node: node, port: client.RemoteAddr().(*net.TCPAddr).Port, accepted: time.Now()}
+			go p.relay(client, server, c)
+			go p.relay(server, client, c)
+		}
+	}()
+	return listen, advertise
+}
+
+// relay copies one direction of a connection.
+func (p *proxied) relay(from, to net.Conn, c *proxiedConn) {
+	defer func() { _, _ = from.Close(), to.Close() }()
+	for b := make([]byte, 32<<10); ; {
+		n, err := from.Read(b)
+		p.mu.Lock()
+		cut := p.cut
+		p.mu.Unlock()
+		if cut != nil && c.affectedBy(cut) {
+			<-cut.healed
+		}
+		if _, failed := to.Write(b[:n]); err != nil || failed != nil {
+			return
+		}
+	}
+}
+
+// portsOf returns the local ports of a process's IPv4 sockets. The connections between nodes
+// are encrypted, so a proxy cannot tell otherwise which node has dialled.
+func portsOf(pid int) map[int]bool {
+	table, _ := os.ReadFile("/proc/net/tcp")
+	folder := fmt.Sprintf("/proc/%d/fd/", pid)
+	files, _ := os.ReadDir(folder)
+	sockets, ports := map[string]bool{}, map[int]bool{}
+	for _, file := range files {
+		target, _ := os.Readlink(folder + file.Name())
+		sockets[target] = true
+	}
+	for line := range strings.Lines(string(table)) {
+		if f := strings.Fields(line); len(f) > 9 && sockets["socket:["+f[9]+"]"] {
+			_, hex, _ := strings.Cut(f[1], ":")
+			port, _ := strconv.ParseUint(hex, 16, 16)
+			ports[int(port)] = true
+		}
+	}
+	return ports
+}
+
+// isolate cuts a node off from the other two until heal is called. Clients still reach it.
+func (p *proxied) isolate(node uint64) (heal func()) {
+	cut := &partition{node: node, pid: p.servers[node].Pid(), began: time.Now(), healed: make(chan struct{})}
+	cut.ports = portsOf(cut.pid)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut = cut
+	heal = sync.OnceFunc(func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.cut = nil
+		close(cut.healed)
+	})
+	p.t.Cleanup(heal)
+	return heal
+}
