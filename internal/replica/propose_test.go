@@ -315,14 +315,28 @@ func TestAFailingDiskEndsTheHost(t *testing.T) {
 	c.settle()
 }
 
-func TestALogThatCannotBeReadEndsTheHost(t *testing.T) {
+func TestALeaderThatCannotReadItsLogSendsASnapshot(t *testing.T) {
 	c := newCluster(t, 15, 3)
 	l := c.leader()
 	f := c.others(l)[0]
 	f.crash()
 	c.must(l.propose(1, 10, 10))
 	l.mem().damaged = true
+	l.host.startCut() // as the repair of a real store does
 	f.start()
+	c.until("the follower has caught up", func() bool { return f.group().Applied() >= l.group().Applied() })
+	if l.fatal != nil || f.host.Installed() == 0 {
+		t.Fatalf("the leader ended with %v; %d snapshots were installed", l.fatal, f.host.Installed())
+	}
+}
+
+func TestEntriesThatCannotBeAppliedEndTheHost(t *testing.T) {
+	c := newCluster(t, 15, 3)
+	l := c.leader()
+	c.must(l.propose(1, 10, 10))
+	l.crash()
+	l.start()
+	l.mem().damaged = true
 	c.until("the end", func() bool { return l.fatal != nil })
 	if !errors.Is(l.fatal, store.ErrDamaged) {
 		t.Fatalf("the owner was told %v", l.fatal)
