@@ -201,7 +201,7 @@ func (x *Metadata) lookup(c *topic.Catalog, ref TopicRef) (*topic.Topic, error) 
 		}
 		return nil, ErrUnknownTopicID
 	}
-	if t := c.Lookup("", ref.Name); t != nil && (t.Alias == "" || topic.ValidateName(t.Name) != nil) {
+	if t := c.Lookup("", ref.Name); t != nil && (t.Alias == "" || topic.Spelling(t.Name) != t.Name) {
 		return t, nil
 	}
 	if s := x.node.Topics.BySpelling(ref.Name); s != nil {

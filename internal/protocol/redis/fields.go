@@ -63,7 +63,7 @@ func (p *packer) pack(fields [][]byte) record.Record {
 		p.layout = append(p.layout, fields[2*payload]...)
 		p.headers.Add(headerFields, p.layout)
 	}
-	for i := 0; i < len(fields); i += 2 {
+	for i := 0; i+1 < len(fields); i += 2 {
 		if i != 2*payload && i != 2*key {
 			p.headers.Add(string(fields[i]), fields[i+1])
 		}
