@@ -77,7 +77,7 @@ func (w *watermark) set(to config.Amount) error {
 // the machine's memory and the collector's limit, or 0 if none is known.
 func (w *watermark) planned(limit uint64) (least uint64) {
 	for _, n := range [...]uint64{limit, w.total, uint64(debug.SetMemoryLimit(-1))} { // -1 only reads
-		if n > 0 && n < math.MaxInt64 && (least == 0 || n < least) {
+		if n > 1 && n < math.MaxInt64 && (least == 0 || n < least) { // 1 is 0%, which only blocks publishers
 			least = n
 		}
 	}
