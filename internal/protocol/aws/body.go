@@ -149,6 +149,16 @@ func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 	return out.reading, nil
 }
 
+// ReserveMessages reserves memory for an answer with from 1 to most messages of size bytes,
+// and returns how many. It waits for the first.
+func (c *Call) ReserveMessages(most, size int) (int, error) {
+	room, err := c.exchange.writer().ReserveRead(size, most*size, true)
+	return room / size, err
+}
+
+// ReleaseMessages undoes ReserveMessages, before a long poll.
+func (c *Call) ReleaseMessages() { c.exchange.s.buffers.empty(c.exchange.out) }
+
 // send writes the answer that is in out, whose reservation shrinks to what it still needs.
 func (x *exchange) send() error {
 	x.out.reserved.Resize(cap(x.out.b))

@@ -43,7 +43,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no random numbers", http.StatusInternalServerError)
 		return
 	}
-	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r)}
+	x.call = Call{Context: r.Context(), RequestID: id.String(), Path: pathOf(r), Origin: originOf(r), exchange: x}
 	x.call.TraceID = r.Header.Get("X-Amzn-Trace-Id")
 	result, err := x.serve()
 	err = x.call.confirmed(err)

@@ -80,6 +80,8 @@ type Call struct {
 	// The latest permission that was denied, and the latest granted one that changes
 	// definitions; see Authorize.
 	denied, change question
+
+	exchange *exchange // for the memory of the answer
 	// definitions is nil once Find has passed the metadata barrier; unconfirmed is why that failed.
 	definitions Definitions
 	unconfirmed error

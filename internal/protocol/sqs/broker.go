@@ -191,6 +191,14 @@ func (q *queue) Counts() Counts {
 	return Counts{Visible: max(0, s.Ready), InFlight: max(0, s.Unacked), Delayed: max(0, s.Scheduled)}
 }
 
+func (q *queue) MessageSize() int {
+	s := q.q.Stats()
+	if s.Ready <= 0 {
+		return 0
+	}
+	return int(s.Bytes / (s.Ready + max(s.Unacked+s.Scheduled, 0)))
+}
+
 func (q *queue) Send(all []Outgoing) []Sent {
 	sent := make([]Sent, len(all))
 	var left sync.WaitGroup

@@ -42,6 +42,9 @@ type Queue interface {
 	// only skips those that are visible, and removes no record.
 	Purge() error
 	Counts() Counts
+	// MessageSize returns the mean bytes of the queue's messages, 0 if none is visible. It does
+	// not block, and may be slightly out of date.
+	MessageSize() int
 
 	// Send sends messages, each on its own, and answers when all are durable.
 	Send(all []Outgoing) []Sent

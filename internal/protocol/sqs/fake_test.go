@@ -19,6 +19,8 @@ type memoryEngine struct {
 	queues map[string]*memoryQueue // by tenant and name
 	next   record.PartitionID
 	now    func() time.Time
+
+	messageSize int // what all queues report
 }
 
 func newMemoryEngine() *memoryEngine {
@@ -122,6 +124,8 @@ func (q *memoryQueue) Purge() error {
 	clear(q.once)
 	return nil
 }
+
+func (q *memoryQueue) MessageSize() int { return q.e.messageSize }
 
 func (q *memoryQueue) Counts() (c Counts) {
 	q.mu.Lock()

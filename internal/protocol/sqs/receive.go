@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -31,7 +32,7 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 		spec.Attempt = string(in.AttemptID)
 	}
 	spec.Authorize = func() error { return r.allowed(access.Consume, r.queue.Name()) }
-	got, err := r.queue.Receive(r.Context, &spec)
+	got, err := r.receiveReserved(&spec)
 	if err != nil {
 		return nil, err
 	}
@@ -43,6 +44,26 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 		out.Messages = append(out.Messages, r.message(&got[i], in))
 	}
 	return out, nil
+}
+
+// receiveReserved receives as many messages as the memory budget has room for. A long poll
+// reserves nothing, since it might hold the memory for nothing.
+func (r *request) receiveReserved(spec *Receive) (got []broker.Delivery, err error) {
+	size := r.queue.MessageSize()
+	if size*spec.Max <= budget.Allowance || spec.Attempt != "" { // a repeated attempt must get the same messages
+		return r.queue.Receive(r.Context, spec)
+	}
+	now := *spec
+	if now.Max, err = r.ReserveMessages(spec.Max, size); err != nil {
+		return nil, err
+	}
+	now.Wait = 0
+	if got, err = r.queue.Receive(r.Context, &now); err != nil || len(got) > 0 || spec.Wait == 0 {
+		return got, err
+	}
+	r.ReleaseMessages()
+	now.Wait = spec.Wait
+	return r.queue.Receive(r.Context, &now)
 }
 
 // firstReceive returns when a message was received first, in ms, as far as that is
