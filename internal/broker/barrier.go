@@ -8,11 +8,11 @@ import (
 )
 
 var (
-	// ErrUnavailable: this node cannot reach a majority of its cluster. It comes with
+	// ErrUnavailable means that this node cannot reach a majority of its cluster. It comes with
 	// ErrNotLeader if nothing happened, and with ErrUnknownFate otherwise. AMQP: 320, Redis:
 	// CLUSTERDOWN, HTTP: 503.
 	ErrUnavailable = shard.ErrUnavailable
-	// ErrAbandoned: the client disconnected while its request waited; nothing happened.
+	// ErrAbandoned means that the client left while its request waited; nothing happened.
 	ErrAbandoned = errors.New("the client disconnected while this node was out of contact with its cluster")
 )
 
