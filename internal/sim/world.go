@@ -163,12 +163,13 @@ func (w *world) phases() error {
 	w.note("--- healing")
 	w.heal()
 	end := w.o.Safety + w.o.Liveness
-	for w.failure == nil && w.clock.Mono() < end && !w.quiescent() {
+	for w.failure == nil && !w.quiescent() { // asked once per step: it runs the scrubber
+		if w.clock.Mono() >= end {
+			w.noteGroups()
+			w.fail("no progress: %v after all faults were healed: %s", w.o.Liveness, w.unfinished())
+			break
+		}
 		w.until(min(w.clock.Mono()+200*time.Millisecond, end))
-	}
-	if w.failure == nil && !w.quiescent() {
-		w.noteGroups()
-		w.fail("no progress: %v after all faults were healed: %s", w.o.Liveness, w.unfinished())
 	}
 	if w.failure != nil {
 		return w.failure

@@ -107,6 +107,7 @@ var codes = []struct {
 	{broker.ErrUnknownPartition, codeNotFound},
 	{broker.ErrInvalidConfig, codePreconditionFailed},
 	{broker.ErrPolicy, codePreconditionFailed},
+	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrTooLarge, codePreconditionFailed},
 	{broker.ErrListTooLarge, codePreconditionFailed},
