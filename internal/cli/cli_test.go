@@ -116,6 +116,8 @@ func TestConfigCommands(t *testing.T) {
 		says  string
 	}{
 		{nil, 0, "warning: kafka.listen: another program listens on " + taken},
+		{[]string{"--definitions", "none.json"}, exitFailed, "none.json"},
+		{[]string{"--log-audit-file", "none/audit.log"}, exitFailed, "log.audit-file"},
 		{[]string{"--strict"}, exitFailed, "another program listens on " + taken},
 		{[]string{"--amqp-listen", taken}, exitFailed, "kafka.listen has the address " + taken + " too"},
 		{[]string{"--http-tls-listen", "127.0.0.1:0", "--http-tls-cert", "none.pem", "--http-tls-key", "none.pem"}, exitFailed, "none.pem"},

@@ -57,7 +57,7 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	if key != "" && n.Kind != yaml.MappingNode {
 		return f.value(key, n)
 	}
-	dropRepeats(n)
+	dropRepeats(key, n)
 	var below map[string]yaml.Node // the library resolves merges (<<) and refuses a key that is there twice
 	if err := n.Decode(&below); err != nil {
 		return f.wrong(err)
@@ -75,7 +75,7 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 }
 
 // dropRepeats removes the entries of a mapping that repeat an earlier one, with its value.
-func dropRepeats(n *yaml.Node) {
+func dropRepeats(section string, n *yaml.Node) {
 	if n.Kind != yaml.MappingNode {
 		return
 	}
@@ -83,7 +83,7 @@ func dropRepeats(n *yaml.Node) {
 	kept := n.Content[:0]
 	for pair := range slices.Chunk(n.Content, 2) {
 		key, value := pair[0], pair[1]
-		if first := seen[key.Value]; first == nil || !sameScalar(first, value) {
+		if first := seen[key.Value]; first == nil || !sameValue(strings.TrimPrefix(section+"."+key.Value, "."), first, value) {
 			seen[key.Value] = value
 			kept = append(kept, key, value)
 		}
@@ -91,8 +91,17 @@ func dropRepeats(n *yaml.Node) {
 	n.Content = kept
 }
 
-func sameScalar(a, b *yaml.Node) bool {
-	return a.Kind == yaml.ScalarNode && b.Kind == yaml.ScalarNode && a.Value == b.Value
+// sameValue reports whether two scalars give a setting the same value, as 1h and 60m do.
+func sameValue(key string, a, b *yaml.Node) bool {
+	if a.Kind != yaml.ScalarNode || b.Kind != yaml.ScalarNode {
+		return false
+	}
+	s := find(key)
+	if a.Value == b.Value || s == nil {
+		return a.Value == b.Value
+	}
+	x, y := s.field(new(Config)), s.field(new(Config))
+	return store(x, a.Value) == nil && store(y, b.Value) == nil && load(x) == load(y)
 }
 
 // value takes the value of a key.
@@ -105,10 +114,10 @@ func (f *yamlFile) value(key string, n *yaml.Node) error {
 		return nil
 	}
 	if first := f.seen[key]; first != nil {
-		if sameScalar(first, n) {
+		if sameValue(key, first, n) {
 			return nil
 		}
-		return f.wrong(fmt.Errorf("%s is there twice, in lines %d and %d, with different values", key, min(first.Line, n.Line), max(first.Line, n.Line)))
+		return f.wrong(fmt.Errorf("line %d: %s has another value in line %d", max(first.Line, n.Line), key, min(first.Line, n.Line)))
 	}
 	f.seen[key] = n
 	if value != nil && isText(key) {
@@ -125,6 +134,9 @@ func (f *yamlFile) wrong(err error) error {
 	what := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
 	if !strings.HasPrefix(what, "line ") {
 		what = "line 1: " + what
+	}
+	if strings.Contains(what, "cannot start any token") {
+		what += "; indent with spaces, not tabs, and quote a value that starts with @, % or `"
 	}
 	return fmt.Errorf("file %s, %s", f.path, what)
 }

@@ -66,7 +66,10 @@ disk.warn-free: 1_000
 }
 
 func TestSameValueTwiceInAFile(t *testing.T) {
-	for _, text := range []string{"log.level: debug\nlog:\n  level: 'debug'\n", "log:\n  level: debug\n  format: json\n  level: debug\n"} {
+	for _, text := range []string{
+		"log.level: debug\nlog:\n  level: 'debug'\n", "log:\n  level: debug\n  format: json\n  level: debug\n",
+		"log.level: debug\ninsecure: true\ninsecure: True\ndisk.warn-free: 1GiB\ndisk:\n  warn-free: 1024MiB\n",
+	} {
 		if l, err := loadWith(t, text, nil); err != nil || l.Log.Level != "debug" {
 			t.Errorf("%q: %v", text, err)
 		}
@@ -75,7 +78,7 @@ func TestSameValueTwiceInAFile(t *testing.T) {
 
 func TestNothingTwiceInAFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"log.level: info\nlog:\n  level: debug\n": "log.level is there twice, in lines 1 and 3",
+		"log.level: info\nlog:\n  level: debug\n": "line 3: log.level has another value in line 1",
 		"log.level: info\nlog.level: debug\n":     `line 2: mapping key "log.level" already defined at line 1`,
 		"a: &a\n  b: *a\n":                        "line",
 	} {

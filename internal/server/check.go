@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Check returns what would keep Start from starting a server with these options now:
-// an address that is taken, a certificate that cannot be read, a data folder that is
+// an address that is taken, a file that cannot be read, a data folder that is
 // in use or cannot be written. It binds the addresses for a moment, and leaves the data
 // folder as it is, so damage within it is not found.
 func Check(ctx context.Context, opts Options) []error {
@@ -18,9 +20,34 @@ func Check(ctx context.Context, opts Options) []error {
 	if err := s.memory.set(c.Memory.RefuseAbove); err != nil {
 		found = append(found, err)
 	}
+	found = append(found, s.checkFiles()...)
 	found = append(found, s.listenAll(ctx)...)
 	if err := store.Check(s.opts.FS, c.Data.Dir); err != nil {
 		found = append(found, refuseData(c.Data.Dir, err))
 	}
 	return found
+}
+
+// checkFiles returns the errors of the other files that the settings name. It creates none.
+func (s *Server) checkFiles() (errs []error) {
+	c := &s.opts.Config
+	note := func(err error) {
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
+	if c.Log.AuditFile != "" {
+		if _, err := os.Stat(filepath.Dir(c.Log.AuditFile)); err != nil {
+			note(refuseAuditFile(err))
+		}
+	}
+	if c.Definitions != "" {
+		if _, err := os.Stat(c.Definitions); err != nil {
+			note(&Refusal{Setting: "definitions", Err: err, Way: "name a file of definitions, or none"})
+		}
+	}
+	note(s.prepareOAuth())
+	_, err := clusterSecret(c.Cluster.SecretFile)
+	note(err)
+	return errs
 }

@@ -23,11 +23,20 @@ func (s *Server) prepareLogins() error {
 	if path := s.opts.Config.Log.AuditFile; path != "" {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 		if err != nil {
-			return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
+			return refuseAuditFile(err)
 		}
 		s.auditFile, out = f, slog.New(slog.NewJSONHandler(auditWriter{f, s.log}, nil))
 	}
 	s.audit = audit.New(out, s.opts.Clock)
+	return s.prepareOAuth()
+}
+
+func refuseAuditFile(err error) error {
+	return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
+}
+
+// prepareOAuth reads a key set that is a file. One at a URL is fetched at the first login.
+func (s *Server) prepareOAuth() error {
 	c := &s.opts.Config.Kafka.OAuth
 	if c.JWKS == "" {
 		return nil

@@ -49,6 +49,8 @@ func (w *world) unrepaired() (what string) {
 		}
 		if n.damaged = len(damage) > 0; n.damaged {
 			what = fmt.Sprintf("node %d has not repaired %+v", n.id, damage[0])
+		} else { // the clients were asked while it had its excuse
+			what = fmt.Sprintf("node %d has only just been repaired", n.id)
 		}
 	})
 	return what
