@@ -70,7 +70,7 @@ func DefinitionOf(t *broker.Topic) (d *Definition, whole bool) {
 // are registered at now, in s since the Unix epoch.
 func (d *Definition) plan(now int64) (n notes, shards int64, err error) {
 	in := createStreamInput{StreamName: aws.Text(d.Name), WarmMiBps: d.WarmMiBps, Tags: d.tagsAfter("")}
-	if d.Shards != 0 || d.Mode == provisioned {
+	if d.Mode == provisioned || d.Mode != onDemand && d.Shards != 0 { // CreateStream takes no count for an on-demand stream
 		in.ShardCount = new(cmp.Or(d.Shards, 1))
 	}
 	if d.Mode != "" {
