@@ -83,7 +83,7 @@ func (m *metadataCall) topics() (missing []broker.NewTopic) {
 	for i := range m.req.Topics {
 		asked := &m.req.Topics[i]
 		if namedByID(m.req, asked) {
-			m.add(m.byID(asked.TopicID))
+			m.add(m.byID(asked))
 			continue
 		}
 		t, create := m.byName(*asked.Topic)
@@ -134,11 +134,19 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 
 // byID answers for a topic by its id. An id that is unknown and one that may
 // not be seen look the same.
-func (m *metadataCall) byID(id [16]byte) kmsg.MetadataResponseTopic {
+//
+// Kafka answers such an id with a null name. The Java consumer 4.1 throws on that in its
+// network thread and never refreshes its metadata again, so a client that sent an empty name,
+// as Java does, gets it back.
+func (m *metadataCall) byID(asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+	id := asked.TopicID
 	t := m.server.opts.Broker.TopicByID(id)
 	if t == nil || !m.allows(access.Describe, access.Topic, t.Name) {
 		answer := kmsg.NewMetadataResponseTopic()
 		answer.TopicID, answer.ErrorCode = id, m.notFound(errUnknownTopicID)
+		if asked.Topic != nil && *asked.Topic == "" {
+			answer.Topic = asked.Topic
+		}
 		return answer
 	}
 	return m.describe(t)

@@ -93,7 +93,10 @@ func TestMetadataByID(t *testing.T) {
 	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: id, Topic: new("")}, {TopicID: other, Topic: new("")}, {TopicID: [16]byte{9}, Topic: new("")}}
 	got := r.ask(req).(*kmsg.MetadataResponse).Topics
 	if len(got) != 3 || got[0].TopicID != id || *got[0].Topic != "t" || *got[1].Topic != "u" || got[2].ErrorCode != errUnknownTopicID {
-		t.Errorf("by ids with empty names: %+v", got)
+		t.Fatalf("by ids with empty names: %+v", got)
+	}
+	if name := got[2].Topic; name == nil || *name != "" {
+		t.Errorf("an unknown id has the name %v; the Java consumer throws on null", name)
 	}
 }
 
