@@ -3,6 +3,7 @@ package aws
 import (
 	"net/http"
 	"reflect"
+	"strconv"
 	"strings"
 )
 
@@ -12,11 +13,23 @@ import (
 
 const contentJSON = "application/json"
 
-// acceptsJSON reports whether the first media type that a request accepts is JSON.
+// acceptsJSON reports whether JSON is the media type with the highest weight in a request's
+// Accept header. Of equal weights the first wins.
 func acceptsJSON(r *http.Request) bool {
-	first, _, _ := strings.Cut(r.Header.Get("Accept"), ",")
-	first, _, _ = strings.Cut(first, ";")
-	return strings.EqualFold(strings.TrimSpace(first), contentJSON)
+	best, highest := "", 0.0
+	for choice := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
+		name, parameters, _ := strings.Cut(choice, ";")
+		weight := 1.0
+		for p := range strings.SplitSeq(parameters, ";") {
+			if text, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {
+				weight, _ = strconv.ParseFloat(text, 64) // 0 if it is no number
+			}
+		}
+		if weight > highest {
+			best, highest = name, weight
+		}
+	}
+	return strings.EqualFold(strings.TrimSpace(best), contentJSON)
 }
 
 // appendQueryJSONAnswer appends the answer of an operation whose result is v.

@@ -96,6 +96,9 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 		if len(types) > 0 {
 			dataType := types[0]
 			if types = types[1:]; len(value) > 0 && isAttributeName(string(name)) && (isBinary(dataType) || isText(value)) {
+				if strings.HasPrefix(dataType, "Number") && checkNumber("", value) != nil {
+					dataType = "String" // the type was that of a header that a forwarder has moved
+				}
 				m.add(string(name), dataType, value)
 				continue
 			}

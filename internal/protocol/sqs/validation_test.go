@@ -222,7 +222,10 @@ func TestQueryAnsweredInJSON(t *testing.T) {
 			t.Errorf("%s:\ngot  %s\nwant %s", x[0], got, x[1])
 		}
 	}
-	for parameters, accept := range map[string]string{"": "application/json", "Action=ReceiveMessage": "text/xml, application/json"} {
+	for parameters, accept := range map[string]string{
+		"": "application/json", "Action=ReceiveMessage": "text/xml, application/json",
+		"Action=SendMessage": "application/json;q=0, text/xml", "Action=GetQueueAttributes": "application/json; q=0.5, text/xml;q=0.9",
+	} {
 		if got := c.query(parameters, "Accept", accept); !strings.HasPrefix(got, "text/xml <?xml") {
 			t.Errorf("%q, accepting %s: %s", parameters, accept, got)
 		}
