@@ -65,10 +65,12 @@ func (a *api) exportDefinitions(q *request) {
 			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:
 				private[[2]string{vhost, t.Name}] = true
+				continue
 			case !d.add(q.broker, t, said):
 				d.Queues = append(d.Queues, info)
 			}
 			d.addRedis(redis, t, said)
+			d.addKafka(q.broker, t, said)
 		}
 	}
 	for _, x := range allBindings(q.broker, vhosts) {

@@ -35,6 +35,8 @@ type importing struct {
 
 	// created has the objectID of each topic, queue and stream that the import has created.
 	created sync.Map
+	// displaced are the objects of kafka_names. The map does not change once it has been read.
+	displaced map[objectID]*displacedObject
 
 	kind        atomic.Pointer[kind] // what is being made
 	done, total atomic.Int64         // of that kind
@@ -192,8 +194,14 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.judgePart(part, parts[part])
 	}
+	im.readKafkaNames(parts[partKafkaNames])
 	for i := range kinds {
 		k := &kinds[i]
+		if k.part == partKafkaNames { // the lists that create objects are done
+			im.makeDisplaced()
+			im.makeLater()
+			im.reportDisplaced()
+		}
 		text, there := parts[k.part]
 		var items []json.RawMessage
 		switch {
@@ -207,7 +215,7 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(im.unread)) {
-		im.note(field, passed{fmt.Errorf("there is no such field (it is there %d times)", im.unread[field])})
+		im.note(field, passed{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
 	}
 	if im.homeless > 0 {
 		im.note("definitions without a vhost", passed{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.homeless, broker.DefaultTenant)})
@@ -232,11 +240,15 @@ func (im *importing) judgePart(part string, text json.RawMessage) {
 	for i := range kinds {
 		names = append(names, kinds[i].part)
 	}
-	hint := ""
-	if near := textfile.Nearest(part, names); near != "" {
-		hint = "; did you mean '" + near + "'?"
+	im.note("field '"+part+"'", errors.New("definitions have no such field"+suggestion(part, names)))
+}
+
+// suggestion returns the end of a message about a mistyped name, "" if no known name is near.
+func suggestion(name string, known []string) string {
+	if near := textfile.Nearest(name, known); near != "" {
+		return "; did you mean '" + near + "'?"
 	}
-	im.note("field '"+part+"'", errors.New("definitions have no such field"+hint))
+	return ""
 }
 
 // makeAll makes the definitions of a kind, several at once.
@@ -255,6 +267,10 @@ func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 		})
 	}
 	makers.Wait()
+}
+
+// makeLater makes what afterwards has postponed.
+func (im *importing) makeLater() {
 	for _, d := range im.later {
 		if im.over() {
 			break
@@ -266,7 +282,7 @@ func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 	im.later = nil
 }
 
-// afterwards postpones a part of a definition until all others of its kind exist.
+// afterwards postpones a part of a definition until all topics, queues and streams exist.
 func (im *importing) afterwards(d definition) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
@@ -290,7 +306,15 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
 		return
 	}
-	im.readFields(k, text)
+	if err := im.readFields(k, text); err != nil {
+		im.note(d.what, err)
+	} else if !im.postpone(k, text, d) {
+		im.makeCounted(d)
+	}
+}
+
+// makeCounted makes a definition, and adds the outcome to the report.
+func (im *importing) makeCounted(d definition) {
 	if err := d.make(); err != nil {
 		im.note(d.what, err)
 		return
@@ -300,17 +324,23 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 	im.mu.Unlock()
 }
 
-// readFields notes the fields of a definition that nothing reads.
-func (im *importing) readFields(k *kind, text json.RawMessage) {
+// readFields notes the fields of a definition that nothing reads. In strictParts, such a field
+// is an error.
+func (im *importing) readFields(k *kind, text json.RawMessage) error {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(text, &fields) // it was read as an object before
-	for name := range fields {
-		if !slices.Contains(k.fields, name) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		switch {
+		case slices.Contains(k.fields, name):
+		case slices.Contains(strictParts, k.part):
+			return fmt.Errorf("there is no such field as '%s'%s", name, suggestion(name, k.fields))
+		default:
 			im.mu.Lock()
 			im.unread[fmt.Sprintf("'%s' of %s", name, k.part)]++
 			im.mu.Unlock()
 		}
 	}
+	return nil
 }
 
 // note reports why something is left out, or made in another way. An error of the

@@ -49,7 +49,7 @@ var kinds = []kind{
 		reader(topicPermissionInfo{}),
 	}, {
 		"access_rules", "access rule", importsAtOnce, true,
-		[]string{"principal", "permission", "operation", "resource", "pattern", "name", "host"},
+		[]string{"principal", "principal_type", "permission", "operation", "resource", "pattern", "name", "host"},
 		reader(ruleInfo{}),
 	}, {
 		"policies", "policy", 1, false,
@@ -71,7 +71,7 @@ var kinds = []kind{
 		"kinesis_streams", "Kinesis stream", importsAtOnce, false,
 		[]string{
 			"name", "vhost", "shards", "mode", "retention_hours", "max_record_kib", "distribution", "warm_throughput_mibps", "key_id",
-			"shard_level_metrics", "tags", "policy", "consumers",
+			"shard_level_metrics", "tags", "policy", "consumers", "closed_shards",
 		},
 		reader(kinesisInfo{}),
 	}, {
@@ -80,8 +80,16 @@ var kinds = []kind{
 		reader(sqsInfo{}),
 	}, {
 		"redis_streams", "Redis stream", importsAtOnce, false,
-		[]string{"name", "vhost", "partition", "groups", "idmp_duration", "idmp_maxsize"},
+		[]string{"name", "vhost", "partition", "groups", "groups_base64", "idmp_duration", "idmp_maxsize"},
 		reader(redisInfo{}),
+	}, {
+		partKafkaNames, "Kafka name", 1, false,
+		[]string{"name", "kafka_name"},
+		reader(kafkaNameInfo{}),
+	}, {
+		"topic_configs", "topic settings", importsAtOnce, false,
+		[]string{"name", "vhost", "config"},
+		reader(topicConfigInfo{}),
 	}, {
 		"bindings", "binding", importsAtOnce, false,
 		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
@@ -96,6 +104,10 @@ var kinds = []kind{
 		reader(globalInfo{}),
 	},
 }
+
+// strictParts are the lists in which an unknown field fails its entry. RabbitMQ does not write
+// them, so the field is a mistake, and an object created without it would keep its defaults.
+var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs"}
 
 // remarks are the fields that say something about the definitions themselves.
 var remarks = []string{

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -27,6 +25,9 @@ type objects struct {
 	SQSQueues      []sqsInfo     `json:"sqs_queues,omitempty"`
 	KinesisStreams []kinesisInfo `json:"kinesis_streams,omitempty"`
 	RedisStreams   []redisInfo   `json:"redis_streams,omitempty"`
+
+	KafkaNames   []kafkaNameInfo   `json:"kafka_names,omitempty"`
+	TopicConfigs []topicConfigInfo `json:"topic_configs,omitempty"`
 }
 
 // texts are settings by name. In a file a value may also be a number, a boolean or an object,
@@ -55,9 +56,9 @@ func (t *texts) UnmarshalJSON(b []byte) error {
 type topicInfo struct {
 	Name  string `json:"name"`
 	Vhost string `json:"vhost,omitempty"`
-	// Partitions is 0 for the server's default.
-	Partitions int32 `json:"partitions"`
-	Config     texts `json:"config,omitempty"`
+	// Partitions is nil or -1 for the server's default.
+	Partitions *int32 `json:"partitions"`
+	Config     texts  `json:"config,omitempty"`
 }
 
 type sqsInfo struct {
@@ -86,11 +87,7 @@ func (o *objects) add(b *broker.Broker, t *broker.Topic, vhost string) (whole bo
 		return whole
 	}
 	if t.Name != kafkaOffsets {
-		info := topicInfo{Name: t.Name, Vhost: vhost, Partitions: int32(len(t.Partitions)), Config: texts{}}
-		for _, c := range t.Config {
-			info.Config[c.Name] = c.Value
-		}
-		o.Topics = append(o.Topics, info)
+		o.Topics = append(o.Topics, topicInfo{t.Name, vhost, new(int32(len(t.Partitions))), textsOf(t.Config)})
 	}
 	return true
 }
@@ -100,12 +97,21 @@ type objectID struct{ vhost, name string }
 
 // creating runs create, and notes if that has created the object.
 func (im *importing) creating(vhost, name string, create func() error) error {
+	if !im.broker.Tenant(vhost) {
+		return fmt.Errorf("there is no vhost '%s'; list it under 'vhosts', or create it with 'polylog vhost create'", vhost)
+	}
 	existed := im.broker.TopicOf(vhost, name) != nil
 	err := create()
 	if err == nil && !existed {
 		im.created.Store(objectID{vhost, name}, true)
 	}
 	return kept(err)
+}
+
+// hasCreated reports whether this import has created an object.
+func (im *importing) hasCreated(id objectID) bool {
+	_, created := im.created.Load(id)
+	return created
 }
 
 // protocolDefinition is an object as one protocol defines it.
@@ -117,10 +123,7 @@ type protocolDefinition interface {
 }
 
 func (im *importing) define(vhost, name string, d protocolDefinition) error {
-	if !im.broker.Tenant(vhost) {
-		return fmt.Errorf("%w: '%s'", broker.ErrUnknownTenant, vhost)
-	}
-	if _, fresh := im.created.Load(objectID{vhost, name}); fresh {
+	if im.hasCreated(objectID{vhost, name}) {
 		return d.Apply(im.broker)
 	}
 	return im.creating(vhost, name, func() error { return d.Create(im.broker) })
@@ -134,14 +137,23 @@ func (im *importing) vhostOf(vhost string) string {
 func (x *topicInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	return definition{called("topic", x.Name, x.Vhost), func() error {
-		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.broker) })
+		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.broker, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
 	}}
 }
 
-func (x *topicInfo) create(b *broker.Broker) error {
-	t := broker.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: cmp.Or(x.Partitions, -1), Replication: -1}
-	for _, name := range slices.Sorted(maps.Keys(x.Config)) {
-		t.Config = append(t.Config, broker.Config{Name: name, Value: x.Config[name]})
+// create creates the topic. displaced allows it a Kafka name other than its own name.
+func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
+	t := broker.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
+	if x.Partitions != nil {
+		t.Partitions = *x.Partitions
+	}
+	if t.Partitions == 0 {
+		return errors.New("partitions is 0; give at least 1, or leave it out for the server's default")
+	}
+	if displaced {
+		if err := wait(func(done func(error)) { b.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
+			return err
+		}
 	}
 	err := wait(func(done func(error)) {
 		b.CreateTopics([]broker.NewTopic{t}, false, func(r []broker.TopicResult) { done(r[0].Err) })
@@ -152,32 +164,42 @@ func (x *topicInfo) create(b *broker.Broker) error {
 		return err
 	case has.Definition != nil:
 		return errors.New("a queue or a stream has that name")
-	case x.Partitions > 0 && int(x.Partitions) != len(has.Partitions):
+	case t.Partitions > 0 && int(t.Partitions) != len(has.Partitions):
 		return fmt.Errorf("%w: it has %d partitions", broker.ErrNotEquivalent, len(has.Partitions))
 	}
-	for _, c := range t.Config {
-		if !slices.Contains(has.Config, c) {
-			return fmt.Errorf("%w: its %s is not set to %s", broker.ErrNotEquivalent, c.Name, c.Value)
-		}
-	}
-	return nil
+	return compareConfig(has.Config, t.Config)
 }
 
 func (x *sqsInfo) definition(im *importing) definition {
 	d := &sqs.Definition{Tenant: im.vhostOf(x.Vhost), Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
 	what := called("SQS queue", d.Name, d.Tenant)
 	return definition{what, func() error {
-		err := im.define(d.Tenant, d.Name, d)
-		if err == nil {
-			im.afterwards(definition{"redrive policy of " + what, func() error { return kept(d.SetRedrivePolicy(im.broker)) }})
+		moved := im.vhost != "" && d.MoveRedriveSources()
+		if err := im.define(d.Tenant, d.Name, d); err != nil {
+			return err
 		}
-		return err
+		created := func(name string) bool { return im.hasCreated(objectID{d.Tenant, name}) }
+		if moved && created(d.Name) {
+			im.note(what, passed{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
+		}
+		im.afterwards(definition{"redrive policy of " + what, func() error {
+			return pass(kept(d.SetRedrivePolicy(im.broker, created)), sqs.ErrNoDeadLetterQueue)
+		}})
+		return nil
 	}}
 }
 
 func (x *kinesisInfo) definition(im *importing) definition {
 	x.Tenant = im.vhostOf(x.Tenant)
-	return definition{called("Kinesis stream", x.Name, x.Tenant), func() error { return im.define(x.Tenant, x.Name, &x.Definition) }}
+	what := called("Kinesis stream", x.Name, x.Tenant)
+	return definition{what, func() error {
+		err := im.define(x.Tenant, x.Name, &x.Definition)
+		if t := im.broker.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
+			im.note(what, passed{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
+				"its shards are all open and end with number %d", len(t.Partitions)-1)})
+		}
+		return err
+	}}
 }
 
 // warnOfFIFOName reports a queue that SQS clients will take for a FIFO queue, which it is not.

@@ -19,6 +19,8 @@ type redisInfo struct {
 	Partition int32 `json:"partition,omitempty"`
 	// Groups are created at the beginning of the stream.
 	Groups []string `json:"groups,omitempty"`
+	// BinaryGroups are the groups whose names are not UTF-8, which JSON cannot spell.
+	BinaryGroups [][]byte `json:"groups_base64,omitempty"`
 	// IdmpDuration, in seconds, and IdmpMaxSize are XCFGSET's; 0 leaves the default.
 	IdmpDuration int64 `json:"idmp_duration,omitempty"`
 	IdmpMaxSize  int64 `json:"idmp_maxsize,omitempty"`
@@ -36,8 +38,10 @@ func (o *objects) addRedis(surveyed map[*broker.Partition]broker.CursorStream, t
 			info.IdmpDuration, info.IdmpMaxSize = s.Window.Seconds, s.Window.Size
 		}
 		for _, name := range s.Groups {
-			if utf8.ValidString(name) { // JSON would turn it into another name
+			if utf8.ValidString(name) {
 				info.Groups = append(info.Groups, name)
+			} else {
+				info.BinaryGroups = append(info.BinaryGroups, []byte(name))
 			}
 		}
 		o.RedisStreams = append(o.RedisStreams, info)
@@ -58,9 +62,16 @@ func (x *redisInfo) definition(im *importing) definition {
 		if x.IdmpDuration < 0 || x.IdmpDuration > cursor.MaxWindowSeconds || x.IdmpMaxSize < 0 || x.IdmpMaxSize > cursor.MaxWindowSize {
 			return fmt.Errorf("idmp_duration is at most %d, and idmp_maxsize at most %d", cursor.MaxWindowSeconds, cursor.MaxWindowSize)
 		}
-		p, err := x.partition(im.broker)
+		var p *broker.Partition
+		err := im.creating(x.Vhost, x.Name, func() (err error) {
+			p, err = x.partition(im.broker)
+			return err
+		})
 		if err != nil {
 			return err
+		}
+		for _, name := range x.BinaryGroups {
+			x.Groups = append(x.Groups, string(name))
 		}
 		for _, name := range x.Groups {
 			create := &cursor.Create{In: cursor.In{Partition: p.ID(), Group: name}, At: cursor.Position{Read: -1}}

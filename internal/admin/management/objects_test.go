@@ -29,7 +29,10 @@ const everyKind = `{
   {"name":"tagged","mode":"PROVISIONED","tags":{"by":"kinesis"}}],
 "redis_streams": [
   {"name":"chat:eu","groups":["readers","writers"],"idmp_duration":300,"idmp_maxsize":100},
-  {"name":"latest","partition":2,"groups":["g"]}]
+  {"name":"latest","partition":2,"groups":["g"],"groups_base64":["//4="]}],
+"topic_configs": [
+  {"name":"chat:eu","config":{"compression.type":"lz4"}},
+  {"name":"plain","config":{"compression.type":"zstd","max.message.bytes":"4000000"}}]
 }`
 
 func TestDefinitionsOfEveryKind(t *testing.T) {
@@ -39,7 +42,7 @@ func TestDefinitionsOfEveryKind(t *testing.T) {
 	definitions := strings.ReplaceAll(everyKind, "ACCOUNT", "111111111111")
 	for _, account := range []string{"111111111111", "111111111111", "222222222222"} { // a repeat changes nothing
 		path := "/api/definitions/" + account
-		if report := m.imported(path, definitions); len(report.LeftOut) > 0 || report.Definitions != 13 {
+		if report := m.imported(path, definitions); len(report.LeftOut) > 0 || report.Definitions != 15 {
 			t.Fatalf("into %s: %+v", account, report)
 		}
 		definitions = m.ok(200, "GET", path, "")
@@ -84,14 +87,23 @@ func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
 		{`"sqs_queues":[{"name":"q","attributes":{"MessageRetentionPeriod":60}}]`, "stays as it is", false},
 		{`"kinesis_streams":[{"name":"k","shards":1}]`, "4 open shards", false},
 		{`"redis_streams":[{"name":"r","idmp_maxsize":6}]`, "idmp_maxsize 5", false},
-		{`"topics":[{"name":"u","replicas":3}]`, "no such field", false},
+		{`"topics":[{"name":"u","replicas":3}]`, "no such field", true},
+		{`"sqs_queues":[{"name":"v","atributes":{"DelaySeconds":5}}]`, "did you mean 'attributes'", true},
+		{`"topics":[{"name":"v","partitions":0}]`, "at least 1", true},
+		{`"sqs_queues":[{"name":"orders.fifo"}]`, "delete it and import again", false},
+		{`"redis_streams":[{"name":"v","vhost":"nowhere"}]`, "no vhost 'nowhere'", true},
+		{`"topic_configs":[{"name":"q","config":{"compression.type":"zstd"}}]`, "stays as it is", false},
+		{`"topic_configs":[{"name":"v","config":{"compression.type":"zstd"}}]`, "no such topic", true},
+		{`"kinesis_streams":[{"name":"merged","shards":1,"closed_shards":2}]`, "splits and merges", false},
+		{`"redis_streams":[{"name":"a:b"}],"kinesis_streams":[{"name":"a.b"}]`, "another object has 'a.b'", false},
+		{`"redis_streams":[{"name":"c:d"}],"kafka_names":[{"name":"c:d","kafka_name":"c.d-1"}]`, "'c.d' here, not 'c.d-1'", false},
 		{`"topics":[{"name":"q"}]`, "has that name", true},
 		{`"topics":[{"name":"v","config":{"retention":1}}]`, "retention", true},
 		{`"sqs_queues":[{"name":"t"}]`, "a topic or a stream", true},
 		{`"sqs_queues":[{"name":"k"}]`, "a topic or a stream", true},
 		{`"sqs_queues":[{"name":"v","attributes":{"VisibilityTimeout":-1}}]`, "VisibilityTimeout", true},
 		{`"sqs_queues":[{"name":"v","vhost":"nowhere"}]`, "nowhere", true},
-		{`"sqs_queues":[{"name":"w","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"arn:aws:sqs:r:0:no","maxReceiveCount":1}}}]`, "does not exist", true},
+		{`"sqs_queues":[{"name":"w","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"arn:aws:sqs:r:0:no","maxReceiveCount":1}}}]`, "does not exist", false},
 		{`"kinesis_streams":[{"name":"q"}]`, "a queue has that name", true},
 		{`"kinesis_streams":[{"name":"v","retention_hours":1}]`, "retention_hours", true},
 		{`"redis_streams":[{"name":"q"}]`, "a queue has that name", true},
@@ -104,5 +116,62 @@ func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
 	}
 	if b := m.node.Broker(); b.TopicOf("", "v") != nil || b.Queue("", "q").Settings().Age != 0 {
 		t.Error("a refused definition has had an effect")
+	}
+}
+
+// Objects that share their usual Kafka name are created in an order that is neither that of
+// their names nor that of the lists.
+func TestDefinitionsKeepKafkaNames(t *testing.T) {
+	from, to := start(t), start(t)
+	for _, step := range []string{
+		`"redis_streams":[{"name":"ann.b@x"}]`,
+		`"redis_streams":[{"name":"ann+b@x","groups":["g"]}]`,
+		`"kinesis_streams":[{"name":"ann.b.x"}]`,
+		`"redis_streams":[{"name":"k:1"}]`,
+		`"kinesis_streams":[{"name":"k.1"}],"topic_configs":[{"name":"k.1","config":{"compression.type":"zstd"}}]`, // exported as a topic
+		`"access_rules":[{"principal":"ops","principal_type":"Group","operation":"read","resource":"topic","name":"t"}]`,
+	} {
+		from.ok(204, "POST", "/api/definitions", "{"+step+"}")
+	}
+	exported := from.ok(200, "GET", "/api/definitions", "")
+	for range 2 {
+		if report := to.imported("/api/definitions", exported); len(report.LeftOut) > 0 {
+			t.Fatalf("%+v", report)
+		}
+	}
+	kafkaName := func(m *managed, name string) string {
+		b := m.node.Broker()
+		return b.TopicByID(b.TopicOf("", name).UUID).Name
+	}
+	for _, name := range []string{"ann.b@x", "ann+b@x", "ann.b.x", "k:1", "k.1"} {
+		if got, want := kafkaName(to, name), kafkaName(from, name); got != want {
+			t.Errorf("%s has the Kafka name %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestDefinitionsKeepRedrivePolicies(t *testing.T) {
+	m := start(t)
+	m.ok(201, "PUT", "/api/vhosts/222222222222", "")
+	left := m.imported("/api/definitions/222222222222", strings.ReplaceAll(`{"sqs_queues":[
+		{"name":"a","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"ARN:some","maxReceiveCount":1}}},
+		{"name":"b","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"ARN:none","maxReceiveCount":1}}},
+		{"name":"some","attributes":{"RedriveAllowPolicy":{"redrivePermission":"byQueue","sourceQueueArns":["ARN:a"]}}},
+		{"name":"none","attributes":{"RedriveAllowPolicy":{"redrivePermission":"denyAll"}}}]}`, "ARN", "arn:aws:sqs:r:000000000000")).LeftOut
+	if len(left) != 1 || left[0].Failed || !strings.Contains(left[0].Why, "sourceQueueArns") {
+		t.Errorf("report: %+v", left)
+	}
+	for source, target := range map[string]string{"a": "some", "b": "none"} {
+		if got := m.node.Broker().Queue("222222222222", source).Settings().DeadLetterKey; got != target {
+			t.Errorf("the dead-letter queue of %s is %q", source, got)
+		}
+	}
+	if exported := m.ok(200, "GET", "/api/definitions/222222222222", ""); strings.Contains(exported, "000000000000") {
+		t.Errorf("the old account is still in %s", exported)
+	}
+	left = m.imported("/api/definitions/222222222222",
+		`{"sqs_queues":[{"name":"c","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"arn:aws:sqs:r:0:none","maxReceiveCount":1}}}]}`).LeftOut
+	if len(left) != 1 || !left[0].Failed {
+		t.Errorf("a new source of an existing queue that allows none: %+v", left)
 	}
 }

@@ -30,6 +30,9 @@ type Definition struct {
 	Metrics        []string `json:"shard_level_metrics,omitempty"`
 	labels
 	Consumers []consumerDefinition `json:"consumers,omitempty"`
+	// ClosedShards counts the shards that were split or merged. That history is not restored;
+	// the count lets an import say so.
+	ClosedShards int `json:"closed_shards,omitempty"`
 }
 
 type consumerDefinition struct {
@@ -50,6 +53,7 @@ func DefinitionOf(t *broker.Topic) (d *Definition, whole bool) {
 	d = &Definition{
 		Name: t.Name, Tenant: t.Tenant, Mode: provisioned, RecordKiB: n.RecordKiB, WarmMiBps: n.WarmMiBps, KeyID: n.KeyID, Metrics: n.Metrics, labels: n.labels,
 	}
+	d.ClosedShards = len(t.Partitions) - len(t.Lineage().Open)
 	if n.OnDemand {
 		d.Mode = onDemand
 	}

@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -75,6 +76,9 @@ func (d *Definition) Create(b *broker.Broker) error {
 	if set, _ := DefinitionOf(b.Queue(d.Tenant, d.Name)); set == nil && r.queue.IsTopic() {
 		return nameOfLog(d.Name)
 	}
+	if fifo, _ := named(in.Attributes, fifoQueue); canonical(fifoQueue, fifo) == "true" && !r.queue.Config().FIFO() {
+		return fmt.Errorf("%w: it is a standard queue; for a FIFO queue, delete it and import again", broker.ErrNotEquivalent)
+	}
 	if err := r.queue.Config().matches(in.Attributes); err != nil {
 		return fmt.Errorf("%w: %w", broker.ErrNotEquivalent, err)
 	}
@@ -104,11 +108,38 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	})
 }
 
+// MoveRedriveSources makes the sources of the RedriveAllowPolicy name the queue's own account,
+// as SetRedrivePolicy does with the target, and reports whether that has changed them. A policy
+// that already has a source in that account was written for it, and stays.
+func (d *Definition) MoveRedriveSources() bool {
+	var p redriveAllow
+	if json.Unmarshal([]byte(d.Attributes[allowPolicy]), &p) != nil || len(p.Sources) == 0 {
+		return false
+	}
+	for i, source := range p.Sources {
+		tenant, name, ok := parseARN(source)
+		if !ok || aws.AccountOf(tenant) == aws.AccountOf(d.Tenant) {
+			return false
+		}
+		p.Sources[i] = arn(strings.Split(source, ":")[3], d.Tenant, name)
+	}
+	text, _ := json.Marshal(p) // strings have no error
+	d.Attributes[allowPolicy] = string(text)
+	return true
+}
+
+// ErrNoDeadLetterQueue means that a redrive policy was not set because its target does not
+// exist. An export has such a policy if the target was deleted.
+var ErrNoDeadLetterQueue = errors.New("the dead-letter queue does not exist")
+
 // SetRedrivePolicy gives the queue its redrive policy, unless it has one; then the error wraps
 // broker.ErrNotEquivalent if that differs. It is a step of its own because the target must
 // exist. The target is looked up in the queue's tenant, whatever account its ARN names, so
 // that the definitions of one vhost can be imported into another.
-func (d *Definition) SetRedrivePolicy(b *broker.Broker) error {
+//
+// imported reports whether a queue was created by the same import. Such a target's
+// RedriveAllowPolicy does not count: it may have been set after the redrive policy.
+func (d *Definition) SetRedrivePolicy(b *broker.Broker, imported func(name string) bool) error {
 	p, err := parseRedrive(d.Attributes[redrivePolicy])
 	if p == nil {
 		return err
@@ -128,6 +159,14 @@ func (d *Definition) SetRedrivePolicy(b *broker.Broker) error {
 		}
 		return nil
 	}
-	_, err = r.setQueueAttributes(&setQueueAttributesInput{Attributes: []queueAttribute{{redrivePolicy, p.String()}}})
+	policy := []queueAttribute{{redrivePolicy, p.String()}}
+	switch to := r.engine.Queue(r.tenant, target); {
+	case !ok: // setQueueAttributes says what is wrong
+	case to == nil:
+		return fmt.Errorf("%w, so the policy is not set; create '%s' and import again", ErrNoDeadLetterQueue, target)
+	case imported(target) && to.Config().FIFO() == r.queue.Config().FIFO() && !to.Config().admits(r.tenant, d.Name):
+		return r.queue.Change(func(c *Config) error { return c.set(policy, false) })
+	}
+	_, err = r.setQueueAttributes(&setQueueAttributesInput{Attributes: policy})
 	return err
 }
