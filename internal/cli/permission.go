@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -150,6 +151,9 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 			if len(rules) == 0 {
 				return usageError{fmt.Errorf("no resource is named: give --topic, --group, --transactional-id or --cluster"), cmd.CommandPath()}
 			}
+			if path == "rules/remove" {
+				return a.removeRules(cmd.Context(), &c, verb, rules)
+			}
 			if err := c.ask(cmd.Context(), "POST", "/v1/"+path, rules, nil); err != nil {
 				return err
 			}
@@ -165,4 +169,39 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 	f.BoolVar(&prefixed, "prefix", false, "treat the names as prefixes")
 	f.StringVar(&host, "from", "*", "the IP address that the user must come from")
 	return a.adminFlags(cmd, &c)
+}
+
+// removeRules removes rules and reports how many of them existed. A principal may be written as
+// 'permission rules' shows it, such as Group:ops.
+func (a *App) removeRules(ctx context.Context, c *adminClient, verb string, rules []adminapi.Rule) error {
+	var before, after []adminapi.Rule
+	if err := c.ask(ctx, "GET", "/v1/rules?all=true", nil, &before); err != nil {
+		return err
+	}
+	named := len(rules)
+	kind, name, _ := strings.Cut(rules[0].Principal, ":")
+	if kind != "" && slices.ContainsFunc(before, func(r adminapi.Rule) bool { return r.PrincipalType == kind && r.Principal == name }) {
+		for _, r := range rules[:named] {
+			r.PrincipalType, r.Principal = kind, name
+			rules = append(rules, r)
+		}
+	}
+	if err := c.ask(ctx, "POST", "/v1/rules/remove", rules, nil); err != nil {
+		return err
+	}
+	if err := c.ask(ctx, "GET", "/v1/rules?all=true", nil, &after); err != nil {
+		return err
+	}
+	removed := map[adminapi.Rule]bool{}
+	for _, r := range before {
+		removed[r] = true
+	}
+	for _, r := range after {
+		delete(removed, r)
+	}
+	if len(removed) < named {
+		fmt.Fprintf(a.Err, "%s not found; 'polylog permission rules' lists those that exist\n", plural(named-len(removed), "rule"))
+	}
+	_, err := fmt.Fprintf(a.Out, "%s: %s\n", verb, plural(len(removed), "rule"))
+	return err
 }

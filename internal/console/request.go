@@ -83,7 +83,7 @@ func (q *request) be(name string) bool {
 	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
 		return false
 	}
-	q.who = access.Principal{Name: name, Host: hostOf(q.RemoteAddr)}
+	q.who = q.b.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name)
 	q.all = u.HasTag(access.AdministratorTag)
 	q.sees = q.all || u.HasTag("monitoring")
 	return true

@@ -32,6 +32,9 @@ func TestOtherHostNames(t *testing.T) {
 	}{
 		{&awsProtocol, awsRequest(&sqsService, "CreateQueue", `{"QueueName":"q"}`, "any", "any")},
 		{&awsProtocol, awsRequest(&kinesisService, "DescribeAccountSettings", `{}`, "any", "any")},
+		{&awsProtocol, awsRequest(&sqsService, "ListQueues", `{}`, "any", "any")},
+		{&awsProtocol, awsRequest(&kinesisService, "ListStreams", `{}`, "any", "any")},
+		{&awsProtocol, awsRequest(awsServices["dynamodb"], "ListTables", `{}`, "any", "any")},
 		{&httpProtocol, httpRequest("GET /v1/users", "", "")},
 		{&httpProtocol, httpRequest("GET /api/users", basic("guest", "guest"), "")},
 		{&httpProtocol, httpRequest("GET /login", "", "")},

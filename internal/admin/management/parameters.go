@@ -211,6 +211,9 @@ func (a *api) putParameter(q *request) {
 		q.invalid(err)
 		return
 	}
+	if q.forbidden(q.authorizeParameter(&p)) {
+		return
+	}
 	if created, err = p.put(q.broker); err != nil {
 		q.refused(err)
 		return

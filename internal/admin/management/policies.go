@@ -87,6 +87,9 @@ func (s policySet) put(_ *api, q *request) {
 		return
 	}
 	p.Vhost, p.Name = q.r.PathValue("vhost"), q.r.PathValue("name")
+	if q.forbidden(q.authorizePolicy(&p)) {
+		return
+	}
 	created, err := p.put(q.broker, s.operator)
 	if err != nil {
 		q.invalid(err)
@@ -96,7 +99,7 @@ func (s policySet) put(_ *api, q *request) {
 }
 
 func (s policySet) remove(_ *api, q *request) {
-	if p := s.find(q); p != nil {
+	if p := s.find(q); p != nil && !q.forbidden(q.authorizeScope(p)) {
 		q.settled(false, func(done func(error)) { q.broker.DeletePolicy(p.Vhost, p.Name, s.operator, done) })
 	}
 }

@@ -151,14 +151,15 @@ func TestRightsOfShovels(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/mine", "{}")
 	m.ok(201, "PUT", "/api/users/maker", `{"password":"p","tags":"policymaker"}`)
-	m.ok(201, "PUT", "/api/permissions/mine/maker", `{"configure":"","write":"","read":""}`)
+	m.ok(201, "PUT", "/api/permissions/mine/maker", `{"configure":"^q$","write":"","read":"^q$"}`)
+	remote := "amqp://maker:wrong@" + m.node.Address("amqp", false) // a URI with a host; it is this test's server
 	maker := *m
 	maker.user, maker.password = "maker", "p"
 	value := func(uri string) string {
-		return `{"value":{"src-uri":"` + uri + `","src-queue":"q","dest-uri":"amqp://h","dest-queue":"q"}}`
+		return `{"value":{"src-uri":"` + uri + `","src-queue":"q","dest-uri":"` + remote + `","dest-queue":"q"}}`
 	}
 	for uri, want := range map[string]int{
-		"amqp:///mine": 201, "amqp://elsewhere": 201, "amqp://guest@/mine": 201, "amqp://": 400, "amqp://guest@/%2F": 400, "amqp:///nowhere": 400,
+		"amqp:///mine": 201, remote: 201, "amqp://guest@/mine": 201, "amqp://": 400, "amqp://guest@/%2F": 400, "amqp:///nowhere": 400,
 	} {
 		_, _ = m.do("DELETE", "/api/parameters/shovel/mine/s", "")
 		maker.ok(want, "PUT", "/api/parameters/shovel/mine/s", value(uri))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // A topic can be addressed by its own name, by its Kafka name, and partition by partition as a
@@ -14,12 +15,20 @@ import (
 // them, so that the answer does not depend on the protocol. Nothing here takes a lock.
 
 // AuthorizeUser returns nil if the user's rights allow action a on the object that r names,
-// otherwise an error wrapping access.ErrDenied. A name that no object has is judged as it is.
+// otherwise an error wrapping access.ErrDenied. A name that no object has is judged as it is,
+// and by the denials on its futureNames.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
 	users, t := x.users.Load(), x.resolve(r)
 	var buffer [3]string
 	aliases := x.appendAliases(buffer[:0], t, r.Name)
+	if t == nil {
+		for _, name := range x.futureNames(r) {
+			if other := (access.Resource{Type: access.Topic, Name: name}); users.Denies(who, a, other) {
+				return users.Authorize(who, a, r, name)
+			}
+		}
+	}
 	if err := users.Authorize(who, a, r, aliases...); err != nil || a == access.Create {
 		return err
 	}
@@ -30,6 +39,36 @@ func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access
 		}
 	}
 	return nil
+}
+
+// Denies reports whether a rule denies a user action a on the object that r names, under any of
+// its names. It is for requests that need no right of their own on that object.
+func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resource) bool {
+	if r.Tenant = shard.TenantKey(r.Tenant); who.Name == "" {
+		return false
+	}
+	users, t := x.users.Load(), x.resolve(r)
+	if t == nil {
+		return users.Denies(who, a, r, x.futureNames(r)...)
+	}
+	var buffer [3]string
+	return users.Denies(who, a, r, x.appendAliases(buffer[:0], t, r.Name)...) ||
+		users.Denies(who, a, r, x.deniedPartitions(users, who, t, r.Name)...)
+}
+
+// futureNames returns the names that creating r, which does not exist, would affect: the Kafka
+// name that it would take, and for topic:{n} the topic whose partition it would hide from Redis.
+func (x *Metadata) futureNames(r access.Resource) (names []string) {
+	if r.Type != access.Topic || r.Tenant != "" {
+		return nil
+	}
+	if k := topic.Spelling(r.Name); k != "" && k != r.Name && x.Topic(k) == nil {
+		names = append(names, k)
+	}
+	if name, _, ok := splitPartitionKey(r.Name); ok {
+		names = x.appendAliases(append(names, name), x.node.Topics.ByName("", name), name)
+	}
+	return names
 }
 
 // AllowsWithoutRules reports whether who has a valid login and no rule, for any principal,
@@ -93,17 +132,26 @@ func (x *Metadata) resolve(r access.Resource) *shard.Topic {
 // topic:{n} stands for. t is nil unless that topic has several partitions, and n is one of them.
 // The caller checks first that no topic has the key as its own name.
 func (x *Metadata) PartitionByKey(tenant, key string) (t *shard.Topic, n int) {
+	name, n, ok := splitPartitionKey(key)
+	if !ok {
+		return nil, 0
+	}
+	if t = x.node.Topics.ByName(tenant, name); t == nil || len(t.Partitions) < 2 || n >= len(t.Partitions) {
+		return nil, 0
+	}
+	return t, n
+}
+
+// splitPartitionKey parses a key of the form name:{n}.
+func splitPartitionKey(key string) (name string, n int, ok bool) {
 	at := strings.LastIndex(key, ":{")
 	if at < 0 || key[len(key)-1] != '}' {
-		return nil, 0
+		return "", 0, false
 	}
 	digits := key[at+2 : len(key)-1]
 	number, err := strconv.ParseUint(digits, 10, 31)
 	if err != nil || len(digits) > 1 && digits[0] == '0' { // one spelling for each partition
-		return nil, 0
+		return "", 0, false
 	}
-	if t = x.node.Topics.ByName(tenant, key[:at]); t == nil || len(t.Partitions) < 2 || int(number) >= len(t.Partitions) {
-		return nil, 0
-	}
-	return t, int(number)
+	return key[:at], int(number), true
 }

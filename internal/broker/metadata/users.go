@@ -64,6 +64,11 @@ func (x *Metadata) MayEnter(user, tenant string) bool {
 	return x.users.Load().MayEnter(user, shard.TenantKey(tenant))
 }
 
+// MayConnect is MayEnter for messaging protocols: a rule for every user also counts.
+func (x *Metadata) MayConnect(user, tenant string) bool {
+	return x.users.Load().MayConnect(user, shard.TenantKey(tenant))
+}
+
 // AuthorizeKey returns nil if a user may publish (Produce) or bind (Consume) with a
 // routing key at a topic exchange, otherwise an error wrapping access.ErrDenied. Call
 // Authorize first.

@@ -102,8 +102,7 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 		return refuse(codeAccessRefused, "Login was refused using authentication mechanism %s. "+
 			"For details see the broker logfile.", m.Mechanism)
 	}
-	s.principal.Name, s.mechanism = user, string(m.Mechanism)
-	s.principal.Stored = s.server.opts.Broker.User(user) != nil
+	s.principal, s.mechanism = s.server.opts.Broker.AccessSnapshot().LoggedIn(s.principal, user), string(m.Mechanism)
 	s.phase = tuning
 	s.out.method(0, &wire.ConnectionTune{ChannelMax: offerChannelMax, FrameMax: offerFrameMax, Heartbeat: offerHeartbeat})
 	return nil
@@ -152,13 +151,13 @@ func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 	if err := s.admit(); err != nil {
 		return err
 	}
-	if _, err := b.Lookup(func() bool { return b.Tenant(vhost) && (s.isInternal() || b.MayEnter(s.principal.Name, vhost)) }); err != nil {
+	if _, err := b.Lookup(func() bool { return b.Tenant(vhost) && (s.isInternal() || b.MayConnect(s.principal.Name, vhost)) }); err != nil {
 		return err
 	}
 	if !s.server.opts.Broker.Tenant(vhost) {
 		return refuse(codeNotAllowed, "vhost %s not found", vhost)
 	}
-	if !s.isInternal() && !s.server.opts.Broker.MayEnter(s.principal.Name, vhost) {
+	if !s.isInternal() && !s.server.opts.Broker.MayConnect(s.principal.Name, vhost) {
 		f := refuse(codeNotAllowed, "access to vhost '%s' refused for user '%s'", vhost, s.principal.Name)
 		s.auditDenied(m.ID(), f)
 		return f

@@ -34,6 +34,15 @@ func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) erro
 	return err
 }
 
+// AuthorizeListing refuses a caller who has no access key and is not trusted. That caller may see
+// nothing, and an empty list would not say why.
+func (c *Call) AuthorizeListing(by Authorizer) error {
+	if c.Caller.Name != "" || c.Caller.Loopback || c.Authorize(by, access.Describe, access.Resource{Type: access.Cluster}) == nil {
+		return nil
+	}
+	return ErrAccessDenied.Say("Access to the list is denied.")
+}
+
 // audit records an operation that has ended with err, if it was denied or changes definitions.
 // A listing that leaves out what the caller may not see is no refusal.
 func (x *exchange) audit(err error) {
@@ -52,7 +61,11 @@ func (x *exchange) audit(err error) {
 	}
 	switch {
 	case c.denied.action != 0 && strings.HasPrefix(failure, "AccessDenied"):
-		log.Denied(entry(c.denied, "may not "+c.denied.action.String()+" it"))
+		why := "may not " + c.denied.action.String() + " it"
+		if c.Caller.NotLocal != "" {
+			why += ": " + c.Caller.NotLocal
+		}
+		log.Denied(entry(c.denied, why))
 	case c.change.action != 0:
 		log.Changed(entry(c.change, failure))
 	}

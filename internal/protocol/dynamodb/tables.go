@@ -160,6 +160,9 @@ type listTablesOutput struct {
 }
 
 func (o *Options) listTables(c *aws.Call, in *listTablesInput) (*listTablesOutput, error) {
+	if err := c.AuthorizeListing(o.Access); err != nil {
+		return nil, err
+	}
 	r := &request{Call: c, Options: o}
 	all, err := r.list(definitions)
 	out := &listTablesOutput{TableNames: []string{}}

@@ -25,9 +25,10 @@ type login struct {
 
 // The errors that end the connection of a client that is not logged in.
 var (
-	errAnonymous = errors.New("clients from other machines have to log in first (SASL)")
-	errExpired   = errors.New("the login has expired, and the client has not renewed it")
-	errRefused   = errors.New("the login was refused") // already logged
+	errAnonymous   = errors.New("clients from other machines have to log in first (SASL)")
+	errExpired     = errors.New("the login has expired, and the client has not renewed it")
+	errUserDeleted = errors.New("the connection's user was deleted")
+	errRefused     = errors.New("the login was refused") // already logged
 )
 
 // named reports whether the client is authenticated or trusted.
@@ -35,7 +36,7 @@ func (s *session) named() bool {
 	return s.principal.Name != "" || s.server.opts.Policy.Trusts(s.principal)
 }
 
-// admits rejects requests before authentication or after it has expired.
+// admits rejects requests before authentication, after it has expired, and of a deleted user.
 func (s *session) admits(key int16) error {
 	switch {
 	case key == keyAPIVersions || isLogin(key):
@@ -44,6 +45,8 @@ func (s *session) admits(key int16) error {
 		return errAnonymous
 	case !s.login.until.IsZero() && s.server.opts.Clock.Now().After(s.login.until):
 		return errExpired
+	case s.principal.Stored && !s.server.opts.Broker.AccessSnapshot().IsCurrent(s.principal):
+		return errUserDeleted
 	}
 	return nil
 }
@@ -60,7 +63,7 @@ func (c *call) logIn(who *identity) (lifetime int64, err error) {
 		return 0, fmt.Errorf("a connection stays with its user: it is that of '%s'", c.principal.Name)
 	}
 	l.done, l.dialogue, l.bare, l.until = true, nil, false, time.Time{}
-	c.principal.Name, c.principal.Stored = who.name, c.server.opts.Broker.User(who.name) != nil
+	c.principal = c.server.opts.Broker.AccessSnapshot().LoggedIn(c.principal, who.name)
 	c.known()
 	now := c.server.opts.Clock.Now()
 	if d := c.server.opts.LoginLifetime; d > 0 {
@@ -93,8 +96,7 @@ func (s *Server) certified(who access.Principal, name string) access.Principal {
 	if name == "" || s.opts.Policy.Trusts(who) && s.opts.Broker.User(name) == nil && s.opts.Broker.RulesOf(name) == nil {
 		return who
 	}
-	who.Name, who.Stored = name, s.opts.Broker.User(name) != nil
-	return who
+	return s.opts.Broker.AccessSnapshot().LoggedIn(who, name)
 }
 
 // identify sets the principal from the client's certificate.

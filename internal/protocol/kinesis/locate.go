@@ -165,8 +165,8 @@ func isStream(t *broker.Topic) bool {
 // anyStream is a request about all streams that the caller may see; see streams.
 type anyStream struct{}
 
-func (*anyStream) check(*violations)     {}
-func (*anyStream) locate(*request) error { return nil }
+func (*anyStream) check(*violations)       {}
+func (*anyStream) locate(r *request) error { return r.AuthorizeListing(r.Access) }
 
 // streams yields the streams that the caller has the permission for, by name.
 func (r *request) streams(yield func(*stream) bool) {

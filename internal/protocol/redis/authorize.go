@@ -15,6 +15,35 @@ func (s *session) denial(c *command, keys [][]byte) string {
 	return ""
 }
 
+// commandDenial is denial for a whole command, with the consumer group that it names.
+func (s *session) commandDenial(c *command, args [][]byte) string {
+	if text := s.denial(c, c.keysOf(args)); text != "" || c.groupArg == 0 {
+		return text
+	}
+	return s.groupDenial(c, args[c.groupArg])
+}
+
+// groupDenial returns why the client may not run a command on a consumer group, "" if it may.
+// The right on the stream includes its groups, so only a rule that denies counts.
+func (s *session) groupDenial(c *command, group []byte) string {
+	a := access.Consume
+	if c.needs == access.Describe {
+		a = access.Describe
+	}
+	if s.denied(a, access.Group, group) || c.full == "xgroup|destroy" && s.denied(access.Delete, access.Group, group) {
+		return "NOPERM User " + s.principal.String() + " has no permissions to run the '" + c.full + "' command on this consumer group"
+	}
+	return ""
+}
+
+// readDenial is denial for the blocking read that is being answered.
+func (s *session) readDenial(x *reads) string {
+	if text := s.denial(s.answering, x.keys); text != "" || x.group == nil {
+		return text
+	}
+	return s.groupDenial(s.answering, x.group)
+}
+
 // accessChanged reports, once for each change, whether rights or topics have changed since the
 // current command was authorized.
 func (s *session) accessChanged() bool {
@@ -26,7 +55,7 @@ func (s *session) accessChanged() bool {
 // stillMay authorizes a command again just before it runs, if it was queued in a transaction or
 // this node has since learned of new rights or topics. A refusal is answered.
 func (s *session) stillMay(c *command, args [][]byte) bool {
-	return !s.accessChanged() && !s.multi.running || !s.refused(s.denial(c, c.keysOf(args)))
+	return !s.accessChanged() && !s.multi.running || !s.refused(s.commandDenial(c, args))
 }
 
 // shadowed reports whether a key that was resolved to a partition has since become the name of

@@ -70,7 +70,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	for ; ; w.woken = true {
 		routes := s.server.opts.Broker.WatchRoutes() // before the look at what there is
 		rights := s.server.opts.Broker.WatchAccess()
-		if s.accessChanged() && s.refused(s.denial(s.answering, x.keys)) {
+		if s.accessChanged() && s.refused(s.readDenial(x)) {
 			return
 		}
 		w.parts, w.groups, w.missing, w.pause = w.parts[:0], w.groups[:0], false, forever

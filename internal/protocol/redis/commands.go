@@ -15,11 +15,13 @@ type command struct {
 	keys    keys
 	needs   access.Action
 	cluster access.Action
-	flags   flags
-	group   string // Redis' name of its family
-	since   string // version of Redis
-	summary string
-	subs    []command // by their names; run is nil then
+	// groupArg is the index of the argument that names a consumer group, 0 for none.
+	groupArg int
+	flags    flags
+	group    string // Redis' name of its family
+	since    string // version of Redis
+	summary  string
+	subs     []command // by their names; run is nil then
 
 	full  string // name, with that of the command it is a part of: client|id
 	stats *commandStats
@@ -86,30 +88,30 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 var commands = [...][]command{streamCommands, stringCommands, genericCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{
-	{name: "xack", arity: -4, run: xack, keys: oneKey, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
-	{name: "xackdel", arity: -6, run: xackdel, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Acknowledges entries and deletes them."},
+	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
+	{name: "xackdel", arity: -6, run: xackdel, keys: oneKey, groupArg: 2, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Acknowledges entries and deletes them."},
 	{name: "xadd", arity: -5, run: xadd, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Appends an entry to a stream, and creates it if need be."},
-	{name: "xautoclaim", arity: -6, run: xautoclaim, keys: oneKey, needs: access.Consume, flags: write | fast, group: "stream", since: "6.2.0", summary: "Gives a consumer what others of its group have had for too long."},
+	{name: "xautoclaim", arity: -6, run: xautoclaim, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast, group: "stream", since: "6.2.0", summary: "Gives a consumer what others of its group have had for too long."},
 	{name: "xcfgset", arity: -2, run: xcfgset, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "8.6.0", summary: "Sets how long a stream remembers the messages of idempotent producers, and how many."},
-	{name: "xclaim", arity: -6, run: xclaim, keys: oneKey, needs: access.Consume, flags: write | fast, group: "stream", since: "5.0.0", summary: "Gives a consumer entries that others of its group have."},
+	{name: "xclaim", arity: -6, run: xclaim, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast, group: "stream", since: "5.0.0", summary: "Gives a consumer entries that others of its group have."},
 	{name: "xdel", arity: -3, run: xdel, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "5.0.0", summary: "Deletes entries by their ids."},
 	{name: "xdelex", arity: -5, run: xdelex, keys: oneKey, needs: access.Delete, flags: write | fast | prompt, group: "stream", since: "8.2.0", summary: "Deletes entries, with or without regard to the groups that need them."},
 	{name: "xgroup", arity: -2, group: "stream", since: "5.0.0", summary: "Makes and changes groups.", subs: []command{
-		{name: "create", arity: -5, run: xgroupCreate, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Makes a group, and the stream if that is asked for."},
-		{name: "createconsumer", arity: 5, run: xgroupCreateConsumer, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "6.2.0", summary: "Makes a consumer known to a group."},
-		{name: "delconsumer", arity: 5, run: xgroupDelConsumer, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Ends a consumer with what it has."},
-		{name: "destroy", arity: 4, run: xgroupDestroy, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Ends a group."},
-		{name: "setid", arity: -5, run: xgroupSetID, keys: subKey, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Sets where a group reads on."},
+		{name: "create", arity: -5, run: xgroupCreate, keys: subKey, groupArg: 3, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Makes a group, and the stream if that is asked for."},
+		{name: "createconsumer", arity: 5, run: xgroupCreateConsumer, keys: subKey, groupArg: 3, needs: access.Consume, flags: write, group: "stream", since: "6.2.0", summary: "Makes a consumer known to a group."},
+		{name: "delconsumer", arity: 5, run: xgroupDelConsumer, keys: subKey, groupArg: 3, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Ends a consumer with what it has."},
+		{name: "destroy", arity: 4, run: xgroupDestroy, keys: subKey, groupArg: 3, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Ends a group."},
+		{name: "setid", arity: -5, run: xgroupSetID, keys: subKey, groupArg: 3, needs: access.Consume, flags: write, group: "stream", since: "5.0.0", summary: "Sets where a group reads on."},
 	}},
 	{name: "xidmprecord", arity: 5, run: xidmprecord, keys: oneKey, needs: access.Produce, flags: write | fast, group: "stream", since: "8.8.0", summary: "Notes which message of an idempotent producer an entry is."},
 	{name: "xinfo", arity: -2, group: "stream", since: "5.0.0", summary: "Describes a stream.", subs: []command{
-		{name: "consumers", arity: 4, run: xinfoConsumers, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes the consumers of a group."},
+		{name: "consumers", arity: 4, run: xinfoConsumers, keys: subKey, groupArg: 3, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes the consumers of a group."},
 		{name: "groups", arity: 3, run: xinfoGroups, keys: subKey, needs: access.Describe, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes the groups of a stream."},
 		{name: "stream", arity: -3, run: xinfoStream, keys: subKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Describes a stream."},
 	}},
 	{name: "xlen", arity: 2, run: xlen, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "stream", since: "5.0.0", summary: "Counts the entries of a stream."},
-	{name: "xnack", arity: -7, run: xnack, keys: oneKey, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "8.8.0", summary: "Gives entries back to their group, to be claimed at once."},
-	{name: "xpending", arity: -3, run: xpending, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells what a group's consumers have not acknowledged."},
+	{name: "xnack", arity: -7, run: xnack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt, group: "stream", since: "8.8.0", summary: "Gives entries back to their group, to be claimed at once."},
+	{name: "xpending", arity: -3, run: xpending, keys: oneKey, groupArg: 2, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Tells what a group's consumers have not acknowledged."},
 	{name: "xrange", arity: -4, run: xrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another."},
 	{name: "xread", arity: -4, run: xread, keys: keys{of: keysOfRead}, needs: access.Consume, flags: readonly | blocking | movable, group: "stream", since: "5.0.0", summary: "Reads the entries of streams after given ids, and waits for them if there are none."},
 	{name: "xreadgroup", arity: -7, run: xreadgroup, keys: keys{of: keysOfRead}, needs: access.Consume, flags: write | blocking | movable, group: "stream", since: "5.0.0", summary: "Delivers entries to a consumer of a group, and waits for them if there are none."},

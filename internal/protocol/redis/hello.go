@@ -2,6 +2,7 @@ package redis
 
 import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 const (
@@ -99,7 +100,11 @@ func auth(s *session, args [][]byte) {
 func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
 	_ = s.admit() // a known user logs in without a majority too
-	known, err := b.Lookup(func() bool { return b.Authenticate(user, password, s.principal.Loopback) && b.MayEnter(user, s.tenant) })
+	var rights *access.Snapshot
+	known, err := b.Lookup(func() bool {
+		rights = b.AccessSnapshot()
+		return rights.Authenticate(user, password, s.principal.Loopback) && b.MayConnect(user, s.tenant)
+	})
 	if !known {
 		if s.failLogin(user); !s.failed(err) {
 			s.Error("WRONGPASS invalid username-password pair or user is disabled.")
@@ -107,7 +112,7 @@ func (s *session) login(user, password string) bool {
 		return false
 	}
 	s.settle() // what was asked for before was asked by who the client was
-	s.principal.Name, s.principal.Stored = user, true
+	s.principal = rights.LoggedIn(s.principal, user)
 	s.about.set(func(a *about) { a.user = user })
 	return true
 }

@@ -169,7 +169,7 @@ func (s *session) refuse(c *command, args [][]byte) string {
 		return "ERR wrong number of arguments for '" + c.full + "' command"
 	}
 	s.authorizedAt = s.server.opts.Broker.AccessVersion()
-	return s.denial(c, c.keysOf(args))
+	return s.commandDenial(c, args)
 }
 
 // known reports whether it is clear who the client is, or does not matter.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
@@ -62,6 +63,10 @@ func xadd(s *session, args [][]byte) {
 	}
 	if a.explicit && !a.anySeq && a.id == (id{}) {
 		s.Error("ERR The ID specified in XADD must be greater than 0-0")
+		return
+	}
+	if a.trim.By != cursor.TrimNothing && s.denied(access.Delete, access.Topic, args[1]) {
+		s.Error("NOPERM User " + s.principal.String() + " has no permissions to trim this stream: leave out MAXLEN and MINID")
 		return
 	}
 	st, ok := s.read(args[1])

@@ -19,6 +19,7 @@ type reads struct {
 	timeout time.Duration
 	keys    [][]byte
 	ids     [][]byte
+	group   []byte // nil for XREAD
 }
 
 // keysOfRead returns the keys of XREAD, none if it is malformed.

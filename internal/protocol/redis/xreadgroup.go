@@ -14,12 +14,12 @@ import (
 // groupRead is an XREADGROUP under way.
 type groupRead struct {
 	reads
-	group, consumer []byte
-	settled         bool       // NOACK
-	histories       []*history // by key: nil where new entries are asked for
-	claims          bool       // CLAIM
-	minIdle         int64      // ms
-	badID           string     // an error that Redis reports only if the groups exist
+	consumer  []byte
+	settled   bool       // NOACK
+	histories []*history // by key: nil where new entries are asked for
+	claims    bool       // CLAIM
+	minIdle   int64      // ms
+	badID     string     // an error that Redis reports only if the groups exist
 }
 
 // history asks for what a consumer has already.
@@ -84,6 +84,9 @@ func xreadgroup(s *session, args [][]byte) {
 	x := &groupRead{}
 	if refused := x.parse(args); refused != "" {
 		s.Error(refused)
+		return
+	}
+	if s.refused(s.groupDenial(s.answering, x.group)) {
 		return
 	}
 	x.badID = x.parseIDs()

@@ -102,6 +102,9 @@ func (r *request) purgeQueue(*queueInput) (*none, error) {
 }
 
 func (r *request) listQueues(in *listQueuesInput) (*listQueuesOutput, error) {
+	if err := r.AuthorizeListing(r.Access); err != nil {
+		return nil, err
+	}
 	urls, token, err := r.list(in.NextToken, in.MaxResults, func(q Queue) bool { return strings.HasPrefix(q.Name(), in.Prefix) })
 	return &listQueuesOutput{urls, token}, err
 }

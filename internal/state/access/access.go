@@ -107,8 +107,10 @@ type Principal struct {
 	// Host is the address that it comes from, "" if that is not known.
 	Host string
 	// Stored says that Name was a stored user at login, and not only a name from a token or a
-	// certificate. The principal loses every right when that user is deleted.
-	Stored bool
+	// certificate. The principal loses every right when that user is deleted, also if
+	// the name is created again. Snapshot.LoggedIn sets it.
+	Stored      bool
+	incarnation *incarnation // of that user
 	// AccessKey is the id of the key that signed the request, "" for none. The principal loses
 	// every right when that key is deleted.
 	AccessKey string

@@ -96,6 +96,12 @@ func (s *Snapshot) MayEnter(name, tenant string) bool {
 	return u != nil && (u.Permission(tenant) != nil || tenant == "" && set != nil && set.allowances > 0)
 }
 
+// MayConnect is MayEnter for protocols that authorize every request. A rule for every user also
+// counts, which must not open the management API's lists.
+func (s *Snapshot) MayConnect(name, tenant string) bool {
+	return s.MayEnter(name, tenant) || tenant == "" && s.User(name) != nil && s.everybody != nil && s.everybody.allowances > 0
+}
+
 // right is one of RabbitMQ's three permissions.
 type right string
 
@@ -142,12 +148,21 @@ func (s *Snapshot) Authorize(who Principal, a Action, r Resource, aliases ...str
 	return nil
 }
 
+// LoggedIn returns the principal of a client that has proved to be name.
+func (s *Snapshot) LoggedIn(client Principal, name string) Principal {
+	client.Name, client.Stored, client.incarnation = name, false, nil
+	if u := s.User(name); u != nil {
+		client.Stored, client.incarnation = true, u.incarnation
+	}
+	return client
+}
+
 // IsCurrent reports whether the user and the access key that who logged in with still exist.
 func (s *Snapshot) IsCurrent(who Principal) bool { return s.isCurrent(who, s.User(who.Name)) }
 
 func (s *Snapshot) isCurrent(who Principal, u *User) bool {
 	if who.AccessKey == "" {
-		return u != nil || !who.Stored
+		return !who.Stored || u != nil && (u.incarnation == nil || u.incarnation == who.incarnation)
 	}
 	k := s.AccessKey(who.AccessKey)
 	return k != nil && k.User == who.Name

@@ -133,8 +133,10 @@ func (s *State) alter(name string, fn func(*User) error) error {
 func (s *State) putUser(cmd *PutUser) (created bool, err error) {
 	old := s.snapshot.User(cmd.Name)
 	u := &User{Name: cmd.Name, Hashing: cmd.Hashing, Hash: cmd.Hash, Verifiers: cmd.Verifiers, Tags: cmd.Tags}
-	if old != nil {
-		u.Permissions, u.Topics = old.Permissions, old.Topics
+	if old == nil {
+		u.incarnation = new(incarnation)
+	} else {
+		u.Permissions, u.Topics, u.incarnation = old.Permissions, old.Topics, old.incarnation
 		if cmd.KeepHash {
 			u.Hashing, u.Hash, u.Verifiers = old.Hashing, old.Hash, old.Verifiers
 		}

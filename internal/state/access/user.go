@@ -46,7 +46,14 @@ type User struct {
 	// Permissions are sorted by tenant, Topics by tenant and exchange.
 	Permissions []Permission
 	Topics      []TopicPermission
+
+	incarnation *incarnation
 }
+
+// incarnation tells a user from earlier users of the same name, by its address. It exists only in
+// this node's memory, like the connections that refer to it. A user restored from a checkpoint
+// has none, and accepts every earlier login.
+type incarnation struct{ _ byte } // values of size zero may share an address
 
 // Permission is what a user may do in a tenant: to queues and exchanges whose
 // names match, somewhere in them. The empty pattern matches nothing but "".

@@ -1,0 +1,54 @@
+package access
+
+import (
+	"slices"
+	"strings"
+)
+
+// Denies reports whether a rule denies who action a on r, under its name or one of its aliases.
+// It is for requests that need no right of their own on r. It allocates nothing.
+func (s *Snapshot) Denies(who Principal, a Action, r Resource, aliases ...string) bool {
+	_, denied := s.judge(who, a, r)
+	for i := 0; i < len(aliases) && !denied; i++ {
+		r.Name = aliases[i]
+		_, denied = s.judge(who, a, r)
+	}
+	return denied
+}
+
+// TopicDenials returns the rules that deny who anything on topics of a tenant.
+func (s *Snapshot) TopicDenials(who Principal, tenant string) []Rule {
+	if tenant != "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Concat(s.RulesOf(who.Name), s.RulesOf(Any)), func(r Rule) bool {
+		g := grant{host: CanonicalHost(r.Host)}
+		return !r.Deny || r.Type != Topic || !g.holdsFor(who.Host)
+	})
+}
+
+// PermitsAll reports whether a user's permission for action a covers every name in a tenant, and
+// no topic permission limits its routing keys. Denials are not considered.
+func (s *Snapshot) PermitsAll(name string, a Action, tenant string) bool {
+	u := s.User(name)
+	if u == nil || slices.ContainsFunc(u.Topics, func(t TopicPermission) bool { return t.Tenant == tenant }) {
+		return false
+	}
+	p := u.Permission(tenant)
+	return p != nil && rights[a] != "" && p.of(rights[a]).re == nil
+}
+
+// MayOverlap reports whether some name could match both the rule and a pattern. Where two
+// expressions would have to be compared, the answer is true.
+func (r Rule) MayOverlap(p Pattern) bool {
+	matching, name := p.asName()
+	switch {
+	case r.Matching == Literal:
+		return r.Name == Any || p.Match(r.Name)
+	case matching == Literal && name != Any:
+		return r.Covers(name)
+	case matching == Prefixed && r.Matching == Prefixed:
+		return strings.HasPrefix(name, r.Name) || strings.HasPrefix(r.Name, name)
+	}
+	return true
+}
