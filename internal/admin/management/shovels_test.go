@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // consumer returns a client that consumes a queue of its own making.
@@ -152,7 +153,7 @@ func TestRightsOfShovels(t *testing.T) {
 	m.ok(201, "PUT", "/api/vhosts/mine", "{}")
 	m.ok(201, "PUT", "/api/users/maker", `{"password":"p","tags":"policymaker"}`)
 	m.ok(201, "PUT", "/api/permissions/mine/maker", `{"configure":"^q$","write":"","read":"^q$"}`)
-	remote := "amqp://maker:wrong@" + m.node.Address("amqp", false) // a URI with a host; it is this test's server
+	remote := "amqp://maker:wrong@" + m.node.(*server.Server).Address("amqp", false) // a URI with a host; it is this test's server
 	maker := *m
 	maker.user, maker.password = "maker", "p"
 	value := func(uri string) string {
