@@ -130,11 +130,7 @@ func TestPermissions(t *testing.T) {
 	c := newClient(t)
 	c.denied = true
 	for _, op := range New(Options{}).Operations {
-		want := "AccessDeniedException"
-		if op.Name == "ListTables" {
-			want = "[]"
-		}
-		c.want(op.Name, "", want)
+		c.want(op.Name, "", "AccessDeniedException") // ListTables too: the caller has no access key
 	}
 }
 

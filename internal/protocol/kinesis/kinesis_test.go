@@ -197,14 +197,7 @@ func TestPermissions(t *testing.T) {
 		"RecordDistributionStrategy":"AUTO","WarmThroughputMiBps":1`
 	c.denied.Store(true)
 	for _, op := range New(Options{}).Operations {
-		switch op.Name {
-		case "ListStreams":
-			c.want(op.Name, members, `"StreamNames":[]`)
-		case "DescribeLimits":
-			c.want(op.Name, members, `"OpenShardCount":0`)
-		default:
-			c.want(op.Name, members, "AccessDeniedException")
-		}
+		c.want(op.Name, members, "AccessDeniedException") // lists too: the caller has no access key
 	}
 }
 
