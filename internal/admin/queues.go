@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/monitor"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 func describeQueue(q *broker.Queue) adminapi.Queue {
@@ -145,6 +146,10 @@ func (definitions) peekQueue(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	memory := listen.AnswerMemoryOf(c.Context())
+	if err := memory.Expect(amqp.MessageSize(q)); err != nil {
+		return nil, statusError{http.StatusServiceUnavailable, err}
+	}
 	session := c.b.OpenSession()
 	defer func() {
 		closed := make(chan struct{})
@@ -152,7 +157,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 		<-closed
 	}()
 	list, bytes := []adminapi.Message{}, 0
-	for int64(len(list)) < most && bytes < maxPeekBytes {
+	for more := true; more && int64(len(list)) < most && bytes < maxPeekBytes; {
 		m, err := monitor.Await(c.Context(), func(done func(*adminapi.Message, error)) {
 			q.Get(session, false, func(d *broker.Delivery, _ int64, ok bool, err error) {
 				if !ok || err != nil {
@@ -168,9 +173,28 @@ func (definitions) peekQueue(c *call) (any, error) {
 		if m == nil {
 			break
 		}
+		if more, err = memory.Add(m.Value.Len(), encodedSize(m)); err != nil {
+			return nil, statusError{http.StatusServiceUnavailable, err}
+		}
 		list, bytes = append(list, *m), bytes+m.Value.Len()
 	}
 	return list, nil
+}
+
+// encodedSize returns about how many bytes the key, value and headers of a message take in JSON.
+func encodedSize(m *adminapi.Message) (n int) {
+	add := func(b *adminapi.Bytes) {
+		if b != nil {
+			n += listen.JSONSize([]byte(b.Text)) + listen.JSONSize(b.Base64)
+		}
+	}
+	add(m.Key)
+	add(m.Value)
+	for _, h := range m.Headers {
+		n += len(h.Key)
+		add(h.Value)
+	}
+	return n
 }
 
 func describeMessage(d *broker.Delivery) *adminapi.Message {

@@ -14,7 +14,13 @@ type Account struct {
 	waiters []*waiter    // guarded by pool.mu
 
 	stall stallState
+	gone  func() bool // see CloseIfGone
 }
+
+// CloseIfGone makes a wait of this account call gone every goneInterval, on the waiting
+// goroutine, and close the client if it returns true. It is for a connection that nothing
+// reads during the wait. Call it before the first reservation.
+func (a *Account) CloseIfGone(gone func() bool) { a.gone = gone }
 
 // closed is held after Close. It is so low that later changes leave it negative.
 const closed = -1 << 62
@@ -119,6 +125,10 @@ func (r *Reservation) Try(size int) bool {
 // ErrClosed.
 func (r *Reservation) Await(size int) error {
 	if r.Try(size) {
+		return nil
+	}
+	if r.account.client.nested && !r.account.Closed() {
+		r.Resize(size)
 		return nil
 	}
 	if err := r.account.pool.await(r.account, int64(r.size), int64(size-r.size)); err != nil {

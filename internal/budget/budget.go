@@ -44,6 +44,10 @@ func (b *Budget) SetLimit(limit int64) {
 // Limit returns the limit in bytes.
 func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
 
+// LargestMessage returns the bytes of the largest message that the process has memory for.
+// Such a message exceeds the budget while it passes, since it exists in several copies.
+func (b *Budget) LargestMessage() int64 { return max(b.Limit(), minLimit) }
+
 // Usage describes one half of a budget.
 type Usage struct {
 	// Limit and Reserved are bytes. Reserved may exceed Limit.
@@ -66,7 +70,13 @@ type Client struct {
 	name       string
 	cancel     <-chan struct{}
 	disconnect func()
+	nested     bool
 }
+
+// Nest marks a client that works for another one, which has reserved memory already. Its
+// reservations count but never wait, since the two would wait for each other. Call it
+// before the first reservation.
+func (c *Client) Nest() { c.nested = true }
 
 // Open returns a client, which the caller must close. name identifies it in the log.
 // Closing cancel, which may be nil, ends its waits. disconnect is called on a new goroutine

@@ -226,3 +226,52 @@ func BenchmarkSmallRequest(b *testing.B) {
 		}
 	})
 }
+
+func TestModestRequestsPassAStalledOversizeOne(t *testing.T) {
+	run(t, func(t *testing.T, _ *Budget, open func() *client) {
+		first := open()
+		if !ended(await(&first.request, 30*mib)) {
+			t.Fatal("a request larger than the pool must pass alone")
+		}
+		second, passed := await(&open().request, 30*mib), 0
+		for range 20 {
+			if ended(await(&open().request, mib/4+Allowance)) {
+				passed++
+			}
+		}
+		if passed < 9 || passed > 10 || ended(second) {
+			t.Fatalf("%d modest requests passed, want a quarter of the pool; the second large one: %v", passed, ended(second))
+		}
+	})
+}
+
+func TestANestedClientDoesNotWaitForItsOwner(t *testing.T) {
+	run(t, func(t *testing.T, b *Budget, open func() *client) {
+		owner, inner := open(), open()
+		inner.Nest()
+		owner.request.Try(10 * mib)
+		if !ended(await(&inner.request, 5*mib)) {
+			t.Fatal("it waits")
+		}
+		if requests, _ := b.Usage(); requests.Reserved != 15*mib-2*Allowance {
+			t.Errorf("%d bytes are reserved", requests.Reserved)
+		}
+	})
+}
+
+func TestTheWaitOfAClosedConnectionEnds(t *testing.T) {
+	run(t, func(t *testing.T, _ *Budget, open func() *client) {
+		var gone atomic.Bool
+		c := open()
+		c.Requests.CloseIfGone(gone.Load)
+		open().request.Try(10 * mib)
+		result := await(&c.request, mib)
+		if <-time.After(3 * goneInterval); ended(result) {
+			t.Fatal("the wait of an open connection has ended")
+		}
+		gone.Store(true)
+		if err := <-result; !errors.Is(err, ErrClosed) {
+			t.Errorf("the wait ended with %v", err)
+		}
+	})
+}

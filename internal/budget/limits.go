@@ -21,6 +21,13 @@ const (
 	// overdrawFactor bounds answers that were built before their size was known: with them
 	// a pool holds at most this multiple of its limit.
 	overdrawFactor = 2
+	// modestDivisor is a pool's limit divided by the largest reservation that may pass the queue
+	// while one client holds more than the limit. Together they take at most the limit divided by
+	// passingDivisor.
+	modestDivisor  = 32
+	passingDivisor = 4
+	// goneInterval is how often a waiting client's connection is checked for its end.
+	goneInterval = time.Second
 
 	// stallTime is how long a client that holds reserved memory may take to transfer the
 	// next sixteenth of it.

@@ -20,6 +20,8 @@ type pool struct {
 	// *waiter, oldest first.
 	growing, queue list.List
 	newestNext     bool // which end of queue is admitted next
+	// oversize is the account that was last admitted beyond the limit, or nil.
+	oversize *Account
 
 	holders  []*Account // that may hold pool memory; see sweep
 	sweeping bool       // a sweep is scheduled
@@ -73,11 +75,26 @@ func (p *pool) await(a *Account, has, wants int64) error {
 		p.waits++
 	}
 	p.mu.Unlock()
-	select {
-	case err := <-w.result:
-		return err
-	case <-a.client.cancel:
+	var checks <-chan time.Time
+	if a.gone != nil {
+		checks = time.Tick(goneInterval)
 	}
+	for {
+		select {
+		case err := <-w.result:
+			return err
+		case <-checks:
+			if a.gone() {
+				a.client.Close()
+			}
+		case <-a.client.cancel:
+			return p.cancel(w)
+		}
+	}
+}
+
+// cancel ends a wait, unless it has just ended, and returns its result.
+func (p *pool) cancel(w *waiter) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w.in != nil {
@@ -116,12 +133,39 @@ func (p *pool) admitLocked(changed *Account) {
 		large := used-w.pinned() <= limit/2 // it would otherwise wait until the pool is empty, or forever
 		deadlocked := used <= pinned
 		if !fits && !large && !deadlocked {
+			p.admitModestLocked()
 			return
+		}
+		if !fits {
+			p.oversize = w.account
 		}
 		if w.in == &p.queue {
 			p.newestNext = !p.newestNext
 		}
 		p.grantLocked(w)
+	}
+}
+
+// admitModestLocked lets modest reservations pass while one client holds more than the limit,
+// so that a slow sender of a very large message does not hold up ordinary ones. They leave
+// room for the next large reservation, which needs the pool half empty.
+func (p *pool) admitModestLocked() {
+	limit := p.limit.Load()
+	if p.oversize == nil || pooled(p.oversize.held.Load()) <= limit/2 {
+		p.oversize = nil
+		return
+	}
+	for _, waiters := range [...]*list.List{&p.growing, &p.queue} {
+		for e := waiters.Back(); e != nil; {
+			w := e.Value.(*waiter)
+			if e = e.Prev(); w.has+w.wants > limit/modestDivisor {
+				continue
+			}
+			if others := p.used.Load() - pooled(p.oversize.held.Load()); others+w.wants > limit/passingDivisor {
+				return
+			}
+			p.grantLocked(w)
+		}
 	}
 }
 

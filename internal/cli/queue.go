@@ -121,7 +121,7 @@ func (a *App) queueList() *cobra.Command {
 func writeQueues(w io.Writer, queues []adminapi.Queue, wide bool) error {
 	columns := []string{"NAME", "READY", "UNACKED", "CONSUMERS"}
 	if wide {
-		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS")
+		columns = append(columns, "SCHEDULED", "DEAD-LETTERING", "BYTES", "FEATURES", "ARGUMENTS")
 	}
 	t := newTable(w, columns...)
 	for i := range queues {
@@ -160,7 +160,7 @@ func writeQueue(w io.Writer, q *adminapi.Queue) error {
 		{"ready", q.Ready},
 		{"unacked", q.Unacked},
 		{"scheduled", q.Scheduled},
-		{"dying", q.Dying},
+		{"dead-lettering", q.Dying},
 		{"bytes", q.Bytes},
 		{"consumers", q.Consumers},
 		{"published", q.Published},
@@ -226,12 +226,26 @@ func (a *App) queuePurge() *cobra.Command {
 				if err := c.ask(cmd.Context(), "POST", c.path("queues", name, "purge"), nil, &n); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(a.Out, "queue %s purged of %s\n", name, plural(int(n.Messages), "message"))
+				var q adminapi.Queue
+				if c.ask(cmd.Context(), "GET", c.path("queues", name, ""), nil, &q) != nil {
+					q.Dying = 0 // the purge has succeeded all the same
+				}
+				_, err := fmt.Fprintln(a.Out, purgeReport(name, n.Messages, q.Dying))
 				return err
 			})
 		},
 	}
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
+}
+
+// purgeReport says what a purge has removed, and which dead letters it has left.
+func purgeReport(queue string, purged, deadLetters int64) string {
+	report := fmt.Sprintf("queue %s purged of %s", queue, plural(int(purged), "message"))
+	if deadLetters > 0 {
+		report += fmt.Sprintf("\nnot purged: %s waiting for the dead-letter target. If \"polylog check dead-letters\" shows a refusal, "+
+			"change the target's settings or the route, or delete the queue", plural(int(deadLetters), "dead letter"))
+	}
+	return report
 }
 
 func (a *App) queuePeek() *cobra.Command {

@@ -37,6 +37,9 @@ const (
 	// topic reads.
 	maxScan      = 10_000
 	maxScanBytes = 32 << 20
+	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. It fits the
+	// allowance of the memory budget, so that a look at small records does not wait.
+	scanStep = 16 << 10
 	// maxPayload is how many bytes of a payload are shown.
 	maxPayload = 1 << 20
 	// maxPreview is how many bytes of it a list shows.

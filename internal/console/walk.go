@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/monitor"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -48,8 +50,20 @@ func among(ctx context.Context, q *broker.Queue, spans []broker.Span, fn func(*r
 	}
 	r := q.Browse(spans[0].First)
 	defer r.Close()
-	for {
-		if more, err := r.Fill(); err != nil || !more {
+	memory, room := listen.AnswerMemoryOf(ctx), 0
+	defer func() { memory.Give(room) }()
+	for need := scanStep; ; {
+		if need > room {
+			if err := memory.Take(need - room); err != nil {
+				return false, err
+			}
+			room = need
+		}
+		more, oversize, err := r.FillWithin(room)
+		if need = oversize; oversize > 0 {
+			continue
+		}
+		if err != nil || !more {
 			return true, err
 		}
 		for rec := r.Take(); rec != nil; rec = r.Take() {
@@ -79,15 +93,23 @@ func newestFirst(
 		appended int64
 	}
 	floor, bytes := q.Partition().Floor(), 0
+	memory, held := listen.AnswerMemoryOf(ctx), 0
+	defer func() { memory.Give(held) }()
 	for end > floor && most > 0 && bytes < maxScanBytes {
 		begin := max(end-window, floor)
 		var some []found
+		var noMemory error
+		memory.Give(held)
+		held = 0
 		err := forward(ctx, q, begin, end, func(rec *record.Record, appended int64) bool {
-			bytes += len(rec.Value)
+			if noMemory = memory.Take(len(rec.Value)); noMemory != nil {
+				return false
+			}
+			bytes, held = bytes+len(rec.Value), held+len(rec.Value)
 			some = append(some, found{rec.Clone(), appended})
 			return bytes < 2*maxScanBytes
 		})
-		if err != nil {
+		if err = cmp.Or(err, noMemory); err != nil {
 			return end, err
 		}
 		for _, x := range slices.Backward(some) {

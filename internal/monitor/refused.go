@@ -15,7 +15,7 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 	queues := deadLetterSources(b, name)
 	answers := make(chan []finding, len(queues)+1)
 	refused := func(source string, waiting int64, reason error) finding {
-		return finding{math.MaxInt64, fmt.Sprintf("%s cannot send on %d (%v)", source, waiting, reason)}
+		return finding{math.MaxInt64, fmt.Sprintf("dead letters stay in %s: %d waiting (%v)", source, waiting, reason)}
 	}
 	for _, q := range queues {
 		q.DeadLetterRefusal(func(waiting int64, reason error) {
@@ -23,7 +23,7 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 				answers <- nil
 				return
 			}
-			answers <- []finding{refused(fmt.Sprintf("%q", q.Name()), waiting, reason)}
+			answers <- []finding{refused(fmt.Sprintf("queue %q", q.Name()), waiting, reason)}
 		})
 	}
 	b.ShareRefusals(func(all []broker.ShareRefusal) {

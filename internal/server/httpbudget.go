@@ -22,13 +22,13 @@ func budgeted(h http.Handler, b *budget.Budget) http.Handler {
 		defer client.Close()
 		out := &budgetedAnswer{ResponseWriter: w, client: client, memory: client.Answers.NewReservation()}
 		defer out.sendStatus()
+		r = r.WithContext(listen.WithAnswerMemory(r.Context(), b, &out.memory)) // a copy: net/http keeps its own body
 		if r.ContentLength != 0 {
-			inner := *r // net/http must still find its own body in r
-			inner.Body = &budgetedBody{
+			r.Body = &budgetedBody{
 				ReadCloser: r.Body, control: http.NewResponseController(w), client: client,
 				memory: client.Requests.NewReservation(), announced: int(min(r.ContentLength, httpLargestBody)),
 			}
-			h.ServeHTTP(out, &inner)
+			h.ServeHTTP(out, r)
 			return
 		}
 		if r.Method == http.MethodGet {

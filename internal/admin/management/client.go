@@ -61,7 +61,7 @@ func (a *api) dial(ctx context.Context, q *request, vhost string) (own, error) {
 	return own{c}, nil
 }
 
-// message is a content that may be kept.
+// message is a content. Its body is valid until the client reads again.
 type message struct {
 	properties wire.Properties
 	body       []byte
@@ -76,6 +76,6 @@ func (c own) message() (m message, err error) {
 	if err := m.properties.Parse(bytes.Clone(content.Properties)); err != nil {
 		return m, fmt.Errorf("reading properties: %w", err)
 	}
-	m.body = bytes.Clone(content.Body)
+	m.body = content.Body
 	return m, nil
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/federation"
 	"github.com/polylog-mq/polylog/internal/membership"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -36,6 +37,7 @@ type Node interface {
 	Calls() *membership.Calls
 	// Listening returns the addresses that are bound.
 	Listening() []server.Listener
+	Budget() *budget.Budget
 	Version() string
 	Started() time.Time
 	State() server.State

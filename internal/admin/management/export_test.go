@@ -21,6 +21,10 @@ func Get(n Node, queue string, count, most int) (int, error) {
 		return 0, err
 	}
 	defer c.Abort()
-	all, err := c.get(queue, count, most, true, false)
-	return len(all), err
+	taken, size := 0, 0
+	err = c.get(queue, true, false, func(m *got) (bool, error) {
+		taken, size = taken+1, size+len(m.body)
+		return taken < count && size < most, nil
+	})
+	return taken, err
 }

@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // properties are those of a message in JSON.
@@ -87,7 +89,13 @@ func (a *api) publish(q *request) {
 		Payload    *string    `json:"payload"`
 		Encoding   string     `json:"payload_encoding"`
 	}
-	if !q.read(&body) {
+	limit := a.node.Budget().LargestMessage() / publishDivisor
+	if q.r.ContentLength > limit {
+		fail(q.w, http.StatusRequestEntityTooLarge, "bad_request", fmt.Sprintf("a request of %d bytes is larger than the %d "+
+			"that the server has memory for; publish the message with an AMQP client", q.r.ContentLength, limit))
+		return
+	}
+	if q.r.Body = http.MaxBytesReader(q.w, q.r.Body, limit); !q.read(&body) {
 		return
 	}
 	if q.lacks(map[string]bool{"routing_key": body.Key != nil, "payload": body.Payload != nil}) {
@@ -166,7 +174,8 @@ func (a *api) getMessages(q *request) {
 		Encoding string `json:"encoding"`
 		Truncate *whole `json:"truncate"`
 	}{Mode: "ack_requeue_true", Encoding: "auto"}
-	if q.named() == nil || !q.read(&body) {
+	queue := q.named()
+	if queue == nil || !q.read(&body) {
 		return
 	}
 	requeue, reject := false, false
@@ -190,13 +199,22 @@ func (a *api) getMessages(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "Unsupported encoding. Please use auto or base64.")
 		return
 	}
-	list := []gotMessage{}
+	memory := listen.AnswerMemoryOf(q.r.Context())
+	if err := memory.Expect(amqp.MessageSize(queue)); err != nil {
+		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", err.Error())
+		return
+	}
+	list, size := []gotMessage{}, 0
 	ok := a.as(q, q.r.PathValue("vhost"), func(c own) error {
-		got, err := c.get(q.r.PathValue("name"), int(body.Count), maxGetBytes, requeue, reject)
-		for _, m := range got {
-			list = append(list, m.show(body.Encoding, (*int)(body.Truncate)))
-		}
-		return err
+		return c.get(q.r.PathValue("name"), requeue, reject, func(m *got) (bool, error) {
+			shown := m.truncated((*int)(body.Truncate))
+			more, err := memory.Add(len(shown), listen.JSONSize(shown)+listen.JSONSize(m.properties.Headers))
+			if err != nil {
+				return false, err
+			}
+			list, size = append(list, m.show(body.Encoding, shown)), size+len(m.body)
+			return more && len(list) < int(body.Count) && size < maxGetBytes, nil
+		})
 	})
 	if ok {
 		q.answer(list)
@@ -209,28 +227,32 @@ type got struct {
 	wire.BasicGetOk
 }
 
-// get takes up to n messages, none after most bytes, and settles them all.
-func (c own) get(queue string, n, most int, requeue, reject bool) (all []got, err error) {
-	for size := 0; len(all) < n && size < most; {
+// get passes messages to take until that wants no more, and settles them all. After an error
+// none is settled.
+func (c own) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
+	some := false
+	for more := true; more; some = true {
 		c.Send(client.Channel, &wire.BasicGet{Queue: []byte(queue)})
 		id, args, err := c.Next()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if id == wire.IDBasicGetEmpty {
 			break
 		}
 		var m got
 		if err := wire.Parse(&m.BasicGetOk, bytes.Clone(args)); err != nil {
-			return nil, err
+			return err
 		}
 		if m.message, err = c.message(); err != nil {
-			return nil, err
+			return err
 		}
-		all, size = append(all, m), size+len(m.body)
+		if more, err = take(&m); err != nil {
+			return err
+		}
 	}
-	if len(all) == 0 {
-		return nil, nil
+	if !some {
+		return nil
 	}
 	var m wire.Method = &wire.BasicAck{Multiple: true}
 	if requeue || reject {
@@ -238,18 +260,22 @@ func (c own) get(queue string, n, most int, requeue, reject bool) (all []got, er
 	}
 	c.Send(client.Channel, m)
 	// The answer to this says that the settles have been taken in.
-	return all, c.Call(&wire.ChannelClose{ReplyCode: 200}, &wire.ChannelCloseOk{})
+	return c.Call(&wire.ChannelClose{ReplyCode: 200}, &wire.ChannelCloseOk{})
 }
 
-// show writes a message in JSON.
-func (m *got) show(encoding string, truncate *int) gotMessage {
-	body := m.body
-	j := gotMessage{
-		Bytes: len(body), Redelivered: m.Redelivered, Exchange: string(m.Exchange), Key: string(m.RoutingKey), Left: m.MessageCount,
-		Properties: describeProperties(&m.properties),
+// truncated returns the first limit bytes of the body; all of it if limit is nil or negative.
+func (m *got) truncated(limit *int) []byte {
+	if limit != nil && *limit >= 0 && *limit < len(m.body) {
+		return m.body[:*limit]
 	}
-	if truncate != nil && *truncate >= 0 && *truncate < len(body) {
-		body = body[:*truncate]
+	return m.body
+}
+
+// show writes a message in JSON, with body as its payload.
+func (m *got) show(encoding string, body []byte) gotMessage {
+	j := gotMessage{
+		Bytes: len(m.body), Redelivered: m.Redelivered, Exchange: string(m.Exchange), Key: string(m.RoutingKey), Left: m.MessageCount,
+		Properties: describeProperties(&m.properties),
 	}
 	if encoding == "auto" && utf8.Valid(body) {
 		j.Payload, j.Encoding = string(body), "string"

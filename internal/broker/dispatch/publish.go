@@ -3,6 +3,7 @@ package dispatch
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -101,7 +102,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 	var first *shardQueues
 	for _, q := range p.Targets {
 		if p.Info.Delay > 0 && q.Settings() == nil {
-			(*publisher)(p).Fail(shard.ErrNotQueue) // a log without a lease set cannot hold a record back
+			(*publisher)(p).Fail(fmt.Errorf("%q is %w, and only a queue can delay a message: publish it without a delay", q.Name(), shard.ErrNotQueue))
 			continue
 		}
 		a := &p.one

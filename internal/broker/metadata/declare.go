@@ -43,10 +43,15 @@ func (m *machine) proposeRoute(cmd route.Command, done func(routeResult, error))
 	})
 }
 
+// limitError is also a topic.ErrTooMany, without repeating its text.
+type limitError struct{ error }
+
+func (e limitError) Unwrap() []error { return []error{topic.ErrTooMany, e.error} }
+
 // wrapLimitError wraps the limit errors of other state packages in topic.ErrTooMany.
 func wrapLimitError(err error) error {
 	if errors.Is(err, route.ErrTooMany) || errors.Is(err, access.ErrTooMany) || errors.Is(err, parameter.ErrTooMany) {
-		return fmt.Errorf("%w: %w", topic.ErrTooMany, err)
+		return limitError{err}
 	}
 	return err
 }

@@ -63,14 +63,18 @@ func (p *Partition) limitsSize(s *topic.Settings, published bool) bool {
 	return s.Lease == "" && (t == nil || t.Definition == nil)
 }
 
+// noKeyError is a record.ErrInvalid in words that the clients of every protocol understand.
+type noKeyError struct{}
+
+func (noKeyError) Error() string { return "the message has no key, and the topic is compacted" }
+func (noKeyError) Unwrap() error { return record.ErrInvalid }
+
 // requireKeys refuses a batch with a record that has no key: compaction would remove it.
 func requireKeys(batch []byte) error {
-	n := 0
 	return record.Records(batch, func(r record.Record) error {
 		if r.Key == nil {
-			return fmt.Errorf("%w: record %d has no key, and the topic is compacted", record.ErrInvalid, n)
+			return noKeyError{}
 		}
-		n++
 		return nil
 	})
 }

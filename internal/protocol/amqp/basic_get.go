@@ -25,7 +25,7 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 	if queues[0].IsStream() {
 		return unsupportedForStreams("basic.get", queues[0])
 	}
-	memory, err := ch.awaitOutput(messageSize(queues[0]))
+	memory, err := ch.awaitOutput(MessageSize(queues[0]))
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	c.session.out.startWriter, c.session.disconnect = c.startWriter, c.disconnect
 	if in, ok := nc.(*pipeConn); ok {
 		c.session.principal.Host = in.host
+		if in.nested {
+			c.session.memory.Nest()
+		}
 	}
 	c.beat = time.AfterFunc(time.Hour, c.heartbeat)
 	c.beat.Stop()

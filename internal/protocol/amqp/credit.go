@@ -65,8 +65,8 @@ func (s *session) awaitCredit(size int) {
 	}()
 }
 
-// messageSize returns the mean bytes of a queue's messages, 0 if none is ready.
-func messageSize(q *broker.Queue) int {
+// MessageSize returns the mean bytes of a queue's messages, 0 if none is ready.
+func MessageSize(q *broker.Queue) int {
 	s := q.Stats()
 	if s.Ready <= 0 {
 		return 0
@@ -81,7 +81,7 @@ func (c *consumer) affordableLocked(n int) (affordable, size int) {
 	if n <= 0 {
 		return n, 0
 	}
-	if size = messageSize(c.queue); size == 0 && s.memory.Answers.Scarce() {
+	if size = MessageSize(c.queue); size == 0 && s.memory.Answers.Scarce() {
 		size = c.average
 	}
 	if n*size <= smallOutput {

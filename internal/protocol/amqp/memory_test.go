@@ -69,3 +69,14 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 		p.content(1)
 	}
 }
+
+func TestAMessageTooLargeForTheMemoryIsRefused(t *testing.T) {
+	s := server(t, openBroker(t), nil)
+	s.opts.Budget.SetLimit(32 << 20)
+	p := open(t, s)
+	p.channel(1)
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, strings.Repeat("x", 32<<20+1))
+	if m := expect[wire.ChannelClose](p, 1); !strings.Contains(string(m.ReplyText), "33554432 bytes that the server has memory for") {
+		t.Errorf("the channel was closed with: %s", m.ReplyText)
+	}
+}

@@ -136,16 +136,20 @@ func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 // Connect returns a client of this server within the process, which may log in with
 // client.Inside. ctx bounds logging in alone.
 func (s *Server) Connect(ctx context.Context, l *client.Login) (*client.Conn, error) {
-	return s.ConnectFor(ctx, "", l)
+	return s.connect(ctx, "", false, l)
 }
 
 // ConnectFor is Connect on behalf of a client at an IP address, so that access rules for that
-// address apply.
+// address apply. The caller reserves memory for the messages: the connection never waits for it.
 func (s *Server) ConnectFor(ctx context.Context, host string, l *client.Login) (*client.Conn, error) {
+	return s.connect(ctx, host, true, l)
+}
+
+func (s *Server) connect(ctx context.Context, host string, nested bool, l *client.Login) (*client.Conn, error) {
 	ours, theirs := net.Pipe()
 	name, here := pipeAddr("inside:"+strconv.FormatUint(s.pipes.Add(1), 10)), pipeAddr("pipe")
-	s.gate.Admit(&pipeConn{theirs, here, name, host})
-	return client.Open(ctx, &pipeConn{ours, name, here, host}, l)
+	s.gate.Admit(&pipeConn{theirs, here, name, host, nested})
+	return client.Open(ctx, &pipeConn{ours, name, here, host, nested}, l)
 }
 
 // pipeConn is an in-process connection. A number in place of the port makes its address
@@ -154,6 +158,7 @@ type pipeConn struct {
 	net.Conn
 	local, remote pipeAddr
 	host          string // see ConnectFor
+	nested        bool   // see budget.Client.Nest
 }
 
 // LocalAddr implements net.Conn.

@@ -41,3 +41,14 @@ const (
 	// broker's loop. Larger ones are better written while the reader continues.
 	maxHelpedBytes = 32 << 10
 )
+
+const (
+	// A message in a JSON answer reserves readCopies times its size, and encodedCopies times
+	// its size in JSON.
+	readCopies    = 2
+	encodedCopies = 3
+	// answerDivisor is the memory budget divided by what the messages of one JSON answer may
+	// reserve. The first message may take largestCopies times the largest message.
+	answerDivisor = 4
+	largestCopies = 2
+)

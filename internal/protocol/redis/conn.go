@@ -57,6 +57,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	})
 	c.input, c.session.memory = c.memory.Requests.NewReservation(), c.memory.Answers.NewReservation()
 	c.session.broken = c.broken
+	c.memory.Answers.CloseIfGone(func() bool { return listen.HungUp(nc) }) // as Redis drops a blocked client
 	c.resume = func() { signal(c.room) }
 	c.socket = listen.NewSocket(nc)
 	c.run.Watch(s.poller, c.socket, func([]byte, bool) (int, bool) { return 0, false })

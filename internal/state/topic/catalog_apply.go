@@ -314,7 +314,7 @@ func (c *Catalog) checkCreatePartitions(cmd *CreatePartitions) error {
 	have := len(t.Partitions)
 	switch {
 	case t.Lease != nil || t.Attributes != nil:
-		return fmt.Errorf("%w: a queue has one", ErrInvalidPartitions)
+		return fmt.Errorf("%w: %q is a queue or a stream, which always has one; create a topic for more", ErrInvalidPartitions, t.Name)
 	case t.Lineage != nil:
 		return fmt.Errorf("%w: %q was resharded through Kinesis: split a shard instead", ErrInvalidPartitions, t.Name)
 	case int(cmd.Count) <= have:

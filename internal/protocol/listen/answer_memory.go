@@ -1,0 +1,87 @@
+package listen
+
+import (
+	"context"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/budget"
+)
+
+// AnswerMemory reserves the stored messages that an HTTP handler reads for its answer. The
+// first write of the answer replaces the reservation. It belongs to the handler's goroutine.
+// A nil AnswerMemory limits nothing.
+type AnswerMemory struct {
+	budget   *budget.Budget
+	reserved *budget.Reservation
+	added    int // the cost of the messages that were passed to Add, in bytes
+}
+
+type answerMemoryKey struct{}
+
+// WithAnswerMemory returns a context for a request whose answer is reserved in r.
+func WithAnswerMemory(ctx context.Context, b *budget.Budget, r *budget.Reservation) context.Context {
+	return context.WithValue(ctx, answerMemoryKey{}, &AnswerMemory{budget: b, reserved: r})
+}
+
+// AnswerMemoryOf returns the AnswerMemory of a request's context, or nil.
+func AnswerMemoryOf(ctx context.Context) *AnswerMemory {
+	m, _ := ctx.Value(answerMemoryKey{}).(*AnswerMemory)
+	return m
+}
+
+// Take reserves n more bytes, and waits for them if necessary. The error is budget.ErrClosed.
+func (m *AnswerMemory) Take(n int) error {
+	if m == nil {
+		return nil
+	}
+	return m.reserved.Await(m.reserved.Size() + n)
+}
+
+// Give releases n bytes that were taken.
+func (m *AnswerMemory) Give(n int) {
+	if m != nil {
+		m.reserved.Resize(max(m.reserved.Size()-n, 0))
+	}
+}
+
+// Expect waits for the memory of the first message of a JSON answer, of about size bytes.
+func (m *AnswerMemory) Expect(size int) error { return m.Take(messageCost(size, size)) }
+
+// Add accounts for a message of size bytes that takes encoded bytes in JSON, and reports
+// whether there is memory for another like it. It fails for a message that the process has no
+// memory to encode.
+func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
+	if m == nil {
+		return true, nil
+	}
+	cost := messageCost(size, encoded)
+	if int64(cost) > largestCopies*m.budget.LargestMessage() {
+		return false, fmt.Errorf("a message of %d bytes is too large to return over HTTP with this server's memory, "+
+			"and all messages stay in the queue: read it with an AMQP or Kafka client", size)
+	}
+	m.added += cost
+	m.reserved.Resize(max(m.reserved.Size(), m.added))
+	return int64(m.added+cost) <= m.budget.Limit()/answerDivisor && m.reserved.Try(m.added+cost), nil
+}
+
+func messageCost(size, encoded int) int { return readCopies*size + encodedCopies*encoded }
+
+// JSONSize returns at least the bytes that b takes in JSON: as a string if it is UTF-8, or else
+// in base64.
+func JSONSize(b []byte) int {
+	n := len(b) + len(b)/3 + len("====")
+	if !utf8.Valid(b) {
+		return n
+	}
+	text := len(b)
+	for _, c := range b {
+		switch {
+		case c == '"', c == '\\', c == '\n', c == '\r', c == '\t', c == 0xe2: // 0xe2 starts U+2028 and U+2029
+			text += 3
+		case c < ' ', c == '<', c == '>', c == '&':
+			text += len(`\u0000`) - 1
+		}
+	}
+	return max(n, text)
+}
