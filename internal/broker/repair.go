@@ -4,7 +4,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/store"
 )
+
+// IsReported reports whether err is damage that has been logged already, so that a protocol
+// need not log it with every request.
+func IsReported(err error) bool { return store.IsReported(err) }
 
 // repairOptions tells the host what it needs to repair damaged records.
 func (b *Broker) repairOptions() replica.RepairOptions {
@@ -15,6 +20,7 @@ func (b *Broker) repairOptions() replica.RepairOptions {
 			}
 			return 0, false
 		},
+		Describe: b.node.Describe,
 		MayFetch: func() bool { return b.Level() >= member.Level2 },
 	}
 }

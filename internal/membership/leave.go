@@ -12,13 +12,17 @@ import (
 
 // SafeToStop is Status.SafeToStop for any node id.
 func (m *Manager) SafeToStop(id record.NodeID) string {
-	if m.members().Node(id) == nil {
+	n := m.members().Node(id)
+	if n == nil {
 		if id == m.broker.NodeID() {
 			return "it is the only node"
 		}
 		return "there is no such node"
 	}
 	s := m.Status()
+	if n.Retired {
+		return s.retired(n)
+	}
 	return s.SafeToStop(id)
 }
 
@@ -106,7 +110,8 @@ func (m *Manager) needed() bool {
 	for _, id := range m.groups() {
 		if g := m.host.Group(id); g != nil {
 			if voters, _ := g.Members(); len(voters) > 1 {
-				return m.SafeToStop(m.broker.NodeID()) != ""
+				s := m.Status()
+				return s.SafeToStop(m.broker.NodeID()) != ""
 			}
 		}
 	}

@@ -27,6 +27,8 @@ type NodeStatus struct {
 	Leads, Keeps int
 	// differs lists the nodes whose committed entries it has found to differ from its own.
 	differs []record.NodeID
+	// misses lists the nodes that it does not reach, although this node does.
+	misses []record.NodeID
 }
 
 // Reachable reports whether the node has sent a report lately.
@@ -41,7 +43,7 @@ const (
 	Alive       State = "alive"
 	Drained     State = "drained"
 	Behind      State = "behind"
-	Damaged     State = "damaged" // it counts like one that is alive, and repairs its files
+	Damaged     State = "damaged" // it counts, except in the shards of which it cannot read records
 	Starting    State = "starting"
 	DiskFull    State = "disk full"
 	SlowDisk    State = "slow disk"
@@ -85,6 +87,8 @@ type ShardStatus struct {
 	Behind           uint64
 	// Lagging lists the voters and learners that are not in sync with the leader.
 	Lagging []record.NodeID
+	// Unreadable lists the nodes that cannot read some of the shard's records.
+	Unreadable []record.NodeID
 	// Joint is set while the voters change: a majority of the old ones is needed too.
 	Joint bool
 }
@@ -118,6 +122,12 @@ func (m *Manager) Status() Status {
 		node := NodeStatus{Node: n, State: r.state(), Leads: leads[n.ID], Keeps: keeps[n.ID]}
 		if r != nil {
 			node.Version, node.Stalled = r.Version, r.Stalled
+			s.addUnreadable(n.ID, r.UnreadableGroups)
+			for _, other := range members.Nodes() {
+				if r.Partial && other.ID != n.ID && !slices.Contains(r.Reaches, other.ID) && m.reports.get(other.ID) != nil {
+					node.misses = append(node.misses, other.ID)
+				}
+			}
 		}
 		if node.State.counts() && s.Lag(n.ID) != "" {
 			node.State = Behind
@@ -128,12 +138,21 @@ func (m *Manager) Status() Status {
 	return s
 }
 
+// addUnreadable notes the shards of which a node cannot read records.
+func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
+	for i := range s.Shards {
+		if shard := &s.Shards[i]; slices.Contains(groups, shard.ID) {
+			shard.Unreadable = append(shard.Unreadable, id)
+		}
+	}
+}
+
 // The kinds of health.
 const (
 	HealthAlone    = "alone"    // one node: losing it stops everything
 	HealthCopying  = "copying"  // one node votes; others have copies, or get them
 	HealthOK       = "ok"       // one node can be lost
-	HealthDegraded = "degraded" // some shard has no leader, or would have none if another node were lost
+	HealthDegraded = "degraded" // some shard has no leader, or too few good replicas to lose another node
 )
 
 // Health returns the cluster's health and, if it is degraded or copying, the reason. It is
@@ -149,10 +168,12 @@ func (s *Status) Health() (health, why string) {
 	for i := range s.Shards {
 		shard := &s.Shards[i]
 		switch n, up := len(shard.Voters), len(s.working(shard)); {
-		case n > 1 && up-1 <= n/2:
+		case n > 1 && slices.ContainsFunc(shard.Voters, func(v record.NodeID) bool { return s.leftWithout(shard, v) <= n/2 }):
 			return HealthDegraded, "no further node can be lost" + s.causes()
 		case up == 0:
 			return HealthDegraded, "the only node that votes does not work" + s.causes()
+		case n == 1 && len(shard.Unreadable) > 0:
+			return HealthDegraded, "a copy is incomplete" + s.causes()
 		case n == 1, shard.Joint:
 			copying = true
 		}
@@ -173,20 +194,32 @@ func (s *Status) Health() (health, why string) {
 func (s *Status) SafeToStop(id record.NodeID) string {
 	for i := range s.Shards {
 		shard := &s.Shards[i]
-		left := len(slices.DeleteFunc(s.working(shard), func(v record.NodeID) bool { return v == id }))
+		left := s.leftWithout(shard, id)
 		switch n := len(shard.Voters); {
 		case shard.Joint:
 			return fmt.Sprintf("the voters of shard %d are changing", shard.ID)
+		case slices.Contains(shard.Learners, id) && len(shard.Unreadable) > 0 && len(s.working(shard)) == 0:
+			return fmt.Sprintf("it may have the only good copy of shard %d%s", shard.ID, s.causes())
 		case !slices.Contains(shard.Voters, id):
 		case n == 1:
 			return "it alone has a vote"
 		case shard.Leader == 0:
 			return fmt.Sprintf("shard %d has no leader", shard.ID)
 		case left <= n/2:
-			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are alive and have caught up%s", shard.ID, left, n, s.causes())
+			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are in sync and reach each other%s", shard.ID, left, n, s.causes())
 		}
 	}
 	return ""
+}
+
+// retired says that a node is no member any more, and which one has taken its address.
+func (s *Status) retired(old *member.Node) string {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Peers == old.Peers {
+			return fmt.Sprintf("node %d was retired; node %d has its address, so ask about that one", old.ID, n.ID)
+		}
+	}
+	return fmt.Sprintf("node %d was retired; ask about the id that its machine has now", old.ID)
 }
 
 // Lag says in how many shards a node is not in sync with the leader, "" if in none.
@@ -203,12 +236,28 @@ func (s *Status) Lag(id record.NodeID) string {
 	return fmt.Sprintf("node %d is behind in %d of %d shards", id, lagging, len(s.Shards))
 }
 
-// working returns the voters of a shard that count toward its majority.
+// working returns the voters of a shard that count toward its majority and have a good copy.
 func (s *Status) working(shard *ShardStatus) []record.NodeID {
 	return slices.DeleteFunc(slices.Clone(shard.Voters), func(v record.NodeID) bool {
 		n := s.node(v)
-		return n == nil || !n.State.counts() || slices.Contains(shard.Lagging, v)
+		return n == nil || !n.State.counts() || slices.Contains(shard.Lagging, v) || slices.Contains(shard.Unreadable, v)
 	})
+}
+
+// leftWithout returns how many working voters of a shard one leader could reach, itself
+// included, if the given node were stopped.
+func (s *Status) leftWithout(shard *ShardStatus, stopped record.NodeID) (most int) {
+	left := slices.DeleteFunc(s.working(shard), func(v record.NodeID) bool { return v == stopped })
+	for _, leader := range left {
+		reached := 0
+		for _, v := range left {
+			if !slices.Contains(s.node(leader).misses, v) && !slices.Contains(s.node(v).misses, leader) {
+				reached++
+			}
+		}
+		most = max(most, reached)
+	}
+	return most
 }
 
 // causes lists the nodes that do not work, after a colon, and what to do about diverged ones.
@@ -220,6 +269,12 @@ func (s *Status) causes() string {
 			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
 		} else if lag := s.Lag(n.ID); lag != "" {
 			troubled = append(troubled, lag)
+		}
+		if slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Unreadable, n.ID) }) {
+			troubled = append(troubled, fmt.Sprintf("node %d cannot read some of its records", n.ID))
+		}
+		for _, other := range n.misses {
+			troubled = append(troubled, fmt.Sprintf("node %d does not reach node %d", n.ID, other))
 		}
 	}
 	text := ""

@@ -46,6 +46,8 @@ const (
 	electionTicks  = 10
 	heartbeatTicks = 1
 	readTicks      = 2 * electionTicks
+	// readRepeatTicks is the time after which an unanswered read asks the leader again.
+	readRepeatTicks = 3
 	// stuckTicks is how long a leader that commits nothing keeps its callers
 	// waiting: it has a majority that answers, but cannot write.
 	stuckTicks = 10 * electionTicks

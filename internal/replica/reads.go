@@ -42,11 +42,16 @@ func (g *Group) addRead(done func(error)) {
 	case len(g.reads.waiting) >= maxReads:
 		done(ErrBusy)
 	default:
-		if !g.reads.fresh {
-			g.reads.asked++
-			g.reads.fresh = true
-		}
+		g.reads.ask()
 		g.reads.waiting = append(g.reads.waiting, read{question: g.reads.asked, index: lastEntry, done: done})
+	}
+}
+
+// ask has this step send a request.
+func (r *reads) ask() {
+	if !r.fresh {
+		r.asked++
+		r.fresh = true
 	}
 }
 
@@ -71,7 +76,8 @@ func (g *Group) askReads() {
 	g.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, g.reads.asked))
 }
 
-// states takes the majority's answers.
+// states takes the majority's answers. An answer is valid for every read that began before its
+// request was sent.
 func (r *reads) states(states []raft.ReadState) {
 	for _, s := range states {
 		if len(s.RequestCtx) != 8 {
@@ -79,8 +85,8 @@ func (r *reads) states(states []raft.ReadState) {
 		}
 		question := binary.LittleEndian.Uint64(s.RequestCtx)
 		for i := range r.waiting {
-			if r.waiting[i].question == question {
-				r.waiting[i].index = record.Index(s.Index)
+			if w := &r.waiting[i]; w.question <= question && question <= r.asked {
+				w.index = min(w.index, record.Index(s.Index))
 			}
 		}
 	}
@@ -93,13 +99,15 @@ func (r *reads) answer(applied record.Index) {
 	}
 }
 
-// tickReads times out reads whose request or response may have been lost.
+// tickReads repeats, and in the end times out, reads whose request or response may have been lost.
 func (g *Group) tickReads() {
 	if len(g.reads.waiting) == 0 {
 		return
 	}
 	g.reads.drop(ErrUnknown, func(w *read) bool {
-		w.age++
+		if w.age++; w.age%readRepeatTicks == 0 && w.index == lastEntry && g.node != nil && g.lead != 0 && !g.installing() && !g.commitUnknown() {
+			g.reads.ask()
+		}
 		return w.age > readTicks
 	})
 }

@@ -153,3 +153,24 @@ func TestReadIndexOfASoleVoter(t *testing.T) {
 		t.Errorf("%d reads are answered", answers)
 	}
 }
+
+// TestReadIndexIsRepeated loses the first request, as a connection does that the leader has closed.
+func TestReadIndexIsRepeated(t *testing.T) {
+	c := newCluster(t, 25, 3)
+	f := c.others(c.leader())[0]
+	c.converge()
+	sent := 0
+	c.drop = func(from, _ record.NodeID, m Message) bool {
+		if from != f.id || m.Raft.GetType() != raftpb.MsgReadIndex {
+			return false
+		}
+		sent++
+		return sent == 1
+	}
+	var a answer
+	f.group().ReadIndex(a.done)
+	c.until("an answer", func() bool { return a.times > 0 })
+	if a.err != nil || sent != 2 {
+		t.Fatalf("the answer is %v after %d requests", a.err, sent)
+	}
+}

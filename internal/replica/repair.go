@@ -21,6 +21,8 @@ import (
 type RepairOptions struct {
 	// GroupOf returns the group that a partition belongs to; false if it is not known.
 	GroupOf func(record.PartitionID) (record.ShardID, bool)
+	// Describe names a partition for the operator.
+	Describe func(record.PartitionID) string
 	// MayFetch reports whether all members understand WantRepair.
 	MayFetch func() bool
 }
@@ -54,6 +56,9 @@ type repairJob struct {
 	into *store.Repair
 	left Range // what is still to be copied
 
+	// twin is set while the job asks for one batch of a compacted partition. Only the very batch
+	// that was damaged is accepted, so the result is this member's own copy and not a mix.
+	twin *store.DamagedBatch
 	// whole is set once the range was widened. All of it must then come from the current source,
 	// within one compaction epoch, which is 0 until the first answer.
 	whole bool
@@ -189,19 +194,30 @@ func (r *repairer) copyLocal(j *repairJob) {
 		return
 	}
 	m := &SnapshotMessage{From: j.left.From, Range: j.left}
-	switch err := j.g.readData(m); {
+	switch damaged, err := j.g.readData(m); {
 	case err == nil:
 		r.add(j, m)
 	case !errors.Is(err, store.ErrDamaged):
 		r.giveUp(j, err)
 	case len(r.sources(j.g)) == 0:
 		r.giveUp(j, errNoSource)
+	case r.store.CompactionEpoch(j.bad.Partition) == 0 || fault.On(fault.MixCompacted):
+		r.ask(j)
+	case damaged.Size > 0 && damaged.Base >= j.left.From && damaged.Last < j.left.Next:
+		j.twin = &damaged
+		r.ask(j)
 	default:
-		if r.store.CompactionEpoch(j.bad.Partition) != 0 {
-			j.widen()
-		}
+		j.widen()
 		r.ask(j)
 	}
+}
+
+// wanted returns the range to ask another member for.
+func (j *repairJob) wanted() Range {
+	if j.twin != nil {
+		return Range{Partition: j.left.Partition, From: j.twin.Base, Next: j.twin.Last + 1}
+	}
+	return j.left
 }
 
 var (
@@ -212,25 +228,26 @@ var (
 
 // widen starts over with everything that compaction may have touched.
 func (j *repairJob) widen() {
-	if fault.On(fault.MixCompacted) {
-		return
-	}
 	j.into.Widen()
 	j.left.From, j.left.Next = j.into.Range()
-	j.whole, j.epoch = true, 0
+	j.whole, j.epoch, j.twin = true, 0, nil
 }
 
 // ask requests the next records from the current source. If the node has used up its rate,
 // a later tick does.
 func (r *repairer) ask(j *repairJob) {
 	sources := r.sources(j.g)
+	if j.twin != nil && j.refusals >= len(sources) { // the others have compacted that batch
+		j.widen()
+		j.refusals = 0
+	}
 	if j.refusals >= repairRounds*len(sources) {
 		r.giveUp(j, errNoCopy)
 		return
 	}
 	j.fetching, j.asked, j.ticks = true, r.host.moves.ready(r.host.clock.Mono()), 0
 	if j.asked {
-		m := &SnapshotMessage{Kind: WantRepair, From: j.left.From, Range: j.left}
+		m := &SnapshotMessage{Kind: WantRepair, From: j.wanted().From, Range: j.wanted()}
 		r.host.send(sources[j.turn%len(sources)], Message{Group: j.g.id, Snapshot: m})
 	}
 }
@@ -246,23 +263,23 @@ func (r *repairer) refused(j *repairJob) {
 // take handles a SendRepair.
 func (r *repairer) take(g *Group, from record.NodeID, m *SnapshotMessage) {
 	j, sources := r.job, r.sources(g)
-	if j == nil || j.g != g || !j.fetching || m.Range.Partition != j.left.Partition || m.From != j.left.From || len(sources) == 0 {
+	if j == nil || j.g != g || !j.fetching || m.Range.Partition != j.left.Partition || m.From != j.wanted().From || len(sources) == 0 {
 		return // late or doubled
 	}
 	current := from == sources[j.turn%len(sources)]
-	good := !m.Last && m.check(j.left) == nil
+	good := !m.Last && m.check(j.wanted()) == nil && (j.twin == nil || j.twin.Matches(m.Body))
 	epoch := uint64(m.Least)
 	switch {
 	case !current && (j.whole || !good):
 	case !good, j.epoch != 0 && j.epoch != epoch:
 		r.refused(j)
-	case epoch != 0 && !j.whole && !fault.On(fault.MixCompacted):
+	case epoch != 0 && !j.whole && j.twin == nil && !fault.On(fault.MixCompacted):
 		j.widen()
 		r.ask(j)
 	default:
 		r.host.moves.spent(len(m.Body))
 		r.store.Stats().RepairFetched.Add(uint64(len(m.Body)))
-		j.fetching, j.asked, j.need = false, false, max(j.need, m.At)
+		j.fetching, j.asked, j.twin, j.need = false, false, nil, max(j.need, m.At)
 		if j.whole {
 			j.epoch = epoch
 		} else {
@@ -332,8 +349,8 @@ func (r *repairer) giveUp(j *repairJob, err error) {
 	}
 	last := r.failed[j.bad]
 	if last.pause == 0 && !errors.Is(err, store.ErrConflict) {
-		r.host.logger.Warn("damaged records cannot be repaired at present", "group", uint32(j.g.id),
-			"partition", uint64(j.bad.Partition), "first", int64(j.bad.First), "last", int64(j.bad.Last), "reason", err)
+		r.host.logger.Warn("damaged records cannot be repaired at present: keep the data of all nodes, start those that are down, and see docs/guide/damage.md",
+			"shard", uint32(j.g.id), "of", r.Describe(j.bad.Partition), "first", int64(j.bad.First), "last", int64(j.bad.Last), "reason", err)
 	}
 	pause := min(max(2*last.pause, minRepairPause), maxRepairPause)
 	r.failed[j.bad] = repairFailure{retryAt: r.host.clock.Mono() + pause, pause: pause, local: errors.Is(err, errNoSource)}
@@ -357,7 +374,10 @@ func (r *repairer) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	epoch := r.store.CompactionEpoch(p)
 	// Records that this member has not received yet must not pass for deleted ones.
 	_, next, err := r.store.Bounds(p)
-	if err != nil || next < m.Range.Next || g.readData(answer) != nil || r.store.CompactionEpoch(p) != epoch {
+	if err == nil && next >= m.Range.Next {
+		_, err = g.readData(answer)
+	}
+	if err != nil || next < m.Range.Next || r.store.CompactionEpoch(p) != epoch {
 		answer = &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range, Last: true}
 	}
 	g.Post(func() {

@@ -269,7 +269,7 @@ func sumPages(pages []store.Page) (sum uint32) {
 // snapshot's index, so records that it no longer has are not needed.
 func (g *Group) serveData(to record.NodeID, m *SnapshotMessage) {
 	answer := &SnapshotMessage{Kind: SendData, At: m.At, From: m.From, Range: m.Range}
-	if err := g.readData(answer); err != nil {
+	if _, err := g.readData(answer); err != nil {
 		g.cannotServe(to, err)
 		return
 	}
@@ -283,35 +283,36 @@ func (g *Group) cannotServe(to record.NodeID, err error) {
 	}
 }
 
-// readData reads what follows m.From within m.Range, as much as fits.
-func (g *Group) readData(m *SnapshotMessage) error {
+// readData reads what follows m.From within m.Range, as much as fits and is intact. If the
+// first batch fails its checksum, that batch is returned with the error.
+func (g *Group) readData(m *SnapshotMessage) (damaged store.DamagedBatch, err error) {
 	p, until := m.Range.Partition, m.Range.Next
 	first, next, err := g.host.store.Bounds(p)
 	from := max(m.From, first)
 	if errors.Is(err, store.ErrNoPartition) || err == nil && from >= min(next, until) {
-		return nil
+		return damaged, nil
 	}
 	if err != nil {
-		return err
+		return damaged, err
 	}
-	result := store.Result{}
+	result := store.Result{Salvage: true}
 	defer result.Release()
 	if err := g.host.store.Read(&result, p, from, until, snapshotDataBytes, true); err != nil {
-		return err
+		return result.Damaged, err
 	}
 	buffers := result.Buffers
 	for i := range result.Runs {
 		var part [][]byte
 		part, buffers = split(buffers, int(result.Runs[i].Len))
 		if err := m.addRun(result.Runs[i], part); err != nil {
-			return err
+			return damaged, err
 		}
 	}
 	if len(m.Runs) > 0 {
 		m.Range.Next = min(until, result.Next)
 	}
 	m.Sum = crc32.Checksum(m.Body, castagnoli)
-	return nil
+	return damaged, nil
 }
 
 // split takes the first n bytes off buffers.

@@ -118,7 +118,7 @@ func (s *Store) damage(path string, off int64, reason string) error {
 	return &DamageError{Path: path, Offset: off, Reason: reason, Hint: damageHint}
 }
 
-const damageHint = "restore this file from a backup, or replace this node by one with an empty data directory and a new node id"
+const damageHint = "a running node of a cluster repairs records from the other nodes; otherwise replace the node, or restore its whole data folder from a backup"
 
 // fileAt returns the data file that a path names, or whose index it names.
 func (s *Store) fileAt(path string) (id checkpoint.FileID, ok bool) {

@@ -46,7 +46,7 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		return err
 	}
 	defer dst.end()
-	dst.More, dst.Oversize = false, 0
+	dst.More, dst.Oversize, dst.Damaged = false, 0, DamagedBatch{}
 	w := walker{s: s, p: p, dst: dst, from: from, limit: limit, left: maxBytes, minOne: minOne, next: from}
 	defer w.open(nil, nil, 0, nil)
 	for !w.full && (w.left > 0 || w.minOne) {
@@ -54,7 +54,7 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		if err == nil && r != nil && r.body == nil && dst.InMemory {
 			err = ErrOnDisk
 		}
-		if errors.Is(err, ErrOnDisk) && w.next > from {
+		if err != nil && w.endsAt(err) {
 			break
 		}
 		if err != nil {
@@ -76,10 +76,13 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		} else {
 			err = w.file(r, it)
 		}
-		if err != nil {
+		if err != nil && !w.endsAt(err) {
 			return err
 		}
 		dst.addRun(&r.Run, dst.Size-before)
+		if err != nil {
+			break
+		}
 		if !w.full {
 			it.advance()
 		}
@@ -314,10 +317,15 @@ func (w *walker) file(r *located, it *runIter) error {
 		}
 		if w.full = last >= w.from && w.exceeds(n); w.full {
 			w.dst.More = true
-		} else {
-			if err := w.take(r, it, pos, n, base); err != nil {
+		} else if err := w.take(r, it, pos, n, base); err != nil {
+			if !w.dst.Salvage || base >= w.from {
 				return err
 			}
+			var ok bool
+			if pos, base, ok = w.skipDamage(r, pos, base); !ok {
+				return err
+			}
+			continue
 		}
 		if w.full {
 			w.remember(r, base, int(pos-int64(r.Pos)))
@@ -343,6 +351,9 @@ func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Off
 	at := int(pos - w.chunkAt)
 	if w.piece == nil || !w.piece.isVerified(at) {
 		if _, err := record.Validate(batch, record.Checks{}); err != nil && !fault.On(fault.SkipChecksum) {
+			if h, err := record.ParseHeader(batch); err == nil && base >= w.from {
+				w.dst.Damaged = DamagedBatch{base, base + record.Offset(h.LastOffsetDelta), n, h.CRC}
+			}
 			return w.s.damage(w.s.pathOf(r.f), pos, err.Error())
 		}
 		if w.piece != nil {

@@ -28,6 +28,9 @@ type Result struct {
 	// MaxBatch, if the caller sets it above 0, bounds the first batch that a read with minOne
 	// takes beyond its byte limit. A larger one is not read: see Oversize.
 	MaxBatch int
+	// Salvage, set by the caller, makes a read stop before a damaged batch, and pass over
+	// damaged batches before its first offset. It fails only if it can take no batch.
+	Salvage bool
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
@@ -39,6 +42,8 @@ type Result struct {
 	More bool
 	// Oversize is the size of the batch that MaxBatch kept the latest read from taking, or 0.
 	Oversize int
+	// Damaged describes the batch whose checksum ended the latest read; zero if there is none.
+	Damaged DamagedBatch
 	// Runs are the batches' runs, in order. Pos is meaningless, and Len is the bytes
 	// taken from the run.
 	Runs []Run

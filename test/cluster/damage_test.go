@@ -40,7 +40,7 @@ func fillArchive(t *testing.T, servers map[uint64]*harness.Server) {
 	defer c.Close()
 	var records []*kgo.Record
 	for n := range archived {
-		records = append(records, &kgo.Record{Value: archivedValue(n)})
+		records = append(records, &kgo.Record{Key: []byte(strconv.Itoa(n)), Value: archivedValue(n)})
 	}
 	check(t, c.ProduceSync(t.Context(), records...).FirstErr())
 	for id, s := range servers {
@@ -213,6 +213,9 @@ func TestNewNodeCopiesFromDamagedOnes(t *testing.T) {
 	servers[1].Restart()
 	servers[3] = join(t, invite(t, servers[1]), "--cluster-replace", "3")
 	until(t, servers[1], "healthy with node 4", func(s *status) bool { return healthy(s) && s.Nodes[2].ID == 4 })
+	if _, why, code := servers[1].CLI("", "cluster", "safe-to-stop", "3"); code == 0 || !strings.Contains(why, "node 3 was retired") {
+		t.Errorf("safe-to-stop of the replaced node: %d, %s", code, why)
+	}
 	awaitRepair(t, servers[1])
 	readArchive(t, servers[2].Kafka())
 	leaveAlone(t, servers, servers[3])
@@ -270,6 +273,11 @@ func TestNoGoodCopy(t *testing.T) {
 	eventually(t, "the status shows three damaged nodes", func() bool {
 		out, _, _ := servers[1].CLI("", "cluster", "status", "--format", "json")
 		return strings.Count(out, `"damaged"`) == 3
+	})
+	eventually(t, "the status is degraded, and the node is needed", func() bool {
+		out, _, _ := servers[1].CLI("", "cluster", "status")
+		_, why, code := servers[1].CLI("", "cluster", "safe-to-stop", "1")
+		return strings.Contains(out, "degraded") && code != 0 && strings.Contains(why, "node 2 cannot read")
 	})
 	undo()
 	for _, s := range servers {

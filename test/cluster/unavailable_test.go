@@ -62,6 +62,7 @@ func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 		"Kafka lookup":     {describeKafkaTopic("unknown"), "ErrorCode:5 "},
 		"/v1/ lookup":      {viaAdmin("GET", "/v1/queues/unknown", ""), unavailable},
 		"/v1/ still shows": {viaAdmin("GET", "/v1/queues", ""), "jobs"},
+		"aliveness test":   {viaAdmin("GET", "/api/aliveness-test/%2F", ""), unavailable},
 		"AMQP connection":  {dialAMQP("guest:guest", ""), forced},
 	})
 }

@@ -26,6 +26,10 @@ func (a *api) aliveness(q *request) {
 		fail(q.w, http.StatusServiceUnavailable, "failed", why)
 		return
 	}
+	if q.broker.CutOff() {
+		q.unhealthy("the node has no contact with a majority of its cluster", nil)
+		return
+	}
 	q.healthy(nil)
 }
 

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"fmt"
+
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -26,6 +28,18 @@ func (n *Node) ShardOf(id record.PartitionID) *Shard {
 		return p.shard
 	}
 	return nil
+}
+
+// Describe names a partition in a message to the operator.
+func (n *Node) Describe(id record.PartitionID) string {
+	n.handles.Lock()
+	defer n.handles.Unlock()
+	if p := n.handles.byID[id]; p != nil {
+		if t := p.topic.Load(); t != nil {
+			return fmt.Sprintf("%s, partition %d, in vhost %s", t.Name, p.number, t.Tenant)
+		}
+	}
+	return fmt.Sprintf("the partition with id %d", id)
 }
 
 // undefined is Partition.Undefined by id; false once the catalog has deleted the partition.

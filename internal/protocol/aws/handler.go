@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -203,7 +204,7 @@ func (x *exchange) answer(v reflect.Value) {
 
 // refuse writes an error.
 func (x *exchange) refuse(err error) {
-	if _, told := errors.AsType[*Error](err); !told {
+	if _, told := errors.AsType[*Error](err); !told && !broker.IsReported(err) {
 		x.s.log.Error("a request failed", "operation", x.operation.Name, "request", x.call.RequestID, "error", err)
 	}
 	e := x.call.explain(AsError(err))

@@ -1,0 +1,48 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// This file lets a repair read the intact batches on both sides of a damaged one; see
+// Result.Salvage.
+
+// DamagedBatch is what the header of a batch that fails its checksum says. Base is reliable;
+// the other fields may be the damaged ones.
+type DamagedBatch struct {
+	Base, Last record.Offset
+	Size       int // in bytes
+	CRC        uint32
+}
+
+// Matches reports whether an intact batch is the one that was stored before the damage.
+func (d DamagedBatch) Matches(batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	return err == nil && d == DamagedBatch{h.BaseOffset, h.LastOffset(), len(batch), h.CRC}
+}
+
+// endsAt reports whether a read ends with the batches that it has, instead of failing with err.
+func (w *walker) endsAt(err error) bool {
+	return w.next > w.from && (errors.Is(err, ErrOnDisk) || w.dst.Salvage && errors.Is(err, ErrDamaged))
+}
+
+// skipDamage returns the file position and the offset of the first wanted batch of a run, given
+// those of a damaged batch before it. Offsets are not stored, but follow from the headers, which
+// cannot be trusted here. So all batches from the result on must be intact and end exactly at the
+// run's last offset.
+func (w *walker) skipDamage(r *located, pos int64, base record.Offset) (int64, record.Offset, bool) {
+	rest := make([]byte, int64(r.Pos)+int64(r.Len)-pos)
+	if w.s.readFile(r.f, rest, pos) != nil {
+		return 0, 0, false
+	}
+	for base < w.from {
+		n, last, err := batchAt(rest, base)
+		if err != nil || n > len(rest) {
+			return 0, 0, false
+		}
+		rest, pos, base = rest[n:], pos+int64(n), last+1
+	}
+	return pos, base, base == w.from && verifyRun(&Run{Base: base, Last: r.Last}, rest) == nil
+}
