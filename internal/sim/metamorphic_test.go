@@ -139,8 +139,13 @@ func (s *scripted) next() {
 
 // try asks the leader of a shard until the operation succeeds.
 func (s *scripted) try(g record.ShardID, do func(*broker.Broker, func(error)), then func()) {
-	again := func() { s.w.after(100*time.Millisecond, func() { s.try(g, do, then) }) }
-	s.w.ask(s.w.leader(g), 2*time.Second, func(b *broker.Broker, reply func(func())) {
+	s.tryAt(func() *node { return s.w.leader(g) }, do, then)
+}
+
+// tryAt is try with a function that chooses the node for each attempt.
+func (s *scripted) tryAt(choose func() *node, do func(*broker.Broker, func(error)), then func()) {
+	again := func() { s.w.after(100*time.Millisecond, func() { s.tryAt(choose, do, then) }) }
+	s.w.ask(choose(), 2*time.Second, func(b *broker.Broker, reply func(func())) {
 		do(b, func(err error) {
 			reply(func() {
 				if err != nil {
@@ -201,7 +206,6 @@ func (s *scripted) commit(topic string, part int32) {
 	s.moved++
 	o := s.moved
 	c := &group.Commit{Group: "g", Generation: -1, Retention: -1}
-	home := record.ShardID(1)
 	for _, n := range s.w.nodes {
 		if !n.down {
 			if t := n.broker.Topic(topic); t != nil {
@@ -209,14 +213,19 @@ func (s *scripted) commit(topic string, part int32) {
 			}
 		}
 	}
+	s.tryAt(s.coordinator, func(b *broker.Broker, done func(error)) { b.CommitOffsets(c, done) }, func() {})
+}
+
+// coordinator returns the only node that accepts the group's commits, nil during an election.
+func (s *scripted) coordinator() *node {
 	for g := range record.ShardID(s.w.o.Shards) {
 		if n := s.w.leader(g + 1); n != nil {
 			if c, err := n.broker.Coordinator("g"); err == nil && c.ID == n.id {
-				home = g + 1
+				return n
 			}
 		}
 	}
-	s.try(home, func(b *broker.Broker, done func(error)) { b.CommitOffsets(c, done) }, func() {})
+	return nil
 }
 
 // readBack reads everything from every node.
