@@ -45,7 +45,7 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	for range 20 {
 		c.publish("many", strings.Repeat("x", 300_000))
 	}
-	c.publish("huge", strings.Repeat("\x00", 4<<20)) // six times that in JSON
+	c.publish("huge", strings.Repeat("\x00", 6<<20)) // six times that in JSON
 
 	const get = `{"count":20,"ackmode":"ack_requeue_false"}`
 	for _, x := range [][2]string{{"/v1/queues/QUEUE/peek?max=20", ""}, {"/api/queues/%2F/QUEUE/get", get}} {
@@ -59,7 +59,7 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	}
 
 	// The first body reserves more than the half for requests, which the publish needs too.
-	for size, status := range map[int]int{7 << 20: 200, 9 << 20: 413} {
+	for size, status := range map[int]int{7 << 20: 200, 11 << 20: 413} {
 		send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", size)+`"}`, status)
 	}
 	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {

@@ -46,7 +46,8 @@ func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limi
 
 // LargestMessage returns the bytes of the largest message that the process has memory for.
 // Such a message exceeds the budget while it passes, since it exists in several copies.
-func (b *Budget) LargestMessage() int64 { return max(b.Limit(), minLimit) }
+// One being published and one being delivered must fit the process together.
+func (b *Budget) LargestMessage() int64 { return max(b.Limit()*2/3, minLimit) }
 
 // Usage describes one half of a budget.
 type Usage struct {

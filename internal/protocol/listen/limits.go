@@ -50,5 +50,5 @@ const (
 	// answerDivisor is the memory budget divided by what the messages of one JSON answer may
 	// reserve. The first message may take largestCopies times the largest message.
 	answerDivisor = 4
-	largestCopies = 2
+	largestCopies = 3
 )
