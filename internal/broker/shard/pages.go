@@ -157,6 +157,9 @@ func (s *Shard) Restore(source replica.PageSource) error {
 		s.compact(0, st)
 	}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
+		// It was deleted by an entry that a snapshot has replaced. The snapshot is durable
+		// already, so the store need not wait for an index.
+		s.node.Store.DropPartition(s.id, 0, id)
 		s.node.Forget(id)
 		s.dropped(gone[id])
 	}

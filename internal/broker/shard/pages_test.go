@@ -90,6 +90,9 @@ func TestRestoreDropsWhatIsGone(t *testing.T) {
 	if gone.Settings() != nil || y.s.parts[3] != nil || woken != 1 {
 		t.Errorf("settings %v, woken %d", gone.Settings(), woken)
 	}
+	if !slices.Equal(y.store.drops, []record.PartitionID{3}) {
+		t.Errorf("the store dropped %v, so the records stay on disk", y.store.drops)
+	}
 }
 
 func TestRestoreRefusesWhatItDoesNotKnow(t *testing.T) {
