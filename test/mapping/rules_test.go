@@ -247,7 +247,7 @@ func (m *message) wantSQS() string {
 	}
 	for _, h := range headers {
 		_, repeated := attributes[h.Key]
-		if !repeated && len(h.Value) > 0 && len(h.Key) <= 255 && attributeName.MatchString(h.Key) && !internal(h.Key) && !strings.HasPrefix(h.Key, "amqp.") {
+		if !repeated && len(h.Value) > 0 && len(h.Key) <= 256 && attributeName.MatchString(h.Key) && !internal(h.Key) && !strings.HasPrefix(h.Key, "amqp.") {
 			attributes[h.Key] = showAttribute(h.Value)
 		}
 	}
