@@ -121,7 +121,7 @@ func (a *App) queueList() *cobra.Command {
 func writeQueues(w io.Writer, queues []adminapi.Queue, wide bool) error {
 	columns := []string{"NAME", "READY", "UNACKED", "CONSUMERS"}
 	if wide {
-		columns = append(columns, "SCHEDULED", "DEAD-LETTERING", "BYTES", "FEATURES", "ARGUMENTS")
+		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS")
 	}
 	t := newTable(w, columns...)
 	for i := range queues {
@@ -160,7 +160,7 @@ func writeQueue(w io.Writer, q *adminapi.Queue) error {
 		{"ready", q.Ready},
 		{"unacked", q.Unacked},
 		{"scheduled", q.Scheduled},
-		{"dead-lettering", q.Dying},
+		{"dying", q.Dying},
 		{"bytes", q.Bytes},
 		{"consumers", q.Consumers},
 		{"published", q.Published},

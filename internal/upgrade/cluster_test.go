@@ -17,7 +17,7 @@ import (
 // TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. That one
 // then leads everything, and must have what the release's lists say, before the upgrade is
 // final and after. The folders name fixed ports, so the cases run one after the other.
-func TestClustersOfEarlierReleases(t *testing.T) {
+func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cases share ports
 	t.Parallel()
 	archives, err := filepath.Glob("testdata/*/" + clusterArchive)
 	if err != nil || len(archives) == 0 {

@@ -17,7 +17,7 @@ func (n *node) shareGroups() object {
 		topic := ask[*kmsg.DescribeShareGroupOffsetsResponse](n.kafka, 0, describe).Groups[0].Topics[0]
 
 		fetch := kmsg.NewPtrShareFetchRequest()
-		fetch.GroupID, fetch.MemberID = &g.Group, kmsg.StringPtr("AAAAAAAAAAAAAAAAAAAAAQ")
+		fetch.GroupID, fetch.MemberID = &g.Group, new("AAAAAAAAAAAAAAAAAAAAAQ")
 		fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes, fetch.MaxRecords, fetch.BatchSize = 30_000, 1, 1<<20, 100, 100
 		fetch.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: topic.TopicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
 		got := ask[*kmsg.ShareFetchResponse](n.kafka, 1, fetch)

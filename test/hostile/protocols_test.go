@@ -41,7 +41,7 @@ const baitMessages = 4
 
 // base is what all clients have.
 type base struct {
-	ctx context.Context //nolint:containedctx // it bounds the test
+	ctx context.Context // bounds the test
 	t   *testing.T
 	s   *harness.Server
 }

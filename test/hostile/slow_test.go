@@ -34,7 +34,7 @@ const (
 // TestSlowClients gives every listener thousands of clients that never finish a large request,
 // and then thousands that never read a large answer. The server has the settings of a 512 MB
 // container. Well-behaved clients of all protocols are served throughout.
-func TestSlowClients(t *testing.T) {
+func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environment
 	t.Setenv("GOMEMLIMIT", "460MiB")
 	t.Setenv("GOGC", "")
 	for _, name := range listeners(t) {

@@ -40,7 +40,7 @@ func (g generator) bytes() []byte {
 		for i := range b {
 			b[i] = byte(g.Uint32())
 		}
-		return append(b, 0xff)
+		return slices.Concat(b, []byte{0xff})
 	case 2:
 		return []byte([]string{"订单", `{"a":"b"}`, "two\nlines", "\"<&>\\", "nul\x00"}[g.IntN(5)])
 	}

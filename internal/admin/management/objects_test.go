@@ -88,7 +88,7 @@ func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
 		{`"kinesis_streams":[{"name":"k","shards":1}]`, "4 open shards", false},
 		{`"redis_streams":[{"name":"r","idmp_maxsize":6}]`, "idmp_maxsize 5", false},
 		{`"topics":[{"name":"u","replicas":3}]`, "no such field", true},
-		{`"sqs_queues":[{"name":"v","atributes":{"DelaySeconds":5}}]`, "did you mean 'attributes'", true},
+		{`"sqs_queues":[{"name":"v","atributes":{"DelaySeconds":5}}]`, "did you mean 'attributes'", true}, //nolint:misspell // on purpose
 		{`"topics":[{"name":"v","partitions":0}]`, "at least 1", true},
 		{`"sqs_queues":[{"name":"orders.fifo"}]`, "delete it and import again", false},
 		{`"redis_streams":[{"name":"v","vhost":"nowhere"}]`, "no vhost 'nowhere'", true},

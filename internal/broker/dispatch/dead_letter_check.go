@@ -60,7 +60,7 @@ func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 			done(0, nil)
 			return
 		}
-		waiting := int64(q.set.Dying())
+		waiting := q.set.Dying()
 		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, &settings)) })
 	})
 }
