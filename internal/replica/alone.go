@@ -103,7 +103,7 @@ func (g *Group) callRaft() error {
 	if fault.On(fault.ForgetLast) {
 		applied--
 	}
-	g.log = &raftLog{group: g.id, storage: g.host.store, log: g.host.store.log(g.id), conf: g.conf}
+	g.log = &raftLog{group: g.id, storage: g.host.store, log: g.host.store.log(g.id), conf: g.conf, applied: &g.applied}
 	g.log.hard = hardState(store.HardState{Term: g.term - 1, Commit: applied})
 	g.commit, g.unsaved = applied, true
 	var err error
