@@ -11,14 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// roll restarts each node from a binary, as soon as that is said to be safe, under Kafka
-// and AMQP load. It returns how many consumers were cancelled, and messages flagged as
-// redelivered, at nodes that were not the one restarted.
-func roll(t *testing.T, servers map[uint64]*harness.Server, binary string) (disturbed int) {
+// roll restarts each node from each of the binaries in turn, as soon as that is said to be
+// safe, under Kafka and AMQP load. It returns how many consumers were cancelled, and messages
+// flagged as redelivered, at nodes that were not the one restarted.
+func roll(t *testing.T, servers map[uint64]*harness.Server, binaries ...string) (disturbed int) {
 	t.Helper()
 	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	messages := startQueues(t, servers, false)
-	for id := uint64(1); id <= 3; id++ {
+	for step := range uint64(3 * len(binaries)) {
+		id, binary := step%3+1, binaries[step/3]
 		b, c := id%3+1, (id+1)%3+1
 		safe(t, servers[b], id)
 		took := servers[id].Stop()

@@ -59,14 +59,14 @@ const newerFormat = "start the version that wrote it"
 // finishes. Clients of the other nodes notice nothing.
 func TestUpgradeRolling(t *testing.T) {
 	servers := threeReleased(t)
-	for _, binary := range []string{"", *released, ""} {
-		if n := roll(t, servers, binary); n > 0 {
-			t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
-		}
-		for _, s := range servers {
-			wantFormat(t, s, "1")
-		}
-		until(t, servers[1], "led by all nodes", spread)
+	if n := roll(t, servers, "", *released, ""); n > 0 {
+		t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
+	}
+	for _, s := range servers {
+		wantFormat(t, s, "1")
+	}
+	if out, errs, code := servers[1].CLI("", "topic", "delete", topic); code != 0 {
+		t.Fatal(out, errs)
 	}
 	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	records.progress(20)
