@@ -131,13 +131,17 @@ func (r *Repair) Commit() error {
 	return nil
 }
 
-// straddled reports whether a span lies on both sides of the range's end.
+// straddled reports whether a span lies on both sides of the range's start or end, as after
+// a compaction or a rewrite. Replacing that span would drop its records outside the range.
 func (r *Repair) straddled() bool {
 	r.p.mu.RLock()
 	defer r.p.mu.RUnlock()
 	c := r.p.chain(r.bad.Level)
-	i := c.find(r.next)
-	return i < len(c.spans) && c.spans[i].first < r.next
+	crosses := func(edge record.Offset) bool {
+		i := c.find(edge)
+		return i < len(c.spans) && c.spans[i].first < edge
+	}
+	return crosses(r.from) || crosses(r.next)
 }
 
 // compactAgain has a repaired partition compacted from its start, since the source of the

@@ -315,3 +315,22 @@ func TestIdleGroupIsCompactedInTheEnd(t *testing.T) {
 		t.Errorf("a long log of %d entries is to be compacted to %d", x.last, to)
 	}
 }
+
+// While a repair waits for its checkpoint, a compaction can merge the start of its range with
+// earlier records. Committing the repair then would drop those.
+func TestRepairRefusesASpanAcrossItsStart(t *testing.T) {
+	x := mixedStore(t, smallFiles(vfs.NewMem()))
+	defer func() { x.s.Close() }()
+	want := contents(t, x)
+	spans := x.s.partitions.get(3).chain(0).spans
+	before, bad := spans[0], spans[1]
+	r := x.s.NewRepair(DamagedRange{Partition: 3, First: bad.first, Last: bad.last, file: bad.file})
+	r.begin(before.last-2, bad.last+1) // the last batch of the span before
+	copyInto(t, r, x.s)
+	if err := r.Commit(); !errors.Is(err, ErrConflict) {
+		t.Errorf("committing: %v", err)
+	}
+	if r.Abort(); !bytes.Equal(contents(t, x), want) {
+		t.Error("records are gone")
+	}
+}
