@@ -153,3 +153,50 @@ func TestFirstReceive(t *testing.T) {
 		t.Errorf("received first at %v", first)
 	}
 }
+
+// TestFirstReceiveOfDeadLetter survives restarts before the record reaches the receive limit,
+// and while its target refuses it.
+func TestFirstReceiveOfDeadLetter(t *testing.T) {
+	n := Start(t, Options{Store: small})
+	n.CreateQueue("dead")
+	limitTarget := func(age string) {
+		change := broker.ConfigChange{Name: "message.timestamp.before.max.ms", Op: broker.ConfigSet, Value: age}
+		alter := broker.AlterTopic{UUID: n.TopicOf("", "dead").UUID, Changes: []broker.ConfigChange{change}}
+		n.AlterTopics([]broker.AlterTopic{alter}, false, func(r []broker.TopicResult) {
+			if r[0].Err != nil {
+				t.Error(r[0].Err)
+			}
+		})
+		n.Settle()
+	}
+	receive := func(queue string) (first int64) {
+		n.Queue("", queue).Receive(&broker.ReceiveSpec{Max: 1, For: 1000, Done: func(ds []broker.Delivery, _ error) {
+			for _, d := range ds {
+				first = int64(d.First)
+				if history, _ := broker.Deaths(&d.Record); len(history) > 0 {
+					first = history[0].FirstReceive
+				}
+			}
+		}})
+		n.Advance(1100 * time.Millisecond)
+		return first
+	}
+	limitTarget("100")
+	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead" })
+	if err := publish(t, n, broker.BatchInfo{}, At(1, "m0"), q); err != nil {
+		t.Fatal(err)
+	}
+	first := receive("q")
+	n.tidy(t) // writes a checkpoint
+	n = n.Restart()
+	if receive("q") != 0 || receive("dead") != 0 {
+		t.Fatal("the record does not wait to be dead-lettered")
+	}
+	n.tidy(t) // writes a checkpoint
+	n = n.Restart()
+	limitTarget("9223372036854775807")
+	n.Advance(time.Minute)
+	if got := receive("dead"); first == 0 || got != first {
+		t.Errorf("first received at %d, and according to the dead letter at %d", first, got)
+	}
+}

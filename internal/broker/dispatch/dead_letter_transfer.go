@@ -106,7 +106,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 	if dead.Reason == lease.Moved {
 		return d.drainedRecord(rec)
 	}
-	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead, d.q.now)
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead.Reason, d.Set().FirstLent(dead.Offset), d.q.now)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 // deadLetter returns the record that a dead-letter exchange is given in place of one that
 // has died, and the queues that it routes it to.
 func deadLetter(
-	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, dead lease.Dead, now record.LogTime,
+	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstLent, now record.LogTime,
 ) (out record.Record, targets []*Queue, err error) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
@@ -124,9 +124,9 @@ func deadLetter(
 	}
 	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
 	at := deadletter.AddressOf(rec, history, from.Name())
-	why, first := dead.Reason, int64(0)
+	first := int64(0)
 	if why == lease.ReceiveLimit {
-		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(dead.First))
+		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(firstLent))
 	}
 	history = deadletter.AddDeath(history, deadletter.Death{
 		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now), FirstReceive: first,

@@ -16,7 +16,7 @@ func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record
 	queue := h.x.of(from)
 	router := h.x.NewRouter(queue.Tenant())
 	router.Inside()
-	out, targets, err := deadLetter(router, queue, s, rec, dead, record.LogTime(h.x.node.Clock.Now().UnixMilli()))
+	out, targets, err := deadLetter(router, queue, s, rec, dead.Reason, 0, record.LogTime(h.x.node.Clock.Now().UnixMilli()))
 	l := shard.Letter{Number: dead.Number, Record: out}
 	for _, q := range targets {
 		l.To = append(l.To, q.part)

@@ -46,9 +46,6 @@ type Dead struct {
 	Offset   record.Offset
 	Reason   Reason
 	Attempts int32
-	// First is when the record was first lent, 0 if that is not known. It is not part of a
-	// checkpoint, so applying a command must not depend on it.
-	First record.LogTime
 }
 
 // dying is the records of a set that wait to be dead-lettered.
@@ -101,14 +98,34 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	s.touch(set)
 	set.dying.next++
 	d := Dead{Number: set.dying.next, Offset: o, Reason: why, Attempts: set.Attempts(o)}
-	if l := set.Loan(o); l != nil {
-		d.First = l.First
-	}
+	first := set.FirstLent(o)
 	s.dropLoan(set, o)
+	if why == ReceiveLimit && first > 0 {
+		s.putLoan(set, placeholder(o, first))
+	}
 	s.touchDying(set, d.Number)
 	set.dying.list = append(set.dying.list, d)
 	s.hold(set, o)
 	return true
+}
+
+// placeholder returns an expired loan without an id, which keeps the time of a record's first
+// loan until its dead letter is written. A loan page has a field for that time at every feature
+// level, and a page of dying records has none. No command names a placeholder, so replicas of
+// commit 2fcfbc7, which create none, apply the log alike.
+func placeholder(o record.Offset, first record.LogTime) Loan {
+	return Loan{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
+}
+
+func (l *Loan) isPlaceholder() bool { return l.Over && l.Term == 0 && l.Counter == 0 }
+
+// FirstLent returns when the record at o was first lent, 0 if that is not known. The time remains
+// known while a record that has reached the receive limit waits to be dead-lettered.
+func (s *Set) FirstLent(o record.Offset) record.LogTime {
+	if l := s.loans.at(o); l != nil {
+		return l.First
+	}
+	return 0
 }
 
 // settleDead settles a record that was dead-lettered.

@@ -53,10 +53,18 @@ func loanPageOf(o record.Offset) uint64 { return uint64(o) / loansPerPage }
 // Loan returns the loan of the record at o, nil if there is none. It is valid until the
 // next command.
 func (s *Set) Loan(o record.Offset) *Loan {
-	if s.loans.all == 0 {
+	if l := s.loans.at(o); l != nil && !l.isPlaceholder() {
+		return l
+	}
+	return nil
+}
+
+// at returns the loan or placeholder of the record at o, nil if there is none.
+func (t *loans) at(o record.Offset) *Loan {
+	if t.all == 0 {
 		return nil
 	}
-	p := s.loans.pages[loanPageOf(o)]
+	p := t.pages[loanPageOf(o)]
 	if p == nil {
 		return nil
 	}
@@ -79,7 +87,7 @@ func (s *Set) Loans(from record.Offset, yield func(*Loan) bool) {
 		list := s.loans.pages[k].list
 		i, _ := s.loans.pages[k].find(from)
 		for ; i < len(list); i++ {
-			if !yield(&list[i]) {
+			if !list[i].isPlaceholder() && !yield(&list[i]) {
 				return
 			}
 		}
