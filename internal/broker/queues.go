@@ -29,6 +29,9 @@ type QueueSpec struct {
 	// returned unless a queue of this name exists, in which case the
 	// declaration is compared with that queue.
 	Refusal error
+	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the usual Kafka name is
+	// taken and the feature level allows no other. Otherwise such a queue gets none.
+	NeedsKafkaName bool
 }
 
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
@@ -41,7 +44,7 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, er
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
-		Arguments: s.Arguments, Settings: s.Settings, Notes: s.Notes, Refusal: s.Refusal,
+		Arguments: s.Arguments, Settings: s.Settings, Notes: s.Notes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
 	}
 	b.definitions.DeclareQueue(spec, func(t *Topic, created bool, err error) {
 		if err != nil {

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"fmt"
-
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -13,19 +11,10 @@ var streamArguments = route.AppendText(nil, "x-queue-type", "stream")
 // CreateStream creates a stream with unlimited retention. If a topic or queue of this
 // name exists, it is returned unchanged. It answers when the stream can be used.
 // ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy; ErrUpgradeUnfinished
-// if its Kafka name is taken, see PrepareKafkaName.
+// if its Kafka name is taken, see QueueSpec.NeedsKafkaName.
 func (b *Broker) CreateStream(tenant, name string, done func(*Topic, error)) {
-	b.PrepareKafkaName(tenant, name, func(err error) {
-		if err != nil {
-			done(nil, fmt.Errorf("the Kafka name of stream %q is taken: %w", name, err))
-			return
-		}
-		b.declareStream(tenant, name, done)
-	})
-}
-
-func (b *Broker) declareStream(tenant, name string, done func(*Topic, error)) {
-	b.DeclareQueue(&QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments}, func(_ *Queue, _ bool, err error) {
+	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
+	b.DeclareQueue(spec, func(_ *Queue, _ bool, err error) {
 		if t := b.TopicOf(tenant, name); t != nil {
 			done(t, nil) // perhaps a queue: then the declaration was refused
 			return

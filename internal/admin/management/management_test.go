@@ -29,11 +29,16 @@ type managed struct {
 
 func start(t *testing.T) *managed {
 	t.Helper()
+	return startOn(t, vfs.NewMem())
+}
+
+func startOn(t *testing.T, fs vfs.FS) *managed {
+	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
 	c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "", "127.0.0.1:0", ""
 	c.AWS.Listen, c.Redis.Listen = "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, Version: "test", FS: vfs.NewMem()})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Version: "test", FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}

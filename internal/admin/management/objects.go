@@ -175,6 +175,9 @@ func (x *sqsInfo) definition(im *importing) definition {
 	what := called("SQS queue", d.Name, d.Tenant)
 	return definition{what, func() error {
 		moved := im.vhost != "" && d.MoveRedriveSources()
+		if err := wait(func(done func(error)) { im.broker.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
+			return fmt.Errorf("its Kafka name is taken: %w", err)
+		}
 		if err := im.define(d.Tenant, d.Name, d); err != nil {
 			return err
 		}

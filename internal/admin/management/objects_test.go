@@ -2,9 +2,13 @@ package management_test
 
 import (
 	"encoding/json"
+	"errors"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // everyKind has objects of every kind, as an export writes them. The queue "declared" and the
@@ -146,6 +150,48 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	for _, name := range []string{"ann.b@x", "ann+b@x", "ann.b.x", "k:1", "k.1"} {
 		if got, want := kafkaName(to, name), kafkaName(from, name); got != want {
 			t.Errorf("%s has the Kafka name %s, want %s", name, got, want)
+		}
+	}
+}
+
+// oldFormat is a disk on which the data format cannot be raised while it is pinned. The node
+// then answers as one of a cluster whose upgrade is not final.
+type oldFormat struct {
+	vfs.FS
+	pinned atomic.Bool
+}
+
+func (f *oldFormat) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if f.pinned.Load() && strings.Contains(name, "FORMAT") {
+		return nil, errors.New("the format is pinned")
+	}
+	return f.FS.Create(name, category)
+}
+
+func TestImportLeavesNoObjectWithoutItsKafkaName(t *testing.T) {
+	fs := &oldFormat{FS: vfs.NewMem()}
+	m := startOn(t, fs)
+	fs.pinned.Store(true)
+	const definitions = `{
+		"queues":[{"name":"a:b","vhost":"/","arguments":{"x-queue-type":"stream"}},{"name":"a+b","vhost":"/","arguments":{"x-queue-type":"stream"}},
+			{"name":"c:fifo","vhost":"/","arguments":{"x-queue-type":"stream"}}],
+		"sqs_queues":[{"name":"c.fifo","attributes":{"FifoQueue":"true"}}],
+		"redis_streams":[{"name":"d:e"},{"name":"d+e"}]}`
+	refused := m.imported("/api/definitions", definitions).LeftOut
+	if len(refused) != 3 {
+		t.Errorf("before the upgrade is final: %+v", refused)
+	}
+	for _, x := range refused {
+		if !x.Failed || !strings.Contains(x.Why, "finish-upgrade") {
+			t.Errorf("before the upgrade is final: %+v", x)
+		}
+	}
+	fs.pinned.Store(false)
+	m.imported("/api/definitions", definitions)
+	b := m.node.Broker()
+	for _, name := range []string{"a:b", "a+b", "c:fifo", "c.fifo", "d:e", "d+e"} {
+		if x := b.TopicOf("", name); x == nil || b.TopicByID(x.UUID) == nil {
+			t.Errorf("Kafka clients do not see %s", name)
 		}
 	}
 }

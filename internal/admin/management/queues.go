@@ -87,13 +87,14 @@ func describeQueue(queue *broker.Queue) (info queueInfo, exclusive, declared boo
 	}, d.Exclusive, true
 }
 
-// declare makes the queue, whoever may.
+// declare makes the queue, whoever may. It is refused rather than left without its Kafka name.
 func (x *queueInfo) declare(b *broker.Broker) error {
 	args, err := wire.FromJSON(x.Arguments)
 	if err != nil {
 		return err
 	}
 	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: broker.Table(args)}
+	spec.NeedsKafkaName = true
 	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
 		return err
 	}

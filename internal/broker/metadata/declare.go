@@ -215,12 +215,16 @@ type QueueSpec struct {
 	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
 	// name exists, the declaration is compared with it as usual.
 	Refusal error
+	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the usual Kafka name is
+	// taken and the feature level allows no other.
+	NeedsKafkaName bool
 }
 
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
 func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
 	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, notes: s.Notes, refusal: s.Refusal, done: done}
+	d.needsKafkaName = s.NeedsKafkaName
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
 	}
@@ -273,6 +277,8 @@ type declaration struct {
 	refusal      error         // why it cannot be created
 	waited       time.Duration // see retryIfOwnerUnreachable
 	done         func(t *shard.Topic, created bool, err error)
+
+	needsKafkaName bool // see QueueSpec
 }
 
 func (m *machine) finishDeclaration(d *declaration, created bool, t *topic.Topic, err error) {

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -26,8 +27,8 @@ func (c *claims) claim(kafkaName, owner string) bool {
 func (c *claims) release(kafkaName, owner string) { c.owners.CompareAndDelete(kafkaName, owner) }
 
 // nameAndPropose proposes the creation of a declared queue or stream, with an alias if its
-// Kafka name is taken. During a cluster's upgrade it is created without one. It runs on the
-// group's loop.
+// Kafka name is taken. During a cluster's upgrade it is created without one, or refused if it
+// needs one. It runs on the group's loop.
 func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
 	node, name := m.meta.node, cmd.KafkaName()
 	switch {
@@ -42,8 +43,8 @@ func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
 		}
 	default:
 		node.RequireLevel(member.Level2, func(err error) {
-			if err != nil && !errors.Is(err, shard.ErrUpgradeUnfinished) {
-				m.finishDeclaration(d, false, nil, err)
+			if err != nil && (d.needsKafkaName || !errors.Is(err, shard.ErrUpgradeUnfinished)) {
+				m.finishDeclaration(d, false, nil, fmt.Errorf("the Kafka name of %q is taken: %w", d.name, err))
 				return
 			}
 			cmd.Distinct = err == nil
