@@ -105,13 +105,20 @@ func exists(s *session, args [][]byte) {
 // typeNames are what TYPE says.
 var typeNames = [...]string{nothing: "none", isStream: "stream", isQueue: "queue", isString: "string"}
 
-func typeCommand(s *session, args [][]byte) {
-	_, is := s.find(args[1])
-	s.Simple(typeNames[is])
+// typeOf returns what a key holds, as SCAN lists it: a topic with several partitions is a stream,
+// although stream commands must name one partition.
+func (s *session) typeOf(key []byte) kind {
+	st, is := s.find(key)
+	if st != nil {
+		return isStream
+	}
+	return is
 }
 
+func typeCommand(s *session, args [][]byte) { s.Simple(typeNames[s.typeOf(args[1])]) }
+
 func objectEncoding(s *session, args [][]byte) {
-	switch _, is := s.find(args[2]); is {
+	switch is := s.typeOf(args[2]); is {
 	case nothing:
 		s.Null()
 	case isString:

@@ -236,6 +236,8 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	c := dial(t, address)
 	c.expect("-"+errWrongType, "XADD", "q", "*", "a", "b")
 	c.expect("+queue", "TYPE", "q")
+	c.expect("+stream", "TYPE", "three")
+	c.expect("$6 stream", "OBJECT", "ENCODING", "three")
 	if got := c.do("XADD", "three", "*", "a", "b"); !strings.HasPrefix(got, "-WRONGTYPE 'three' is a topic with 3 partitions") {
 		t.Error(got)
 	}
