@@ -193,6 +193,7 @@ func (m *message) describe(rec *record.Record) {
 	}
 	for name, value := range rec.Headers.All() {
 		switch key := string(name); {
+		case key == record.HeaderSQSNamedTypes: // repeats sqs.types
 		case strings.HasPrefix(key, "sqs."):
 			m.Protocol = "SQS"
 			m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "sqs."), shown(value, maxPayload)})

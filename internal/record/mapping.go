@@ -8,19 +8,30 @@ const (
 	HeaderAMQPProperties  = "amqp.properties"
 	HeaderAMQPBlindCopies = "amqp.bcc"
 	HeaderSQSTypes        = "sqs.types"
+	HeaderSQSNamedTypes   = "sqs.types:named"
 	HeaderRedisFields     = "redis.fields"
 	HeaderOrigin          = "polylog.origin"
 )
 
-// RenamedPrefix is put before the name of a header that would hide a record's key or value
-// from a reader whose protocol shows them all under one set of names.
+// RenamedPrefix escapes header names for a reader whose protocol shows key, value and headers
+// under one set of names. A header gets the prefix if its Stem is a name that the protocol
+// reserves, so "key" becomes "header.key" and that "header.header.key". No two names become
+// the same, and none becomes a reserved one.
 const RenamedPrefix = "header."
+
+// Stem returns a header name without any leading RenamedPrefix. The result aliases name.
+func Stem(name []byte) []byte {
+	for len(name) >= len(RenamedPrefix) && string(name[:len(RenamedPrefix)]) == RenamedPrefix {
+		name = name[len(RenamedPrefix):]
+	}
+	return name
+}
 
 // InternalHeader reports whether a header is one of the above. Kafka readers see those, and
 // readers of other protocols do not.
 func InternalHeader(name []byte) bool {
 	switch string(name) {
-	case HeaderAMQPProperties, HeaderAMQPBlindCopies, HeaderSQSTypes, HeaderRedisFields, HeaderOrigin:
+	case HeaderAMQPProperties, HeaderAMQPBlindCopies, HeaderSQSTypes, HeaderSQSNamedTypes, HeaderRedisFields, HeaderOrigin:
 		return true
 	}
 	return false

@@ -129,9 +129,9 @@ func sendInput(url *string, m *message) *sqs.SendMessageInput {
 		in.MessageGroupId = aws.String(string(m.key))
 	}
 	for _, h := range m.headers {
-		v := sqstypes.MessageAttributeValue{DataType: aws.String("Binary"), BinaryValue: h.Value}
+		v := sqstypes.MessageAttributeValue{DataType: aws.String(sentType(h)), BinaryValue: h.Value}
 		if sqsText(h.Value) {
-			v = sqstypes.MessageAttributeValue{DataType: aws.String("String"), StringValue: aws.String(string(h.Value))}
+			v = sqstypes.MessageAttributeValue{DataType: aws.String(sentType(h)), StringValue: aws.String(string(h.Value))}
 		}
 		in.MessageAttributes[h.Key] = v
 	}

@@ -26,7 +26,9 @@ var (
 // names are those that the rules treat specially, and some that they do not.
 var names = []string{
 	"key", "key", "value", "value", "payload", "body", "data", "content-type", "trace", "a.b", "Ünï", "with space", "",
-	"redis.fields", "sqs.types", "amqp.properties", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
+	"header.key", "header.key", "header.value", "header.header.key", "header.header.value", "header.body", "header.trace",
+	strings.Repeat("header.", 36) + "key", // 255 bytes before it is escaped
+	"redis.fields", "sqs.types", "sqs.types:named", "amqp.properties", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
 }
 
 type generator struct{ *rand.Rand }
@@ -106,13 +108,22 @@ func (g generator) message(writer string) *message {
 	return m
 }
 
-// forwarded returns a message as a Kafka program passes it on, perhaps with another header.
+// forwarded returns a message as a Kafka program passes it on, perhaps with another header. Of an
+// SQS message it also drops an attribute and shuffles the headers.
 func (g generator) forwarded(m *message) *message {
 	out := *m
-	if name := []string{"", "hop", "hop", "key", "value"}[g.IntN(5)]; name == "hop" || name != "" && m.writer != "redis" {
+	name := []string{"", "hop", "hop", "key", "value", "header.key", "header.value"}[g.IntN(7)]
+	if name != "" && (m.writer != "sqs" || !slices.ContainsFunc(m.headers, named(name))) {
 		out.added = []header{{Key: name, Value: fmt.Append(nil, "added-", g.IntN(1000))}}
 	}
-	out.stored = &kgo.Record{Key: m.stored.Key, Value: m.stored.Value, Headers: slices.Concat(m.stored.Headers, out.added)}
+	headers := slices.Concat(m.stored.Headers, out.added)
+	if m.writer == "sqs" {
+		if len(m.headers) > 0 && !internal(m.headers[0].Key) && g.IntN(2) == 0 {
+			out.headers, headers = m.headers[1:], slices.DeleteFunc(headers, named(m.headers[0].Key))
+		}
+		g.Shuffle(len(headers), func(i, j int) { headers[i], headers[j] = headers[j], headers[i] })
+	}
+	out.stored = &kgo.Record{Key: m.stored.Key, Value: m.stored.Value, Headers: headers}
 	return &out
 }
 

@@ -31,10 +31,30 @@ type message struct {
 }
 
 func internal(name string) bool {
-	return slices.Contains([]string{"amqp.properties", "amqp.bcc", "sqs.types", "redis.fields", "polylog.origin"}, name)
+	return slices.Contains([]string{"amqp.properties", "amqp.bcc", "sqs.types", "sqs.types:named", "redis.fields", "polylog.origin"}, name)
 }
 
 func named(name string) func(header) bool { return func(h header) bool { return h.Key == name } }
+
+// reserved reports whether a header name is one of fields, after any number of "header.".
+func reserved(name string, fields ...string) bool {
+	rest, prefixed := strings.CutPrefix(name, "header.")
+	if prefixed {
+		return reserved(rest, fields...)
+	}
+	return slices.Contains(fields, name)
+}
+
+func escaped(name string, fields ...string) string {
+	if reserved(name, fields...) {
+		return "header." + name
+	}
+	return name
+}
+
+func hasReserved(headers []header, fields ...string) bool {
+	return slices.ContainsFunc(headers, func(h header) bool { return reserved(h.Key, fields...) })
+}
 
 // show tells null from empty.
 func show(b []byte) string {
@@ -87,17 +107,18 @@ func (m *message) wantStored(destination string) string {
 		}
 	case "sqs":
 		if len(headers) > 0 {
-			headers = append([]header{{Key: "sqs.types"}}, headers...)
+			headers = append([]header{{Key: "sqs.types:named"}, {Key: "sqs.types"}}, headers...)
 		}
 	case "redis":
-		key, value, rest := storedEntry(m.headers)
+		key, value, rest, _ := storedEntry(m.headers)
 		return showStored(m.writer, key, value, rest)
 	}
 	return showStored(m.writer, m.key, m.body, headers)
 }
 
-// storedEntry returns the record of a Redis entry.
-func storedEntry(fields []header) (key, value []byte, headers []header) {
+// storedEntry returns the record of a Redis entry, and the names that are reserved when a
+// header is added to it.
+func storedEntry(fields []header) (key, value []byte, headers []header, taken []string) {
 	payload, keyAt := -1, slices.IndexFunc(fields, named("key"))
 	for _, name := range []string{"value", "payload", "body", "data"} {
 		if payload < 0 {
@@ -122,17 +143,21 @@ func storedEntry(fields []header) (key, value []byte, headers []header) {
 			headers = append(headers, f)
 		}
 	}
+	taken = slices.AppendSeq([]string{"key", "value"}, maps.Keys(object))
 	switch {
 	case !usable, payload < 0 && (!text || len(object) < len(fields)):
-		return key, list, layout
+		return key, list, layout, taken
 	case payload < 0:
 		value, _ = json.Marshal(object)
-		return key, value, layout
-	case fields[payload].Key != "value", payload != keyAt+1, keyAt > 0,
-		slices.ContainsFunc(headers, named("key")), slices.ContainsFunc(headers, named("value")):
+		return key, value, layout, taken
+	}
+	if taken = []string{"key", "value", fields[payload].Key}; hasReserved(headers, taken...) {
+		taken = nil
+	}
+	if fields[payload].Key != "value" || payload != keyAt+1 || keyAt > 0 || taken == nil {
 		headers = append(layout, headers...)
 	}
-	return key, fields[payload].Value, headers
+	return key, fields[payload].Value, headers, taken
 }
 
 var (
@@ -144,7 +169,12 @@ var (
 // wantRedis returns the fields that a Redis client reads.
 func (m *message) wantRedis() string {
 	if m.writer == "redis" {
-		return fmt.Sprint(showHeaders(slices.Concat(m.headers, m.added)))
+		_, _, _, taken := storedEntry(m.headers)
+		fields := slices.Clone(m.headers)
+		for _, h := range m.added {
+			fields = append(fields, header{Key: escaped(h.Key, taken...), Value: h.Value})
+		}
+		return fmt.Sprint(showHeaders(fields))
 	}
 	var fields []header
 	r := m.stored
@@ -155,11 +185,8 @@ func (m *message) wantRedis() string {
 		fields = append(fields, header{Key: "value", Value: r.Value})
 	}
 	for _, h := range r.Headers {
-		if h.Key == "key" && r.Key != nil || h.Key == "value" && r.Value != nil {
-			h.Key = "header." + h.Key
-		}
 		if !internal(h.Key) {
-			fields = append(fields, header{Key: h.Key, Value: append([]byte{}, h.Value...)})
+			fields = append(fields, header{Key: escaped(h.Key, "key", "value"), Value: append([]byte{}, h.Value...)})
 		}
 	}
 	if len(fields) == 0 {
@@ -184,23 +211,24 @@ func (m *message) wantAMQP() string {
 		}
 		return b
 	}
-	headers := r.Headers
+	headers, taken := r.Headers, []string{"key"}
 	if m.writer == "amqp" {
 		maps.Copy(table, tableOf(m.headers))
+		if hasReserved(m.headers, "key") {
+			taken = nil
+		}
 		headers = m.added
 	}
 	if r.Key != nil {
 		table["key"] = entry(r.Key)
 	}
 	for _, h := range headers {
-		switch {
-		case internal(h.Key), len(h.Key) > 255:
+		switch name := escaped(h.Key, taken...); {
+		case internal(h.Key), len(name) > 255:
 		case h.Key == "content-type" && len(h.Value) <= 255:
 			contentType = string(h.Value)
-		case h.Key == "key" && r.Key != nil:
-			table["header.key"] = entry(h.Value)
 		default:
-			table[h.Key] = entry(h.Value)
+			table[name] = entry(h.Value)
 		}
 	}
 	return showAMQP(r.Value, contentType, table)
@@ -217,6 +245,15 @@ func tableOf(headers []header) amqp.Table {
 // sqsText reports whether SQS can carry bytes as text.
 func sqsText(b []byte) bool {
 	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && !strings.ContainsRune("\t\n\r", rune(c)) })
+}
+
+// sentType returns the data type that an SQS client gives an attribute. No two names share one.
+func sentType(h header) string {
+	label := "Binary"
+	if sqsText(h.Value) {
+		label = "String"
+	}
+	return fmt.Sprint(label, ".t", slices.Index(names, h.Key))
 }
 
 func showAttribute(value []byte) string {
@@ -241,7 +278,7 @@ func (m *message) wantSQS() string {
 	headers := r.Headers
 	if m.writer == "sqs" {
 		for _, h := range m.headers {
-			attributes[h.Key] = showAttribute(h.Value)
+			attributes[h.Key] = sentType(h) + " " + string(h.Value)
 		}
 		headers = m.added
 	}

@@ -173,7 +173,7 @@ func (c *converter) foreign(r *record.Record) []byte {
 			p.Flags |= wire.HasContentType
 			p.ContentType = value
 		default:
-			t = appendHeader(t, name, value, r.Key != nil)
+			t = appendHeader(t, entryName(name, true), value)
 		}
 	}
 	if c.table = t; len(t) > 0 {
@@ -189,24 +189,25 @@ func (c *converter) foreign(r *record.Record) []byte {
 }
 
 // appendHeader appends a record's header to a headers table, unless its name is too long.
-// keyed says that the record has a key.
-func appendHeader(t wire.Table, name, value []byte, keyed bool) wire.Table {
+func appendHeader(t wire.Table, name string, value []byte) wire.Table {
 	switch {
 	case len(name) > maxName:
 		return t
 	case value == nil:
-		return t.AppendValue(entryName(name, keyed), wire.Value{Tag: wire.TagVoid})
+		return t.AppendValue(name, wire.Value{Tag: wire.TagVoid})
 	}
-	return t.AppendValue(entryName(name, keyed), textValue(value))
+	return t.AppendValue(name, textValue(value))
 }
 
-// entryName returns the name of a header in the headers table, where it must not hide the key.
-func entryName(name []byte, keyed bool) string {
-	if keyed && string(name) == fieldKey {
-		return record.RenamedPrefix + fieldKey
+// entryName returns the name of a header in the headers table; see record.RenamedPrefix.
+func entryName(name []byte, escape bool) string {
+	if escape && reservedEntry(name) {
+		return record.RenamedPrefix + string(name)
 	}
 	return string(name)
 }
+
+func reservedEntry(name []byte) bool { return string(record.Stem(name)) == fieldKey }
 
 // persistent is the delivery mode of messages that outlive a restart.
 const persistent = 2

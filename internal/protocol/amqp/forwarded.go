@@ -16,6 +16,11 @@ func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 	for name, value := range c.headers.All() {
 		published[header{string(name), string(value)}] = true
 	}
+	// The publisher's entries keep their names, unless the key needs its own.
+	escape := true
+	for name := range p.Headers.All() {
+		escape = escape && (r.Key != nil || !reservedEntry(name))
+	}
 	var added wire.Table
 	changed := r.Key != nil
 	for name, value := range r.Headers.All() {
@@ -27,7 +32,7 @@ func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 			continue
 		}
 		if changed = true; !setProperty(&p, name, value) {
-			added = appendHeader(added, name, value, r.Key != nil)
+			added = appendHeader(added, entryName(name, escape), value)
 		}
 	}
 	if !changed {
@@ -42,7 +47,7 @@ func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 		t = t.AppendValue(fieldKey, textValue(r.Key))
 	}
 	for name, v := range p.Headers.All() {
-		if shown := entryName(name, r.Key != nil); !replaced[shown] {
+		if shown := entryName(name, escape); !replaced[shown] && len(shown) <= maxName {
 			t = t.AppendValue(shown, v)
 		}
 	}

@@ -24,6 +24,7 @@ func TestForwardedMessages(t *testing.T) {
 		{changes: map[string]string{"trace": "2", "correlation-id": "d"}, want: `d [flag:t="\x01" key:S="own" trace:S="2"]`},
 		{first: "hop", want: `c [flag:t="\x01" trace:S="1" key:S="own" hop:S="x"]`},
 		{first: "redis.fields", want: `c [flag:t="\x01" trace:S="1" key:S="own"]`},
+		{key: []byte("k"), first: "header.key", want: `c [key:S="k" flag:t="\x01" trace:S="1" header.key:S="own" header.header.key:S="x"]`},
 		{key: []byte("k"), want: `c [key:S="k" flag:t="\x01" trace:S="1" header.key:S="own"]`},
 	} {
 		var c converter

@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -24,6 +25,11 @@ const (
 	layoutJSON   = 2 // the value is a JSON object of all fields
 	layoutList   = 3 // the value is all names and values, each after its length
 )
+
+// In layoutPlaces, the key's place is padded with a zero byte if no field of the entry is a header
+// with a reserved name. Any such header was then added by a forwarding program, and is escaped.
+// Commit 2fcfbc7 reads the same number from a padded varint, and never writes one.
+const varintMore = 0x80
 
 // payloads are the fields that carry what an entry is about, as clients name them: the
 // first of them that an entry has becomes the value of its record.
@@ -56,10 +62,15 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	if key >= 0 {
 		r.Key = fields[2*key+1]
 	}
-	if !natural(fields, payload, key) {
+	plain := plainHeaders(fields, payload, key)
+	if natural := key+1 == payload && key <= 0 && bytes.Equal(fields[2*payload], valueField); !natural || !plain {
 		p.layout = append(p.layout[:0], layoutPlaces)
 		p.layout = binary.AppendUvarint(p.layout, uint64(payload))
 		p.layout = binary.AppendUvarint(p.layout, uint64(key+1))
+		if plain {
+			p.layout[len(p.layout)-1] |= varintMore
+			p.layout = append(p.layout, 0)
+		}
 		p.layout = append(p.layout, fields[2*payload]...)
 		p.headers.Add(headerFields, p.layout)
 	}
@@ -72,17 +83,21 @@ func (p *packer) pack(fields [][]byte) record.Record {
 	return r
 }
 
-// natural reports whether the fields come back from their record without headerFields.
-func natural(fields [][]byte, payload, key int) bool {
-	if key+1 != payload || key > 0 || !bytes.Equal(fields[2*payload], valueField) {
-		return false
-	}
-	for i := 2*payload + 2; i < len(fields); i += 2 {
-		if bytes.Equal(fields[i], valueField) || bytes.Equal(fields[i], keyField) { // it would be renamed
+// plainHeaders reports whether none of the fields that become headers has a reserved name.
+func plainHeaders(fields [][]byte, payload, key int) bool {
+	for i := 0; i < len(fields); i += 2 {
+		if i != 2*payload && i != 2*key && reservedField(fields[i], fields[2*payload]) {
 			return false
 		}
 	}
 	return true
+}
+
+// reservedField reports whether a header's name must be escaped beside a value that is the
+// field payload; see record.RenamedPrefix.
+func reservedField(name, payload []byte) bool {
+	stem := record.Stem(name)
+	return bytes.Equal(stem, keyField) || bytes.Equal(stem, valueField) || bytes.Equal(stem, payload)
 }
 
 // places returns which field is the value of the record, and which the key, -1 for none.
@@ -266,13 +281,7 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 	if r.Value != nil {
 		dst = append(dst, valueField, r.Value)
 	}
-	own := len(dst)
-	dst = appendHeaders(dst, r)
-	for i := own; i < len(dst); i += 2 {
-		if hasField(dst[start:own], dst[i]) {
-			dst[i] = renamed(dst[i])
-		}
-	}
+	dst = appendHeaders(dst, r, func(name []byte) bool { return reservedField(name, valueField) })
 	if len(dst) == start { // an entry has at least one field
 		dst = append(dst, valueField, nil)
 	}
@@ -288,18 +297,11 @@ func appendAdded(dst [][]byte, start int, r *record.Record, inValue bool) [][]by
 	if !inValue || r.Headers.Len() == 1 {
 		return dst
 	}
-	own := len(dst)
-	names := make(map[string]bool, (own-start)/2)
-	for i := start; i < own; i += 2 {
-		names[string(dst[i])] = true
+	stems := make(map[string]bool, (len(dst)-start)/2)
+	for i := start; i < len(dst); i += 2 {
+		stems[string(dst[i])] = true
 	}
-	dst = appendHeaders(dst, r)
-	for i := own; i < len(dst); i += 2 {
-		if names[string(dst[i])] {
-			dst[i] = renamed(dst[i])
-		}
-	}
-	return dst
+	return appendHeaders(dst, r, func(name []byte) bool { return reservedField(name, valueField) || stems[string(record.Stem(name))] })
 }
 
 func hasField(fields [][]byte, name []byte) bool {
@@ -311,14 +313,15 @@ func hasField(fields [][]byte, name []byte) bool {
 	return false
 }
 
-// renamed returns the name of a header that would hide a field: most clients keep only the
-// last field of a name.
-func renamed(name []byte) []byte { return append([]byte(record.RenamedPrefix), name...) }
-
-// appendHeaders appends the headers of a record as fields, except the internal ones.
-func appendHeaders(dst [][]byte, r *record.Record) [][]byte {
+// appendHeaders appends the headers of a record as fields, except the internal ones. It escapes
+// the names that would hide a field: most clients keep only the last field of a name.
+func appendHeaders(dst [][]byte, r *record.Record, escape func(name []byte) bool) [][]byte {
 	for name, value := range r.Headers.All() {
-		if !record.InternalHeader(name) {
+		switch {
+		case record.InternalHeader(name):
+		case escape(name):
+			dst = append(dst, append([]byte(record.RenamedPrefix), name...), value)
+		default:
 			dst = append(dst, name, value)
 		}
 	}
@@ -338,28 +341,21 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 	if payload == 0 && key == 0 && r.Headers.Len() == 1 { // the only field
 		return append(dst, name, r.Value), true
 	}
-	dst = appendHeaders(dst, r)
-	put := func(place uint64, name, value []byte) bool {
-		at := 2 * place
-		if place > uint64(len(dst)) || at > uint64(len(dst)-start) {
-			return false
-		}
-		dst = append(dst, nil, nil)
-		rest := dst[start+int(at):]
-		copy(rest[2:], rest)
-		rest[0], rest[1] = name, value
-		return true
+	padded := m > 1 && layout[n+m-1] == 0
+	dst = appendHeaders(dst, r, func(header []byte) bool { return padded && reservedField(header, name) })
+	// A forwarding program may have dropped headers, so a place can lie beyond the end.
+	put := func(place uint64, name, value []byte) {
+		dst = slices.Insert(dst, start+2*int(min(place, uint64(len(dst)-start)/2)), name, value)
 	}
 	// The first of the two first: the other's place counts it.
-	ok := true
-	if key > 0 && key-1 < payload {
-		ok = put(key-1, keyField, r.Key)
+	if key > 0 && key-1 < payload && r.Key != nil {
+		put(key-1, keyField, r.Key)
 	}
-	ok = ok && put(payload, name, r.Value)
-	if ok && key > payload {
-		ok = put(key-1, keyField, r.Key)
+	put(payload, name, r.Value)
+	if key > payload && r.Key != nil {
+		put(key-1, keyField, r.Key)
 	}
-	return dst, ok
+	return dst, true
 }
 
 func unpackObject(dst [][]byte, b []byte) ([][]byte, bool) {

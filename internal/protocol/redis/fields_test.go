@@ -1,9 +1,11 @@
 package redis
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -30,7 +32,10 @@ func stored(t *testing.T, r record.Record) (out record.Record) {
 // TestFieldsComeBack: whatever the fields of an entry are, its record gives them back.
 func TestFieldsComeBack(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
-	words := []string{"", "key", "value", "payload", "body", "data", "a", "b", "\xff", "é", "\"\\\n\x01", "redis.fields", "amqp.x", "{}", "\x00"}
+	words := []string{
+		"", "key", "value", "payload", "body", "data", "a", "b", "\xff", "é", "\"\\\n\x01", "redis.fields", "amqp.x", "{}", "\x00",
+		"header.key", "header.value", "header.header.key", "header.body",
+	}
 	var p packer
 	for range 50_000 {
 		fields := make([][]byte, 2*(1+rng.IntN(5)))
@@ -108,6 +113,46 @@ func TestForwardedEntries(t *testing.T) {
 	r.Headers.Add("hop", []byte("1"))
 	r.Headers.Add("name", []byte("Bob"))
 	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[name Ada age 36 key k hop 1 header.name Bob]" {
+		t.Errorf("the fields are %s", got)
+	}
+}
+
+// TestForwardedHeaders: an entry's value keeps its field name whatever happens to the headers.
+func TestForwardedHeaders(t *testing.T) {
+	for _, c := range []struct{ fields, dropped, added, want string }{
+		{"a 1 b 2 payload p", "a", "", "[b 2 payload p]"},
+		{"a 1 body p key k", "a", "", "[body p key k]"},
+		{"key k body p", "key", "", "[body p]"},
+		{"body p", "", "body header.body key", "[body p header.body x header.header.body x header.key x]"},
+		{"value v", "", "key header.key", "[value v header.key x header.header.key x]"},
+		{"a 1 b 2", "", "a header.a value", "[a 1 b 2 header.a x header.header.a x header.value x]"},
+	} {
+		var p packer
+		written := stored(t, p.pack(bytes.Fields([]byte(c.fields))))
+		r := record.Record{Key: written.Key, Value: written.Value}
+		if c.dropped == "key" {
+			r.Key = nil
+		}
+		for name, value := range written.Headers.All() {
+			if string(name) != c.dropped {
+				r.Headers.Add(string(name), value)
+			}
+		}
+		for name := range strings.FieldsSeq(c.added) {
+			r.Headers.Add(name, []byte("x"))
+		}
+		if got := fmt.Sprintf("%s", unpack(nil, &r)); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+// Commit 2fcfbc7 stored repeated fields as headers, and they are not escaped.
+func TestLayoutWithoutPadding(t *testing.T) {
+	r := record.Record{Value: []byte("p")}
+	r.Headers.Add(headerFields, []byte("\x01\x00\x00body"))
+	r.Headers.Add("body", []byte("q"))
+	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[body p body q]" {
 		t.Errorf("the fields are %s", got)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,13 +15,16 @@ import (
 )
 
 // A message as a record (docs/protocol/mapping.md): the body is the value, the group the
-// key. The first headers are for SQS's own readers; headerTypes has the types of the
-// attributes, which follow it under their own names.
+// key. The first headers are for SQS's own readers, and each attribute is a header of its name.
+//
+// headerNamedTypes has the attributes' types by name. headerTypes has them by position, for
+// nodes of commit 2fcfbc7, which ignore the other header because no attribute can have its name.
 const (
 	headerDeduplication = "sqs.deduplication-id"
 	headerTrace         = "sqs.trace"
 	headerSender        = "sqs.sender"
 	headerTypes         = record.HeaderSQSTypes
+	headerNamedTypes    = record.HeaderSQSNamedTypes
 
 	// attributeEncoding marks a body that SQS could not carry as it was, attributeKey is
 	// a key that is no group.
@@ -45,16 +50,32 @@ func toRecord(m *sendEntry, deduplication, trace []byte, sender string, now int6
 	if len(m.Attributes) == 0 {
 		return r
 	}
-	types := make([]string, len(m.Attributes))
-	for i := range m.Attributes {
-		types[i] = m.Attributes[i].Value.DataType
+	types, named := make([]string, len(m.Attributes)), make(map[string]string, len(m.Attributes))
+	for i, a := range slices.Backward(m.Attributes) { // of a repeated name, readers get the first
+		types[i] = a.Value.DataType
+		named[typeKey([]byte(a.Name), a.Value.bytes())] = a.Value.DataType
 	}
-	encoded, _ := json.Marshal(types) // strings have no error
+	encoded, _ := json.Marshal(named) // strings have no error
+	r.Headers.Add(headerNamedTypes, encoded)
+	encoded, _ = json.Marshal(types)
 	r.Headers.Add(headerTypes, encoded)
 	for i := range m.Attributes {
 		r.Headers.Add(m.Attributes[i].Name, m.Attributes[i].Value.bytes())
 	}
 	return r
+}
+
+// typeKey returns an attribute's key in headerNamedTypes. An attribute may be named like a header
+// that the server writes; a checksum of the value then tells the two apart.
+func typeKey(name, value []byte) string {
+	switch string(name) {
+	case headerDeduplication, headerTrace, headerSender, broker.HeaderDeaths:
+	default:
+		if !record.InternalHeader(name) {
+			return string(name)
+		}
+	}
+	return string(name) + "=" + strconv.FormatUint(uint64(crc32.ChecksumIEEE(value)), 10)
 }
 
 // received is a message as it was read. It aliases the record.
@@ -91,14 +112,18 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	default:
 		m.foreign(attributeKey, r.Key)
 	}
-	var types []string
+	var named map[string]string
+	if encoded, ok := r.Headers.Get(headerNamedTypes); ok && json.Unmarshal(encoded, &named) != nil {
+		named = nil // another program's header
+	}
+	var types []string // of the next headers, in a record without named types
 	for name, value := range r.Headers.All() {
+		if named != nil && m.addNamed(named, name, value) {
+			continue
+		}
 		if len(types) > 0 {
 			dataType := types[0]
-			if types = types[1:]; len(value) > 0 && isAttributeName(string(name)) && (isBinary(dataType) || isText(value)) {
-				if strings.HasPrefix(dataType, "Number") && checkNumber("", value) != nil {
-					dataType = "String" // the type was that of a header that a forwarder has moved
-				}
+			if types = types[1:]; canBeAttribute(string(name), dataType, value) {
 				m.add(string(name), dataType, value)
 				continue
 			}
@@ -112,7 +137,9 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 		case headerSender:
 			m.sender = value
 		case headerTypes:
-			_ = json.Unmarshal(value, &types) // what is no list is somebody else's
+			if named == nil {
+				_ = json.Unmarshal(value, &types) // what is no list is somebody else's
+			}
 		case broker.HeaderDeaths:
 			if deaths, err := broker.Deaths(r); err == nil && len(deaths) > 0 {
 				m.source, m.firstReceive = deaths[0].Queue, deaths[0].FirstReceive
@@ -131,6 +158,26 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 	return m
 }
 
+// addNamed adds a header as an attribute of the type that named has for it, and reports whether
+// it did. It does not if a forwarding program has given the header a value of another type.
+func (m *received) addNamed(named map[string]string, name, value []byte) bool {
+	dataType, ok := named[typeKey(name, value)]
+	if !ok || !canBeAttribute(string(name), dataType, value) || m.has(string(name)) ||
+		strings.HasPrefix(dataType, "Number") && checkNumber("", value) != nil {
+		return false
+	}
+	m.add(string(name), dataType, value)
+	return true
+}
+
+func canBeAttribute(name, dataType string, value []byte) bool {
+	return len(value) > 0 && isAttributeName(name) && (isBinary(dataType) || isText(value))
+}
+
+func (m *received) has(name string) bool {
+	return slices.ContainsFunc(m.attributes, func(a messageAttribute) bool { return a.Name == name })
+}
+
 func (m *received) add(name, dataType string, value []byte) {
 	v := attributeValue{DataType: dataType}
 	if isBinary(dataType) {
@@ -144,13 +191,8 @@ func (m *received) add(name, dataType string, value []byte) {
 // foreign adds a header that another protocol has written, if SQS can name it. AMQP's
 // own are for its own readers.
 func (m *received) foreign(name string, value []byte) {
-	if len(value) == 0 || !isAttributeName(name) || strings.HasPrefix(name, "amqp.") {
+	if len(value) == 0 || !isAttributeName(name) || strings.HasPrefix(name, "amqp.") || m.has(name) {
 		return
-	}
-	for i := range m.attributes {
-		if m.attributes[i].Name == name { // names of records may repeat
-			return
-		}
 	}
 	if isText(value) {
 		m.add(name, "String", value)

@@ -1,18 +1,82 @@
 package sqs
 
 import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
+// recordOf returns a record with these header names and values.
+func recordOf(headers ...[2]string) *record.Record {
+	r := &record.Record{Value: []byte("body")}
+	for _, h := range headers {
+		r.Headers.Add(h[0], []byte(h[1]))
+	}
+	return r
+}
+
+func attributesOf(m received) map[string]string {
+	all := map[string]string{}
+	for _, a := range m.attributes {
+		all[a.Name] += fmt.Sprintf("%s %s", a.Value.DataType, a.Value.bytes())
+	}
+	return all
+}
+
+// sentHeaders returns the headers of a message from "ann" with these names, types and values.
+func sentHeaders(attributes ...[3]string) (headers [][2]string) {
+	var m received
+	for _, a := range attributes {
+		m.add(a[0], a[1], []byte(a[2]))
+	}
+	for name, value := range toRecord(&sendEntry{Attributes: m.attributes}, nil, nil, "ann", 1).Headers.All() {
+		headers = append(headers, [2]string{string(name), string(value)})
+	}
+	return headers
+}
+
+func TestForwardedAttributesKeepTheirTypes(t *testing.T) {
+	sent := sentHeaders(
+		[3]string{"count", "Number.int", "7"}, [3]string{"zip", "String", "10115"}, [3]string{"raw", "Binary.png", "text"},
+		[3]string{headerSender, "String.x", "bob"}, [3]string{headerTypes, "String", `["Number"]`},
+	)
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		want := map[string]string{
+			"count": "Number.int 7", "zip": "String 10115", "raw": "Binary.png text", "hop": "String 1",
+			headerSender: "String.x bob", headerTypes: `String ["Number"]`,
+		}
+		dropped := []string{"", "count", "zip", "raw"}[rng.IntN(4)]
+		delete(want, dropped)
+		headers := slices.DeleteFunc(append(slices.Clone(sent), [2]string{"hop", "1"}), func(h [2]string) bool { return h[0] == dropped })
+		rng.Shuffle(len(headers), func(i, j int) { headers[i], headers[j] = headers[j], headers[i] })
+		if m := fromRecord(recordOf(headers...), 1); !maps.Equal(attributesOf(m), want) || string(m.sender) != "ann" {
+			t.Fatalf("%q is read as %q from %s", headers, attributesOf(m), m.sender)
+		}
+	}
+}
+
 func TestForwardedTextIsNoNumber(t *testing.T) {
-	r := record.Record{Value: []byte("body")}
-	r.Headers.Add(headerTypes, []byte(`["Number","Number.int"]`))
-	r.Headers.Add("trace", []byte("abc"))
-	r.Headers.Add("count", []byte("7"))
-	got := fromRecord(&r, 1).attributes
-	if len(got) != 2 || got[0].Value.DataType != "String" || got[1].Value.DataType != "Number.int" {
-		t.Errorf("attributes: %+v", got)
+	headers := sentHeaders([3]string{"count", "Number", "7"})
+	headers[len(headers)-1][1] = "many"
+	if got := attributesOf(fromRecord(recordOf(headers...), 1)); got["count"] != "String many" {
+		t.Errorf("attributes: %q", got)
+	}
+}
+
+// Commit 2fcfbc7 writes and reads types by position, skips headers that no attribute can be
+// named like, and took any text for a number.
+func TestTypesByPosition(t *testing.T) {
+	old := [][2]string{{headerSender, "ann"}, {headerTypes, `["Number","Binary"]`}, {"count", "many"}, {"raw", "text"}}
+	if got := attributesOf(fromRecord(recordOf(old...), 1)); !maps.Equal(got, map[string]string{"count": "Number many", "raw": "Binary text"}) {
+		t.Errorf("attributes: %q", got)
+	}
+	sent := sentHeaders([3]string{"count", "Number", "many"}, [3]string{"raw", "Binary", "text"})
+	if isAttributeName(sent[1][0]) || !slices.Equal(slices.Delete(slices.Clone(sent), 1, 2), old) {
+		t.Errorf("a node of 2fcfbc7 would misread %q", sent)
 	}
 }
