@@ -30,7 +30,7 @@ func (d definitions) describeCluster(b *broker.Broker) adminapi.Cluster {
 		Level: b.Level(), HighestLevel: member.HighestLevel, Nodes: []adminapi.ClusterNode{}, Shards: []adminapi.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()
-	answer.Warning = status.Warning()
+	answer.Unavailable, answer.Warning = status.Unavailable(), status.Warning()
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		answer.Nodes = append(answer.Nodes, adminapi.ClusterNode{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 )
 
@@ -20,9 +21,10 @@ func current(s *server.Server, h http.Handler) http.Handler {
 			return
 		}
 		b := s.Broker()
-		err := b.AdmitRequest(func() bool { return listen.Abandoned(r) })
+		gone := func() bool { return listen.Abandoned(r) }
+		err := b.AdmitRequest(gone)
 		if err == nil {
-			err = b.AwaitDefinitions()
+			err = b.AdmitChange(record.MetadataShard, gone)
 		}
 		switch {
 		case err == nil:

@@ -40,7 +40,7 @@ func (d definitions) whileStarting(next http.Handler) http.Handler {
 				answer.Why = "this node is catching up"
 			}
 		}
-		answer.Health = adminapi.ClusterStarting
+		answer.Health, answer.Unavailable = adminapi.ClusterStarting, false
 		writeJSON(w, http.StatusOK, answer)
 	})
 }

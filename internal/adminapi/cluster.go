@@ -27,6 +27,8 @@ type Cluster struct {
 	// Health is "alone", "copying", "ok", "degraded" or ClusterStarting; Why explains it.
 	Health string `json:"health" yaml:"health"`
 	Why    string `json:"why,omitempty" yaml:"why,omitempty"`
+	// Unavailable is set beside "degraded" if no shard has a leader that the answering node reaches.
+	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
 	// Warning describes a mistake in the nodes' settings.
 	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`
 	Nodes   []ClusterNode  `json:"nodes" yaml:"nodes"`

@@ -19,6 +19,7 @@ type (
 	Append            = shard.Append
 	Ends              = shard.Ends
 	Bundle            = shard.Bundle
+	Client            = shard.Client
 	Health            = shard.Health
 	Interest          = shard.Interest
 	Memory            = shard.Memory

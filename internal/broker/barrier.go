@@ -40,18 +40,40 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 }
 
 // AdmitRequest is called before a client's request is carried out. It returns nil at once
-// unless the node is Interrupted. The request may then have lain in its socket for long, so
-// AdmitRequest waits for current definitions, and returns ErrAbandoned if gone reports that
-// the client no longer waits: it may have continued at another node. ErrUnavailable,
-// ErrClosed. It blocks like Lookup.
+// unless the node is Delayed. The request may then have lain in its socket for long, so
+// AdmitRequest returns ErrAbandoned if gone reports that the client no longer waits: it may
+// have continued at another node. A node that is OutOfContact first waits for current
+// definitions. ErrUnavailable, ErrClosed. It blocks like Lookup.
 func (b *Broker) AdmitRequest(gone func() bool) (err error) {
-	if !b.Interrupted() {
+	if !b.Delayed() {
 		return nil
 	}
 	if b.OutOfContact() {
 		err = b.AwaitDefinitions()
 	}
 	if gone() {
+		return ErrAbandoned
+	}
+	return err
+}
+
+// AdmitChange is called before a client's command for a shard that would undo later commands if
+// it were applied late. It passes the shard's read barrier, so that the command goes only to a
+// leader that has just answered. If that takes long and gone then reports that the client no longer
+// waits, it returns ErrAbandoned. ErrUnavailable, ErrClosed. It blocks like Lookup.
+func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
+	if !b.Replicated(id) {
+		return nil
+	}
+	began := b.node.Clock.Mono()
+	if id == record.MetadataShard {
+		err = b.AwaitDefinitions()
+	} else {
+		answer := make(chan error, 1)
+		b.ReadBarrier(id, func(err error) { answer <- err })
+		err = <-answer
+	}
+	if b.node.Clock.Mono()-began >= shard.AbandonDelay && gone() {
 		return ErrAbandoned
 	}
 	return err

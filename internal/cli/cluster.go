@@ -122,7 +122,11 @@ var healthMeanings = map[string]string{
 }
 
 func showCluster(w io.Writer, s *adminapi.Cluster, wide bool) error {
-	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), s.Health)
+	health := s.Health
+	if s.Unavailable {
+		health = "unavailable"
+	}
+	fmt.Fprintf(w, "%s: %s\n", strings.TrimSpace("cluster "+s.ID), health)
 	if why := cmp.Or(s.Why, healthMeanings[s.Health]); why != "" {
 		fmt.Fprintf(w, "  %s\n", why)
 	}
@@ -165,7 +169,8 @@ func (a *App) clusterRecover() *cobra.Command {
 		Long: "Make the node of a data folder, which must not run, the only one of its cluster. It is for who has lost so many\n" +
 			"nodes for good that no majority is left.\n\n" +
 			"What only the lost nodes had is gone, which may be the latest of what was acknowledged: choose the folder of the\n" +
-			"node that ran last. The others never come back, even if their disks do. Start the node afterwards and invite new ones.",
+			"node that ran last. The others never come back, even if their disks do. Start the node afterwards and invite new ones.\n\n" +
+			"Recover one folder only. The command refuses while another node answers at its last known address.",
 		Example: "  polylog cluster recover --data-dir /var/lib/polylog --lose-the-others",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !sure {

@@ -68,11 +68,14 @@ func explain(err error) (message, hint string, code int) {
 	var usage usageError
 	var own hinted
 	var answer *kafkaclient.Error
+	var outage *kafkaclient.UnavailableError
 	switch {
 	case errors.As(err, &own):
 		return err.Error(), own.hint, own.code
 	case errors.As(err, &usage):
 		return err.Error(), fmt.Sprintf("'%s --help' tells more", usage.command), exitUsage
+	case errors.As(err, &outage):
+		return err.Error(), "'polylog cluster status' shows which nodes are missing", exitRefused
 	case errors.As(err, &answer):
 		code = exitRefused
 		if slices.Contains(missing, answer.Code) {

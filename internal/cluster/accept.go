@@ -17,8 +17,9 @@ import (
 
 // The ALPN protocol names.
 const (
-	protocolPeer = "polylog-peer"
-	protocolJoin = "polylog-join"
+	protocolPeer  = "polylog-peer"
+	protocolJoin  = "polylog-join"
+	protocolProbe = "polylog-probe"
 )
 
 // remoteProcess is the remote process that identifies as a node, with its inbound connections.
@@ -86,7 +87,7 @@ func (p *Peers) serveConn(raw net.Conn) {
 	}
 	socket := &bufferedSocket{Conn: raw, from: raw}
 	conn := tls.Server(socket, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolPeer, protocolJoin}, ClientAuth: tls.RequireAnyClientCert,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolProbe, protocolPeer, protocolJoin}, ClientAuth: tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			if self := p.self.Load(); self != nil {
@@ -99,8 +100,12 @@ func (p *Peers) serveConn(raw net.Conn) {
 		p.o.Logger.Debug("a connection for peers is refused", "from", raw.RemoteAddr().String(), "error", err)
 		return
 	}
-	if conn.ConnectionState().NegotiatedProtocol == protocolJoin {
+	switch conn.ConnectionState().NegotiatedProtocol {
+	case protocolJoin:
 		p.admit(conn)
+		return
+	case protocolProbe:
+		p.answerProbe(conn)
 		return
 	}
 	v, err := p.readHello(conn)
@@ -171,16 +176,21 @@ func (p *Peers) readHello(conn *tls.Conn) (*inboundConn, error) {
 // judge decides whether to accept a node's connection.
 func (p *Peers) judge(v *inboundConn) verdict {
 	self, h, members := p.self.Load(), v.hello, p.o.Members()
-	node, key, err := vouched(self.Authority, v.ConnectionState().PeerCertificates)
-	if err != nil || node != h.from || h.cluster != self.Cluster {
+	other, err := vouched(self.Authority, v.ConnectionState().PeerCertificates)
+	if err != nil || other.node != h.from || h.cluster != self.Cluster {
 		return otherCluster
 	}
 	if h.to != self.Node {
 		return otherNode
 	}
-	n := members.Node(node) // nil: certified by the authority, but not yet known here
+	n := members.Node(other.node) // nil: certified by the authority, but not yet known here
+	sameKey := n != nil && slices.Equal(n.Key, other.key)
 	switch {
-	case n != nil && (n.Retired || !slices.Equal(n.Key, key)):
+	case sameKey && n.Retired:
+		return retired
+	case other.recovery != self.recovery && other.recovery != "" && (self.recovery != "" || n != nil && !sameKey):
+		return otherCluster // the other side of a split
+	case n != nil && !sameKey:
 		return retired
 	case members.Founded() && h.level < members.Level():
 		return tooOld

@@ -75,8 +75,9 @@ func NewAuthority(cluster [16]byte, random io.Reader) (a member.Authority, err e
 	return a, nil
 }
 
-// Vouch issues a node's certificate.
-func Vouch(a member.Authority, cluster [16]byte, node record.NodeID, public []byte) ([]byte, error) {
+// Vouch issues a node's certificate. recovery identifies the cluster's latest recovery, "" if
+// there was none; see split.go.
+func Vouch(a member.Authority, cluster [16]byte, recovery string, node record.NodeID, public []byte) ([]byte, error) {
 	key, err := parseKey(a.Key)
 	if err != nil {
 		return nil, err
@@ -88,7 +89,9 @@ func Vouch(a member.Authority, cluster [16]byte, node record.NodeID, public []by
 	if len(public) != ed25519.PublicKeySize {
 		return nil, fmt.Errorf("a public key of %d bytes", len(public))
 	}
-	certificate, err := x509.CreateCertificate(rand.Reader, template(node, cluster), parent, ed25519.PublicKey(public), key)
+	t := template(node, cluster)
+	t.Subject.SerialNumber = recovery
+	certificate, err := x509.CreateCertificate(rand.Reader, t, parent, ed25519.PublicKey(public), key)
 	if err != nil {
 		return nil, fmt.Errorf("making the certificate of node %d: %w", node, err)
 	}
@@ -108,25 +111,31 @@ func template(node record.NodeID, cluster [16]byte) *x509.Certificate {
 	}
 }
 
-// vouched verifies that the authority signed a certificate, and returns its node and public
-// key.
-func vouched(authority []byte, certs []*x509.Certificate) (record.NodeID, []byte, error) {
+// subject is the node that a certificate describes.
+type subject struct {
+	node     record.NodeID
+	key      []byte // public
+	recovery string
+}
+
+// vouched verifies that the authority signed a certificate, and returns its subject.
+func vouched(authority []byte, certs []*x509.Certificate) (subject, error) {
 	if len(certs) == 0 {
-		return 0, nil, errStranger
+		return subject{}, errStranger
 	}
 	parent, err := x509.ParseCertificate(authority)
 	if err != nil {
-		return 0, nil, fmt.Errorf("reading the authority's certificate: %w", err)
+		return subject{}, fmt.Errorf("reading the authority's certificate: %w", err)
 	}
 	leaf := certs[0]
 	if err := leaf.CheckSignatureFrom(parent); err != nil || !leaf.SerialNumber.IsUint64() {
-		return 0, nil, errStranger
+		return subject{}, errStranger
 	}
 	public, ok := leaf.PublicKey.(ed25519.PublicKey)
 	if !ok {
-		return 0, nil, errStranger
+		return subject{}, errStranger
 	}
-	return record.NodeID(leaf.SerialNumber.Uint64()), public, nil
+	return subject{record.NodeID(leaf.SerialNumber.Uint64()), public, leaf.Subject.SerialNumber}, nil
 }
 
 // ownCertificate returns the certificate that a node presents. Until the authority has

@@ -132,7 +132,7 @@ func (a *Applicant) verify(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) < 2 || sha256.Sum256(s.PeerCertificates[1].Raw) != a.Token.Authority {
 		return errStranger
 	}
-	_, _, err := vouched(s.PeerCertificates[1].Raw, s.PeerCertificates)
+	_, err := vouched(s.PeerCertificates[1].Raw, s.PeerCertificates)
 	return err
 }
 
@@ -152,10 +152,14 @@ func prove(s *tls.ConnectionState, secret []byte, who string) ([]byte, error) {
 func (p *Peers) admit(conn *tls.Conn) {
 	answer, err := p.admission(conn)
 	if err != nil {
-		p.complain("a node that wants to join is refused", "from", host(conn), err)
 		answer = &Admission{Refused: err.Error(), Later: true}
 		if r, ok := errors.AsType[*Refusal](err); ok {
 			answer.Way, answer.Later = r.Way, r.Later
+		}
+		if answer.Later { // the applicant asks again, and logs it if that lasts
+			p.o.Logger.Debug("a node cannot join yet", "from", host(conn), "reason", err)
+		} else {
+			p.complain("a node that wants to join is refused", "from", host(conn), err)
 		}
 	}
 	if err := writeJSON(conn, answer); err != nil {

@@ -48,6 +48,13 @@ const (
 	// there are in that time.
 	complainEvery = time.Minute
 	maxComplaints = 256
+	// startGrace is how long a node that was never reached may take to start before the log warns.
+	startGrace = 15 * time.Second
+	// probeEvery is how often a recovered node looks for outsiders, outsiderTime how long one
+	// counts after it was seen. maxOutsiders bounds their number.
+	probeEvery   = 3 * time.Second
+	outsiderTime = 10 * time.Second
+	maxOutsiders = 16
 	// joinTime bounds one try to join.
 	joinTime = 10 * time.Second
 	// maxUnidentified bounds the connections that have not identified themselves.

@@ -19,6 +19,9 @@ type link struct {
 	queue *queue
 	// hurry ends the wait before the next attempt: the node has been heard from.
 	hurry chan struct{}
+	// graceEnds is the time until which failures are no warnings, since the node may still be
+	// starting. The first connection clears it.
+	graceEnds time.Time
 }
 
 // run maintains the connection until ctx is done.
@@ -31,7 +34,7 @@ func (l *link) run(ctx context.Context) {
 		l.queue.open(0)
 		conn, session, err := l.dial(ctx)
 		if err == nil {
-			wait = firstRedial
+			wait, l.graceEnds = firstRedial, time.Time{}
 			l.queue.open(session)
 			l.p.linked(l, session)
 			err = l.carry(ctx, conn)
@@ -80,7 +83,7 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 	if self == nil || address == "" {
 		return nil, 0, errNoAddress
 	}
-	conn, err := l.connect(ctx, address, self.client(l.to))
+	conn, err := l.connect(ctx, address, self.client(l.p.expect(l.to)))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -90,6 +93,9 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 		count: self.Count, nonce: self.Nonce, session: session, address: self.Address, recovered: self.Recovered,
 	}
 	if err := greet(conn, &h); err != nil {
+		if other, _ := vouched(self.Authority, conn.ConnectionState().PeerCertificates); errors.Is(err, ErrRetired) && other.recovery != self.recovery {
+			err = fmt.Errorf("%w: node %d at %s belongs to a cluster that was recovered without this node; to keep this node's data instead, stop that cluster", err, l.to, address)
+		}
 		return nil, 0, errors.Join(err, conn.Close())
 	}
 	return conn, session, nil

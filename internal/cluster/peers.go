@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -58,7 +59,7 @@ type Options struct {
 	// Seeds are the addresses at which to look for a node that is not at its known one.
 	Seeds []string
 	// Refused is called, from any goroutine, when a peer rejects this node permanently:
-	// ErrRetired, ErrCloned, ErrOutdated, ErrLevel.
+	// an error that wraps ErrRetired, ErrCloned, ErrOutdated or ErrLevel.
 	Refused func(error)
 }
 
@@ -80,6 +81,20 @@ type Self struct {
 type identity struct {
 	Self
 	shown tls.Certificate
+	// recovery is the recovery id in its certificate.
+	recovery string
+}
+
+func newIdentity(s Self) (*identity, error) {
+	shown, err := ownCertificate(s.Key, s.Certificate, s.Authority)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(shown.Certificate[0])
+	if err != nil {
+		return nil, fmt.Errorf("reading the node's certificate: %w", err)
+	}
+	return &identity{s, shown, leaf.Subject.SerialNumber}, nil
 }
 
 // Peers holds the connections to the other nodes. It implements replica.Transport. All
@@ -103,6 +118,8 @@ type Peers struct {
 	unidentified int
 	// complaints holds the warnings of the last minute, and when they were logged.
 	complaints map[string]time.Time
+	// outsiders holds when each outsider was last seen.
+	outsiders map[Outsider]time.Time
 }
 
 // peer is another node.
@@ -114,6 +131,7 @@ type peer struct {
 // New returns a Peers that knows no other nodes.
 func New(o Options) *Peers {
 	p := &Peers{o: o, pingTimeout: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*remoteProcess{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
+	p.outsiders = map[Outsider]time.Time{}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	p.known.Store(&map[record.NodeID]*peer{})
 	return p
@@ -121,13 +139,17 @@ func New(o Options) *Peers {
 
 // Become sets this node's identity. Until then it does not connect to other nodes.
 func (p *Peers) Become(s Self) error {
-	shown, err := ownCertificate(s.Key, s.Certificate, s.Authority)
+	self, err := newIdentity(s)
 	if err != nil {
 		return err
 	}
-	p.self.Store(&identity{s, shown})
+	p.self.Store(self)
 	return nil
 }
+
+// Recovery returns the recovery id for the certificates of nodes that join; see Vouch. It must be
+// called after Become.
+func (p *Peers) Recovery() string { return p.self.Load().recovery }
 
 // Know updates other nodes' addresses. Nodes not listed keep theirs; an empty address
 // means that the node has left: its connections are closed, so that it learns that from the
@@ -163,7 +185,7 @@ func (p *Peers) Know(addresses map[record.NodeID]string) {
 func (p *Peers) newPeer(id record.NodeID) *peer {
 	n := &peer{}
 	for i := range n.links {
-		n.links[i] = &link{p: p, to: id, queue: newQueue(lane(i)), hurry: make(chan struct{}, 1)}
+		n.links[i] = &link{p: p, to: id, queue: newQueue(lane(i)), hurry: make(chan struct{}, 1), graceEnds: time.Now().Add(startGrace)}
 	}
 	return n
 }
@@ -243,10 +265,14 @@ func (p *Peers) broken(l *link, why error) {
 	}
 	for _, final := range []error{ErrRetired, ErrCloned, ErrOutdated, ErrLevel} {
 		if errors.Is(why, final) {
-			p.o.Refused(final)
+			p.o.Refused(why)
 		}
 	}
-	if !errors.Is(why, errNoAddress) { // it has left the cluster
+	switch {
+	case errors.Is(why, errNoAddress): // it has left the cluster
+	case time.Now().Before(l.graceEnds):
+		p.o.Logger.Debug("no connection to a node yet", "node", uint64(l.to), "for", l.queue.lane.String(), "reason", why)
+	default:
 		p.complain("cannot reach a node", "node", l.to, why)
 	}
 }
@@ -273,18 +299,29 @@ func (p *Peers) complain(what, key string, whom any, why error) {
 	p.o.Logger.Warn(what, key, whom, "reason", why)
 }
 
-// client returns the TLS configuration for dialling a node.
-func (i *identity) client(to record.NodeID) *tls.Config {
+// expect returns the check that the node which answers is the given member. The other side of a
+// split can have a node with the same id and another key.
+func (p *Peers) expect(id record.NodeID) func(subject) error {
+	return func(s subject) error {
+		if n := p.o.Members().Node(id); s.node != id || n != nil && !slices.Equal(n.Key, s.key) {
+			return reasons[otherNode]
+		}
+		return nil
+	}
+}
+
+// client returns the TLS configuration for dialling a node of this cluster that passes check.
+func (i *identity) client(check func(subject) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolPeer}, Certificates: []tls.Certificate{i.shown},
 		DynamicRecordSizingDisabled: true,
 		InsecureSkipVerify:          true, //nolint:gosec // names and dates mean nothing here: VerifyConnection asks the cluster's own authority
 		VerifyConnection: func(s tls.ConnectionState) error {
-			node, _, err := vouched(i.Authority, s.PeerCertificates)
-			if err == nil && node != to {
-				err = reasons[otherNode]
+			other, err := vouched(i.Authority, s.PeerCertificates)
+			if err != nil {
+				return err
 			}
-			return err
+			return check(other)
 		},
 	}
 }

@@ -24,6 +24,7 @@ type town struct {
 	t         *testing.T
 	cluster   [16]byte
 	authority member.Authority
+	recovery  string
 	members   atomic.Pointer[member.Snapshot]
 	state     *member.State
 }
@@ -112,7 +113,7 @@ func (w *town) start(id record.NodeID, nonce uint64) *node {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	certificate, err := Vouch(w.authority, w.cluster, id, public)
+	certificate, err := Vouch(w.authority, w.cluster, w.recovery, id, public)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -326,5 +327,31 @@ func TestARolledBackNodeIsRefused(t *testing.T) {
 	case <-restart(10).linked:
 	case <-time.After(time.Minute):
 		t.Error("a node that has everything is not let in")
+	}
+}
+
+// TestTheSidesOfASplitDoNotMix: both have the same authority and node ids. The newcomer of one side
+// is unknown to the other, so no key gives it away.
+func TestTheSidesOfASplitDoNotMix(t *testing.T) {
+	w := newTown(t, "town")
+	w.recovery = "first"
+	a := w.start(4, 1)
+	w.recovery = "second"
+	b := w.start(5, 1)
+	b.Know(map[record.NodeID]string{4: a.address})
+	for range 2 { // tries
+		b.Send(4, vote(1))
+		select {
+		case <-b.unreachable:
+		case h := <-a.heard:
+			t.Fatalf("a node of the other side says %+v", h)
+		}
+	}
+
+	b.probeOutsider(b.address)
+	b.probeOutsider(newTown(t, "elsewhere").start(1, 1).address)
+	b.probeOutsider(a.address)
+	if got := b.Outsiders(); len(got) != 1 || got[0] != (Outsider{4, a.address}) {
+		t.Errorf("the outsiders are %v", got)
 	}
 }

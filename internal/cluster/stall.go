@@ -22,15 +22,15 @@ type stallGuard struct {
 	heard atomic.Int64 // the time from began to the latest read
 }
 
-// stalled reports whether nothing was read for stallTime. Any goroutine may call it.
-func (g *stallGuard) stalled() bool {
-	return time.Since(g.began)-time.Duration(g.heard.Load()) > stallTime
+// quiet returns how long nothing has been read. Any goroutine may call it.
+func (g *stallGuard) quiet() time.Duration {
+	return time.Since(g.began) - time.Duration(g.heard.Load())
 }
 
 // Read implements io.Reader.
 func (g *stallGuard) Read(b []byte) (int, error) {
 	n, err := g.from.Read(b)
-	if err == nil && g.stalled() {
+	if err == nil && g.quiet() > stallTime {
 		return 0, errStalled
 	}
 	g.heard.Store(int64(time.Since(g.began)))
@@ -38,12 +38,16 @@ func (g *stallGuard) Read(b []byte) (int, error) {
 }
 
 // Silent reports whether the work connection from a node is missing or stalled.
-func (p *Peers) Silent(id record.NodeID) bool {
+func (p *Peers) Silent(id record.NodeID) bool { return p.SilentFor(id, stallTime) }
+
+// SilentFor reports whether the work connection from a node is missing, or has delivered nothing
+// for d. A working connection delivers something twice a second.
+func (p *Peers) SilentFor(id record.NodeID, d time.Duration) bool {
 	n := (*p.known.Load())[id]
 	if n == nil {
 		return true
 	}
 	n.contact.mu.Lock()
 	defer n.contact.mu.Unlock()
-	return n.contact.inbound == nil || n.contact.inbound.guard.stalled()
+	return n.contact.inbound == nil || n.contact.inbound.guard.quiet() > d
 }

@@ -314,7 +314,9 @@ func (q *request) alarms() (all []string) {
 		all = append(all, "The server is short of memory: "+problem+".")
 	}
 	cluster := q.c.node.Members().Status()
-	if health, why := cluster.Health(); health == membership.HealthDegraded {
+	if health, why := cluster.Health(); cluster.Unavailable() {
+		all = append(all, "The cluster is unavailable: "+why+".")
+	} else if health == membership.HealthDegraded {
 		all = append(all, "The cluster is degraded: "+why+".")
 	}
 	if q.c.node.State() == server.Stopping {

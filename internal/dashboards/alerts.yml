@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $value }} of its peers."
           description: Run 'polylog cluster status', and stop no other node meanwhile.
+      - alert: PolylogDataDiverged
+        expr: polylog_cluster_diverged_nodes > 0 or polylog_cluster_split_nodes > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows {{ $value }} nodes whose data differs from the cluster's."
+          description: Run 'polylog cluster status', which says how to recover.
       - alert: PolylogShardWithoutLeader
         expr: polylog_cluster_shards_without_leader > 0
         for: 30s

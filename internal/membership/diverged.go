@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // divergence is what a node's replicas have found out about those of other nodes; see
@@ -12,6 +14,8 @@ import (
 type divergence struct {
 	Differs  []record.NodeID `json:"differs,omitempty"`
 	Diverged []record.NodeID `json:"diverged,omitempty"`
+	// Outsiders are the nodes that it has seen on the other side of a split.
+	Outsiders []cluster.Outsider `json:"outsiders,omitempty"`
 }
 
 // ownDivergence collects the findings of this node's replicas.
@@ -24,7 +28,7 @@ func (m *Manager) ownDivergence() (d divergence) {
 	}
 	slices.Sort(d.Differs)
 	slices.Sort(d.Diverged)
-	return divergence{slices.Compact(d.Differs), slices.Compact(d.Diverged)}
+	return divergence{slices.Compact(d.Differs), slices.Compact(d.Diverged), m.Outsiders()}
 }
 
 // addDivergence adds the findings of all reachable nodes to a status.
@@ -34,6 +38,7 @@ func (m *Manager) addDivergence(s *Status) {
 		var found divergence
 		if n.ID == m.broker.NodeID() {
 			found = m.ownDivergence()
+			found.Diverged = append(found.Diverged, *m.diverged.Load()...)
 		} else if r := m.reports.get(n.ID); r != nil {
 			found = r.divergence
 		}
@@ -42,8 +47,49 @@ func (m *Manager) addDivergence(s *Status) {
 				other.State = Diverged
 			}
 		}
-		n.differs = found.Differs
+		n.differs, s.Outsiders = found.Differs, append(s.Outsiders, found.Outsiders...)
 	}
+	slices.SortFunc(s.Outsiders, cluster.Outsider.Compare)
+	s.Outsiders = slices.Compact(s.Outsiders)
+}
+
+// rememberDiverged keeps the diverged nodes in the folder, because they stop and give no further
+// evidence. A node is forgotten when it is retired, or back and in sync.
+func (m *Manager) rememberDiverged(s *Status, members *member.Snapshot) {
+	before := *m.diverged.Load()
+	now := slices.DeleteFunc(slices.Clone(before), func(id record.NodeID) bool {
+		if n := s.node(id); n != nil {
+			return n.State.counts() && n.State != Behind
+		}
+		return members.Node(id) != nil // otherwise the log is still being replayed
+	})
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.State == Diverged && !slices.Contains(now, n.ID) {
+			now = append(now, n.ID)
+		}
+	}
+	if slices.Equal(now, before) {
+		return
+	}
+	m.diverged.Store(&now)
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	m.o.Folder.DivergedNodes = now
+	if err := m.o.Folder.save(); err != nil {
+		m.o.Logger.Warn("the list of diverged nodes could not be saved", "error", err)
+	}
+}
+
+// Diverging counts the nodes that have stopped as diverged, or whose committed entries another
+// node has found to differ from its own.
+func (s *Status) Diverging() (count int) {
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if n.State == Diverged || slices.ContainsFunc(s.Nodes, func(other NodeStatus) bool { return slices.Contains(other.differs, n.ID) }) {
+			count++
+		}
+	}
+	return count
 }
 
 // divergenceAdvice says how to recover from replicas that differ, "" if none do.

@@ -50,6 +50,10 @@ type identity struct {
 	Shards []record.ShardID `json:"shards,omitempty"`
 	// Nodes holds the other nodes' last known addresses.
 	Nodes map[record.NodeID]string `json:"nodes,omitempty"`
+	// DivergedNodes are the other nodes that are known to have stopped as diverged.
+	DivergedNodes []record.NodeID `json:"divergedNodes,omitempty"`
+	// Abandoned holds the addresses of the nodes that 'cluster recover' has given up.
+	Abandoned []string `json:"abandoned,omitempty"`
 }
 
 // Folder is the part of a data folder that has to do with the cluster. A node on its own
@@ -182,7 +186,7 @@ func (f *Folder) found(id [16]byte, node record.NodeID) (member.Authority, error
 		if err != nil {
 			return a, err
 		}
-		if f.Certificate, err = cluster.Vouch(a, id, node, public); err != nil {
+		if f.Certificate, err = cluster.Vouch(a, id, "", node, public); err != nil {
 			return a, err
 		}
 		f.Cluster, f.Node, f.Authority, f.Founding = id, node, a.Certificate, a.Key
@@ -208,11 +212,4 @@ func (f *Folder) self(nonce uint64) cluster.Self {
 		Cluster: f.Cluster, Node: f.Node, Key: f.Key, Certificate: f.Certificate, Authority: f.Authority,
 		Count: f.Starts, Nonce: nonce, Address: f.Advertise,
 	}
-}
-
-// Alone forgets the other nodes: they are lost for good.
-func (f *Folder) Alone() error {
-	f.Outdated, f.Diverged = false, false // no node is left that relies on its acknowledgements
-	f.Nodes = nil
-	return f.save()
 }

@@ -54,3 +54,13 @@ func TestHealthNamesWhatIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestUnavailable(t *testing.T) {
+	nodes := []NodeStatus{{Node: &member.Node{ID: 1}, State: Alive}, {Node: &member.Node{ID: 2}, State: Unreachable}}
+	for leader, want := range map[record.NodeID]bool{0: true, 1: false, 2: true} {
+		s := Status{Nodes: nodes, Shards: []ShardStatus{{}, {Leader: leader}}}
+		if s.Unavailable() != want {
+			t.Errorf("node %d leads one shard, and none the other: unavailable is %t", leader, !want)
+		}
+	}
+}

@@ -149,7 +149,7 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 	if err != nil {
 		return nil, &cluster.Refusal{Reason: err.Error(), Later: !lasting(err)}
 	}
-	certificate, err := cluster.Vouch(s.Authority(), m.broker.ClusterID(), joined.Node, r.Key)
+	certificate, err := cluster.Vouch(s.Authority(), m.broker.ClusterID(), m.Recovery(), joined.Node, r.Key)
 	if err != nil {
 		return nil, err
 	}

@@ -130,8 +130,12 @@ func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error)
 				}
 				missing = append(missing, address)
 				if ctx.Err() == nil && time.Since(logged[address]) >= remindEvery {
+					level := slog.LevelWarn
+					if logged[address].IsZero() {
+						level = slog.LevelInfo
+					}
 					logged[address] = time.Now()
-					j.Logger.Warn("waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
+					j.Logger.Log(ctx, level, "waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
 				}
 			}
 		}

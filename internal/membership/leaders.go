@@ -85,7 +85,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 		var others []candidate
 		for i := range voters { // each group starts at a different voter, which spreads ties
 			v := voters[(i+int(id)/len(voters))%len(voters)]
-			if r := m.reports.get(v); r != nil && v != self && slices.Contains(status.Voters, v) {
+			if r := m.reports.get(v); r != nil && m.hears(v) && slices.Contains(status.Voters, v) {
 				caughtUp := slices.ContainsFunc(status.Peers, func(p replica.Peer) bool { return p.Node == v && p.CaughtUp })
 				others = append(others, candidate{v, r.in(id), caughtUp})
 			}
@@ -127,17 +127,29 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	whole := true
 	for id := range m.told {
-		whole = whole && (m.reports.get(id) != nil || !m.reports.reached(id))
+		whole = whole && (m.hears(id) || !m.reachedByOthers(id))
 	}
 	if whole {
-		m.wholeAt = time.Now()
+		m.missingSince = time.Time{}
+	} else if m.missingSince.IsZero() {
+		m.missingSince = time.Now()
 	}
-	c.Partial = time.Since(m.wholeAt) > partialAfter
+	c.Partial = !whole && time.Since(m.missingSince) >= partialAfter
 	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.broker.CutOff() {
 		m.troubledAt = time.Now()
 	}
 	c.Steady = time.Since(m.troubledAt) > steadyAfter
 	return c
+}
+
+// reachedByOthers reports whether a node that this one hears reaches the given node.
+func (m *Manager) reachedByOthers(id record.NodeID) bool {
+	for other := range m.told {
+		if r := m.reports.get(other); r != nil && m.hears(other) && slices.Contains(r.Reaches, id) {
+			return true
+		}
+	}
+	return false
 }
 
 // Ready says that the node serves clients, and so may be given groups to lead.

@@ -11,17 +11,20 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
-	// A node gives up leadership when its disk has stalled for slowDisk, or it has not reached
-	// a live node for partialAfter, which lets reports of a dead one expire. It leads again
+	// unheardAfter is how long a node's connection may be silent: two of its probes are missing.
+	unheardAfter = 1100 * time.Millisecond
+	// A node gives up leadership when its disk has stalled for slowDisk, or it has not heard a
+	// node that others reach for partialAfter, which lets them notice a dead one too. After a cut
+	// between two nodes that must happen well before their requests fail, at 4 s. It leads again
 	// after steadyAfter without trouble. handOverRest is the pause after a failed hand-over.
 	slowDisk     = time.Second
-	partialAfter = 2500 * time.Millisecond
+	partialAfter = 900 * time.Millisecond
 	steadyAfter  = 10 * time.Second
 	handOverRest = 5 * time.Second
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
-	// adviceAfter is how long replicas must be known to differ before the log says what to do.
-	// A node that is about to stop sees no majority for a moment, and would give the wrong advice.
+	// adviceAfter is how long a finding must last before it is logged. A node that is about to
+	// stop sees no majority for a moment, and a node that starts sees old addresses.
 	adviceAfter = 2 * time.Second
 	// callTime bounds the wait for an answer of Calls.
 	callTime = 3 * time.Second
@@ -32,7 +35,8 @@ const (
 	// seedDelay is how often seeds are asked anew, seedTime how long one may take.
 	seedDelay = 300 * time.Millisecond
 	seedTime  = 2 * time.Second
-	// remindEvery is how often a node that waits for a seed logs that.
+	// remindEvery is how often a node that waits for a seed logs that. Only the reminders are
+	// warnings, since nodes never start at the same moment.
 	remindEvery = 30 * time.Second
 	// joinTimeout is how long a node with an invitation tries to join.
 	joinTimeout = 30 * time.Second

@@ -89,6 +89,8 @@ type Manager struct {
 	reports   reports
 	waitsFor  atomic.Pointer[string] // see NoteWaiting
 	finishing atomic.Int32           // calls of FinishUpgrade under way
+	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
+	diverged atomic.Pointer[[]record.NodeID]
 
 	// These belong to Run.
 	told     map[record.NodeID]string // the addresses last passed to Peers.Know
@@ -105,12 +107,11 @@ type Manager struct {
 	absent map[record.NodeID]*absence
 	// formatFailed is set while the data format cannot be raised, which is logged once.
 	formatFailed bool
-	// loggedWarning and advice are the latest findings of logFindings.
-	loggedWarning string
-	advice        pendingAdvice
-	// began is when the process started, wholeAt when it last reached all live nodes,
-	// troubledAt when it was last unfit to lead.
-	began, wholeAt, troubledAt time.Time
+	// warning, advice and split are the latest findings of logFindings.
+	warning, advice, split finding
+	// began is when the process started, missingSince since when it has not heard a node that
+	// others reach (zero if it hears all), troubledAt when it was last unfit to lead.
+	began, missingSince, troubledAt time.Time
 }
 
 // New returns a manager that is to be attached.
@@ -123,6 +124,7 @@ func New(o Options) *Manager {
 		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: member.HighestLevel, Secret: o.Secret,
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
 	})
+	m.diverged.Store(new(o.Folder.DivergedNodes))
 	o.Calls.manager.Store(m)
 	return m
 }
@@ -198,6 +200,9 @@ func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	}
 	b.Connect(m, f.Starts+1)
 	m.Know(f.Nodes)
+	if len(f.Abandoned) > 0 {
+		m.WatchAbandoned(f.Abandoned)
+	}
 	m.serve(l)
 	return nil
 }
@@ -252,7 +257,9 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	}
 	m.followUpgrade(s)
 	m.report(s)
-	m.logFindings()
+	status := m.Status()
+	m.logFindings(&status)
+	m.rememberDiverged(&status, s)
 	if m.broker.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
 		m.endLives()

@@ -22,7 +22,7 @@ type report struct {
 	divergence
 	// UnreadableGroups are the groups of which it cannot read some records.
 	UnreadableGroups []record.ShardID `json:"unreadableGroups,omitempty"`
-	// Reaches are the other nodes that it has reports of.
+	// Reaches are the other nodes that it hears; see Manager.hears.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
 	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
 	Level  uint32 `json:"level"`
@@ -130,21 +130,17 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	now, leads, last := m.condition(members), m.leads(), m.reports.get(m.broker.NodeID())
+	reaches := slices.DeleteFunc(slices.Sorted(maps.Keys(m.told)), func(id record.NodeID) bool { return !m.hears(id) })
 	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) }
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
-		maps.EqualFunc(last.Leads, leads, sameHolds) && time.Since(last.at) < reportEvery {
+		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && time.Since(last.at) < reportEvery {
 		return
 	}
-	r := &report{Version: m.o.Version, Leads: leads, condition: now, Stalled: m.host.Stalled().Milliseconds()}
+	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	if members.Level() >= member.Level2 {
 		r.divergence = m.ownDivergence()
-	}
-	for id := range m.told {
-		if m.reports.get(id) != nil {
-			r.Reaches = append(r.Reaches, id)
-		}
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -154,6 +150,12 @@ func (m *Manager) report(members *member.Snapshot) {
 		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
 	}
 	m.reports.put(m.broker.NodeID(), r)
+}
+
+// hears reports whether a node is alive and its connection delivers. It notices a network cut
+// well before the node's latest report expires.
+func (m *Manager) hears(id record.NodeID) bool {
+	return m.reports.get(id) != nil && !m.SilentFor(id, unheardAfter)
 }
 
 // leads describes the groups that this node leads.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/cluster"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -15,6 +16,8 @@ type Status struct {
 	Shards []ShardStatus
 	// Alone: no cluster has been founded.
 	Alone bool
+	// Outsiders are the running nodes on the other side of a split.
+	Outsiders []cluster.Outsider
 }
 
 // NodeStatus is the status of one node.
@@ -152,12 +155,15 @@ const (
 	HealthAlone    = "alone"    // one node: losing it stops everything
 	HealthCopying  = "copying"  // one node votes; others have copies, or get them
 	HealthOK       = "ok"       // one node can be lost
-	HealthDegraded = "degraded" // some shard has no leader, or too few good replicas to lose another node
+	HealthDegraded = "degraded" // a split, or some shard has no leader or too few good replicas to lose another node
 )
 
-// Health returns the cluster's health and, if it is degraded or copying, the reason. It is
-// HealthOK exactly if SafeToStop holds for every node.
+// Health returns the cluster's health and, if it is degraded or copying, the reason. Without
+// a split, it is HealthOK exactly if SafeToStop holds for every node.
 func (s *Status) Health() (health, why string) {
+	if advice := s.splitAdvice(); advice != "" {
+		return HealthDegraded, advice
+	}
 	if s.Alone || len(s.Nodes) == 1 {
 		return HealthAlone, ""
 	}
@@ -187,6 +193,15 @@ func (s *Status) Health() (health, why string) {
 		return HealthCopying, "the new nodes vote once they hold all shards"
 	}
 	return HealthOK, ""
+}
+
+// Unavailable reports whether no shard of a cluster has a leader that this node reaches. Health
+// is then HealthDegraded.
+func (s *Status) Unavailable() bool {
+	return len(s.Nodes) > 1 && !slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool {
+		leader := s.node(shard.Leader)
+		return leader != nil && leader.Reachable()
+	})
 }
 
 // SafeToStop returns why a member should not be stopped now, or "" if it is safe: every

@@ -30,10 +30,11 @@ func (s *Status) Warning() string {
 }
 
 // advertising returns the reachable nodes that have an address for a protocol. A lost node
-// does not count, since its replacement may have the same.
+// does not count, since its replacement may have the same. Nor does a starting node, whose
+// addresses may be those of its previous start.
 func (s *Status) advertising(protocol, address string) (ids []record.NodeID) {
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Reachable() && strings.EqualFold(n.Address(protocol), address) {
+		if n := &s.Nodes[i]; n.Reachable() && n.State != Starting && strings.EqualFold(n.Address(protocol), address) {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -55,26 +56,34 @@ func listed(ids []record.NodeID) string {
 	return fmt.Sprintf("%s and %d", strings.Join(texts, ", "), ids[len(ids)-1])
 }
 
-// pendingAdvice is the latest divergenceAdvice, which is logged once it has lasted adviceAfter.
-type pendingAdvice struct {
+// finding is a text that is logged once it has lasted adviceAfter.
+type finding struct {
 	text   string
 	since  time.Time
 	logged bool
 }
 
-// logFindings logs what only an operator can correct, whenever it changes.
-func (m *Manager) logFindings() {
-	s := m.Status()
-	warning, advice := s.Warning(), s.divergenceAdvice()
-	if warning != "" && warning != m.loggedWarning {
-		m.o.Logger.Warn(warning)
+// due takes the present text, "" for none, and reports whether it is to be logged now.
+func (f *finding) due(text string) bool {
+	if text != f.text {
+		*f = finding{text: text, since: time.Now()}
 	}
-	m.loggedWarning = warning
-	switch a := &m.advice; {
-	case advice != a.text:
-		*a = pendingAdvice{text: advice, since: time.Now()}
-	case advice != "" && !a.logged && time.Since(a.since) >= adviceAfter:
-		a.logged = true
-		m.o.Logger.Error("replicas have diverged", "advice", advice)
+	if text == "" || f.logged || time.Since(f.since) < adviceAfter {
+		return false
+	}
+	f.logged = true
+	return true
+}
+
+// logFindings logs what only an operator can correct, whenever it changes.
+func (m *Manager) logFindings(s *Status) {
+	if m.warning.due(s.Warning()) {
+		m.o.Logger.Warn(m.warning.text)
+	}
+	if m.advice.due(s.divergenceAdvice()) {
+		m.o.Logger.Error("replicas have diverged", "advice", m.advice.text)
+	}
+	if m.split.due(s.splitAdvice()) {
+		m.o.Logger.Error(m.split.text)
 	}
 }

@@ -138,6 +138,9 @@ func size(bytes uint64) string {
 
 func checkCluster(s membership.Status) (status, message string) {
 	health, why := s.Health()
+	if s.Unavailable() {
+		return critical, "the cluster is unavailable: " + why
+	}
 	if mistake := s.Warning(); mistake != "" && health != membership.HealthDegraded {
 		return warning, mistake
 	}

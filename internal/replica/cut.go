@@ -300,3 +300,13 @@ func (l *logMarks) before(bytes uint64) record.Index {
 	}
 	return 0
 }
+
+// upTo returns the bytes of log up to the last mark at or before an index, 0 if there is none.
+func (l *logMarks) upTo(index record.Index) uint64 {
+	for _, m := range slices.Backward(l.marks) {
+		if m.index <= index {
+			return m.total
+		}
+	}
+	return 0
+}

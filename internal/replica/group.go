@@ -62,14 +62,16 @@ type Group struct {
 	leading
 	handing *handOver
 	// restTicks is for how long this member does not campaign (abdicate).
-	restTicks  int
-	peerTicks  int // since Status was told of the members
-	sole       sole
-	reads      reads
-	members    memberChange
-	replicated replicated
-	cut        groupCut
-	offers     []offer
+	restTicks int
+	peerTicks int // since Status was told of the members
+	// appliedEarlier holds the applied index at the last two multiples of lagTicks, the older first.
+	appliedEarlier [2]record.Index
+	sole           sole
+	reads          reads
+	members        memberChange
+	replicated     replicated
+	cut            groupCut
+	offers         []offer
 	incoming
 	comparisons
 }

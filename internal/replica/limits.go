@@ -104,6 +104,10 @@ const (
 
 	// promoteLag is how many entries a learner may be behind to be promoted.
 	promoteLag = 64
+	// A member is also not in sync if it lacks lagBytes of committed entries, or one that was
+	// applied lagTicks to twice that ago.
+	lagBytes = 32 << 20
+	lagTicks = 10
 
 	// snapshotDataBytes bounds the records in one message of a snapshot.
 	snapshotDataBytes = 1 << 20

@@ -9,6 +9,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -451,5 +454,29 @@ func TestStatusTellsOfTheMembers(t *testing.T) {
 	}
 	if s := c.others(l)[1].group().Status(); s.Ready || len(s.Peers) > 0 || s.Leader != l.id {
 		t.Errorf("a follower says %+v", s)
+	}
+}
+
+// TestAFewEntriesCanBeTooMany: a member answers heartbeats, but one entry does not reach it.
+func TestAFewEntriesCanBeTooMany(t *testing.T) {
+	for name, x := range map[string]struct {
+		size  int
+		after time.Duration
+	}{"an old entry": {10, 4 * time.Second}, "a large entry": {lagBytes + 2*markStep, 0}} {
+		c := newCluster(t, 25, 3, func(c *cluster) { c.tune = defaultTuning() })
+		l := c.leader()
+		c.must(l.propose(1, 1, 10))
+		c.run(3 * time.Second)
+		stuck := c.others(l)[0]
+		c.drop = func(_, to record.NodeID, m Message) bool { return to == stuck.id && m.Raft.GetType() == raftpb.MsgApp }
+		c.must(l.propose(2, 1, x.size))
+		c.run(x.after)
+		g := l.group()
+		g.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			p.RecentActive = true // Raft clears it now and then
+			if node := MemberID(id).Node(); !g.follows(&p) || node != l.id && g.inSync(&p) != (node != stuck.id) {
+				t.Errorf("%s is missing on node %d: node %d is %v, and in sync: %t", name, stuck.id, node, &p, g.inSync(&p))
+			}
+		})
 	}
 }

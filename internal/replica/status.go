@@ -32,7 +32,8 @@ type Status struct {
 type Peer struct {
 	Node  record.NodeID
 	Voter bool
-	// Active says that it has answered lately, CaughtUp that it follows the log closely.
+	// Active says that it has answered lately, CaughtUp that it lacks only a few committed
+	// entries, which are neither large nor old.
 	Active, CaughtUp bool
 	Behind           uint64 // entries
 }
@@ -95,6 +96,9 @@ func (g *Group) tickPeers() {
 	if !g.isReady {
 		return
 	}
+	if g.ticks%lagTicks == 0 {
+		g.appliedEarlier = [2]record.Index{g.appliedEarlier[1], g.Applied()}
+	}
 	if g.peerTicks--; g.peerTicks > 0 {
 		return
 	}
@@ -107,7 +111,7 @@ func (g *Group) tickPeers() {
 			return
 		}
 		all = append(all, Peer{
-			Node: MemberID(i).Node(), Voter: t == raft.ProgressTypePeer, Active: p.RecentActive, CaughtUp: g.follows(&p),
+			Node: MemberID(i).Node(), Voter: t == raft.ProgressTypePeer, Active: p.RecentActive, CaughtUp: g.inSync(&p),
 			Behind: last - min(p.Match, last),
 		})
 	})
@@ -115,4 +119,10 @@ func (g *Group) tickPeers() {
 	if slices.ContainsFunc(all, func(p Peer) bool { return !p.CaughtUp }) {
 		g.peerTicks = 1 // a node's readiness waits for this
 	}
+}
+
+// inSync returns Peer.CaughtUp.
+func (g *Group) inSync(p *tracker.Progress) bool {
+	match, log := record.Index(p.Match), &g.cut.log
+	return g.follows(p) && match >= g.appliedEarlier[0] && log.upTo(g.Applied()) <= log.upTo(match)+lagBytes
 }

@@ -18,7 +18,7 @@ import (
 // Recover makes the node of a data folder, which must be stopped, the only member of
 // its cluster, and returns its id. It is for a cluster that has permanently lost its
 // majority. Data that only the lost nodes had is gone, and they are refused if they
-// come back.
+// come back. A *Refusal is returned, and nothing changed, while another node answers.
 func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	osfs.RestrictNewFiles()
 	s := prepare(opts)
@@ -36,16 +36,29 @@ func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 		err = &Refusal{Setting: "data.dir", Err: fmt.Errorf("%s belongs to no member of a cluster", dir), Way: "name the folder of the node that is left with --data-dir; a node on its own needs no recovery"}
 	}
 	if err == nil {
-		err = s.goOnAlone(ctx, st, meta.Node)
+		err = refuseRunningPeers(ctx, folder)
 	}
 	if err == nil {
-		err = folder.Alone()
+		err = s.goOnAlone(ctx, st, folder)
 	}
 	return meta.Node, errors.Join(err, st.Close())
 }
 
-// goOnAlone makes the node the sole voter of all groups, and logs that.
-func (s *Server) goOnAlone(ctx context.Context, st *store.Store, node record.NodeID) error {
+// refuseRunningPeers refuses a recovery that would split the cluster.
+func refuseRunningPeers(ctx context.Context, folder *membership.Folder) error {
+	running, err := folder.RunningPeers(ctx)
+	if err != nil || running == "" {
+		return err
+	}
+	return &Refusal{
+		Setting: "data.dir", Err: fmt.Errorf("other nodes of this folder's cluster still run (%s), so recovering it would split the cluster", running),
+		Way: "to keep their data, let this node join them with an empty folder; to keep this folder's data, stop them first. Nothing was changed",
+	}
+}
+
+// goOnAlone makes the node the sole voter of all groups, in the log and in its folder.
+func (s *Server) goOnAlone(ctx context.Context, st *store.Store, folder *membership.Folder) error {
+	node := folder.Node
 	host := replica.New(replica.Options{Node: node, Store: st, Clock: s.opts.Clock, Logger: s.log, Fatal: s.fail, Alone: true})
 	b, err := broker.Open(broker.Options{Node: node, Store: st, Host: host, Clock: s.opts.Clock, Logger: s.log})
 	if err != nil {
@@ -74,5 +87,9 @@ func (s *Server) goOnAlone(ctx context.Context, st *store.Store, node record.Nod
 	if err := <-done; err != nil {
 		return fmt.Errorf("giving up the other nodes: %w", err)
 	}
-	return host.Checkpoint(ctx) // from now on the groups have one member also without Alone
+	if err := host.Checkpoint(ctx); err != nil { // from now on the groups have one member also without Alone
+		return err
+	}
+	members, _ := b.WatchMembers()
+	return folder.Alone(members.Authority())
 }

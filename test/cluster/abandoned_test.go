@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// clientTimeout is when the clients of these tests give up.
+// clientTimeout is when most clients of these tests give up.
 const clientTimeout = 3 * time.Second
 
 // overtaking is a request that its client gives up at one node, and the later requests that
@@ -65,10 +65,10 @@ var overtakings = []overtaking{
 var createTable = viaDynamoDB("CreateTable", `{"TableName":"leases","BillingMode":"PAY_PER_REQUEST",
 	"KeySchema":[{"AttributeName":"k","KeyType":"HASH"}],"AttributeDefinitions":[{"AttributeName":"k","AttributeType":"S"}]}`)
 
-// abandonAt sends the requests to a node that cannot answer, and gives them up.
-func abandonAt(t *testing.T, a *asker, more ...request) {
+// abandonAfter sends the requests to a node that cannot answer, and gives them up.
+func abandonAfter(t *testing.T, timeout time.Duration, a *asker, more ...request) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	for _, o := range overtakings {
 		more = append(more, o.abandoned)
@@ -186,7 +186,7 @@ func TestRequestsAbandonedAtANodeThatIsCutOff(t *testing.T) {
 	atCoordinator(t, x.addGroup(), all...)
 
 	heal := network.isolate(id)
-	abandonAt(t, askersOf(t, network.servers)[id], func(ctx context.Context, _ *asker) string { return x.sendOffset(20)(ctx, coordinator) })
+	abandonAfter(t, clientTimeout, askersOf(t, network.servers)[id], func(ctx context.Context, _ *asker) string { return x.sendOffset(20)(ctx, coordinator) })
 	for _, r := range []request{x.sendOffset(20), x.commit(), x.addGroup(), x.sendOffset(30)} {
 		atCoordinator(t, r, others...)
 	}
@@ -212,7 +212,7 @@ func TestANodeThatWasFrozen(t *testing.T) {
 	ch := channelAt(t, frozen.Server)
 
 	frozen.Freeze()
-	abandonAt(t, frozen)
+	abandonAfter(t, clientTimeout, frozen)
 	overtake(t, other)
 	other.expect(t, viaSQS("CreateQueue", `{"QueueName":"new"}`), "200 OK")
 	other.expect(t, viaKinesis("CreateStream", `{"StreamName":"fresh","ShardCount":1}`), "200 OK")
@@ -275,5 +275,31 @@ func dialAMQP(login, vhost string) request {
 			_ = conn.CloseDeadline(time.Now())
 		}
 		return fmt.Sprint(err)
+	}
+}
+
+// TestImpatientClientsDuringAnElection: the clients give up long before there is a new leader, so
+// their requests must not reach it.
+func TestImpatientClientsDuringAnElection(t *testing.T) {
+	t.Parallel()
+	servers := three(t, fewShards...)
+	nodes := askersOf(t, servers)
+	setUpOvertakings(t, nodes[2])
+	overtake(t, nodes[2])
+	nodes[2].expect(t, viaSQS("CreateQueue", `{"QueueName":"empty"}`), "200 OK")
+	for _, id := range []string{"2", "3"} {
+		eventually(t, "node 1 leads in place of node "+id, func() bool {
+			_, _, code := servers[1].CLI("", "cluster", "drain", id)
+			return code == 0
+		})
+	}
+	until(t, servers[2], "led by node 1", func(s *status) bool { return s.Nodes[0].Leads == s.Nodes[0].Keeps })
+
+	servers[1].Kill()
+	abandonAfter(t, 300*time.Millisecond, askersOf(t, servers)[2],
+		viaRedis("XADD stream * n 3"), viaSQS("SendMessage", `{"QueueUrl":"empty","MessageBody":"late"}`))
+	checkOvertakings(t, nodes[2], nodes[3])
+	if got := viaSQS("ReceiveMessage", `{"QueueUrl":"empty"}`)(t.Context(), nodes[3]); !strings.HasPrefix(got, "200 OK") || strings.Contains(got, "late") {
+		t.Errorf("a queue whose only message was given up answers %s", got)
 	}
 }

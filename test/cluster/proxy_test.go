@@ -14,7 +14,7 @@ import (
 )
 
 // proxied is a cluster of three whose nodes reach each other through TCP proxies on the
-// loopback interface, so that a test can cut one node off without privileges. Like a real
+// loopback interface, so that a test can cut connections without privileges. Like a real
 // cut, this delays bytes rather than refusing them.
 type proxied struct {
 	t       *testing.T
@@ -24,12 +24,13 @@ type proxied struct {
 	cut *partition // nil while the network is whole
 }
 
-// partition is the isolation of one node.
+// partition is a network cut.
 type partition struct {
-	node uint64
-	pid  int
-	// ports are the local ports that the node had at the time began.
-	ports  map[int]bool
+	// severs reports whether the connections from one node to another are cut.
+	severs func(from, to uint64) bool
+	pids   map[uint64]int
+	// ports are the local ports that each node had at the time began.
+	ports  map[uint64]map[int]bool
 	began  time.Time
 	healed chan struct{}
 }
@@ -45,13 +46,19 @@ type proxiedConn struct {
 	crosses bool
 }
 
-// affectedBy reports whether the connection is to or from the isolated node.
+// affectedBy reports whether the connection is cut.
 func (c *proxiedConn) affectedBy(cut *partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.checked != cut {
 		c.checked = cut
-		c.crosses = c.node == cut.node || cut.ports[c.port] || c.accepted.After(cut.began) && portsOf(cut.pid)[c.port]
+		var from uint64
+		for id, pid := range cut.pids {
+			if id != c.node && (cut.ports[id][c.port] || c.accepted.After(cut.began) && portsOf(pid)[c.port]) {
+				from = id
+			}
+		}
+		c.crosses = cut.severs(from, c.node)
 	}
 	return c.crosses
 }
@@ -138,8 +145,15 @@ func portsOf(pid int) map[int]bool {
 
 // isolate cuts a node off from the other two until heal is called. Clients still reach it.
 func (p *proxied) isolate(node uint64) (heal func()) {
-	cut := &partition{node: node, pid: p.servers[node].Pid(), began: time.Now(), healed: make(chan struct{})}
-	cut.ports = portsOf(cut.pid)
+	return p.sever(func(from, to uint64) bool { return from == node || to == node })
+}
+
+// sever cuts the selected connections between nodes until heal is called.
+func (p *proxied) sever(severs func(from, to uint64) bool) (heal func()) {
+	cut := &partition{severs: severs, pids: map[uint64]int{}, ports: map[uint64]map[int]bool{}, began: time.Now(), healed: make(chan struct{})}
+	for id, s := range p.servers {
+		cut.pids[id], cut.ports[id] = s.Pid(), portsOf(s.Pid())
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cut = cut

@@ -129,14 +129,22 @@ func TestSnapshotsOfDifferentMoments(t *testing.T) {
 		}
 		eventually(t, "the log says what to do", func() bool { return strings.Contains(s.Log(), advice) })
 	}
+	servers[1].Kill()
+	servers[2].Kill()
+	restartTogether(t, servers[1], servers[2])
 	if out, _, _ := servers[1].CLI("", "cluster", "status"); !strings.Contains(out, " diverged ") {
-		t.Errorf("no node is shown as diverged:\n%s", out)
+		t.Errorf("no node is shown as diverged after a restart:\n%s", out)
+	}
+	const metric = "polylog_cluster_diverged_nodes"
+	if got := storeMetric(t, servers[2], metric); got != 1 {
+		t.Errorf("%s is %v", metric, got)
 	}
 	refusedWith(t, servers[3], divergedReason)
 
 	fourth := join(t, invite(t, servers[1]), "--cluster-replace", "3")
 	until(t, fourth, "healthy with another node", healthy)
 	wantEntries(t, fourth, repeated("both", 3), repeated("new", 2))
+	eventually(t, "the diverged node is forgotten", func() bool { return storeMetric(t, servers[2], metric) == 0 })
 }
 
 // TestRestoreBehindAFrozenNode: the only node that could refuse an old copy is frozen, so the
@@ -194,4 +202,38 @@ func TestRestoreFromOneSnapshot(t *testing.T) {
 	for _, s := range servers {
 		wantEntries(t, s, repeated("kept", 3), repeated("new", 1))
 	}
+}
+
+// TestRecoveringTwoFolders: the command refuses while another node runs. If none does, the two
+// clusters report each other until one is stopped.
+func TestRecoveringTwoFolders(t *testing.T) {
+	t.Parallel()
+	servers := three(t, fewShards...)
+	recoverFolder := func(s *harness.Server) (errs string, code int) {
+		_, errs, code = s.CLI("", "cluster", "recover", "--data-dir", s.Data(), "--lose-the-others")
+		return errs, code
+	}
+	servers[1].Kill()
+	servers[2].Kill()
+	if errs, code := recoverFolder(servers[1]); code == 0 || !strings.Contains(errs, "still run (node 3 at ") {
+		t.Fatalf("recover ends with %d while node 3 runs: %s", code, errs)
+	}
+	servers[3].Kill()
+	if errs, code := recoverFolder(servers[2]); code != 0 {
+		t.Fatal(errs)
+	}
+	recoverFrom(t, servers[1])
+	newcomer := join(t, invite(t, servers[1]), fewShards...)
+	servers[2].Restart()
+
+	for s, other := range map[*harness.Server]string{servers[1]: "(node 2 at ", newcomer: "(node 2 at ", servers[2]: "(node 1 at "} {
+		until(t, s, "aware of the split", func(s *status) bool { return s.Health == "degraded" && strings.Contains(s.Why, other) })
+		if out, _, code := s.CLI("", "health"); code == 0 || !strings.Contains(out, "choose the one to keep") {
+			t.Errorf("health ends with %d and says %s", code, out)
+		}
+		eventually(t, "the log reports the split", func() bool { return strings.Contains(s.Log(), other) })
+	}
+	refusedWith(t, servers[3], "recovered without this node")
+	servers[2].Kill()
+	until(t, servers[1], "a node with a copy", func(s *status) bool { return s.Health == "copying" })
 }

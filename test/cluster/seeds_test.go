@@ -60,11 +60,43 @@ func (f *fleet) startAll() (servers []*harness.Server) {
 	return servers
 }
 
+// wantNoWarnings checks the logs of nodes that have started together.
+func wantNoWarnings(t *testing.T, servers []*harness.Server) {
+	t.Helper()
+	for _, s := range servers {
+		for line := range strings.Lines(s.Log()) {
+			if strings.Contains(line, "WARN") || strings.Contains(line, "ERROR") {
+				t.Errorf("a healthy start logs: %s", line)
+			}
+		}
+	}
+}
+
+// TestSwappedAddresses: two nodes start with each other's addresses, for nodes and for clients.
+func TestSwappedAddresses(t *testing.T) {
+	t.Parallel()
+	f, kafka := newFleet(t), []string{harness.Reserve(t), harness.Reserve(t), harness.Reserve(t)}
+	for range 2 {
+		var starting []func() *harness.Server
+		for i := range 3 {
+			starting = append(starting, f.start(i, "--kafka-advertise", kafka[i]))
+		}
+		servers := []*harness.Server{starting[0](), starting[1](), starting[2]()}
+		until(t, servers[0], "healthy", healthy)
+		wantNoWarnings(t, servers)
+		for _, s := range servers {
+			s.Kill()
+		}
+		f.dirs[0], f.dirs[1] = f.dirs[1], f.dirs[0]
+	}
+}
+
 // TestAllAddressesChange: no node is where the others remember it.
 func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	servers := f.startAll()
+	wantNoWarnings(t, servers)
 	addEntries(t, servers[0], "before", 2)
 	for _, s := range servers {
 		s.Kill()
@@ -79,6 +111,7 @@ func TestAllAddressesChange(t *testing.T) {
 		}
 		return healthy(s)
 	})
+	wantNoWarnings(t, servers)
 	addEntries(t, servers[1], "after", 1)
 	wantEntries(t, servers[2], repeated("before", 2), repeated("after", 1))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -64,6 +65,62 @@ func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 		"/v1/ still shows": {viaAdmin("GET", "/v1/queues", ""), "jobs"},
 		"aliveness test":   {viaAdmin("GET", "/api/aliveness-test/%2F", ""), unavailable},
 		"AMQP connection":  {dialAMQP("guest:guest", ""), forced},
+	})
+
+	until(t, last.Server, "unavailable", func(s *status) bool { return s.Health == "degraded" && s.Unavailable })
+	for command, want := range map[string]string{
+		"cluster status": ": unavailable\n", "health": "the cluster is unavailable", "produce events --timeout 2s": "the cluster is unavailable",
+	} {
+		if out, errs, _ := last.CLI("m\n", strings.Fields(command)...); !strings.Contains(out+errs, want) {
+			t.Errorf("%s says: %s%s", command, out, errs)
+		}
+	}
+}
+
+// TestACutBetweenTwoNodesIsAPause: the third node reaches both, so no request fails.
+func TestACutBetweenTwoNodesIsAPause(t *testing.T) {
+	t.Parallel()
+	network := threeProxied(t)
+	nodes := askersOf(t, network.servers)
+	before := until(t, network.servers[1], "led by all nodes", spread)
+	a, b, third := before.Leader, 1+before.Leader%3, 1+(before.Leader+1)%3
+	var writers []func() error
+	for _, id := range []uint64{a, b} {
+		ch := channelAt(t, network.servers[id])
+		check(t, ch.Confirm(false))
+		for i := range 8 { // some in every shard
+			name := fmt.Sprint(id, "-", i)
+			_, err := ch.QueueDeclare("queue"+name, true, false, false, false, nil)
+			check(t, err)
+			nodes[id].expect(t, viaRedis("XADD stream"+name+" * n 0"), "got")
+			writers = append(writers, func() error {
+				c, err := ch.PublishWithDeferredConfirm("", "queue"+name, false, false, amqp.Publishing{})
+				if err == nil && !c.Wait() {
+					err = fmt.Errorf("a publish to queue%s is not confirmed", name)
+				}
+				return err
+			}, func() error { return nodes[id].redisClient.Do(t.Context(), "XADD", "stream"+name, "*", "n", 1).Err() })
+		}
+	}
+
+	network.sever(func(from, to uint64) bool { return from == a && to == b || from == b && to == a })
+	noticed, stop := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop()
+	for _, write := range writers {
+		all.Go(func() {
+			for tick := time.Tick(50 * time.Millisecond); noticed.Err() == nil; <-tick {
+				if err := write(); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	until(t, network.servers[third], "led by the third node", func(s *status) bool { n := s.Nodes[third-1]; return n.Leads == n.Keeps })
+	eventually(t, "the cut connections have ended", func() bool {
+		return strings.Contains(network.servers[b].Log(), "cannot reach a node") && !statusOf(t, network.servers[b]).Nodes[a-1].Alive
 	})
 }
 

@@ -16,11 +16,12 @@ const patience = 2 * time.Minute
 
 // status is what 'polylog cluster status --format json' shows.
 type status struct {
-	Health string
-	Why    string
-	Leader uint64
-	Level  int
-	Nodes  []struct {
+	Health      string
+	Why         string
+	Unavailable bool
+	Leader      uint64
+	Level       int
+	Nodes       []struct {
 		ID           uint64
 		Address      string
 		Alive        bool

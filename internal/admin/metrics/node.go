@@ -173,6 +173,8 @@ func writeCluster(s *scrape) {
 	}
 	s.by(gauge, "polylog_cluster_nodes", "Members of the cluster as this node sees them: alive or unreachable.", "state",
 		map[string]float64{"alive": alive, "unreachable": unreachable})
+	s.one(gauge, "polylog_cluster_diverged_nodes", "Members whose data differs from that of others. One that has stopped also counts as unreachable.", float64(status.Diverging()))
+	s.one(gauge, "polylog_cluster_split_nodes", "Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
 	s.by(gauge, "polylog_cluster_shards", "Shards, metadata among them, of which this node is leader or follower.", "role",
 		map[string]float64{"leader": leads, "follower": float64(len(status.Shards)) - leads})
 	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards of which this node knows no leader.", leaderless)

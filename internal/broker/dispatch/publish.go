@@ -48,6 +48,8 @@ type Publish struct {
 	Info    BatchInfo
 	// Conditions are evaluated per queue. Conditions.Once deduplicates the batch as a whole.
 	Conditions shard.Conditions
+	// Client is nil if the batch is wanted even after its publisher has disconnected.
+	Client shard.Client
 	// Done is called once, on a shard's loop or in Publish, when every queue has
 	// answered. It must not block.
 	Done func(*Publish)
@@ -134,7 +136,7 @@ func (q *Queue) level(asked uint8) uint8 {
 // submit hands the batch to one shard.
 func (p *Publish) submit(a *shard.Publication, quiet bool) {
 	p.left.Add(1)
-	a.Conditions = p.Conditions
+	a.Conditions, a.Client = p.Conditions, p.Client
 	if err := a.Publish((*publisher)(p), p.Info.logged(), quiet); err != nil {
 		(*publisher)(p).Finish(err)
 	}

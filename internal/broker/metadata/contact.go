@@ -17,6 +17,9 @@ import (
 const (
 	// contactInterval is the polling interval.
 	contactInterval = 500 * time.Millisecond
+	// delayedAfter is the age of the latest confirmation from which this node may have been frozen
+	// or cut off for longer than an impatient client waits.
+	delayedAfter = 2 * contactInterval
 	// staleAfter is how old the latest confirmation may be. It is longer than an election,
 	// and shorter than other nodes wait for this one before they answer a definition.
 	staleAfter = 4 * time.Second
@@ -32,7 +35,9 @@ type contact struct {
 	confirmed atomic.Int64
 	// regained is the monotonic time at which contact last returned after shard.MaxDelay or more.
 	regained atomic.Int64
-	lapsed   shard.Signal
+	// resumed is the same for gaps of delayedAfter or more.
+	resumed atomic.Int64
+	lapsed  shard.Signal
 }
 
 // KeepContact starts polling the majority. It is called once, when the node gets a transport.
@@ -62,6 +67,9 @@ func (x *Metadata) pollMajority() {
 // confirmContact records a successful ReadIndex that began at the given monotonic time.
 func (x *Metadata) confirmContact(asked time.Duration) {
 	c := &x.contact
+	if x.sinceContact() > delayedAfter {
+		c.resumed.Store(int64(x.node.Clock.Mono()))
+	}
 	if x.OutOfContact() {
 		c.regained.Store(int64(x.node.Clock.Mono()))
 	}
@@ -80,6 +88,15 @@ func (x *Metadata) Interrupted() bool {
 	}
 	regained := time.Duration(x.contact.regained.Load())
 	return regained != 0 && x.node.Clock.Mono()-regained < shard.MaxDelay
+}
+
+// Delayed is Interrupted for shorter gaps too. It takes no lock.
+func (x *Metadata) Delayed() bool {
+	if x.sinceContact() > delayedAfter { // first, since resumed is stored before confirmed
+		return true
+	}
+	resumed := time.Duration(x.contact.resumed.Load())
+	return resumed != 0 && x.node.Clock.Mono()-resumed < shard.MaxDelay
 }
 
 func (x *Metadata) sinceContact() time.Duration {

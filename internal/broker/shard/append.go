@@ -19,6 +19,8 @@ type Append struct {
 	Lent bool
 	// Conditions can make apply skip or reject the batch.
 	Conditions Conditions
+	// Client may be set for AppendAnywhere, which clears it.
+	Client Client
 	// Done is called once the results are set, on the shard's loop, or in
 	// Partition.Append if the batch is rejected at once. It must not block. Keep it in
 	// the pooled object: reassigning it allocates.
@@ -64,8 +66,8 @@ func (p *Partition) AppendQuietly(a *Append) {
 // AppendAnywhere is AppendQuietly for clients that are unaware of leaders: in a
 // replicated shard, the batch is forwarded to the leader.
 func (p *Partition) AppendAnywhere(a *Append) {
-	s := p.shard
-	if !s.usesLane() {
+	s, client := p.shard, a.Client
+	if a.Client = nil; !s.usesLane() {
 		p.AppendQuietly(a)
 		return
 	}
@@ -75,7 +77,7 @@ func (p *Partition) AppendAnywhere(a *Append) {
 	x := &a.proposal
 	x.spliced = false
 	x.targets, x.info = []Target{{Partition: p.id}}, BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
-	s.lane.submit(&laneCommand{pub: x, shard: s, local: x})
+	s.lane.submit(&laneCommand{pub: x, shard: s, local: x, client: client})
 }
 
 // prepare builds an append's proposal, or completes the append with an error.

@@ -18,6 +18,14 @@ import (
 // if the request may have reached a leader.
 var ErrUnavailable = errors.New("the cluster is unavailable: this node has no contact with a majority of the nodes")
 
+// Client is the connection or HTTP request that a command comes from. A command that is held up
+// for AbandonDelay is not sent to a new leader, or over a new connection, after its client has gone.
+type Client interface {
+	// Gone reports whether the client has disconnected. It is called from any goroutine, only
+	// before the command is answered, and must not block.
+	Gone() bool
+}
+
 // unavailableError is ErrUnavailable with the outcome of the request.
 type unavailableError struct{ outcome error }
 

@@ -36,12 +36,15 @@ const awaitTimeout = 5500 * time.Millisecond
 // AwaitMembers calls done when all other members of the group that this node is
 // connected to have applied an entry, or after awaitTimeout. It is called, and calls, on
 // the group's loop.
-func (m *Member) AwaitMembers(i record.Index, done func()) {
+func (m *Member) AwaitMembers(i record.Index, done func()) { m.awaitNodes(m.Others(), i, done) }
+
+// awaitNodes is AwaitMembers for the given members.
+func (m *Member) awaitNodes(nodes []record.NodeID, i record.Index, done func()) {
 	r := &m.awaits
 	a := &outgoingAwait{done: done}
 	if m.node.links.Load() != nil {
 		r.lastID++
-		for _, n := range m.Others() {
+		for _, n := range nodes {
 			if m.node.send(n, m.id, &peerMessage{typ: msgAwaitApplied, attachment: r.lastID, number: uint64(i)}) {
 				a.missing = append(a.missing, n)
 			}

@@ -10,6 +10,9 @@ import (
 // itself, so one that it refuses does not undo the others. A bundle belongs to one goroutine
 // until Commit, and is not used afterwards.
 type Bundle struct {
+	// Client may be set before Commit.
+	Client Client
+
 	shard *Shard
 	body  []byte
 	done  []func(result any, err error) // of each part
@@ -67,7 +70,7 @@ func (b *Bundle) Commit(done func(error)) {
 		done(b.refused)
 		return
 	}
-	b.shard.Member.Seat().Propose(KindBundle, b.body, func(result any, err error) {
+	seat{&b.shard.Member}.proposeFor(b.Client, KindBundle, b.body, func(result any, err error) {
 		if err != nil {
 			b.Abandon(err)
 		}

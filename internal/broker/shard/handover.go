@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +28,13 @@ func (n *Node) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	s.Post(func() {
 		n.Clock.AfterFunc(pauseTimeout, transfer)
 		// The request is sent after the deliveries, so its reply proves they arrived.
-		s.peerHandler.Pause(func() { s.AwaitMembers(0, transfer) })
+		s.peerHandler.Pause(func() { s.awaitNodes(s.heardOthers(), 0, transfer) })
 	})
+}
+
+// heardOthers returns the other members, except those whose connection is stalled: after a cut,
+// their clients wait for the hand-over.
+func (m *Member) heardOthers() []record.NodeID {
+	links := m.node.links.Load()
+	return slices.DeleteFunc(m.Others(), func(n record.NodeID) bool { return links == nil || (*links).Silent(n) })
 }

@@ -119,15 +119,20 @@ func (l *lane) resendFrom(seq uint64) {
 // leaderChanged switches to a new leader. It is called on the group's loop, after all local
 // proposals have been decided.
 func (l *lane) leaderChanged(leader record.NodeID, leads bool) {
+	var callbacks []func()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.leader, l.open, l.requested, l.failed = leader, false, false, false
 	l.attachment++
 	if leads {
+		callbacks = l.withdrawOverdue(l.m.nextLaneSeq())
 		l.resendFrom(l.m.nextLaneSeq())
-		return
+	} else {
+		l.requestOpen()
 	}
-	l.requestOpen()
+	l.mu.Unlock()
+	for _, answer := range callbacks {
+		answer()
+	}
 }
 
 // requestOpen asks the leader which number is next; mu is held.

@@ -32,6 +32,8 @@ type laneCommand struct {
 	since time.Duration
 	sent  bool
 	own   bool
+	// client is nil if the command is wanted even after its client has disconnected.
+	client Client
 	// remote is the leader's state for the originating lane, nil on the originating node.
 	remote *remoteLane
 	// skipped is set if apply skipped it as out of sequence; it is then resent.

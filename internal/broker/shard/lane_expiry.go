@@ -40,13 +40,15 @@ func (l *lane) expire() (callbacks []func()) {
 }
 
 // withdrawOverdue withdraws the clients' commands from a sequence number on that must not be
-// sent to the leader any more, and returns callbacks that answer their callers. mu is held.
+// sent to the leader any more, because they are Overdue or their client has gone. It returns
+// callbacks that answer their callers. mu is held.
 func (l *lane) withdrawOverdue(from uint64) (callbacks []func()) {
+	now := l.m.node.Clock.Mono()
 	for i, p := range l.pending {
-		if !l.m.Overdue(p.since) {
+		if now-p.since < AbandonDelay {
 			break // the rest is younger
 		}
-		if p.seq >= from && p.local != nil && !p.own {
+		if p.seq >= from && p.local != nil && !p.own && (l.m.Overdue(p.since) || p.client != nil && p.client.Gone()) {
 			callbacks = append(callbacks, l.withdraw(i, UnavailableError(p.sent)))
 		}
 	}

@@ -32,6 +32,10 @@ const (
 	// MaxDelay is the age from which a client's request is dropped if a network cut or a
 	// frozen process has held it up.
 	MaxDelay = 2 * time.Second
+	// AbandonDelay is how long a client's request must have waited for a leader before it is
+	// dropped because the client has disconnected. A client that closes without waiting for the
+	// answer is not affected by a planned hand-over.
+	AbandonDelay = 250 * time.Millisecond
 	// leaderTimeout is how long clients' requests wait while a group has no leader, or its
 	// leader cannot be reached: enough for an election with a split vote.
 	leaderTimeout = 4 * time.Second

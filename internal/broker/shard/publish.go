@@ -20,6 +20,8 @@ var ErrRejected = errors.New("a queue is full")
 type Publication struct {
 	// Conditions are evaluated per target.
 	Conditions Conditions
+	// Client may be nil.
+	Client Client
 
 	write    write
 	first    *Partition // nil until a target is added
@@ -104,7 +106,7 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 		return err
 	}
 	if shared {
-		s.lane.submit(&laneCommand{pub: x, shard: s, local: x})
+		s.lane.submit(&laneCommand{pub: x, shard: s, local: x, client: a.Client})
 		return nil
 	}
 	if quiet {

@@ -34,6 +34,11 @@ func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == re
 
 // Propose implements Seat.
 func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) {
+	s.proposeFor(nil, kind, body, done)
+}
+
+// proposeFor is Propose for a command that is dropped if it is held up and its client has gone.
+func (s seat) proposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
 	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
@@ -47,7 +52,7 @@ func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) 
 		done(nil, err)
 		return
 	}
-	s.m.lane.submit(&laneCommand{kind: kind, body: body, local: c})
+	s.m.lane.submit(&laneCommand{kind: kind, body: body, local: c, client: client})
 }
 
 // ProposeOwn implements Seat.

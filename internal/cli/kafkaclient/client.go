@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -171,7 +172,7 @@ func withPort(address string) string {
 // retry runs an operation until it succeeds, fails with an error that is not
 // worth another try, or the timeout has passed.
 func (c *Client) retry(ctx context.Context, again func(error) bool, op func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
+	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
 		err := op()
@@ -179,11 +180,25 @@ func (c *Client) retry(ctx context.Context, again func(error) bool, op func() er
 			return err
 		}
 		select {
-		case <-ctx.Done():
-			return err
+		case <-limited.Done():
+			return c.explainOutage(ctx, err)
 		case <-time.After(pause):
 		}
 	}
+}
+
+// explainOutage returns an *UnavailableError for err if that comes from a missing leader and
+// the server knows no controller either. Otherwise it returns err.
+func (c *Client) explainOutage(ctx context.Context, err error) error {
+	if !slices.Contains(leaderless, codeOf(err)) {
+		return err
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	if resp, failed := req.RequestWith(ctx, c.anyServer()); failed != nil || resp.ControllerID >= 0 {
+		return err
+	}
+	return &UnavailableError{err}
 }
 
 func hostPort(host string, port int32) string {

@@ -17,6 +17,18 @@ type Error struct {
 	Message string
 }
 
+// UnavailableError reports that the cluster has no leaders. Err is the server's last answer.
+type UnavailableError struct{ Err error }
+
+func (e *UnavailableError) Unwrap() error { return e.Err }
+
+func (e *UnavailableError) Error() string {
+	return "the cluster is unavailable: the server has no contact with a majority of the nodes"
+}
+
+// leaderless lists the codes of a server that knows no leader, coordinator or controller.
+var leaderless = []Code{LeaderNotAvailable, 6, 7, 15, 16, 41}
+
 // Code is one of Kafka's error codes.
 type Code int16
 

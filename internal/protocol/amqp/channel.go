@@ -84,7 +84,7 @@ func (ch *channel) method(payload []byte) (wire.ID, error) {
 	case len(row.needs) == 0: // it names no queue or exchange
 		return id, row.channel(ch, args)
 	}
-	if err := ch.admit(); err != nil {
+	if err := ch.admitMethod(id); err != nil {
 		return id, err
 	}
 	return id, ch.confirmed(func() error { return row.channel(ch, args) })

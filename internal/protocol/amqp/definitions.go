@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // This file keeps a node of a cluster from answering by outdated definitions, and from
@@ -21,6 +23,37 @@ func (s *session) admit() error {
 		return errClosed
 	}
 	return err
+}
+
+// admitChange is Broker.AdmitChange for this connection. It returns errClosed if the client has gone.
+func (s *session) admitChange(id record.ShardID) error {
+	b := s.server.opts.Broker
+	if !b.Replicated(id) {
+		return nil
+	}
+	s.endQuiet()
+	err := b.AdmitRequest(s.hungUp) // admit skips short delays, for the sake of publishers
+	if err == nil {
+		err = b.AdmitChange(id, s.hungUp)
+	}
+	if errors.Is(err, broker.ErrAbandoned) {
+		return errClosed
+	}
+	return err
+}
+
+// admitMethod is admit for a method that names a queue or exchange. Declarations do not wait for
+// admitChange, since clients repeat them often and mostly change nothing.
+func (s *session) admitMethod(id wire.ID) error {
+	if err := s.admit(); err != nil {
+		return err
+	}
+	switch id {
+	case wire.IDQueueDelete, wire.IDQueueBind, wire.IDQueueUnbind, wire.IDExchangeDelete, wire.IDExchangeBind, wire.IDExchangeUnbind:
+		return s.admitChange(record.MetadataShard)
+	default:
+		return nil
+	}
 }
 
 // admitPublish is admit for a publisher, which is blocked rather than refused while there is

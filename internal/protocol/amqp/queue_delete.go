@@ -66,6 +66,9 @@ func queuePurge(ch *channel, m *wire.QueuePurge) error {
 	ch.catchUp(queues)
 	var n int64
 	for i := 0; i < len(queues) && err == nil; i++ {
+		if err := ch.admitChange(queues[i].Partition().Shard()); err != nil {
+			return err
+		}
 		ch.await(func(done func()) {
 			queues[i].Purge(func(had int64, e error) { n, err = n+had, e; done() })
 		})

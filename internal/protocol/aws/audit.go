@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/audit"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -30,6 +31,7 @@ func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) erro
 		c.denied = question{a, r}
 	} else if audit.Changes(a) {
 		c.change = question{a, r}
+		err = c.AdmitChange(record.MetadataShard)
 	}
 	return err
 }

@@ -1,11 +1,15 @@
 package aws
 
-import "github.com/polylog-mq/polylog/internal/protocol/listen"
+import (
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // Definitions keeps a node of a cluster from answering by outdated definitions.
 // *broker.Broker implements it and documents the methods.
 type Definitions interface {
 	AdmitRequest(gone func() bool) error
+	AdmitChange(id record.ShardID, gone func() bool) error
 	Lookup(find func() bool) (found bool, err error)
 }
 
@@ -16,7 +20,23 @@ func (x *exchange) admit() error {
 		return nil
 	}
 	x.call.definitions = d
-	if err := d.AdmitRequest(func() bool { return listen.Abandoned(x.r) }); err != nil {
+	if err := d.AdmitRequest(x.call.Gone); err != nil {
+		return ErrUnavailable.Say("%v", err)
+	}
+	return nil
+}
+
+// Gone reports whether the client has disconnected. It implements broker.Client.
+func (c *Call) Gone() bool { return c.exchange != nil && listen.Abandoned(c.exchange.r) }
+
+// AdmitChange waits until a shard's leader answers, and fails with ErrUnavailable if it does not
+// or the client has given up meanwhile. It is for the request's own goroutine.
+func (c *Call) AdmitChange(id record.ShardID) error {
+	if c.exchange == nil || c.exchange.s.opts.Definitions == nil {
+		return nil
+	}
+	if err := c.exchange.s.opts.Definitions.AdmitChange(id, c.Gone); err != nil {
+		c.unconfirmed = err
 		return ErrUnavailable.Say("%v", err)
 	}
 	return nil

@@ -21,9 +21,10 @@ func (r *request) key(table, name string) item.Key {
 	return item.Key{Tenant: r.Caller.Tenant, Table: table, Name: name}
 }
 
-// fresh waits until this node has every acknowledged write to a table of items.
+// fresh waits until this node has every acknowledged write to a table of items. It fails if
+// the client has given up meanwhile.
 func (r *request) fresh(table string) error {
-	return aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.ItemShard(r.key(table, ""), false), done) })
+	return r.AdmitChange(r.Broker.ItemShard(r.key(table, ""), false))
 }
 
 func decode[T any](i *item.Item) (v T, err error) {

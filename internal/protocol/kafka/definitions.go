@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // This file keeps a node of a cluster from answering by outdated definitions, and from
@@ -21,7 +22,7 @@ func (c *call) begin() {
 	}
 	err := b.AdmitRequest(c.hungUp)
 	if err == nil && looksUpDefinitions(key) {
-		err = b.AwaitDefinitions()
+		err = b.AdmitChange(record.MetadataShard, c.hungUp)
 	}
 	// While there is no leader the handler still runs: changes fail at once with their own
 	// codes, and clients need the addresses of the other nodes. With a leader, a change that
@@ -48,13 +49,14 @@ func answeredLocally(key kmsg.Key) bool {
 }
 
 // looksUpDefinitions reports whether a request always passes the metadata barrier first: it is
-// rare, and its client believes an answer that a topic or user does not exist. Producers and
-// consumers ask Metadata again when they get such an answer to their other requests.
+// rare, and it changes definitions or its client believes an answer that a topic or user does not
+// exist. Producers and consumers ask Metadata again when their other requests get such an answer.
 func looksUpDefinitions(key kmsg.Key) bool {
 	switch key {
 	case kmsg.SASLAuthenticate, kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeACLs, kmsg.DescribeConfigs,
 		kmsg.DescribeTopicPartitions, kmsg.DeleteTopics, kmsg.DeleteRecords, kmsg.CreatePartitions,
-		kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs:
+		kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreateTopics, kmsg.CreateACLs, kmsg.DeleteACLs,
+		kmsg.AlterUserSCRAMCredentials:
 		return true
 	default:
 		return false

@@ -121,6 +121,7 @@ func (r *request) send(p *put) {
 	for _, b := range p.batches[:p.used] {
 		if b.Batch, b.Err = b.builder.Batch(); b.Err == nil {
 			p.pending.Add(1)
+			b.Client = r.Call
 			r.stream.AppendTo(b.shard, &b.Append)
 		}
 	}

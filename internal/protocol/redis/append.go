@@ -112,7 +112,7 @@ func (s *session) send(a *adding) {
 		b.Append(a.part, &a.Append)
 		return
 	}
-	a.Lent = true
+	a.Lent, a.Client = true, s.client()
 	a.part.AppendAnywhere(&a.Append)
 }
 

@@ -53,6 +53,8 @@ const (
 	// prompt commands see nothing that those before them in the pipeline have written, or
 	// see to it themselves.
 	prompt
+	// overriding commands are prompt ones that would undo later commands if they were applied late.
+	overriding
 	// immediate commands are run within a transaction that is being put together.
 	immediate
 	// anybody may run it, before it is clear who that is.
@@ -117,7 +119,7 @@ var streamCommands = []command{
 	{name: "xreadgroup", arity: -7, run: xreadgroup, keys: keys{of: keysOfRead}, needs: access.Consume, flags: write | blocking | movable, group: "stream", since: "5.0.0", summary: "Delivers entries to a consumer of a group, and waits for them if there are none."},
 	{name: "xrevrange", arity: -4, run: xrevrange, keys: oneKey, needs: access.Consume, flags: readonly, group: "stream", since: "5.0.0", summary: "Reads the entries from one id to another, the latest first."},
 	{name: "xsetid", arity: -3, run: xsetid, keys: oneKey, needs: access.Alter, flags: write | fast, group: "stream", since: "5.0.0", summary: "Sets the id that a stream goes on from."},
-	{name: "xtrim", arity: -4, run: xtrim, keys: oneKey, needs: access.Delete, flags: write | prompt, group: "stream", since: "5.0.0", summary: "Removes entries from the beginning of a stream."},
+	{name: "xtrim", arity: -4, run: xtrim, keys: oneKey, needs: access.Delete, flags: write | prompt | overriding, group: "stream", since: "5.0.0", summary: "Removes entries from the beginning of a stream."},
 }
 
 var genericCommands = []command{
@@ -139,12 +141,12 @@ var genericCommands = []command{
 var stringCommands = []command{
 	{name: "eval", arity: -3, run: eval, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Runs a script that is known: those of redis-py's Lock."},
 	{name: "evalsha", arity: -3, run: evalsha, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Is EVAL by a script's hash."},
-	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "1.0.0", summary: "Has a key deleted after so many seconds."},
-	{name: "expireat", arity: -3, run: expireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "1.2.0", summary: "Has a key deleted at a Unix time in seconds."},
+	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.0.0", summary: "Has a key deleted after so many seconds."},
+	{name: "expireat", arity: -3, run: expireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.2.0", summary: "Has a key deleted at a Unix time in seconds."},
 	{name: "get", arity: 2, run: get, keys: oneKey, needs: access.Consume, flags: readonly | fast, group: "string", since: "1.0.0", summary: "Returns a value."},
-	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.2.0", summary: "Removes a key's time to live."},
-	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
-	{name: "pexpireat", arity: -3, run: pexpireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt, group: "generic", since: "2.6.0", summary: "Is EXPIREAT in milliseconds."},
+	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.2.0", summary: "Removes a key's time to live."},
+	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
+	{name: "pexpireat", arity: -3, run: pexpireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIREAT in milliseconds."},
 	{name: "pttl", arity: 2, run: pttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "2.6.0", summary: "Is TTL in milliseconds."},
 	{name: "script", arity: -2, group: "scripting", since: "2.6.0", summary: "Asks about scripts.", subs: []command{
 		{name: "exists", arity: -3, run: scriptExists, flags: prompt, group: "scripting", since: "2.6.0", summary: "Tells which scripts are known."},

@@ -13,18 +13,40 @@ import (
 // This file keeps clients of a cluster from reading a replica that is behind: each command
 // sees all that was acknowledged before it began, at whichever node.
 
-// barrier returns when this node has applied all that a shard has committed.
+// barrier returns when this node has applied all that a shard has committed. The connection
+// ends if its client has given up meanwhile.
 func (s *session) barrier(shard record.ShardID) error {
 	b := s.server.opts.Broker
 	if !b.Replicated(shard) {
 		return nil
 	}
-	return s.await(func(done func(error)) { b.ReadBarrier(shard, done) })
+	if len(s.flying) > 0 {
+		s.help() // see await
+	}
+	err := b.AdmitChange(shard, func() bool { return s.client() != nil && s.Gone() })
+	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
+	return err
 }
+
+// client returns the session as the client of a command, or nil if it has switched replies off:
+// such a client may close at any time and still wants its commands carried out.
+func (s *session) client() broker.Client {
+	if s.quiet == silent {
+		return nil
+	}
+	return s
+}
+
+// Gone implements broker.Client.
+func (s *session) Gone() bool { return s.peer.hungUp() }
 
 // admit is Broker.AdmitRequest for this connection, which ends if the client has gone.
 func (s *session) admit() error {
-	err := s.server.opts.Broker.AdmitRequest(s.peer.hungUp)
+	b := s.server.opts.Broker
+	if s.quiet == silent && !b.Interrupted() { // see client
+		return nil
+	}
+	err := b.AdmitRequest(s.peer.hungUp)
 	s.over = s.over || errors.Is(err, broker.ErrAbandoned)
 	return err
 }
@@ -33,7 +55,7 @@ func (s *session) admit() error {
 func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
 
 // refresh brings this node up to date with the keys of a command. The shard judges a prompt
-// command, for which it suffices to know the stream.
+// command, for which it suffices to know the stream, unless it must not be applied late.
 func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil
@@ -51,7 +73,7 @@ func (s *session) refresh(c *command, args [][]byte) error {
 		return s.refreshAll()
 	}
 	for _, key := range c.keysOf(args) {
-		if st, is := s.find(key); is == isStream && c.has(prompt) && st.part.Settings() != nil {
+		if st, is := s.find(key); is == isStream && c.has(prompt) && !c.has(overriding) && st.part.Settings() != nil {
 			continue
 		}
 		if err := s.refreshKey(key); err != nil {

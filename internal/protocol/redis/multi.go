@@ -132,6 +132,7 @@ func (s *session) bundle(p *broker.Partition) *broker.Bundle {
 	i := slices.IndexFunc(t.bundles, func(b *broker.Bundle) bool { return b.Shard() == p.Shard() })
 	if i < 0 {
 		i, t.bundles = len(t.bundles), append(t.bundles, s.server.opts.Broker.NewBundle(p.Shard()))
+		t.bundles[i].Client = s.client()
 	}
 	return t.bundles[i]
 }

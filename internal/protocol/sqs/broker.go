@@ -177,7 +177,10 @@ func (q *queue) Delete() error {
 	return <-done
 }
 
-func (q *queue) Purge() error {
+func (q *queue) Purge(by *aws.Call) error {
+	if err := by.AdmitChange(q.q.Partition().Shard()); err != nil {
+		return err
+	}
 	done := make(chan error, 1)
 	q.e.b.EmptyQueue(q.q, func(err error) { done <- err })
 	return <-done
@@ -213,7 +216,7 @@ func (q *queue) Send(all []Outgoing) []Sent {
 		}
 		left.Add(1)
 		q.e.b.PublishQuietly(&broker.Publish{
-			Batch: batch, Targets: []*broker.Queue{q.q},
+			Batch: batch, Targets: []*broker.Queue{q.q}, Client: m.Client,
 			Info: broker.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: broker.Conditions{Once: m.Once},
 			Done: func(p *broker.Publish) {
 				sent[i] = Sent{p.Base, p.Err}

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -40,7 +41,7 @@ type Queue interface {
 	Delete() error
 	// Purge deletes every message that was sent before, also those in flight. Of a topic it
 	// only skips those that are visible, and removes no record.
-	Purge() error
+	Purge(by *aws.Call) error
 	Counts() Counts
 	// MessageSize returns the mean bytes of the queue's messages, 0 if none is visible. It does
 	// not block, and may be slightly out of date.
@@ -84,6 +85,8 @@ type Outgoing struct {
 	// Once, if it is not zero, keeps out another message with the same key for five
 	// minutes.
 	Once [16]byte
+	// Client is the request that sends it, nil for the server's own messages.
+	Client broker.Client
 }
 
 // Sent is what became of it.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -115,7 +116,7 @@ func (q *memoryQueue) Delete() error {
 	return nil
 }
 
-func (q *memoryQueue) Purge() error {
+func (q *memoryQueue) Purge(*aws.Call) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, m := range q.messages {

@@ -98,7 +98,7 @@ func (r *request) purgeQueue(*queueInput) (*none, error) {
 	if r.Pauses && !r.purged.begin(strconv.FormatUint(uint64(r.queue.ID()), 10)) {
 		return nil, errPurgedLately.Say("Only one PurgeQueue operation on %s is allowed every 60 seconds.", r.queue.Name())
 	}
-	return new(none), r.queue.Purge()
+	return new(none), r.queue.Purge(r.Call)
 }
 
 func (r *request) listQueues(in *listQueuesInput) (*listQueuesOutput, error) {

@@ -21,6 +21,7 @@ func (r *request) sendMessage(in *sendMessageInput) (*sendMessageOutput, error) 
 	if err != nil {
 		return nil, err
 	}
+	m.Client = r.Call
 	sent := r.queue.Send([]Outgoing{m})[0]
 	if sent.Err != nil {
 		return nil, sent.Err
@@ -63,6 +64,7 @@ func (r *request) sendMessageBatch(in *sendBatchInput) (*sendBatchOutput, error)
 			out.Failed = append(out.Failed, failed(e.ID, err))
 			continue
 		}
+		m.Client = r.Call
 		list, entries = append(list, m), append(entries, e)
 	}
 	if len(list) == 0 {
