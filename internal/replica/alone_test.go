@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
@@ -138,6 +139,29 @@ func TestRaftAfterManyEntries(t *testing.T) {
 		l.crash()
 		l.start()
 		c.must(c.leader().propose(1000, 1, 10))
+	}
+}
+
+// TestDamagedLogOfAGroupThatBeganAlone: a new member that needs damaged entries gets a snapshot.
+func TestDamagedLogOfAGroupThatBeganAlone(t *testing.T) {
+	c := newCluster(t, 85, 1)
+	l := c.leader()
+	c.must(l.propose(1, 10, 10))
+	if l.group().node != nil {
+		t.Fatal("Raft is still there")
+	}
+	f := c.addNode(2)
+	c.place(c.of(c.order[:1], 2))
+	c.converge()
+	f.crash()
+	c.must(l.propose(100, 10, 10))
+	c.run(time.Second) // the entries that are on their way get lost
+	l.mem().damaged = true
+	l.host.startCut() // as the repair of a real store does
+	f.start()
+	c.until("the learner has caught up", func() bool { return l.fatal != nil || f.group().Applied() >= l.group().Applied() })
+	if l.fatal != nil || f.host.Installed() == 0 {
+		t.Fatalf("the leader ended with %v; %d snapshots were installed", l.fatal, f.host.Installed())
 	}
 }
 
