@@ -39,10 +39,7 @@ func TestWhatMakesNoDifference(t *testing.T) {
 	for seed := range uint64(3) {
 		want := ""
 		for _, v := range variants {
-			o := Derive(seed+1, 1)
-			o.Mute, o.Loss, o.Survival, o.Shards = true, 0, 0.5, 2
-			o.Safety, o.Liveness = 90*time.Second, 2*time.Minute
-			w := newWorld(o)
+			w := scriptedWorld(seed)
 			v.set(&w.o, &w.variant)
 			got, err := w.script(seed)
 			switch {
@@ -55,6 +52,32 @@ func TestWhatMakesNoDifference(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestScriptsRepeat: a script on three crashing nodes has the same trace in every run.
+func TestScriptsRepeat(t *testing.T) {
+	for seed := range uint64(3) {
+		var traces [2]uint64
+		for i := range traces {
+			w := scriptedWorld(seed)
+			w.o.Nodes, w.variant.cutEvery = 3, 70
+			if _, err := w.script(seed); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			traces[i] = w.hash
+		}
+		if traces[0] != traces[1] {
+			t.Errorf("seed %d has the traces %x", seed, traces)
+		}
+	}
+}
+
+// scriptedWorld returns a world of one node without planned faults.
+func scriptedWorld(seed uint64) *world {
+	o := Derive(seed+1, 1)
+	o.Mute, o.Loss, o.Survival, o.Shards = true, 0, 0.5, 2
+	o.Safety, o.Liveness = 90*time.Second, 2*time.Minute
+	return newWorld(o)
 }
 
 // script runs the operations that a seed decides and returns what is read back.

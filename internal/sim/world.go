@@ -109,12 +109,7 @@ type jitter struct{ io.Reader }
 func Run(o Options) Result { return newWorld(o).run() }
 
 func (w *world) run() Result {
-	o, old := w.o, crand.Reader
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], o.Seed)
-	crand.Reader = jitter{rand.NewChaCha8(key)}
-	defer func() { crand.Reader = old }()
-
+	o := w.o
 	err := w.guarded()
 	for _, n := range w.nodes {
 		n.close()
@@ -141,8 +136,18 @@ func newWorld(o Options) *world {
 	return w
 }
 
-// guarded turns a panic of the product into a failure.
+// seedJitter seeds Raft's random source, and returns the function that restores it.
+func (w *world) seedJitter() (restore func()) {
+	old := crand.Reader
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], w.o.Seed)
+	crand.Reader = jitter{rand.NewChaCha8(key)}
+	return func() { crand.Reader = old }
+}
+
+// guarded runs the world from its seed, and turns a panic of the product into a failure.
 func (w *world) guarded() (err error) {
+	defer w.seedJitter()()
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
