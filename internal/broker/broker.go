@@ -91,6 +91,7 @@ func Open(opts Options) (*Broker, error) {
 			return nil, fmt.Errorf("opening shard %d: %w", id, err)
 		}
 	}
+	b.node.DropOrphans(opts.Store.Partitions(), func(id record.ShardID) record.Index { return opts.Store.Log(id).LastIndex() })
 	opts.Host.Repair(b.repairOptions())
 	b.ready.expect(len(b.node.Shards()) + 2)
 	return b, nil

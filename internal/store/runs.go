@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/segment"
@@ -87,6 +89,17 @@ func (s *Store) DropPartition(g record.ShardID, i record.Index, p record.Partiti
 	if save {
 		s.partitions.toSave(part)
 	}
+}
+
+// Partitions returns the partitions that the store knows and has not dropped, in no order.
+func (s *Store) Partitions() []record.PartitionID {
+	s.partitions.mu.RLock()
+	ids := slices.Collect(maps.Keys(s.partitions.byID))
+	s.partitions.mu.RUnlock()
+	return slices.DeleteFunc(ids, func(p record.PartitionID) bool {
+		_, _, err := s.Bounds(p)
+		return err != nil
+	})
 }
 
 // Bounds returns the offset of the first record that can be read and the one

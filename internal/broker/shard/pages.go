@@ -158,7 +158,7 @@ func (s *Shard) Restore(source replica.PageSource) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
 		// It was deleted by an entry that a snapshot has replaced. The snapshot is durable
-		// already, so the store need not wait for an index.
+		// already, so the store need not wait for an index. After a crash, orphanSweep repeats this.
 		s.node.Store.DropPartition(s.id, 0, id)
 		s.node.Forget(id)
 		s.dropped(gone[id])
