@@ -114,6 +114,8 @@ const (
 	// streamWaitTimeout is the timeout of a stream consumer's wait, which is then simply
 	// renewed.
 	streamWaitTimeout = 24 * time.Hour
+	// streamRereadDelay is the pause before a stream consumer reads a damaged record again.
+	streamRereadDelay = time.Second
 
 	// maxName is the longest name, a short string of the protocol.
 	maxName = 255

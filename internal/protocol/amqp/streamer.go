@@ -132,6 +132,9 @@ func (c *consumer) serve() (more bool) {
 	switch ok, err := c.fillStream(); {
 	case errors.Is(err, budget.ErrClosed): // the end of the session requeues the consumer
 		return false
+	case broker.IsReported(err): // damage, which the node may repair
+		s.waiter.Wait(nil, 1, streamRereadDelay)
+		return false
 	case err != nil:
 		c.failStream(err)
 		return false
