@@ -70,7 +70,7 @@ bench-share: ## share groups on Polylog and on Apache Kafka, side by side; ARGS=
 bench-security: ## what SCRAM and TLS cost Kafka clients, beside Apache Kafka with TLS
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
-bench-scrub: ## what the scrubber costs a producer; fails at 3 % or more
+bench-scrub: ## what the scrubber costs a producer; fails unless that is surely below 3 %
 	cd test && $(GO) test ./cluster -v -run '^$$' -bench ScrubCost -benchtime 1x -timeout 30m
 
 bench-amqp: ## AMQP's work on Polylog and on RabbitMQ, side by side; ARGS="-only REGEXP ..."

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"context"
-	"slices"
+	"math"
 	"testing"
 	"time"
 
@@ -13,56 +13,95 @@ import (
 
 // BenchmarkScrubCost compares a producer's throughput with the scrubber off, and with the
 // scrubber at its default rate and never pausing between passes. It needs a quiet machine.
+//
+// A machine's speed drifts by more than the cost within seconds. So two servers take turns in
+// short rounds, and the one that waits is frozen. Two processes also differ by chance, so each pair
+// of servers gives one sample, and the verdict is taken from the samples' confidence interval.
 func BenchmarkScrubCost(b *testing.B) {
-	const rounds, allowed = 9, 3.0
-	kinds := []struct {
-		name  string
-		flags []string
-		rates []float64
-	}{
-		{name: "off", flags: []string{"--disk-scrub-rate", "0"}},
-		{name: "on", flags: []string{"--disk-scrub-interval", "1ms"}},
+	const (
+		pairs    = 20
+		studentT = 2.093 // for 95 % and pairs-1 degrees of freedom
+		allowed  = 3.0
+	)
+	var costs []float64
+	for i := range pairs {
+		b.Run("pair", func(b *testing.B) { costs = append(costs, scrubCost(b, i%2)) })
 	}
-	for i := range 2 * rounds {
-		k := &kinds[(i+i/2)%2] // off, on, on, off: a drift affects both alike
-		b.Run(k.name, func(b *testing.B) { k.rates = append(k.rates, produceFlatOut(b, k.flags)) })
+	var mean, squares float64
+	n := float64(len(costs))
+	for _, c := range costs {
+		mean += c / n
 	}
-	slices.Sort(kinds[0].rates)
-	slices.Sort(kinds[1].rates)
-	off, on := kinds[0].rates[rounds/2], kinds[1].rates[rounds/2]
-	cost := 100 * (1 - on/off)
-	b.Logf("medians: %.0f MB/s without the scrubber, %.0f MB/s with it: it costs %.1f %%", off, on, cost)
-	if cost >= allowed {
-		b.Errorf("the scrubber may cost less than %.0f %%", allowed)
+	for _, c := range costs {
+		squares += (c - mean) * (c - mean)
+	}
+	margin := studentT * math.Sqrt(squares/(n-1)/n)
+	b.Logf("the scrubber costs %.1f %% ± %.1f (95 %% confidence, %d pairs of servers)", mean, margin, len(costs))
+	switch {
+	case mean-margin >= allowed:
+		b.Errorf("the scrubber must cost less than %.0f %%", allowed)
+	case mean+margin >= allowed:
+		b.Errorf("no verdict: the interval includes %.0f %%; repeat on a quieter machine", allowed)
 	}
 }
 
-// produceFlatOut writes 2 GB to a new server, and returns the rate in MB/s.
-func produceFlatOut(b *testing.B, flags []string) float64 {
-	const size, count = 1000, 2_000_000
-	c, err := kgo.NewClient(kgo.SeedBrokers(harness.Start(b, flags...).Kafka()), kgo.DefaultProduceTopic("load"),
+// scrubCost returns the throughput, in per cent, that one pair of servers loses to the scrubber.
+// first is 1 if the scrubbing server is to go first.
+func scrubCost(b *testing.B, first int) float64 {
+	const rounds = 12 // for each server
+	flags := [2][]string{{"--disk-scrub-rate", "0"}, {"--disk-scrub-interval", "1ms"}}
+	var producers [2]*flatOut
+	for i := range producers {
+		producers[i^first] = startFlatOut(b, flags[i^first])
+	}
+	var took [2]time.Duration
+	for i := range 2 * rounds {
+		k := (i+i/2)%2 ^ first // off, on, on, off: a drift affects both alike
+		took[k] += producers[k].round(b)
+	}
+	cost := 100 * (1 - took[0].Seconds()/took[1].Seconds())
+	b.ReportMetric(cost, "%cost")
+	b.ReportMetric(rounds*roundRecords*roundRecordSize/1e6/took[0].Seconds(), "MB/s")
+	return cost
+}
+
+const roundRecords, roundRecordSize = 128_000, 1000
+
+// flatOut is a producer with a server of its own, which runs only during a round.
+type flatOut struct {
+	server *harness.Server
+	client *kgo.Client
+}
+
+func startFlatOut(b *testing.B, flags []string) *flatOut {
+	s := harness.Start(b, flags...)
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Kafka()), kgo.DefaultProduceTopic("load"),
 		kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(50_000))
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer c.Close()
-	value := make([]byte, size)
-	if err := c.ProduceSync(b.Context(), &kgo.Record{Value: value}).FirstErr(); err != nil {
-		b.Fatal(err)
-	}
+	b.Cleanup(c.Close)
+	p := &flatOut{s, c}
+	p.round(b) // creates the topic, and data to scrub
+	return p
+}
+
+// round writes roundRecords records, and returns how long that took.
+func (p *flatOut) round(b *testing.B) time.Duration {
+	value := make([]byte, roundRecordSize)
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
 			b.Error(err)
 		}
 	}
+	p.server.Thaw()
+	defer p.server.Freeze()
 	began := time.Now()
-	for range count {
-		c.Produce(context.Background(), &kgo.Record{Value: value}, done)
+	for range roundRecords {
+		p.client.Produce(context.Background(), &kgo.Record{Value: value}, done)
 	}
-	if err := c.Flush(b.Context()); err != nil {
+	if err := p.client.Flush(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	rate := size * count / 1e6 / time.Since(began).Seconds()
-	b.ReportMetric(rate, "MB/s")
-	return rate
+	return time.Since(began)
 }
