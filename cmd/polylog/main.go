@@ -4,6 +4,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -26,12 +27,21 @@ func release() string {
 	return cmp.Or(version, "devel")
 }
 
+// restart runs the same command anew in this process, so that a supervisor notices nothing.
+func restart() error {
+	program, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(program, os.Args, os.Environ())
+	}
+	return fmt.Errorf("restarting: %w", err)
+}
+
 func main() {
 	abortOnCrash()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	app := &cli.App{
 		Version: release(), Name: os.Args[0], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(),
-		HTTP: admin.New, Import: admin.Import, FirstUser: admin.FirstUser,
+		HTTP: admin.New, Import: admin.Import, FirstUser: admin.FirstUser, Restart: restart,
 	}
 	code := app.Run(ctx, os.Args[1:])
 	stop()

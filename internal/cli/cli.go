@@ -44,6 +44,9 @@ type App struct {
 	// name:password, where there is no user yet.
 	Import    func(s *server.Server, definitions io.Reader) error
 	FirstUser func(s *server.Server, user string) error
+	// Restart replaces the process with a new run of the same command, and returns only if that
+	// fails. It may be nil.
+	Restart func() error
 
 	// httpTimeout is the default of --timeout for HTTP, 10 s if it is 0.
 	httpTimeout time.Duration

@@ -41,12 +41,13 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 	for _, w := range loaded.Warnings {
 		log.Warn(w)
 	}
-	s, err := server.Start(ctx, server.Options{Config: loaded.Config, Version: a.Version, Logger: log, HTTP: a.HTTP})
+	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log, HTTP: a.HTTP}
+	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {
 		return nil // stopped before it had begun
 	}
 	if err != nil {
-		return refusal(err)
+		return a.rebuildOrRefuse(ctx, opts, err)
 	}
 	if err := a.prepare(s, loaded.Definitions); err != nil {
 		s.Stop()
@@ -56,14 +57,28 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 		log.Warn("writing the first lines", "error", err)
 	}
 	tellSystemd(log, daemon.SdNotifyReady)
-	err = s.Wait(ctx)
+	if err := s.Wait(ctx); err != nil {
+		s.Stop()
+		return a.rebuildOrRefuse(ctx, opts, fmt.Errorf("the server has failed: %w", err))
+	}
 	tellSystemd(log, daemon.SdNotifyStopping)
 	s.Stop()
-	if err != nil {
-		return refusal(fmt.Errorf("the server has failed: %w", err))
-	}
 	log.Info("stopped")
 	return nil
+}
+
+// rebuildOrRefuse restarts the program if the server has ended with damage that its cluster can
+// repair. Otherwise it returns the error for the operator.
+func (a *App) rebuildOrRefuse(ctx context.Context, opts server.Options, cause error) error {
+	marked, err := server.MarkForRebuild(opts, cause)
+	if !marked {
+		return refusal(errors.Join(cause, err))
+	}
+	if a.Restart != nil && ctx.Err() == nil {
+		opts.Logger.Error("this node's data is unusable: it restarts to be rebuilt from the other nodes", "error", cause)
+		err = a.Restart()
+	}
+	return hinted{errors.Join(cause, err), "start the node again: it is then rebuilt from the other nodes", exitFailed}
 }
 
 // tellSystemd tells how far the server is where it runs as a unit of the type notify.

@@ -24,6 +24,11 @@ type Request struct {
 	Info   member.Info `json:"info"`
 	// Replaces is the node whose place it is to take, 0 if none.
 	Replaces record.NodeID `json:"replaces,omitempty"`
+	// Rebuild is set by a member that cannot use its data. It names itself in Replaces, and shows
+	// its key. Successor is the public key of the new node that is to replace it; without one, the
+	// member only asks whether the cluster can do without its data.
+	Rebuild   bool   `json:"rebuild,omitempty"`
+	Successor []byte `json:"successor,omitempty"`
 
 	// Key is the node's public key; Vouched means that its proof is valid. The receiver sets
 	// both; neither is sent.

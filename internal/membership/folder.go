@@ -43,6 +43,11 @@ type identity struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Diverged says why it is Outdated: it has committed other entries than the majority.
 	Diverged bool `json:"diverged,omitempty"`
+	// Damage says why the node's data is unusable, if the next start is to rebuild the node.
+	Damage string `json:"damage,omitempty"`
+	// Successor is the private key of the node that replaces this one in a rebuild. Once it is
+	// set, the data may be partly moved aside, and this identity is never used in Raft again.
+	Successor []byte `json:"successor,omitempty"`
 	// Bound is where it listens for others, Advertise where they reach it.
 	Bound     string `json:"listen"`
 	Advertise string `json:"advertise"`

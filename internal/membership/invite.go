@@ -135,6 +135,9 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 	if !s.Founded() {
 		return nil, &cluster.Refusal{Reason: "the node is not in a cluster yet", Later: true}
 	}
+	if r.Rebuild {
+		return m.admitSuccessor(ctx, s, r)
+	}
 	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
 	if !r.Vouched {
 		cmd.Secret = sha256.Sum256(r.Secret)
@@ -145,15 +148,20 @@ func (m *Manager) Admit(ctx context.Context, r *cluster.Request) (*cluster.Admis
 		}
 		return nil, refusal
 	}
+	return m.admit(ctx, s, cmd)
+}
+
+// admit logs that a node joins, and returns its admission.
+func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Join) (*cluster.Admission, error) {
 	joined, err := m.command(ctx, cmd)
 	if err != nil {
 		return nil, &cluster.Refusal{Reason: err.Error(), Later: !lasting(err)}
 	}
-	certificate, err := cluster.Vouch(s.Authority(), m.broker.ClusterID(), m.Recovery(), joined.Node, r.Key)
+	certificate, err := cluster.Vouch(s.Authority(), m.broker.ClusterID(), m.Recovery(), joined.Node, cmd.Key)
 	if err != nil {
 		return nil, err
 	}
-	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", r.Info.Peers)
+	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", cmd.Info.Peers)
 	a := &cluster.Admission{
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
 		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.Level(),

@@ -40,6 +40,9 @@ const (
 	remindEvery = 30 * time.Second
 	// joinTimeout is how long a node with an invitation tries to join.
 	joinTimeout = 30 * time.Second
+	// rebuildTime is how long a node with unusable data asks to be replaced before it tries to
+	// open that data again.
+	rebuildTime = 30 * time.Second
 	// neededTime bounds how long a stopping node waits until it is safe to stop, leaveTime how
 	// long it waits for its hand-overs. drainLook is the polling interval for those.
 	neededTime = 5 * time.Second

@@ -65,6 +65,8 @@ type Options struct {
 	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
 	// called only after Attach, and may itself be nil.
 	SecretsKey func() []byte
+	// Store tells whether the node needs a rebuild. It may be nil.
+	Store CheckedStore
 	// Fatal ends the process: the node is no longer a member, or must not continue.
 	Fatal func(error)
 }
@@ -107,6 +109,8 @@ type Manager struct {
 	absent map[record.NodeID]*absence
 	// formatFailed is set while the data format cannot be raised, which is logged once.
 	formatFailed bool
+	// triedRebuild is when the node last checked whether it has room for a rebuild.
+	triedRebuild time.Time
 	// warning, advice and split are the latest findings of logFindings.
 	warning, advice, split finding
 	// began is when the process started, missingSince since when it has not heard a node that
@@ -269,6 +273,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	}
 	m.place(s)
 	m.lead(s)
+	m.stopIfUnusable(s)
 }
 
 // follow tracks the other nodes' addresses and saves them for the next start, when the

@@ -42,6 +42,7 @@ func (f *Folder) Alone(a member.Authority) error {
 	}
 	f.Outdated, f.Diverged = false, false // no node is left that relies on its acknowledgements
 	f.Abandoned, f.Nodes, f.DivergedNodes = f.formerPeers(), nil, nil
+	f.Damage, f.Successor = "", nil
 	return f.save()
 }
 

@@ -45,7 +45,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	s.members = membership.New(membership.Options{
 		Folder: f, Data: st, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
 		Addresses: s.peerAddresses(), Calls: &s.calls, UpgradeAfter: c.UpgradeAfter,
-		SecretsKey: s.sharedVaultKey,
+		SecretsKey: s.sharedVaultKey, Store: st,
 	})
 	switch {
 	case f.Member():

@@ -181,6 +181,9 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.serveHTTP()
+	if err := s.rebuild(ctx); err != nil {
+		return err
+	}
 	e, err := s.open(ctx)
 	if err != nil {
 		return err

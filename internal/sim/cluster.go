@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/store"
-	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
 // begin makes the cluster, its clients and the plan of its faults.
@@ -190,11 +188,6 @@ func (w *world) housekeeping() {
 			}
 		}
 	})
-}
-
-func isDamage(err error) bool {
-	var c *wal.CorruptionError
-	return errors.Is(err, store.ErrDamaged) || errors.As(err, &c)
 }
 
 // heal ends all faults: every node that can run does, on a healthy disk, in a

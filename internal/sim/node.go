@@ -322,7 +322,7 @@ func (n *node) restart() {
 		n.w.note("node %d cannot read its disk: %v", n.id, err)
 		n.disk.before = nil
 		n.w.after(time.Second, n.restart)
-	case n.damaged && isDamage(err):
+	case n.damaged && store.IsDamage(err):
 		n.lost = err.Error()
 		n.w.note("node %d refuses its damaged disk: %v", n.id, err)
 		n.w.replace(n, "its disk is damaged")

@@ -336,7 +336,7 @@ func (s *Store) commit(c *cut) error {
 	}
 	n, err := s.db.Commit(&c.Cut)
 	if err != nil {
-		return s.die(err)
+		return s.die(s.explain(err))
 	}
 	s.stats.CheckpointWritten.Add(uint64(n))
 	s.stats.Checkpoints.Add(1)

@@ -24,7 +24,7 @@ type Damage struct {
 	// Ranges hold the records that cannot be read. There are none until the file has been
 	// inspected, nor if only bytes that are no longer needed were hit.
 	Ranges []DamagedRange
-	// Checkpoint is set for damage in the checkpoint's database, which cannot be repaired.
+	// Checkpoint is set for damage in the checkpoint's database, which cannot be repaired in place.
 	Checkpoint bool
 }
 
@@ -118,7 +118,7 @@ func (s *Store) damage(path string, off int64, reason string) error {
 	return &DamageError{Path: path, Offset: off, Reason: reason, Hint: damageHint}
 }
 
-const damageHint = "a running node of a cluster repairs records from the other nodes; otherwise replace the node, or restore its whole data folder from a backup"
+const damageHint = "a node of a cluster gets the data again from the other nodes; if it cannot, replace the node, or restore its whole data folder from a backup"
 
 // fileAt returns the data file that a path names, or whose index it names.
 func (s *Store) fileAt(path string) (id checkpoint.FileID, ok bool) {
@@ -248,4 +248,20 @@ func (s *Store) dispensable(g record.ShardID, i record.Index) bool {
 func IsReported(err error) bool {
 	_, ok := errors.AsType[*DamageError](err)
 	return ok
+}
+
+// IsDamage reports whether err says that stored bytes are missing or not what was written.
+func IsDamage(err error) bool {
+	_, inLog := errors.AsType[*wal.CorruptionError](err)
+	return inLog || errors.Is(err, ErrDamaged)
+}
+
+// CheckpointDamage returns the damage that was found in the checkpoint's database, or nil.
+func (s *Store) CheckpointDamage() error {
+	s.damaged.mu.Lock()
+	defer s.damaged.mu.Unlock()
+	if d := s.damaged.find(checkpoint.FileID{}); d != nil && d.Checkpoint {
+		return &DamageError{Path: d.Path, Offset: d.Offset, Reason: d.Reason, Hint: damageHint}
+	}
+	return nil
 }

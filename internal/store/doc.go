@@ -48,6 +48,9 @@
 //  4. A checkpoint frees the file. For a WAL file the caller first calls RetireDamaged and
 //     compacts its logs as far as CompactAtLeast says.
 //
+// Damage in the checkpoint's database, and damage that Open refuses, cannot be repaired here.
+// Locked.SetAside lets a member of a cluster begin again with an empty store.
+//
 // # Order
 //
 // A file is live while it holds an entry above its group's durable checkpoint or

@@ -131,7 +131,7 @@ func (s *Store) durableLength(n wal.FileNum) int64 {
 	return 0
 }
 
-// scrubData verifies the next piece of a data file. WAL files are read with direct I/O, which
+// scrubData verifies the next piece of a data file. It reads with direct I/O, which
 // checks the disk itself and leaves the page cache to the readers.
 func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
 	bytes = wal.PageSize // the header of a WAL file says how long it is
@@ -145,7 +145,7 @@ func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
 	defer putRead(b)
 	if c.f.level == 0 {
 		_, err = s.lane.ReadDirect(wal.FileNum(c.f.num), *b, c.off)
-	} else {
+	} else if !s.readUncached(c.f.path, *b, c.off) {
 		err = s.reader.ReadData(c.f.path, *b, c.off)
 	}
 	if err != nil {
@@ -178,21 +178,60 @@ func (s *Store) checkLength(f *file, size int64) error {
 	return nil
 }
 
-// runScrubber drives Scrub at Options.ScrubRate until ctx is done.
+// readUncached reads from a level 1 file with direct I/O, and reports whether that worked.
+// The capacity of b is used to round the length up to whole pages.
+func (s *Store) readUncached(path string, b []byte, off int64) bool {
+	fs, ok := s.o.FS.(wal.DirectFS)
+	pages := b[:min((len(b)+wal.PageSize-1)/wal.PageSize*wal.PageSize, cap(b))]
+	if !ok || !s.lane.Direct() || !wal.Aligned(pages) || off%wal.PageSize != 0 {
+		return false
+	}
+	f, err := fs.OpenDirectRead(path)
+	if err != nil {
+		return false
+	}
+	n, _ := f.ReadAt(pages, off) // the last page is short
+	return f.Close() == nil && n >= len(b)
+}
+
+// scrubCheckpoint verifies the checkpoint's database, and lists the damage that it finds. It is
+// not a step of Scrub, because Pebble's background work decides which files there are, and a
+// simulation must not depend on that.
+func (s *Store) scrubCheckpoint(pace func(bytes int64) bool) {
+	replaced, err := s.db.Verify(func(bytes int64) bool {
+		s.stats.Scrubbed.Add(uint64(bytes))
+		return pace(bytes)
+	})
+	if replaced != "" {
+		s.stats.DamageFound.Add(1)
+		s.o.Logger.Error("stored data was damaged, and is rewritten from memory: check this node's disk", "file", replaced)
+	}
+	if err = s.explain(err); err != nil && !errors.Is(err, ErrDamaged) {
+		s.o.Logger.Warn("the scrubber skips the checkpoint", "error", err)
+	}
+}
+
+// runScrubber runs one pass after the other at Options.ScrubRate until ctx is done.
 func (s *Store) runScrubber(ctx context.Context) {
-	for pause, began := min(s.o.ScrubInterval, scrubDelay), time.Duration(-1); ; {
+	sleep := func(d time.Duration) bool {
 		select {
 		case <-ctx.Done():
-			return
-		case <-s.after(pause):
+			return false
+		case <-s.after(d):
+			return true
 		}
-		if began < 0 {
-			began = s.o.Clock.Mono()
+	}
+	pace := func(bytes int64) bool {
+		return sleep(time.Duration(float64(max(bytes, wal.PageSize)) / float64(s.o.ScrubRate) * float64(time.Second)))
+	}
+	for pause := min(s.o.ScrubInterval, scrubDelay); sleep(pause); {
+		began := s.o.Clock.Mono()
+		s.scrubCheckpoint(pace)
+		for passed := false; !passed && ctx.Err() == nil; {
+			var bytes int64
+			bytes, passed = s.Scrub()
+			pace(bytes)
 		}
-		bytes, passed := s.Scrub()
-		pause = time.Duration(max(bytes, wal.PageSize) * int64(time.Second) / s.o.ScrubRate)
-		if passed {
-			pause, began = max(pause, began+s.o.ScrubInterval-s.o.Clock.Mono()), -1
-		}
+		pause = max(began+s.o.ScrubInterval-s.o.Clock.Mono(), 0)
 	}
 }

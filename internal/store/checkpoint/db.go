@@ -38,7 +38,7 @@ var errUnreadable = errors.New("its files do not fit together")
 // IsDamage reports whether an error of Open, Load or Pages says that stored bytes
 // are missing or not what was written, and not that the disk fails or is full.
 func IsDamage(err error) bool {
-	return errors.Is(err, errUnreadable) || errors.Is(err, ErrMissing) || errors.Is(err, ErrMixed) || errors.Is(err, errValue) ||
+	return errors.Is(err, errUnreadable) || errors.Is(err, ErrMissing) || errors.Is(err, ErrMixed) || errors.Is(err, errValue) || errors.Is(err, errChanged) ||
 		pebble.IsCorruptionError(err) || oserror.IsNotExist(err) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
@@ -52,6 +52,7 @@ type DB struct {
 	dir     string
 	options *pebble.Options
 	tables  atomic.Uint64 // numbers the staged tables
+	written writtenFiles
 }
 
 // Open opens the database in dir, or creates it if it may. Errors: ErrMissing,
@@ -63,7 +64,7 @@ func Open(fs vfs.FS, dir string, l *slog.Logger, create bool) (*DB, error) {
 func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (*DB, error) {
 	d := &DB{log: newLogger(l), dir: dir}
 	o := &pebble.Options{
-		FS:                 &logFS{markerFS{fs}, d.log}, // a pointer, since Pebble compares file systems
+		FS:                 &logFS{markerFS{fs}, d.log, &d.written}, // a pointer, since Pebble compares file systems
 		Cache:              pebble.NewCache(cacheBytes),
 		MemTableSize:       memTableBytes,
 		MaxOpenFiles:       maxOpenFiles,

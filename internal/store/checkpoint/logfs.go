@@ -13,6 +13,8 @@ import (
 type logFS struct {
 	vfs.FS
 	log *logger
+	// written remembers the checksums of the files that are not tables, for Verify.
+	written *writtenFiles
 }
 
 // check returns err while the database opens. Later, an error blocks the calling goroutine
@@ -36,6 +38,15 @@ func (fs logFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) 
 	return fs.watch(name, f, err)
 }
 
+// Rename follows the options file, which is written under a temporary name.
+func (fs logFS) Rename(old, name string) error {
+	err := fs.FS.Rename(old, name)
+	if err == nil {
+		fs.written.renamed(old, name)
+	}
+	return err
+}
+
 // OpenDir watches the directory too, because a new log's name is synced there.
 func (fs logFS) OpenDir(name string) (vfs.File, error) {
 	f, err := fs.FS.OpenDir(name)
@@ -46,6 +57,9 @@ func (fs logFS) OpenDir(name string) (vfs.File, error) {
 }
 
 func (fs logFS) watch(name string, f vfs.File, err error) (vfs.File, error) {
+	if err == nil {
+		f = fs.written.track(name, f)
+	}
 	switch {
 	case !strings.HasSuffix(name, ".log"):
 		return f, err

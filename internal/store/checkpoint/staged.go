@@ -83,7 +83,7 @@ func (s *Staged) Pages(yield func(key, value []byte) error) (err error) {
 	if err := s.Finish(); err != nil {
 		return err
 	}
-	r, err := s.open()
+	r, err := s.d.openTable(s.fs, s.path)
 	if err != nil {
 		return fmt.Errorf("reading staged pages: %w", err)
 	}
@@ -101,8 +101,9 @@ func (s *Staged) Pages(yield func(key, value []byte) error) (err error) {
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-func (s *Staged) open() (*sstable.Reader, error) {
-	f, err := s.fs.Open(s.path)
+// openTable opens a table file without the database's cache.
+func (d *DB) openTable(fs vfs.FS, path string) (*sstable.Reader, error) {
+	f, err := fs.Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +111,7 @@ func (s *Staged) open() (*sstable.Reader, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	r, err := sstable.NewReader(context.Background(), readable, s.d.options.MakeReaderOptions())
+	r, err := sstable.NewReader(context.Background(), readable, d.options.MakeReaderOptions())
 	if err != nil {
 		return nil, errors.Join(err, readable.Close())
 	}

@@ -1,0 +1,199 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// errChanged reports a file that does not hold the bytes that were written to it.
+var errChanged = errors.New("its checksum is wrong")
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// fileKind is a kind of file of which the next Open reads the latest one. Pebble writes a new
+// one of each kind whenever it opens the database.
+type fileKind int
+
+const (
+	logKind fileKind = iota
+	manifestKind
+	optionsKind
+	temporaryKind // becomes the options file
+	fileKinds
+)
+
+// writtenFiles holds the length and checksum of the latest file of each kind. Pebble's own
+// checksums would not do: its reader takes damage near the end of a log for a torn write.
+type writtenFiles struct {
+	mu     sync.Mutex
+	latest [fileKinds]*writtenFile
+}
+
+type writtenFile struct {
+	path string
+	size int64
+	crc  uint32
+}
+
+// track returns f, wrapped so that its writes are noted if it is of one of the kinds.
+func (w *writtenFiles) track(path string, f vfs.File) vfs.File {
+	var kind fileKind
+	switch name := filepath.Base(path); {
+	case strings.HasSuffix(name, ".log"):
+		kind = logKind
+	case strings.HasPrefix(name, "MANIFEST-"):
+		kind = manifestKind
+	case strings.HasSuffix(name, ".dbtmp"):
+		kind = temporaryKind
+	default:
+		return f
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.latest[kind] = &writtenFile{path: path}
+	return trackedFile{f, &w.mu, w.latest[kind]}
+}
+
+func (w *writtenFiles) renamed(old, path string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if f := w.latest[temporaryKind]; f != nil && f.path == old {
+		f.path, w.latest[optionsKind] = path, f
+	}
+}
+
+// get returns the latest file of a kind, with an empty path if there is none.
+func (w *writtenFiles) get(kind fileKind) (f writtenFile) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.latest[kind] != nil {
+		f = *w.latest[kind]
+	}
+	return f
+}
+
+type trackedFile struct {
+	vfs.File
+	mu      *sync.Mutex
+	written *writtenFile
+}
+
+func (f trackedFile) Write(p []byte) (int, error) {
+	f.mu.Lock()
+	crc := crc32.Update(f.written.crc, castagnoli, p) // Write may modify p
+	f.mu.Unlock()
+	n, err := f.File.Write(p)
+	if err == nil { // otherwise the database fails
+		f.mu.Lock()
+		f.written.size, f.written.crc = f.written.size+int64(n), crc
+		f.mu.Unlock()
+	}
+	return n, err
+}
+
+// Verify reads the files that the next Open would need, and checks them. After each file it calls
+// pace with the bytes that it has read, and stops if that returns false. It may run beside
+// Commit and Pages, but not beside Close. For damage, IsDamage holds of the error.
+//
+// A damaged write-ahead log is no error, because its contents are still in memory: Verify has
+// them flushed to a table, and returns the path of the log that this replaces.
+func (d *DB) Verify(pace func(bytes int64) bool) (replaced string, err error) {
+	if err := d.log.failure(); err != nil {
+		return "", err
+	}
+	for _, kind := range []fileKind{logKind, manifestKind, optionsKind} {
+		f := d.written.get(kind)
+		switch err := d.verifyWritten(f); {
+		case err == nil, d.written.get(kind).path != f.path: // Pebble has replaced it meanwhile
+		case kind == logKind && IsDamage(err):
+			if err := d.guard(func() error { _, err := d.db.AsyncFlush(); return err }); err != nil {
+				return "", fmt.Errorf("replacing %s: %w", f.path, err)
+			}
+			replaced = f.path
+		default:
+			return replaced, fmt.Errorf("verifying %s: %w", f.path, err)
+		}
+		if !pace(f.size) {
+			return replaced, nil
+		}
+	}
+	return replaced, d.verifyTables(pace)
+}
+
+func (d *DB) verifyWritten(want writtenFile) error {
+	if want.size == 0 {
+		return nil
+	}
+	f, err := d.options.FS.Open(want.path)
+	if err != nil {
+		return err
+	}
+	sum := crc32.New(castagnoli)
+	if _, err = io.CopyN(sum, f, want.size); err == nil && sum.Sum32() != want.crc || errors.Is(err, syscall.EIO) {
+		err = errors.Join(errChanged, err)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// liveTable is a table file of the database.
+type liveTable struct {
+	path string
+	size int64
+}
+
+func (d *DB) liveTables() ([]liveTable, error) {
+	var tables []liveTable
+	err := d.guard(func() error {
+		levels, err := d.db.SSTables()
+		for _, t := range slices.Concat(levels...) {
+			tables = append(tables, liveTable{d.options.FS.PathJoin(d.dir, t.BackingSSTNum.String()+".sst"), int64(t.Size)})
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("listing the checkpoint's tables: %w", err)
+	}
+	return tables, nil
+}
+
+func (d *DB) verifyTables(pace func(bytes int64) bool) error {
+	tables, err := d.liveTables()
+	if err != nil {
+		return err
+	}
+	for _, t := range tables {
+		if found := d.verifyTable(t.path); found != nil {
+			now, err := d.liveTables()
+			if err != nil {
+				return err
+			}
+			if slices.Contains(now, t) { // else a compaction has removed it
+				return fmt.Errorf("verifying %s: %w", t.path, found)
+			}
+		}
+		if !pace(t.size) {
+			break
+		}
+	}
+	return nil
+}
+
+func (d *DB) verifyTable(path string) error {
+	r, err := d.openTable(d.options.FS, path)
+	if err == nil {
+		err = errors.Join(r.ValidateBlockChecksums(), r.Close())
+	}
+	if errno, system := errors.AsType[syscall.Errno](err); err != nil && (!system || errno == syscall.EIO) {
+		return fmt.Errorf("%w: %w", errChanged, err)
+	}
+	return err
+}
