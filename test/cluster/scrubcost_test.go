@@ -17,6 +17,7 @@ import (
 // A machine's speed drifts by more than the cost within seconds. So two servers take turns in
 // short rounds, and the one that waits is frozen. Two processes also differ by chance, so each pair
 // of servers gives one sample, and the verdict is taken from the samples' confidence interval.
+// The scrubber's pause runs out while it is frozen, so the result errs on the high side.
 func BenchmarkScrubCost(b *testing.B) {
 	const (
 		pairs    = 20
