@@ -47,6 +47,8 @@ func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
 	n.define("PUT /v1/queues/vault", `{"durable":true}`)
 	n.addPolicymaker("denied", ".*", topicRule("denied", "vault", true))
 	n.addPolicymaker("narrow", "^mine")
+	address := n.AMQPAddress()
+	_, port, _ := strings.Cut(address, ":")
 	for i, x := range []struct {
 		user, uri, ends string
 		accepted        bool
@@ -62,11 +64,19 @@ func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
 		{"narrow", "amqp://", `"src-queue":"mine"`, false},
 		{"narrow", "amqp://", `"src-queue":"mine","src-queue-args":{"x-dead-letter-exchange":"amq.topic"},"dest-queue":"mine2"`, false},
 		{"narrow", "amqp://", `"src-queue":"mine3","dest-queue":"mine4"`, true},
+		{"narrow", "amqp://guest:guest@", `"src-queue":"vault","dest-queue":"mine"`, false},
+		{"narrow", "amqp://" + address, `"src-queue":"vault","dest-queue":"mine"`, false},
+		{"narrow", "amqp://guest:guest@" + address, `"src-queue":"mine","dest-queue":"vault"`, false},
+		{"denied", "amqp://localhost:" + port, `"src-queue":"vault","dest-queue":"mine"`, false},
+		{"denied", "amqp://[::ffff:127.0.0.1]:" + port, `"src-queue":"vault","dest-queue":"mine"`, false},
+		{"narrow", "amqp://" + address, `"src-queue":"mine5","dest-queue":"mine6"`, true},
+		{"narrow", "amqp://root:" + password + "@" + address, `"src-queue":"vault","dest-queue":"other"`, true},
 		{"narrow", "amqp://root:" + password + "@", `"src-queue":"vault","dest-queue":"other"`, true},
 	} {
 		body := fmt.Sprintf(`{"value":{"src-uri":%q,"dest-uri":%[1]q,%s}}`, x.uri, x.ends)
 		n.wantHTTP(x.accepted, x.user, fmt.Sprint("PUT /api/parameters/shovel/%2F/s", i), body)
 	}
+	n.until("the authorized shovel that logs in as guest runs", func() bool { return n.Broker().TopicOf("", "mine6") != nil })
 }
 
 func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
@@ -75,6 +85,7 @@ func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
 	n.addPolicymaker("narrow", "^mine")
 	n.addPolicymaker("free", ".*")
 	for _, user := range []string{"free", "denied", "narrow"} {
+		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/tcp", `{"value":{"uri":"amqp://`+n.AMQPAddress()+`"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp://"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream-set/%2F/set", `{"value":[{"upstream":"up","queue":"vault"}]}`)
 		n.wantHTTP(user == "free", user, "PUT /api/policies/%2F/p", `{"pattern":"^mine$","definition":{"federation-upstream":"up"}}`)
@@ -96,6 +107,16 @@ func TestPoliciesStayClearOfDenials(t *testing.T) {
 		n.wantHTTP(accepted, "ann", "PUT /api/policies/%2F/p", policy(pattern))
 	}
 	n.wantHTTP(false, "ann", "PUT /api/policies/%2F/p", `{"pattern":"^mine","definition":{"dead-letter-exchange":"","dead-letter-routing-key":"vault"}}`)
+	for _, route := range []string{"PUT /v1/policies/p", "PUT /api/operator-policies/%2F/p", "POST /api/definitions", "POST /api/definitions/%2F"} {
+		body := policy("^vault$")
+		if strings.HasPrefix(route, "POST") {
+			body = `{"policies":[{"vhost":"/","name":"p",` + body[1:] + `]}`
+		}
+		request := httpRequest(route, "X-Forwarded-For: 192.0.2.1\r\n"+basic("ann", password), body)
+		if answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request); !strings.HasPrefix(answer, "401") && !strings.HasPrefix(answer, "403") {
+			t.Errorf("%s: %.300s", route, answer)
+		}
+	}
 	n.wantHTTP(true, root, "PUT /api/policies/%2F/theirs", policy("^vault$"))
 	n.wantHTTP(false, "ann", "PUT /api/policies/%2F/theirs", policy("^mine"))
 	n.wantHTTP(false, "ann", "DELETE /api/policies/%2F/theirs", "")

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/federation"
@@ -38,9 +40,27 @@ func (q *request) denies(a access.Action, vhost, queue string) bool {
 	return q.broker.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
 }
 
-// withoutLogin returns the vhosts of this server that URIs enter without a password.
-func withoutLogin(uris []*client.URI) []string {
-	return link.Vhosts(slices.DeleteFunc(slices.Clone(uris), func(u *client.URI) bool { return u.Password != "" }))
+// withoutLogin returns the vhosts of this server that URIs may enter with rights that the server
+// lends them: without a password, or as guest, which is let in because the link connects from
+// this machine.
+func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
+	for _, u := range uris {
+		if u.Local() && u.Password == "" || u.User == access.GuestName && q.mayAdmitGuest(u) {
+			vhosts = append(vhosts, u.Vhost)
+		}
+	}
+	return vhosts
+}
+
+// mayAdmitGuest reports whether a URI may lead to this server over loopback. A host name is not
+// resolved, because it may resolve to another address when the link connects. The port is ignored,
+// because other nodes of the cluster may run on this machine.
+func (q *request) mayAdmitGuest(u *client.URI) bool {
+	if ip, err := netip.ParseAddr(u.Host); err == nil {
+		ip = ip.WithZone("").Unmap()
+		return ip.IsLoopback() || ip.IsUnspecified()
+	}
+	return u.Local() || strings.EqualFold(u.Host, "localhost") || q.broker.User(access.GuestName) != nil
 }
 
 // authorizeParameter returns why the user may not set a valid parameter.
@@ -62,13 +82,16 @@ func (q *request) authorizeShovel(p *parameterInfo) error {
 	if err != nil {
 		return err
 	}
-	for _, vhost := range withoutLogin(c.Source.URIs) {
+	for _, vhost := range q.withoutLogin(c.Source.URIs) {
 		err = cmp.Or(err, q.authorizeSource(vhost, &c.Source))
 	}
-	for _, vhost := range withoutLogin(c.Destination.URIs) {
+	for _, vhost := range q.withoutLogin(c.Destination.URIs) {
 		err = cmp.Or(err, q.authorizeDestination(vhost, &c.Destination))
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("%w (a URI needs your own rights on this server, unless it has the password of a user other than guest)", err)
+	}
+	return nil
 }
 
 func (q *request) authorizeSource(vhost string, from *shovel.Source) error {
@@ -125,7 +148,7 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 	return err
 }
 
-// authorizeUpstream requires every right in the vhosts that an upstream enters without a password.
+// authorizeUpstream requires every right in the vhosts that an upstream enters withoutLogin.
 // Policies and upstream sets choose later what it reads and declares there.
 func (q *request) authorizeUpstream(p *parameterInfo) error {
 	fields, err := link.ReadFields(p.Value)
@@ -137,11 +160,11 @@ func (q *request) authorizeUpstream(p *parameterInfo) error {
 		return err
 	}
 	rights := q.broker.AccessSnapshot()
-	for _, vhost := range withoutLogin(uris) {
+	for _, vhost := range q.withoutLogin(uris) {
 		tenant := shard.TenantKey(vhost)
 		lacks := func(a access.Action) bool { return !rights.PermitsAll(q.user, a, tenant) }
 		if lacks(access.Create) || lacks(access.Produce) || lacks(access.Consume) || len(rights.TopicDenials(q.principal(), tenant)) > 0 {
-			return fmt.Errorf("upstream '%s' can read everything in vhost '%s', and user '%s' may not: put a user and a password into its URI",
+			return fmt.Errorf("upstream '%s' can read everything in vhost '%s', and user '%s' may not: put a user other than guest and its password into the URI",
 				p.Name, vhost, q.user)
 		}
 	}
