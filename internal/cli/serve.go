@@ -8,7 +8,9 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
@@ -41,6 +43,7 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 	for _, w := range loaded.Warnings {
 		log.Warn(w)
 	}
+	defer ignoreHangups(log)()
 	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log, HTTP: a.HTTP}
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {
@@ -79,6 +82,23 @@ func (a *App) rebuildOrRefuse(ctx context.Context, opts server.Options, cause er
 		err = a.Restart()
 	}
 	return hinted{errors.Join(cause, err), "start the node again: it is then rebuilt from the other nodes", exitFailed}
+}
+
+// ignoreHangups logs each SIGHUP, which would otherwise kill the process, until stop is called.
+func ignoreHangups(log *slog.Logger) (stop func()) {
+	hangups, stopped := make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() {
+		defer close(stopped)
+		for range hangups {
+			log.Info("ignoring SIGHUP: certificates are reloaded when their files change, and other settings need a restart")
+		}
+	}()
+	return func() {
+		signal.Stop(hangups)
+		close(hangups)
+		<-stopped
+	}
 }
 
 // tellSystemd tells how far the server is where it runs as a unit of the type notify.
