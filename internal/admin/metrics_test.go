@@ -20,6 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/dashboards"
 	"github.com/polylog-mq/polylog/internal/monitor"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -37,10 +38,20 @@ func busy(t *testing.T) *server.Server {
 	for from, to := range map[string]string{"work": "failed", "retry": "work"} {
 		manage(t, s, "PUT", "/api/queues/%2F/"+from, `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"`+to+`"}}`)
 	}
-	for to := range strings.FieldsSeq("orders orders orders orders orders work work failed") {
+	for to := range strings.FieldsSeq("orders orders orders orders orders work work") {
 		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
 	}
 	b := s.Broker()
+	var letter record.Record
+	letter.Headers.Add(broker.HeaderDeaths, []byte(`[{"queue":"work","reason":"rejected","count":1}]`))
+	var builder record.Builder
+	builder.Add(letter)
+	batch, _ := builder.Batch()
+	if err := wait(t.Context(), func(done func(error)) {
+		b.Topic("failed").Partitions[0].Append(&broker.Append{Batch: batch, Done: func(a *broker.Append) { done(a.Err) }})
+	}); err != nil {
+		t.Fatal(err)
+	}
 	orders := b.Topic("orders")
 	commit := &group.Commit{Group: "billing", Generation: -1, Retention: -1, Topics: []group.CommitTopic{
 		{Topic: orders.ID, Name: orders.Name, Partitions: []group.CommitPartition{{Offset: 2, Epoch: -1}}},

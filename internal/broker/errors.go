@@ -121,7 +121,7 @@ var (
 	ErrLeaseLost = dispatch.ErrLeaseLost
 	// ErrTooLong: the lease would last longer than it may in all.
 	ErrTooLong = dispatch.ErrTooLong
-	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack.
+	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack. Kafka: POLICY_VIOLATION.
 	ErrRejected = shard.ErrRejected
 
 	// ErrIDOrder: an entry id that is not above that of the last record.

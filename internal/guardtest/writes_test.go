@@ -50,14 +50,14 @@ func (n *node) acknowledged(answer, success string, refusals ...string) bool {
 // kinesisTooLarge is in Kinesis's own refusal, which it derives from the same setting.
 const kinesisTooLarge = "must have length less than"
 
+// sqsTooLarge is in SQS's own refusal, which also counts a message's attributes.
+const sqsTooLarge = "must be shorter than"
+
 const sqsReaches = aQueue | aTopic | aCompacted
 
 var writeWays = []writeWay{
 	{"Kafka", []string{"kafka Produce"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
-		req := &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
-			Topic: target, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batchWith(n, r)}},
-		}}}
-		return n.acknowledged(n.askKafka(9, req), "ErrorCode:0 ", "ErrorCode:10 ", "ErrorCode:32 ", "ErrorCode:87 ")
+		return n.acknowledged(n.produce(target, batchWith(n, r)), "ErrorCode:0 ", "ErrorCode:10 ", "ErrorCode:32 ", "ErrorCode:87 ")
 	}},
 	{"AMQP", []string{"amqp basic.publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.publishConfirmed(amqpMessages(target, r.Value), 1), "confirmed")
@@ -73,14 +73,14 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.askRedis("MULTI", xadd(target, r), "EXEC"), "*1\r\n$", "too large")
 	}},
 	{"SQS", []string{"aws sqs:SendMessage"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,%s}`, target, sqsMessage(r)), "MessageId")
+		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,%s}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"SQS batch", []string{"aws sqs:SendMessageBatch"}, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId")
+		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"scheduled", nil, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
 		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic can hold records back once it is consumed as a queue
-		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId")
+		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"Kinesis", []string{"aws kinesis:PutRecord"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askAWS("kinesis:PutRecord", `{"StreamName":%q,%s}`, target, n.kinesisRecord(target, r)), "SequenceNumber", kinesisTooLarge)

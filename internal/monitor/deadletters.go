@@ -76,3 +76,43 @@ func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*broker.Queue) 
 	}
 	return all
 }
+
+// A count of dead letters reads at most the newest maxCountedRecords of a queue, and stops after
+// about maxCountedBytes.
+const (
+	maxCountedRecords = 10_000
+	maxCountedBytes   = 16 << 20
+)
+
+// countDeadLetters returns how many of a queue's ready messages were dead-lettered, since clients
+// may also write to a dead-letter target. If it reads only dead letters, it takes the unread
+// messages for dead letters too; otherwise it leaves them out.
+func countDeadLetters(q *broker.Queue) (int64, error) {
+	ready := q.Stats().Ready
+	if ready <= 0 {
+		return 0, nil
+	}
+	r := q.Browse(max(q.Partition().LastStable()-maxCountedRecords, 0))
+	defer r.Close()
+	var letters, records int64
+	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
+		more, err := r.Fill()
+		if err != nil && !q.Deleted() {
+			return 0, err
+		}
+		if !more {
+			break
+		}
+		bytes += r.Buffered()
+		for rec := r.Take(); rec != nil; rec = r.Take() {
+			records++
+			if _, is := rec.Headers.Get(broker.HeaderDeaths); is {
+				letters++
+			}
+		}
+	}
+	if letters == records && letters > 0 {
+		return ready, nil
+	}
+	return min(letters, ready), nil
+}

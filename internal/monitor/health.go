@@ -207,7 +207,10 @@ func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) 
 	}
 	var total int64
 	for _, q := range queues {
-		n := q.Stats().Ready
+		n, err := countDeadLetters(q)
+		if err != nil {
+			return warning, "counting dead letters: " + err.Error()
+		}
 		if total += n; n > c.MaxDeadLetters {
 			found = append(found, finding{n, fmt.Sprintf("%q holds %d", q.Name(), n)})
 		}

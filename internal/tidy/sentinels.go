@@ -32,7 +32,7 @@ var answered = []struct {
 		{"internal/state/lease", "", "nor is taking messages from a queue"},
 		{"internal/broker", "ErrProtected", "vhosts are not deleted through Kafka"},
 		{"internal/broker", "ErrChanged", "nor are the notes of other protocols"},
-		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrRejected ErrSettled ErrTooLong", "nor is taking messages from a queue"},
+		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "nor is taking messages from a queue"},
 	}},
 	{"internal/protocol/amqp", []exception{
 		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},

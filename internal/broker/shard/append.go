@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"fmt"
+
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -48,7 +51,8 @@ type Append struct {
 // appended one after the other by one goroutine keep their order. Errors:
 // ErrNotLeader, ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed,
 // ErrUnknownPartition, ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp,
-// ErrInvalidRecord, ErrOutOfOrderSequence, ErrProducerEpoch, ErrIDOrder.
+// ErrInvalidRecord, ErrOutOfOrderSequence, ErrProducerEpoch, ErrIDOrder, ErrNotDeletable,
+// and ErrRejected from a full queue.
 func (p *Partition) Append(a *Append) {
 	if p.prepare(a) {
 		p.shard.group.Propose(&a.proposal)
@@ -76,7 +80,9 @@ func (p *Partition) AppendAnywhere(a *Append) {
 	}
 	x := &a.proposal
 	x.spliced = false
-	x.targets, x.info = []Target{{Partition: p.id}}, BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
+	if !x.toQueue {
+		x.targets, x.info = []Target{{Partition: p.id}}, BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
+	}
 	s.lane.submit(&laneCommand{pub: x, shard: s, local: x, client: client})
 }
 
@@ -113,6 +119,14 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if err := w.check(p, settings); err != nil {
 		return err
 	}
+	if a.Conditions.Trim.By != cursor.TrimNothing && settings.Compact && !settings.Delete {
+		return fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
+	}
+	if settings.Lease != "" || p.gated.Load() {
+		if err := a.proposal.targetQueue(); err != nil {
+			return err
+		}
+	}
 	if c := settings.Codec; settings.Recompress && c != h.Codec() {
 		if a.proposal.batch, err = record.Recompress(nil, a.Batch, c, settings.CompressionLevel); err != nil {
 			return err
@@ -139,8 +153,19 @@ type appendProposal struct {
 	spliced bool            // batch is logged without a copy
 	next    *appendProposal // of the same partition in the same entry
 	index   int             // its index among the entry's proposals
+	toQueue bool            // see targetQueue
 
 	publishState
+}
+
+// targetQueue makes an Append to a queue, or to a topic with a Gate, subject to the queue's limits
+// like a publish: the Gate may refuse it, and it counts with the size of its bodies.
+func (p *appendProposal) targetQueue() error {
+	p.toQueue, p.targets, p.info = true, []Target{{Partition: p.partition.id}}, BatchInfo{TTL: -1}
+	return record.Records(p.batch, func(r record.Record) error {
+		p.info.Bytes += int64(len(r.Value))
+		return nil
+	})
 }
 
 // Size implements replica.Proposal.
@@ -167,6 +192,10 @@ func (p *appendProposal) Done(err error) {
 		return
 	}
 	a := p.owner
+	p.notifyGates(err)
+	if err == nil && p.refused {
+		err = ErrRejected
+	}
 	if err != nil {
 		a.Base, a.LogAppendTime, a.Floor, a.Err = -1, -1, -1, err
 	}

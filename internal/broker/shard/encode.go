@@ -52,10 +52,10 @@ func (s *Shard) Splice(dst []byte, splices []store.Splice, now record.LogTime, b
 }
 
 // needsOwnCommand reports whether a publish needs its own command: it has several targets, or one
-// that may refuse it.
+// that may refuse it. An Append needs one if it goes to a queue.
 func (p *appendProposal) needsOwnCommand(s *Shard) bool {
 	if p.publisher == nil {
-		return false
+		return p.toQueue
 	}
 	part := s.parts[p.targets[0].Partition]
 	return len(p.targets) > 1 || part != nil && part.gate != nil
@@ -105,7 +105,7 @@ func (s *Shard) encodeConditions(p *appendProposal) []byte {
 	}
 	for a := p; some && a != nil; a = a.next {
 		bytes := a.info.Bytes
-		if a.publisher == nil {
+		if a.publisher == nil && !a.toQueue {
 			bytes = int64(len(a.batch))
 		}
 		s.condsBuf = a.conds.appendTo(s.condsBuf, bytes)

@@ -61,6 +61,8 @@ type Partition struct {
 	gate     Gate
 	// compacted means that the store was told how to compact it.
 	compacted bool
+	// gated tells other goroutines whether gate is set.
+	gated atomic.Bool
 	// newestEpoch is the last of the published leader epochs.
 	newestEpoch record.Epoch
 	// chain links the appends of an entry under construction.
@@ -295,7 +297,10 @@ func (p *Partition) State() *topic.Partition { return p.state }
 func (p *Partition) SetListener(f Listener) { p.listener = f }
 
 // SetGate sets the Gate that may refuse publishes; nil removes it.
-func (p *Partition) SetGate(g Gate) { p.gate = g }
+func (p *Partition) SetGate(g Gate) {
+	p.gate = g
+	p.gated.Store(g != nil)
+}
 
 // publish makes the partition's state visible after an entry or a restore. It
 // is called on the shard's loop.

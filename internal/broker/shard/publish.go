@@ -75,7 +75,7 @@ type Gate interface {
 	Rejected(batch []byte)
 }
 
-// publishState is the part of an appendProposal that only publishes have.
+// publishState is the part of an appendProposal that only publishes, and Appends to a queue, have.
 type publishState struct {
 	publisher Publisher // nil for an Append
 	info      BatchInfo
@@ -177,7 +177,7 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 			h, _ := record.ParseHeader(p.batch) // validated on admission
 			p.records = int64(h.LastOffsetDelta) + 1
 		}
-		if part.gate.Refuses() {
+		if part.gate.Refuses() && !p.isRetry(s) {
 			p.refused = true
 			p.refusedBy = append(p.refusedBy, part.gate)
 			if len(kept) == len(p.targets) {
@@ -191,6 +191,19 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 		p.countedBy = append(p.countedBy, part.gate)
 	}
 	return kept
+}
+
+// isRetry reports whether an idempotent producer's batch is already stored. A full queue must not
+// refuse it: the producer would take a stored batch for a failed one.
+func (p *appendProposal) isRetry(s *Shard) bool {
+	h, _ := record.ParseHeader(p.batch) // validated on admission
+	if !h.HasProducer() {
+		return false
+	}
+	seen, _ := s.producers.Check(&dedup.Batch{
+		Partition: p.partition.id, Producer: h.ProducerID, Epoch: h.ProducerEpoch, First: h.BaseSequence, Last: h.LastSequence(),
+	})
+	return seen.Duplicate
 }
 
 // releaseInFlight undoes the in-flight counts that accept added.
@@ -207,7 +220,12 @@ func (p *appendProposal) encodePublish(dst []byte, s *Shard) []byte {
 	dst = BeginCommand(dst, KindAppend)
 	if kept := p.selectTargets(s); len(kept) > 0 {
 		dst = appendPublish(dst, kept, &p.info, s.encodeConditions(p))
-		dst, splicedBytes = s.appendBatch(dst, p)
+		if settings := p.partition.settings.Load(); p.toQueue && settings != nil && settings.LogAppendTime {
+			dst = append(dst, p.batch...)
+			record.SetLogAppendTime(dst[len(dst)-len(p.batch):], int64(s.encoding))
+		} else {
+			dst, splicedBytes = s.appendBatch(dst, p)
+		}
 	} else {
 		dst = append(dst, appendRefused, 0, 0)
 	}

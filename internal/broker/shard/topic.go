@@ -60,6 +60,7 @@ type NotesReader int
 const (
 	NotesOfSQS NotesReader = iota
 	NotesOfKinesis
+	notesOfSizeLimit // the write check reads one attribute of SQS
 	notesReaders
 )
 

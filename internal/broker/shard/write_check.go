@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -37,6 +39,9 @@ func (w *write) check(p *Partition, s *topic.Settings) (err error) {
 	if p.limitsSize(s, w.published) {
 		err = s.CheckSize(len(w.batch))
 	}
+	if err == nil && s.Lease != "" {
+		err = checkBodies(w.batch, p.maxBodyBytes())
+	}
 	if err == nil {
 		err = s.CheckTimestamps(w.now, w.baseTimestamp, w.maxTimestamp)
 	}
@@ -61,6 +66,51 @@ func (p *Partition) limitsSize(s *topic.Settings, published bool) bool {
 	}
 	t := p.Topic()
 	return s.Lease == "" && (t == nil || t.Definition == nil)
+}
+
+// maxBodyBytes returns the MaximumMessageSize that was set on the partition's queue through SQS,
+// or math.MaxInt.
+func (p *Partition) maxBodyBytes() int {
+	t := p.Topic()
+	if t == nil || t.Definition == nil || len(t.Notes) == 0 {
+		return math.MaxInt
+	}
+	return t.ReadNotes(notesOfSizeLimit, readSizeLimit).(int)
+}
+
+// readSizeLimit reads one attribute of the notes that SQS keeps on a queue.
+func readSizeLimit(t *Topic) any {
+	var notes struct {
+		Attributes map[string]string `json:"attributes"`
+	}
+	if json.Unmarshal(t.Notes, &notes) == nil {
+		if limit, err := strconv.Atoi(notes.Attributes["MaximumMessageSize"]); err == nil {
+			return limit
+		}
+	}
+	return math.MaxInt
+}
+
+// bodySizeError is a topic.ErrTooLarge that names the queue's attribute.
+type bodySizeError struct{ size, limit int }
+
+func (e bodySizeError) Error() string {
+	return fmt.Sprintf("the message has %d bytes, and the queue's MaximumMessageSize is %d", e.size, e.limit)
+}
+
+func (bodySizeError) Unwrap() error { return topic.ErrTooLarge }
+
+// checkBodies refuses a batch with a record whose value is larger than limit.
+func checkBodies(batch []byte, limit int) error {
+	if limit == math.MaxInt {
+		return nil
+	}
+	return record.Records(batch, func(r record.Record) error {
+		if len(r.Value) > limit {
+			return bodySizeError{len(r.Value), limit}
+		}
+		return nil
+	})
 }
 
 // noKeyError is a record.ErrInvalid in words that the clients of every protocol understand.
@@ -118,7 +168,7 @@ func (p *Partition) MaxPublishBytes() int {
 	if s := p.publishSettings(); s != nil && p.limitsSize(s, true) {
 		return int(min(s.MaxMessageBytes, s.SegmentBytes))
 	}
-	return math.MaxInt
+	return p.maxBodyBytes()
 }
 
 // Alarm returns why the node refuses to store more, or nil: ErrMemoryLow, ErrDiskFull,

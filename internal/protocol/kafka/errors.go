@@ -173,6 +173,7 @@ var codes = []struct {
 	{broker.ErrInvalidConfig, errInvalidConfig},
 	{broker.ErrPolicy, errPolicyViolation},
 	{broker.ErrResting, errPolicyViolation},
+	{broker.ErrRejected, errPolicyViolation}, // not retriable: reject-publish-dlx would dead-letter every attempt
 	{topic.ErrNotDeletable, errPolicyViolation},
 	{topic.ErrNotReady, errNotController},
 

@@ -42,6 +42,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrPolicy, errLimit},
 	{broker.ErrItemsFull, errLimit},
 	{broker.ErrBusy, errThroughput},
+	{broker.ErrRejected, errThroughput},
 	{broker.ErrDiskFull, errThroughput},
 	{broker.ErrNoRoom, errThroughput},
 	{broker.ErrMemoryLow, errThroughput},
