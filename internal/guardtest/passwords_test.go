@@ -4,6 +4,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"crypto/sha512"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -72,4 +73,37 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 	valid("one credential deleted", 1, password)
 	alter(access.ScramSHA512, "")
 	valid("the last credential deleted", 0)
+}
+
+// Each credential replaces the password that the user had, but not the other credential.
+func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
+	n := start(t)
+	b := n.Broker()
+	for _, level := range []uint32{1, 2} {
+		n.await(func(done func(error)) { b.RequireLevel(level, done) })
+		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
+		mechanisms := []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
+		var verifiers []access.Verifier
+		for _, m := range mechanisms {
+			v, _ := access.NewVerifier(m, m.String(), []byte("salt"), access.MinIterations)
+			verifiers = append(verifiers, v)
+		}
+		answers := make(chan error, 2)
+		for _, v := range verifiers {
+			b.PutVerifier("ann", v, func(err error) { answers <- err })
+		}
+		if err := errors.Join(<-answers, <-answers); err != nil {
+			t.Fatal(err)
+		}
+		if !b.Authenticate("ann", mechanisms[0].String(), false) || !b.Authenticate("ann", mechanisms[1].String(), false) || b.Authenticate("ann", password, false) {
+			t.Errorf("level %d: a credential is lost, or the old password is valid", level)
+		}
+		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
+		for _, m := range mechanisms {
+			b.DeleteVerifier("ann", m, func(err error) { answers <- err })
+		}
+		if err := errors.Join(<-answers, <-answers); err != nil || b.Authenticate("ann", password, false) {
+			t.Errorf("level %d: the password is valid after both credentials were deleted: %v", level, err)
+		}
+	}
 }

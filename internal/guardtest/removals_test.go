@@ -97,7 +97,7 @@ var removals = []removal{
 	redisRemoval(onePartitionLogs, "XDEL $key $id"),
 	redisRemoval(onePartitionLogs, "XDELEX $key IDS 1 $id"),
 	redisRemoval(onePartitionLogs, "XGROUP CREATE $key r 0", "XREADGROUP GROUP r c STREAMS $key >", "XACKDEL $key r IDS 1 $id"),
-	redisRemoval(aPartitioned, "XTRIM $key:{0} MAXLEN 0"),
+	redisRemoval(aTopic|aPartitioned, "XTRIM $key:{0} MAXLEN 0"),
 	redisRemoval(0, "DEL $key:{0}"),
 	redisRemoval(0, "EXPIRE $key:{0} 0"),
 	redisRemoval(0, "SET $key v"),

@@ -33,7 +33,7 @@ func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access
 		return err
 	}
 	for _, key := range x.deniedPartitions(users, who, t, r.Name) {
-		partition := access.Resource{Type: access.Topic, Name: key}
+		partition := access.Resource{Type: access.Topic, Name: key, Naming: r.Naming}
 		if err := users.Authorize(who, a, partition, append(aliases, r.Name)...); err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) b
 // deniedPartitions returns the keys of t's partitions that denials for who name, if the request
 // is for the whole topic. Other protocols cannot leave a partition out, so they are refused.
 func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal, t *shard.Topic, asked string) []string {
-	if t == nil || len(t.Partitions) < 2 || shard.TenantKey(t.Tenant) != "" || asked != t.Name && strings.HasSuffix(asked, "}") {
+	if t == nil || !hasPartitionKeys(t) || shard.TenantKey(t.Tenant) != "" || asked != t.Name && strings.HasSuffix(asked, "}") {
 		return nil
 	}
 	return slices.DeleteFunc(users.DeniedPartitionKeys(who, t.Name), func(key string) bool {
@@ -129,18 +129,22 @@ func (x *Metadata) resolve(r access.Resource) *shard.Topic {
 }
 
 // PartitionByKey returns the topic and the partition number that a Redis key of the form
-// topic:{n} stands for. t is nil unless that topic has several partitions, and n is one of them.
+// topic:{n} stands for. t is nil unless that is a topic, not a queue or stream, and has partition n.
 // The caller checks first that no topic has the key as its own name.
 func (x *Metadata) PartitionByKey(tenant, key string) (t *shard.Topic, n int) {
 	name, n, ok := splitPartitionKey(key)
 	if !ok {
 		return nil, 0
 	}
-	if t = x.node.Topics.ByName(tenant, name); t == nil || len(t.Partitions) < 2 || n >= len(t.Partitions) {
+	if t = x.node.Topics.ByName(tenant, name); t == nil || !hasPartitionKeys(t) || n >= len(t.Partitions) {
 		return nil, 0
 	}
 	return t, n
 }
+
+// hasPartitionKeys reports whether Redis keys of the form topic:{n} stand for t's partitions. Beside
+// a stream or queue such a key is an unrelated name, as Redis users expect.
+func hasPartitionKeys(t *shard.Topic) bool { return t.Definition == nil }
 
 // splitPartitionKey parses a key of the form name:{n}.
 func splitPartitionKey(key string) (name string, n int, ok bool) {

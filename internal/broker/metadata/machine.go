@@ -302,6 +302,7 @@ func (m *machine) Restore(source replica.PageSource) error {
 	if err := m.pages.Restore(source); err != nil {
 		return fmt.Errorf("restoring the metadata group: %w", err)
 	}
+	m.users.KeepLogins(m.meta.users.Load())
 	m.meta.node.AddShards(m.catalog.Shards())
 	m.RestoredLanes()
 	m.restoreQueues()

@@ -59,7 +59,9 @@ type Metadata struct {
 	queuesCreated, queuesDeleted atomic.Int64
 	// incarnation counts the starts of this node, 0 until it is known.
 	incarnation atomic.Uint64
-	contact     contact
+	// verifierChanges orders this node's changes of SCRAM credentials below feature level 2.
+	verifierChanges serialQueue
+	contact         contact
 }
 
 // New returns a node's Metadata and its internal API.

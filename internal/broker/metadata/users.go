@@ -3,9 +3,11 @@ package metadata
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -127,6 +129,10 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 		done(err)
 		return
 	}
+	if x.node.Level() >= member.Level2 {
+		x.machine.proposeAccess(&access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
+		return
+	}
 	x.changeUser(user, &access.PutVerifier{User: user, Verifier: v}, done, func(u *User) access.Command {
 		for _, old := range u.Verifiers {
 			if old.Mechanism != v.Mechanism {
@@ -140,6 +146,10 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 // DeleteVerifier takes a SCRAM verifier from a user. With the last one the user loses its
 // password for every protocol. ErrUnknownUser, also if there is no such verifier.
 func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
+	if x.node.Level() >= member.Level2 {
+		x.machine.proposeAccess(&access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
+		return
+	}
 	x.changeUser(user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
 		if len(u.Verifiers) == 1 && u.Verifiers[0].Mechanism == m {
 			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // which drops the hash
@@ -148,10 +158,49 @@ func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(err
 	})
 }
 
-// changeUser proposes a change of a user's verifiers. A user with a hash has its verifiers from
-// that one password; for such a user the command that before returns, if any, is applied first.
-// If only that one is applied, the old password still works and the request can be repeated.
+// changeUser changes a user's verifiers below feature level 2, where that may take two commands.
+// This node makes one such change at a time, so that none is based on a user that another one
+// has changed since.
 func (x *Metadata) changeUser(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
+	x.verifierChanges.add(func() {
+		x.changeInTwoSteps(name, cmd, func(err error) {
+			x.verifierChanges.finish()
+			done(err)
+		}, before)
+	})
+}
+
+// serialQueue runs asynchronous operations one at a time. It is safe for concurrent use.
+type serialQueue struct {
+	mu     sync.Mutex
+	starts []func() // the first one is running
+}
+
+// add calls start once all earlier operations have called finish.
+func (q *serialQueue) add(start func()) {
+	q.mu.Lock()
+	q.starts = append(q.starts, start)
+	idle := len(q.starts) == 1
+	q.mu.Unlock()
+	if idle {
+		start()
+	}
+}
+
+func (q *serialQueue) finish() {
+	q.mu.Lock()
+	q.starts = q.starts[1:]
+	waiting := q.starts
+	q.mu.Unlock()
+	if len(waiting) > 0 {
+		waiting[0]()
+	}
+}
+
+// changeInTwoSteps proposes cmd. A user with a hash has its verifiers from that one password; for
+// such a user the command that before returns, if any, is applied first. If only that one is
+// applied, the old password still works and the request can be repeated.
+func (x *Metadata) changeInTwoSteps(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	m := x.machine
 	finish := func(_ bool, err error) { done(err) }
 	m.readBarrier(func(err error) {

@@ -62,7 +62,7 @@ type request struct {
 
 // allowed returns nil if the caller has the permission that the operation needs.
 func (r *request) allowed(t access.Type, name string) error {
-	if err := r.Authorize(r.Access, r.needs, access.Resource{Tenant: r.tenant, Type: t, Name: name}); err != nil {
+	if err := r.Authorize(r.Access, r.needs, access.Resource{Tenant: r.tenant, Type: t, Name: name, Naming: access.KinesisName}); err != nil {
 		return aws.ErrAccessDenied.Say("%v", err)
 	}
 	return nil

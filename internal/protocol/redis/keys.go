@@ -72,9 +72,9 @@ func flush(s *session, args [][]byte) {
 			if _, err := s.delValue([]byte(k.name)); err != nil {
 				failed = err
 			}
-			continue
 		}
-		if t := s.server.opts.Broker.TopicOf(s.tenant, k.name); t != nil {
+		// A value may have hidden a stream of its name.
+		if t := s.server.opts.Broker.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 			done := make(chan error, 1)
 			under = append(under, done)
 			s.server.opts.Broker.DeleteStream(t, func(err error) { done <- err })

@@ -31,7 +31,7 @@ const values = 1 << 62
 func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	return func(yield func(keyOf) bool) {
 		for t := range s.server.opts.Broker.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
-			if !yield(keyOf{t.Name, isStream, uint64(t.ID)}) {
+			if s.value([]byte(t.Name)) == nil && !yield(keyOf{t.Name, isStream, uint64(t.ID)}) {
 				return
 			}
 		}

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/cursor"
 )
 
-// stream is what a key stands for: a topic of one partition, or one partition of a topic
-// that has more, named topic:{number}.
+// stream is what a key stands for: a stream or a topic of one partition by its name, or one
+// partition of a topic by the name topic:{number}.
 type stream struct {
 	topic *broker.Topic
 	part  *broker.Partition
-	alone bool // the topic has no other partition
+	alone bool // the key is the name of the topic, which has no other partition
 }
 
 // largest returns how many bytes a batch may have.
@@ -41,18 +41,20 @@ const (
 	isString // a value, see strings.go
 )
 
-// find returns what a key holds, and the stream if it is one.
+// find returns what a key holds, and the stream if it is one. A value hides a queue or topic that
+// another protocol has created under its name: SET refuses a name that is taken, so the value is
+// the older of the two, and a DEL that is meant for it must not delete the other.
 func (s *session) find(key []byte) (*stream, kind) {
 	if st := s.streams[string(key)]; st != nil {
-		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (len(t.Partitions) == 1) == st.alone && !s.shadowed(st, key) {
+		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) {
 			return st, isStream
 		}
 		delete(s.streams, string(key))
 	}
-	st, is := s.server.find(s.tenant, key)
-	if is == nothing && s.value(key) != nil {
+	if s.value(key) != nil {
 		return nil, isString
 	}
+	st, is := s.server.find(s.tenant, key)
 	if is == isStream {
 		if len(s.streams) >= knownStreams {
 			clear(s.streams)
@@ -98,6 +100,12 @@ func (s *session) wrongType(st *stream) {
 // something else, and that was answered.
 func (s *session) read(key []byte) (st *stream, ok bool) {
 	st, is := s.find(key)
+	if is == isString {
+		if _, hidden := s.server.find(s.tenant, key); hidden == isStream {
+			s.Error("WRONGTYPE '" + cut(key) + "' holds a string, which hides the topic or stream of that name: DEL deletes only the string")
+			return nil, false
+		}
+	}
 	if is == isQueue || is == isString {
 		s.wrongType(st)
 		return nil, false

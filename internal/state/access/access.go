@@ -87,9 +87,10 @@ type Naming uint8
 
 // The namings. Each also accepts the name that the object was created with.
 const (
-	OwnName   Naming = iota // only that name
-	KafkaName               // also the alias of a stream whose own name Kafka cannot spell
-	RedisKey                // also topic:{n}, for one partition of a topic that has several
+	OwnName     Naming = iota // only that name
+	KafkaName                 // also the alias of a stream whose own name Kafka cannot spell
+	RedisKey                  // also topic:{n}, for one partition of a topic
+	KinesisName               // only that name; a refusal calls the object a stream
 )
 
 // String returns tenant/type/name.

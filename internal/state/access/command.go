@@ -42,6 +42,14 @@ type DeleteVerifier struct {
 	Mechanism Mechanism
 }
 
+// ReplaceVerifier is PutVerifier, but if the user has a hash it also removes the other verifiers,
+// which are of that password. It needs feature level 2.
+type ReplaceVerifier PutVerifier
+
+// RevokeVerifier is DeleteVerifier, but with the last verifier it also removes the hash. It needs
+// feature level 2.
+type RevokeVerifier DeleteVerifier
+
 // DeleteUser deletes a user. ErrUnknownUser.
 type DeleteUser struct{ Name string }
 
@@ -109,6 +117,8 @@ func (*DeleteToken) command()          {}
 func (*ChangeQuota) command()          {}
 func (*PutVerifier) command()          {}
 func (*DeleteVerifier) command()       {}
+func (*ReplaceVerifier) command()      {}
+func (*RevokeVerifier) command()       {}
 func (*PutRules) command()             {}
 func (*DeleteRules) command()          {}
 func (*PutExtendedRules) command()     {}
@@ -140,6 +150,8 @@ const (
 	kindDeleteToken          = 16
 	kindPutExtendedRules     = 17
 	kindDeleteExtendedRules  = 18
+	kindReplaceVerifier      = 19
+	kindRevokeVerifier       = 20
 )
 
 func appendTexts(dst []byte, kind byte, texts ...string) []byte {
@@ -173,6 +185,16 @@ func (c *PutVerifier) AppendTo(dst []byte) []byte {
 // AppendTo implements Command.
 func (c *DeleteVerifier) AppendTo(dst []byte) []byte {
 	return append(appendTexts(dst, kindDeleteVerifier, c.User), byte(c.Mechanism))
+}
+
+// AppendTo implements Command.
+func (c *ReplaceVerifier) AppendTo(dst []byte) []byte {
+	return appendVerifier(appendTexts(dst, kindReplaceVerifier, c.User), &c.Verifier)
+}
+
+// AppendTo implements Command.
+func (c *RevokeVerifier) AppendTo(dst []byte) []byte {
+	return append(appendTexts(dst, kindRevokeVerifier, c.User), byte(c.Mechanism))
 }
 
 // AppendTo implements Command.
@@ -263,6 +285,10 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &PutVerifier{readText(&r), readVerifier(&r)}
 	case kindDeleteVerifier:
 		cmd = &DeleteVerifier{readText(&r), Mechanism(r.Byte())}
+	case kindReplaceVerifier:
+		cmd = &ReplaceVerifier{readText(&r), readVerifier(&r)}
+	case kindRevokeVerifier:
+		cmd = &RevokeVerifier{readText(&r), Mechanism(r.Byte())}
 	case kindPutRules:
 		cmd = &PutRules{readRules(&r, false)}
 	case kindPutExtendedRules:

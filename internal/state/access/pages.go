@@ -249,3 +249,21 @@ func readRulesOf(r *codec.Reader, of principal) []Rule {
 
 // Restored ends a restore.
 func (s *State) Restored() error { return nil }
+
+// KeepLogins decides which logins outlive a restore. before is the state that it replaces, or nil.
+// Call it before the restored Snapshot is shared.
+//
+// A checkpoint does not say whether a user was deleted and created again in the entries that it
+// replaces. Credentials are salted, so a user whose credentials are unchanged keeps its logins,
+// and the clients of any other user must log in again.
+func (s *State) KeepLogins(before *Snapshot) {
+	for _, u := range s.snapshot.Users() {
+		u.incarnation = new(incarnation)
+		if before == nil {
+			continue
+		}
+		if old := before.User(u.Name); old != nil && old.SamePassword(u) {
+			u.incarnation = old.incarnation
+		}
+	}
+}

@@ -162,7 +162,7 @@ func (s *Snapshot) IsCurrent(who Principal) bool { return s.isCurrent(who, s.Use
 
 func (s *Snapshot) isCurrent(who Principal, u *User) bool {
 	if who.AccessKey == "" {
-		return !who.Stored || u != nil && (u.incarnation == nil || u.incarnation == who.incarnation)
+		return !who.Stored || u != nil && u.incarnation == who.incarnation
 	}
 	k := s.AccessKey(who.AccessKey)
 	return k != nil && k.User == who.Name
@@ -233,7 +233,11 @@ func (e *refusal) Error() string {
 		right = e.a.String()
 	}
 	what := e.r.Type.String()
-	if e.r.Type == Topic {
+	switch {
+	case e.r.Type != Topic, e.r.Naming == KafkaName:
+	case e.r.Naming == KinesisName:
+		what = "stream"
+	default:
 		what = "queue"
 	}
 	return fmt.Sprintf("%s access to %s '%s' in vhost '%s' refused for user '%s'", right, what, e.r.Name, shownTenant(e.r.Tenant), e.who)

@@ -49,15 +49,13 @@ func (s *State) Apply(cmd Command) (created bool, err error) {
 	case *DeleteToken:
 		return false, s.deleteToken(cmd.ID)
 	case *PutVerifier:
-		return s.putVerifier(cmd)
+		return s.putVerifier(cmd, false)
+	case *ReplaceVerifier:
+		return s.putVerifier((*PutVerifier)(cmd), true)
 	case *DeleteVerifier:
-		return false, s.alter(cmd.User, func(u *User) error {
-			if u.Verifier(cmd.Mechanism) == nil {
-				return fmt.Errorf("%w with %s: '%s'", ErrUnknownUser, cmd.Mechanism, cmd.User)
-			}
-			u.Verifiers = slices.DeleteFunc(slices.Clone(u.Verifiers), func(v Verifier) bool { return v.Mechanism == cmd.Mechanism })
-			return nil
-		})
+		return false, s.deleteVerifier(cmd, false)
+	case *RevokeVerifier:
+		return false, s.deleteVerifier((*DeleteVerifier)(cmd), true)
 	case *PutAccessKey:
 		return false, s.putKey(cmd.AccessKey)
 	case *DeleteAccessKey:
@@ -151,12 +149,30 @@ func (s *State) putUser(cmd *PutUser) (created bool, err error) {
 	return old == nil, nil
 }
 
-func (s *State) putVerifier(cmd *PutVerifier) (created bool, err error) {
+// deleteVerifier applies DeleteVerifier or, with revoke, RevokeVerifier.
+func (s *State) deleteVerifier(cmd *DeleteVerifier, revoke bool) error {
+	return s.alter(cmd.User, func(u *User) error {
+		if u.Verifier(cmd.Mechanism) == nil {
+			return fmt.Errorf("%w with %s: '%s'", ErrUnknownUser, cmd.Mechanism, cmd.User)
+		}
+		u.Verifiers = slices.DeleteFunc(slices.Clone(u.Verifiers), func(v Verifier) bool { return v.Mechanism == cmd.Mechanism })
+		if revoke && len(u.Verifiers) == 0 {
+			u.Hash = nil
+		}
+		return nil
+	})
+}
+
+// putVerifier applies PutVerifier or, with replace, ReplaceVerifier.
+func (s *State) putVerifier(cmd *PutVerifier, replace bool) (created bool, err error) {
 	old := s.snapshot.User(cmd.User)
 	if old == nil {
 		return s.putUser(&PutUser{Name: cmd.User, Hashing: SHA256, Verifiers: []Verifier{cmd.Verifier}})
 	}
 	return false, s.alter(cmd.User, func(u *User) error {
+		if replace && len(u.Hash) > 0 {
+			u.Verifiers = nil
+		}
 		u.Hash = nil
 		i, found := slices.BinarySearchFunc(u.Verifiers, cmd.Verifier.Mechanism, func(v Verifier, m Mechanism) int { return cmp.Compare(v.Mechanism, m) })
 		u.Verifiers = slices.Clone(u.Verifiers)

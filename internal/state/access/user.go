@@ -51,8 +51,7 @@ type User struct {
 }
 
 // incarnation tells a user from earlier users of the same name, by its address. It exists only in
-// this node's memory, like the connections that refer to it. A user restored from a checkpoint
-// has none, and accepts every earlier login.
+// this node's memory, like the connections that refer to it; see State.KeepLogins.
 type incarnation struct{ _ byte } // values of size zero may share an address
 
 // Permission is what a user may do in a tenant: to queues and exchanges whose

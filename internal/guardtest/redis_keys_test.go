@@ -1,0 +1,65 @@
+package guardtest
+
+import (
+	"strings"
+	"testing"
+)
+
+// wantAnswers takes pairs of a Redis command and the beginning of its answer.
+func (n *node) wantAnswers(pairs ...string) {
+	n.t.Helper()
+	for i := 0; i < len(pairs); i += 2 {
+		if answer := n.askRedis(pairs[i]); !strings.HasPrefix(answer, pairs[i+1]) {
+			n.t.Errorf("%s: got %q, want %q", pairs[i], answer, pairs[i+1])
+		}
+	}
+}
+
+func TestCompactedTopicRefusesTrimming(t *testing.T) {
+	n := start(t)
+	topicWith(1, "cleanup.policy", "compact")(n, "latest")
+	topicWith(1, "cleanup.policy", "compact,delete")(n, "both")
+	refusal := n.askRedis("XTRIM latest MAXLEN 0")
+	n.wantAnswers(
+		"XTRIM latest MAXLEN 0", "-ERR", "XADD latest MAXLEN 1 * key k value v", refusal, "XADD latest MINID ~ 1 * key k value v", refusal, "XLEN latest", ":0",
+		"XADD both * key a value v", "$", "XADD both MAXLEN 1 * key b value v", "$", "XLEN both", ":1",
+	)
+}
+
+func TestPartitionKeyOfATopicWithOnePartition(t *testing.T) {
+	n := start(t)
+	n.wantAnswers(
+		"XADD orders:{0} * a 1", "$", "XLEN orders", ":1", "DEL orders:{0}", "-ERR", "XLEN orders:{0}", ":1",
+		"XADD plain * a 1", "$", "XLEN plain:{0}", ":0", // beside a Redis stream it is another key
+		"XADD older:{0} * a 1", "$", "SET value:{0} v", "+OK",
+	)
+	n.createTopic("older", 1)
+	n.createTopic("value", 1)
+	n.wantAnswers("XLEN older:{0}", ":1", "XLEN older", ":0", "TYPE value:{0}", "+string")
+
+	n.addPolicymaker("ann", ".*", topicRule("ann", topic, true))
+	n.addPolicymaker("bob", ".*", topicRule("bob", "orders:{0}", true))
+	n.addPolicymaker("eve", "^orders$")
+	n.wantRedis(false, "ann", "XLEN orders:{0}")
+	n.wantRedis(false, "bob", "XLEN orders")
+	n.wantRedis(true, "eve", "XLEN orders:{0}")
+}
+
+func TestValueHidesALaterTopic(t *testing.T) {
+	n := start(t)
+	n.wantAnswers("SET lock v", "+OK")
+	n.createTopic("lock", 1)
+	n.seed("lock", testRecord("plain"))
+	n.wantAnswers(
+		"TYPE lock", "+string", "GET lock", "$1", "KEYS lock", "*1\r", "XLEN lock", "-WRONGTYPE 'lock' holds a string, which hides",
+		"PEXPIRE lock 1000000000", ":1", "DEL lock", ":1", "XLEN lock", ":1", "TTL lock", ":-1", "SET lock v", "-WRONGTYPE",
+	)
+}
+
+func TestKinesisDenialNamesAStream(t *testing.T) {
+	n := start(t)
+	request := awsRequest(awsServices["kinesis"], "DescribeStream", `{"StreamName":"orders"}`, powerless, password)
+	if answer := n.ask(&awsProtocol, n.connect(&awsProtocol, ""), request); !strings.Contains(answer, "access to stream 'orders'") {
+		t.Error(answer)
+	}
+}
