@@ -69,7 +69,7 @@ func Open(opts Options) (*Broker, error) {
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
-	b.queues, b.queueHooks = dispatch.New(b.node, b.metadataHooks, opts.ConsumerTimeout)
+	b.queues, b.queueHooks = dispatch.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.groups, groups = coordinator.New(b.node, b.metadataHooks, b.definitions, opts.Groups)
 	b.node.Transactions = groups

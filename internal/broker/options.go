@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -61,6 +62,9 @@ type Options struct {
 	// cheap and callable at any time. By default the use is unknown and causes
 	// no refusals.
 	Memory func() Memory
+	// Budget is the memory that queues reserve for deliveries to waiting consumers and long
+	// polls. By default they reserve none.
+	Budget *budget.Budget
 	// Observer, if not nil, is shown the records that are stored and delivered.
 	Observer Observer
 	// AutoCreate lets protocols make topics on first use. The broker itself

@@ -12,6 +12,7 @@ type Account struct {
 
 	waits   atomic.Int32 // len(waiters)
 	waiters []*waiter    // guarded by pool.mu
+	passed  bool         // it has passed the queue (modest.go); guarded by pool.mu
 
 	stall stallState
 	gone  func() bool // see CloseIfGone
@@ -158,7 +159,8 @@ func (r *Reservation) Overdraw(size int) bool {
 		return true
 	}
 	p := r.account.pool
-	if others, limit := p.used.Load()-pooled(int64(r.size)), p.limit.Load(); others > limit && others+int64(size) > overdrawFactor*limit {
+	others, limit := p.used.Load()-pooled(int64(r.size)), p.limit.Load()
+	if others > limit && others+int64(size) > overdrawFactor*limit && !p.overdrawModest(r.account, int64(size-r.size)) {
 		return false
 	}
 	r.Resize(size)

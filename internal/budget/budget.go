@@ -44,10 +44,9 @@ func (b *Budget) SetLimit(limit int64) {
 // Limit returns the limit in bytes.
 func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
 
-// LargestMessage returns the bytes of the largest message that the process has memory for.
-// Such a message exceeds the budget while it passes, since it exists in several copies.
-// One being published and one being delivered must fit the process together.
-func (b *Budget) LargestMessage() int64 { return max(b.Limit()*2/3, minLimit) }
+// LargestAnswer returns the most bytes that one answer may reserve, all its copies included,
+// if the process is to have memory for it. Such an answer exceeds the budget while it passes.
+func (b *Budget) LargestAnswer() int64 { return max(overdrawFactor*b.Limit(), 3*minLimit) }
 
 // Usage describes one half of a budget.
 type Usage struct {

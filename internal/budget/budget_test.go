@@ -59,13 +59,15 @@ func ended(result <-chan error) bool {
 
 func TestSmallRequestsAndAnswersPassAQueue(t *testing.T) {
 	run(t, func(t *testing.T, _ *Budget, open func() *client) {
-		holder, c := open(), open()
+		holder, other, c := open(), open(), open()
 		holder.request.Try(10 * mib)
 		large := await(&open().request, 2*mib)
 		if answer := holder.Answers.NewReservation(); ended(large) || !c.request.Try(Allowance) || !answer.Try(10*mib) {
 			t.Fatal("a large request must wait, and neither a small one nor an answer")
 		}
 		second := c.Requests.NewReservation()
+		holder.request.Resize(20 * mib)
+		other.request.Resize(20 * mib) // leaves no room to pass the queue
 		pipelined := await(&second, 100)
 		if ended(pipelined) {
 			t.Fatal("a request beyond the allowance overtook the queue")
@@ -73,6 +75,7 @@ func TestSmallRequestsAndAnswersPassAQueue(t *testing.T) {
 		if c.request.Release(); !ended(pipelined) || ended(large) {
 			t.Fatal("a request must stop waiting once it fits the allowance")
 		}
+		other.request.Release()
 		if holder.request.Release(); !ended(large) {
 			t.Error("released memory did not reach the queue")
 		}
@@ -114,7 +117,7 @@ func TestGrowingRequestsFinish(t *testing.T) {
 						if err := c.request.Await(size); err != nil {
 							t.Error(err)
 						}
-						if used := b.requests.used.Load(); used > 10*mib+largest {
+						if used := b.requests.used.Load(); used > 10*mib*5/4+largest {
 							t.Errorf("%d MiB are reserved", used/mib)
 						}
 						<-time.After(time.Duration(random.IntN(1000)))
@@ -272,6 +275,72 @@ func TestTheWaitOfAClosedConnectionEnds(t *testing.T) {
 		gone.Store(true)
 		if err := <-result; !errors.Is(err, ErrClosed) {
 			t.Errorf("the wait ended with %v", err)
+		}
+	})
+}
+
+// TestAModestRequestIsServedAmongStalledClients: many clients grow step by step, as an
+// unfinished Redis command or an open transaction does, and then stall.
+func TestAModestRequestIsServedAmongStalledClients(t *testing.T) {
+	for _, size := range []int{100 << 10, 300 << 10, mib, 4 * mib, 16 * mib} {
+		run(t, func(t *testing.T, b *Budget, open func() *client) {
+			b.SetLimit(LimitFor(307 * mib)) // of a 512 MB container
+			for i := range 200 {
+				c := open()
+				go func() {
+					for n := min(64<<10, size); c.request.Await(n) == nil && n < size; {
+						n = min(2*n, size)
+					}
+					if i%2 == 0 {
+						c.Requests.Park()
+					} else {
+						c.Requests.BeginTransfer()
+					}
+				}()
+			}
+			for good, i := open(), 0; i < 100; i++ {
+				<-time.After(100 * time.Millisecond)
+				began := time.Now()
+				if err := good.request.Await(200 << 10); err != nil || time.Since(began) > 2*minStallTime {
+					t.Errorf("among clients of %d KiB, after %v of virtual time: %v", size>>10, time.Since(began), err)
+					return
+				}
+				good.request.Release()
+			}
+		})
+	}
+}
+
+func TestModestRequestsDoNotStarveALargeOne(t *testing.T) {
+	run(t, func(t *testing.T, _ *Budget, open func() *client) {
+		var stop atomic.Bool
+		var all sync.WaitGroup
+		for i := range 100 {
+			c := open()
+			all.Go(func() {
+				for !stop.Load() && c.request.Await(mib/4) == nil {
+					<-time.After(time.Duration(50+i) * time.Millisecond)
+					c.request.Release()
+				}
+			})
+		}
+		synctest.Wait()
+		c := open()
+		large := await(&c.request, 30*mib)
+		if <-time.After(2 * time.Second); !ended(large) {
+			t.Error("the large request still waits")
+		}
+		stop.Store(true)
+		c.Close()
+		all.Wait()
+	})
+}
+
+func TestAModestAnswerIsKeptBesideAVeryLargeOne(t *testing.T) {
+	run(t, func(t *testing.T, _ *Budget, open func() *client) {
+		open().request.Resize(40 * mib)
+		if !open().request.Overdraw(200<<10) || open().request.Overdraw(mib) {
+			t.Error("the modest answer must be kept, and no other")
 		}
 	})
 }

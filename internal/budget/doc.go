@@ -11,11 +11,12 @@
 //   - An admitted request can finish. Answers have their own pool, so they never wait for
 //     requests; a caller must not wait for request memory while it keeps an answer. If a
 //     reservation is larger than the pool, or all holders wait for more, one of them may
-//     exceed the pool. A pool therefore holds at most its limit and one reservation, plus
-//     what was added by Resize and Overdraw.
+//     exceed the pool. A pool therefore holds at most 5/4 of its limit and one reservation,
+//     plus what was added by Resize and Overdraw.
 //   - A client that stalls while it holds pool memory is disconnected (stall.go).
-//   - No waiter starves, and a backlog of stalled clients delays a newcomer by one round
-//     at most: the pool admits its oldest and its newest waiter in turn.
+//   - No waiter starves: the pool admits its oldest and its newest waiter in turn.
+//   - Requests and answers of ordinary size pass the queue (modest.go). If even they must
+//     wait, all holders that have been silent for a second are disconnected at once.
 //
 // No lock is taken while nobody waits, except once per sweep by each account that uses the pool.
 package budget

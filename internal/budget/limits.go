@@ -21,11 +21,12 @@ const (
 	// overdrawFactor bounds answers that were built before their size was known: with them
 	// a pool holds at most this multiple of its limit.
 	overdrawFactor = 2
-	// modestDivisor is a pool's limit divided by the largest reservation that may pass the queue
-	// while one client holds more than the limit. Together they take at most the limit divided by
-	// passingDivisor.
+	// modestDivisor is a pool's limit divided by the most that a client may hold to pass the
+	// queue. Together such clients take at most the limit divided by passingDivisor.
 	modestDivisor  = 32
 	passingDivisor = 4
+	// modestWait is how long such a client waits before silent holders are disconnected.
+	modestWait = 500 * time.Millisecond
 	// goneInterval is how often a waiting client's connection is checked for its end.
 	goneInterval = time.Second
 
@@ -34,8 +35,10 @@ const (
 	stallTime = time.Minute
 	// contendedStallTime replaces stallTime while other clients wait for memory.
 	contendedStallTime = 10 * time.Second
-	// minStallTime is what contendedStallTime shrinks to as more clients compete.
-	minStallTime = time.Second
+	// minStallTime is what contendedStallTime shrinks to as more clients compete. It is also how
+	// long a holder may take for leastProgress bytes while a modest client is held up.
+	minStallTime  = time.Second
+	leastProgress = 32 << 10
 	// fewClients is the number of competing clients above which contendedStallTime shrinks.
 	fewClients = 64
 	// progressDivisor is a client's reserved bytes divided by the bytes that count as progress.

@@ -3,6 +3,7 @@ package budget
 import (
 	"container/list"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,8 +21,8 @@ type pool struct {
 	// *waiter, oldest first.
 	growing, queue list.List
 	newestNext     bool // which end of queue is admitted next
-	// oversize is the account that was last admitted beyond the limit, or nil.
-	oversize *Account
+	// refusedModest is set if Overdraw has refused a modest answer since the last sweep.
+	refusedModest bool
 
 	holders  []*Account // that may hold pool memory; see sweep
 	sweeping bool       // a sweep is scheduled
@@ -82,6 +83,11 @@ func (p *pool) await(a *Account, has, wants int64) error {
 	for {
 		select {
 		case err := <-w.result:
+			if limit := p.limit.Load(); err == nil && has+wants > limit && wants > limit/passingDivisor {
+				// The previous reservation of this size has left as much garbage, and the process
+				// may have no room for both.
+				debug.FreeOSMemory()
+			}
 			return err
 		case <-checks:
 			if a.gone() {
@@ -131,41 +137,17 @@ func (p *pool) admitLocked(changed *Account) {
 		used, limit := p.used.Load(), p.limit.Load()
 		fits := used+w.wants <= limit
 		large := used-w.pinned() <= limit/2 // it would otherwise wait until the pool is empty, or forever
-		deadlocked := used <= pinned
-		if !fits && !large && !deadlocked {
-			p.admitModestLocked()
-			return
-		}
-		if !fits {
-			p.oversize = w.account
+		if !fits && !large {
+			if passed, largest := p.surveyLocked(); used-passed > pinned { // else all holders wait: a deadlock
+				p.admitModestLocked(passed, largest)
+				return
+			}
 		}
 		if w.in == &p.queue {
 			p.newestNext = !p.newestNext
 		}
+		w.account.passed = false
 		p.grantLocked(w)
-	}
-}
-
-// admitModestLocked lets modest reservations pass while one client holds more than the limit,
-// so that a slow sender of a very large message does not hold up ordinary ones. They leave
-// room for the next large reservation, which needs the pool half empty.
-func (p *pool) admitModestLocked() {
-	limit := p.limit.Load()
-	if p.oversize == nil || pooled(p.oversize.held.Load()) <= limit/2 {
-		p.oversize = nil
-		return
-	}
-	for _, waiters := range [...]*list.List{&p.growing, &p.queue} {
-		for e := waiters.Back(); e != nil; {
-			w := e.Value.(*waiter)
-			if e = e.Prev(); w.has+w.wants > limit/modestDivisor {
-				continue
-			}
-			if others := p.used.Load() - pooled(p.oversize.held.Load()); others+w.wants > limit/passingDivisor {
-				return
-			}
-			p.grantLocked(w)
-		}
 	}
 }
 

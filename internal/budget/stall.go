@@ -17,7 +17,38 @@ type stallState struct {
 	moved             atomic.Int64  // bytes transferred since the last progress
 	watched           atomic.Bool   // the account is in pool.holders
 	stalled           time.Duration // since the last progress; guarded by pool.mu
+	// silent is the time since the client last moved leastProgress bytes, and heard is the value
+	// of moved at that time. Both are guarded by pool.mu.
+	silent time.Duration
+	heard  int64
 }
+
+// restart notes progress. The caller holds pool.mu.
+func (s *stallState) restart() {
+	s.moved.Store(0)
+	s.stalled, s.silent, s.heard = 0, 0, 0
+}
+
+// sample counts one sweepInterval for an account that holds the given bytes. The caller holds
+// pool.mu.
+func (s *stallState) sample(held int64, contended bool) {
+	moved, transfers, parked := s.moved.Load(), s.transfers.Load() > 0, s.parked.Load() > 0
+	if moved >= held/progressDivisor {
+		s.restart()
+		return
+	}
+	if transfers || contended && parked {
+		s.stalled += sweepInterval
+	}
+	if moved-s.heard >= leastProgress {
+		s.silent, s.heard = 0, moved
+	} else if transfers || parked {
+		s.silent += sweepInterval
+	}
+}
+
+// awaitsClient reports whether the server is waiting for the client.
+func (s *stallState) awaitsClient() bool { return s.transfers.Load() > 0 || s.parked.Load() > 0 }
 
 // BeginTransfer notes that the server waits for the client to send or to accept bytes.
 // EndTransfer must follow. Pairs may overlap.
@@ -55,8 +86,7 @@ func (p *pool) watchLocked(a *Account) {
 	if a.stall.watched.Swap(true) {
 		return
 	}
-	a.stall.stalled = 0
-	a.stall.moved.Store(0)
+	a.stall.restart()
 	p.holders = append(p.holders, a)
 	if !p.sweeping {
 		p.sweeping = true
@@ -74,22 +104,19 @@ func (p *pool) sweep() {
 		clients := max(int(p.waiting.Load())+len(p.holders), fewClients)
 		patience = max(contendedStallTime*fewClients/time.Duration(clients), minStallTime)
 	}
+	urgent := p.modestHeldUpLocked()
 	p.holders = slices.DeleteFunc(p.holders, func(a *Account) bool {
 		s := &a.stall
 		s.watched.Store(false) // before held is read, so that a concurrent watch is not lost
 		held := a.held.Load()
-		switch {
-		case pooled(held) == 0:
+		if pooled(held) == 0 {
+			a.passed = false
 			return true
-		case s.moved.Load() >= held/progressDivisor:
-			s.moved.Store(0)
-			s.stalled = 0
-		case s.transfers.Load() > 0, contended && s.parked.Load() > 0:
-			if s.stalled += sweepInterval; s.stalled > patience {
-				p.disconnects++
-				go p.disconnect(a.client, held)
-				return true
-			}
+		}
+		if s.sample(held, contended); s.awaitsClient() && (s.stalled > patience || urgent && s.silent > minStallTime) {
+			p.disconnects++
+			go p.disconnect(a.client, held)
+			return true
 		}
 		s.watched.Store(true)
 		return false

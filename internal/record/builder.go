@@ -50,6 +50,14 @@ func (b *Builder) Reset(h Header) {
 	b.sum, b.summed = 0, HeaderSize
 }
 
+// Adopt makes an empty builder continue in buf, which it then owns. The value of the next
+// record may lie in buf, behind room for the batch's header and the record's key and lengths.
+// Add then moves it into place, so that a large value needs no second buffer.
+func (b *Builder) Adopt(buf []byte) {
+	b.begin()
+	b.batch = append(buf[:0], b.batch...)
+}
+
 // Add appends a record at the next offset, whatever r.Offset says.
 func (b *Builder) Add(r Record) {
 	b.begin()

@@ -245,9 +245,14 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if meta, ok := st.Meta(); ok {
 		node = meta.Node
 	}
-	s.host = replica.New(replica.Options{Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed})
+	s.host = replica.New(replica.Options{
+		Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed,
+		// The broker must refuse an append before its group does: only that refusal can be retried in order.
+		GroupBytes: broker.DefaultInFlight,
+	})
 	b, err := broker.Open(broker.Options{
-		Node: node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
+		Budget: s.Budget(),
+		Node:   node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards,

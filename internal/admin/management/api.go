@@ -303,7 +303,9 @@ func (q *request) read(v any) bool {
 	if err == nil {
 		err = checkValues(text, maxValues)
 	}
-	if err == nil {
+	if err == nil && json.Valid(text) {
+		err = json.Unmarshal(text, v) // a Decoder would copy the text
+	} else if err == nil { // it may be empty, or have something behind its value
 		err = json.NewDecoder(bytes.NewReader(text)).Decode(v)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -28,9 +28,6 @@ const (
 	// bodies there are none after.
 	maxGet      = 10_000
 	maxGetBytes = 64 << 20
-	// publishDivisor is the largest message that the server has memory for, divided by the
-	// largest request to publish one: decoding it takes more copies.
-	publishDivisor = 3
 	// clientTime bounds an operation that is done as an AMQP client.
 	clientTime = 30 * time.Second
 	// askTime bounds how long connections are asked about themselves.

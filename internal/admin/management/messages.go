@@ -89,13 +89,7 @@ func (a *api) publish(q *request) {
 		Payload    *string    `json:"payload"`
 		Encoding   string     `json:"payload_encoding"`
 	}
-	limit := a.node.Budget().LargestMessage() / publishDivisor
-	if q.r.ContentLength > limit {
-		fail(q.w, http.StatusRequestEntityTooLarge, "bad_request", fmt.Sprintf("a request of %d bytes is larger than the %d "+
-			"that the server has memory for; publish the message with an AMQP client", q.r.ContentLength, limit))
-		return
-	}
-	if q.r.Body = http.MaxBytesReader(q.w, q.r.Body, limit); !q.read(&body) {
+	if !q.read(&body) {
 		return
 	}
 	if q.lacks(map[string]bool{"routing_key": body.Key != nil, "payload": body.Payload != nil}) {
@@ -107,12 +101,15 @@ func (a *api) publish(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "404 NOT_FOUND - no exchange '"+name+"' in vhost '"+vhost+"'")
 		return
 	}
-	payload := []byte(*body.Payload)
+	var payload []byte
 	p, err := body.Properties.wire()
 	err = errors.Join(err, short("routing_key", *body.Key))
 	if err == nil && body.Encoding == "base64" {
 		payload, err = base64.StdEncoding.DecodeString(*body.Payload)
+	} else {
+		payload = []byte(*body.Payload)
 	}
+	body.Payload = nil // it may be large
 	if err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return

@@ -42,6 +42,7 @@ type dispatcher struct {
 	refusalLogged bool
 	// withOutput are the consumers that have deliveries to be handed over.
 	withOutput []*Consumer
+	memory     deliveryMemory
 
 	// inFlight counts the records in flight to a queue that rejects publishes
 	// when full.
@@ -194,6 +195,7 @@ func (d *dispatcher) close(reason error) {
 	d.pending.close(reason)
 	d.notifyAllWaiters()
 	d.releaseBuffers()
+	d.memory.close()
 }
 
 // workNow is work for callers that are not applying an entry: it also sends the report.
@@ -216,6 +218,7 @@ func (d *dispatcher) work() {
 	d.overflow()
 	d.flushDeliveries()
 	d.deliverConfirmed()
+	d.releaseMemory()
 	d.drain()
 	d.transferDead()
 	d.notifyWaiters()
@@ -264,75 +267,6 @@ func (d *dispatcher) behind() bool {
 	return ready >= behindBytes && ready < 2*behindBytes && d.q.clock.Mono()-d.deliveredAt < activeWithin
 }
 
-// pump delivers records while there are some and consumers have credit, up to
-// pumpRecords at a time. It reports whether it stopped at that limit.
-func (d *dispatcher) pump() (more bool) {
-	for range pumpRecords {
-		if !d.hasDemand() {
-			return false
-		}
-		w, ok := d.Next()
-		if !ok {
-			d.flushRequests()
-			return false
-		}
-		f, ok := d.find(w)
-		if !ok {
-			return false
-		}
-		if f == nil {
-			continue
-		}
-		if at := d.deadline(f); at <= d.q.logTime() && !d.q.holdExpiry && (w.Returned() || !d.justAppended(f, at)) {
-			d.expired(w, f, at)
-			continue
-		}
-		if d.overReceiveLimit(f) {
-			d.MarkDead(w, d.found(f), lease.ReceiveLimit, 0)
-			continue
-		}
-		if !d.deliver(w, f) {
-			return false
-		}
-	}
-	return true
-}
-
-// hasDemand reports whether a consumer or request can take a record now.
-func (d *dispatcher) hasDemand() bool {
-	switch {
-	case d.pending.full():
-		return false
-	case len(d.requests) == 0:
-		return d.HasDemand() && !d.rateLimited()
-	case d.requests[0].receive != nil && (d.Full() || d.HasSingleActive() || d.rateLimited()):
-		d.flushRequests()
-		return d.HasDemand() && !d.rateLimited()
-	}
-	return true
-}
-
-// flushRequests answers the pending requests when no more records are available. A
-// long-polling Receive that has none yet waits its turn with the consumers
-// instead.
-func (d *dispatcher) flushRequests() {
-	gets := d.requests
-	d.requests = nil
-	for _, g := range gets {
-		switch {
-		case len(g.deliveries) > 0:
-			d.received(g)
-		case g.waits:
-			g.element = d.waiting.PushBack(g)
-			d.SetWaitingReceives(d.waiting.Len())
-		case g.receive != nil:
-			g.answer(nil, nil)
-		default:
-			g.done(nil, 0, false, nil)
-		}
-	}
-}
-
 // deliver delivers a record. It returns false if the delivery window, the part of the queue
 // that the log lets this leader deliver, has to grow first.
 func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
@@ -367,6 +301,7 @@ func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
 		d.withOutput = append(d.withOutput, c)
 	}
 	c.out = append(c.out, x)
+	d.memory.unflushed += len(f.record.Value)
 	return true
 }
 
@@ -411,10 +346,11 @@ func foundOf(r *record.Record, s *QueueSettings) lease.Found {
 // flushDeliveries passes deliveries to their consumers before the read buffers are
 // released. A strict dispatcher queues copies as pending deliveries instead.
 func (d *dispatcher) flushDeliveries() {
-	if len(d.withOutput) > 0 {
-		d.deliveredAt = d.q.clock.Mono()
-		d.resizeWindow()
+	if len(d.withOutput) == 0 {
+		return
 	}
+	d.deliveredAt = d.q.clock.Mono()
+	d.resizeWindow()
 	for i, c := range d.withOutput {
 		if d.Strict() {
 			d.pending.add(&pendingDelivery{consumer: c, deliveries: cloned(c.out)})
@@ -425,6 +361,7 @@ func (d *dispatcher) flushDeliveries() {
 		d.withOutput[i] = nil
 	}
 	d.withOutput = d.withOutput[:0]
+	d.releaseHandedOver()
 }
 
 // resizeWindow sets how far ahead the delivery window grows: by as many records as are delivered

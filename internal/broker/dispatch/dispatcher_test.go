@@ -126,7 +126,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		ID: 1, Clock: f.clock, Log: slog.New(slog.DiscardHandler), Store: fakeStore{f: f}, InFlight: 1 << 20,
 		LeaderChanged: func(record.ShardID, bool, record.NodeID) {},
 	})
-	f.queues, _ = New(n, nil, 0)
+	f.queues, _ = New(n, nil, 0, nil)
 	n.Components = func(s *shard.Shard) []shard.Component {
 		if s.ID() != 1 {
 			return nil

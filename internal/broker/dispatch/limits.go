@@ -34,6 +34,9 @@ const (
 	buffersAhead      = 2
 	drainAhead        = 4 << 20
 	maxBufferedQueues = 16
+	// largeReadBytes is the size above which a batch is not read ahead, and not kept after its
+	// delivery.
+	largeReadBytes = 2 << 20
 	// maxReusedCap is the largest capacity of a list that a queue or consumer
 	// keeps for reuse.
 	maxReusedCap = 32

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -16,15 +17,16 @@ type Queues struct {
 	shards      map[record.ShardID]*shardQueues // fixed once the node is open
 	// consumerTimeout is that of queues that have none of their own, 0 for ever.
 	consumerTimeout time.Duration
+	budget          *budget.Budget // nil: deliveries reserve no memory
 	// opened counts the sessions that were opened.
 	opened atomic.Uint64
 }
 
 // New returns the queues of a node without shards, and their hooks for other
 // packages. consumerTimeout is how long a session may hold a record of a queue
-// without its own timeout, 0 for ever.
-func New(n *shard.Node, d Definitions, consumerTimeout time.Duration) (*Queues, Hooks) {
-	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout}
+// without its own timeout, 0 for ever. Deliveries reserve memory from b, which may be nil.
+func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.Budget) (*Queues, Hooks) {
+	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout, budget: b}
 	return x, Hooks{x}
 }
 

@@ -89,6 +89,14 @@ func (d *dispatcher) releaseBuffers() {
 	d.readAhead.release()
 }
 
+// releaseSpent releases a large read buffer once its last record, f, is delivered.
+func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
+	if r := d.bufferFor(w); r.res.Size > largeReadBytes && len(r.records) > 0 && f == &r.records[len(r.records)-1] {
+		d.flushDeliveries()
+		r.release()
+	}
+}
+
 // bufferFor returns where the record of a Want is read.
 func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	if w.Exact {

@@ -83,14 +83,24 @@ func (d *dispatcher) startRead(w lease.Want, l readRequest, ahead bool) {
 	})
 }
 
+// errTooLargeAhead ends reading ahead at a batch that is read only when its turn comes.
+var errTooLargeAhead = errors.New("the batch is too large to read ahead")
+
 // load reads one buffer and hands it to the loop. It reports whether the next one is to
 // be read, too. Any goroutine.
 func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) {
 	r := &readBuffer{size: l.size}
+	if ahead {
+		r.res.MaxBatch = largeReadBytes
+	}
 	err := l.readInto(r, d.queue)
 	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other levels
 		l.from = d.part.Floor()
 		err = l.readInto(r, d.queue)
+	}
+	if r.res.MaxBatch = 0; r.res.Oversize > 0 {
+		r.res.Release()
+		err = errTooLargeAhead
 	}
 	if ahead && err == nil {
 		d.readAhead.waiting.Add(1)

@@ -170,6 +170,9 @@ func (x *Metadata) TopicsOf(tenant string) iter.Seq[*shard.Topic] { return x.nod
 // CountLogs returns how many plain topics and streams a tenant has, in constant time.
 func (x *Metadata) CountLogs(tenant string) int { return x.node.Topics.CountLogs(tenant) }
 
+// NthLog returns the id of one of a tenant's plain topics and streams; see shard.Topics.NthLog.
+func (x *Metadata) NthLog(tenant string, n int) topic.ID { return x.node.Topics.NthLog(tenant, n) }
+
 // LogsFrom iterates over a tenant's plain topics and streams; see shard.Topics.LogsFrom.
 func (x *Metadata) LogsFrom(tenant string, from topic.ID) iter.Seq[*shard.Topic] {
 	return x.node.Topics.LogsFrom(tenant, from)

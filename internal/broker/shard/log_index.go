@@ -56,6 +56,22 @@ func (v *Topics) CountLogs(tenant string) int {
 	return 0
 }
 
+// NthLog returns the id of the nth of a tenant's plain topics and streams, counted by id from 0.
+// It returns 0 if there are not that many.
+func (v *Topics) NthLog(tenant string, n int) record.TopicID {
+	v.logs.mu.RLock()
+	defer v.logs.mu.RUnlock()
+	if set := v.logs.tenants[TenantKey(tenant)]; set != nil {
+		for _, ids := range set.chunks {
+			if n < len(ids) {
+				return ids[n]
+			}
+			n -= len(ids)
+		}
+	}
+	return 0
+}
+
 // LogsFrom iterates over a tenant's plain topics and streams whose ids are at least from, by
 // id. It is not a snapshot: it yields exactly once those that exist throughout.
 func (v *Topics) LogsFrom(tenant string, from record.TopicID) iter.Seq[*Topic] {

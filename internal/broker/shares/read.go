@@ -19,6 +19,16 @@ type reading struct {
 	// want is how many records are asked for; more are taken to end with a batch, up to most.
 	want, most int64
 	maxBytes   int
+	// memory bounds the bytes of dst, whole batches included; 0 means no bound.
+	memory int
+}
+
+// readBatches adds batches to dst within the memory bound; see shard.Partition.Read.
+func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool) error {
+	if r.dst.MaxBatch = 0; r.memory > 0 {
+		r.dst.MaxBatch = max(r.memory-r.dst.Size, 1)
+	}
+	return r.part.Read(r.dst, from, to, maxBytes, minOne)
 }
 
 // fill reads the chosen records, as far as they are wanted, and says in cmd which to take
@@ -47,18 +57,21 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 		if r.full() {
 			break
 		}
-		if err := r.part.Read(r.dst, from, to, r.maxBytes-r.dst.Size, r.dst.Size == 0); err != nil {
+		if err := r.readBatches(from, to, r.maxBytes-r.dst.Size, r.dst.Size == 0); err != nil {
 			return 0, err
 		}
 		switch end = r.dst.Next; {
 		case end >= to:
 			continue
-		case r.dst.More || r.full():
+		case r.dst.More || r.dst.Oversize > 0 || r.full():
 			return end, nil
 		}
 		// The next batch reaches beyond what is wanted.
-		if err := r.part.Read(r.dst, end, r.limit, 1, true); err != nil {
+		if err := r.readBatches(end, r.limit, 1, true); err != nil {
 			return 0, err
+		}
+		if r.dst.Oversize > 0 {
+			return end, nil
 		}
 		if r.dst.Next == end { // compaction has left none
 			return r.limit, nil

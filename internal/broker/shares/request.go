@@ -23,6 +23,10 @@ type Request struct {
 	// whole batch, but with Exact MaxRecords is not (KIP-1206).
 	MaxRecords, MaxBytes int
 	Exact                bool
+	// Memory, if above 0, bounds the bytes that are read, whole batches included. It must be
+	// at least MaxBytes. Exchange sets Oversize to the size of a batch that it left out for
+	// that reason, or to 0.
+	Memory, Oversize int
 
 	places []*place
 }
@@ -77,7 +81,8 @@ type step struct {
 
 // plan reads and reserves records, and returns the commands of the request.
 func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step) {
-	left := quota{records: int64(min(r.MaxRecords, lease.MaxAcquired)), bytes: r.MaxBytes, exact: r.Exact}
+	left := quota{records: int64(min(r.MaxRecords, lease.MaxAcquired)), bytes: r.MaxBytes, exact: r.Exact, memory: r.Memory}
+	r.Oversize = 0
 	for i := range r.Parts {
 		p := &r.Parts[i]
 		p.releaseRecords()
@@ -86,6 +91,9 @@ func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step)
 			continue
 		}
 		p.Err = p.plan(&cmd, rulesOf(config, p.handle.queue.Load().Settings), &left)
+		if p.Records != nil && r.Oversize == 0 {
+			r.Oversize = p.Records.Oversize
+		}
 		if len(cmd.Acks)+len(cmd.Skip)+len(cmd.Take) > 0 || cmd.Settings != nil {
 			steps = append(steps, step{p, cmd})
 		}
@@ -115,13 +123,14 @@ func (p *Part) takeAcks() []lease.Ack {
 type quota struct {
 	records int64
 	bytes   int
+	memory  int // 0: no bound
 	exact   bool
 }
 
 // plan completes the part's command, and takes what it acquires off the quota.
 func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	h := p.handle
-	r := reading{part: h.part, committed: rules.committed, most: lease.MaxAcquired, maxBytes: left.bytes}
+	r := reading{part: h.part, committed: rules.committed, most: lease.MaxAcquired, maxBytes: left.bytes, memory: left.memory}
 	// Released records come before new ones, so they must be back before any are chosen.
 	if p.Fetch && left.records > 0 && !slices.ContainsFunc(cmd.Acks, func(a lease.Ack) bool { return a.Type == lease.AckRelease }) {
 		r.want = left.records
@@ -143,6 +152,9 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 		return err
 	}
 	left.records -= count(cmd.Take)
+	if left.memory > 0 {
+		left.memory = max(left.memory-r.dst.Size, 1)
+	}
 	if left.bytes -= r.dst.Size; left.bytes <= 0 {
 		left.records = 0
 	}

@@ -51,12 +51,17 @@ func (ch *channel) newBatchFor(queues []*broker.Queue, f broker.BatchInfo) *batc
 
 // add appends the channel's message. If it might take the batch over a topic's size limit,
 // add closes the batch instead and returns false, so that the limit applies to single messages.
+// A large message gets a batch of its own, which takes over the body's buffer and overwrites it.
 func (b *batch) add(ch *channel, body []byte) bool {
 	c := &ch.content
 	r := ch.convert.toRecord(c.exchange, c.key, c.properties, &ch.props, body, ch.now())
-	if b.builder.Count() > 0 && b.builder.Size()+r.MaxSize() > b.limit {
+	if b.builder.Count() > 0 && (c.buffer != nil || b.builder.Size()+r.MaxSize() > b.limit) {
 		b.single = true
 		return false
+	}
+	if c.buffer != nil {
+		b.builder.Adopt(c.buffer)
+		c.buffer = nil
 	}
 	b.builder.Add(r)
 	b.Info.Bytes += int64(len(body))

@@ -21,6 +21,7 @@ type content struct {
 	properties           []byte // encoded
 	size                 uint64 // of the body
 	body                 []byte // as far as it has come, if it comes in several frames
+	buffer               []byte // holds a large body, with room to become its batch; else nil
 	reserved             int    // bytes of the memory budget; see input.go
 }
 
@@ -82,10 +83,6 @@ func (ch *channel) contentHeader(payload []byte) error {
 	case h.Size > uint64(ch.server.opts.MaxMessage):
 		c.expects = expectMethod
 		return refuse(codePreconditionFailed, "message size %d is larger than configured max size %d", h.Size, ch.server.opts.MaxMessage)
-	case h.Size > maxBatchBytes && int64(h.Size) > ch.server.opts.Budget.LargestMessage():
-		c.expects = expectMethod
-		return refuse(codePreconditionFailed, "message size %d is larger than the %d bytes that the server has memory for; "+
-			"send smaller messages, or give the server more memory", h.Size, ch.server.opts.Budget.LargestMessage())
 	}
 	if h.Size > maxBatchBytes { // block now, before a partial body holds memory
 		ch.awaitUnblocked()

@@ -11,6 +11,7 @@ import (
 // This file is the consumers' use of the memory budget. The broker pushes deliveries into the
 // outbox on a shard's loop, which cannot wait, so memory is reserved before credit is granted.
 // The size of a message is estimated from its queue; the outbox accounts for the actual bytes.
+// Large messages of a queue that this node leads are reserved by the broker instead, one by one.
 
 // creditMemory is reserved for the deliveries that a connection's consumers were just given
 // credit for. It is released when they arrive, or when the writer finds the connection idle.
@@ -84,7 +85,7 @@ func (c *consumer) affordableLocked(n int) (affordable, size int) {
 	if size = MessageSize(c.queue); size == 0 && s.memory.Answers.Scarce() {
 		size = c.average
 	}
-	if n*size <= smallOutput {
+	if n*size <= smallOutput || size > budget.Allowance/2 && c.queue.ReservesDeliveries() {
 		return n, size
 	}
 	if n = s.creditMemory.take(n, size); n > 0 {

@@ -31,7 +31,7 @@ func openBrokerWith(tb testing.TB, change func(*broker.Options)) *broker.Broker 
 	if err != nil {
 		tb.Fatal(err)
 	}
-	host := replica.New(replica.Options{Node: 1, Store: st, Fatal: func(err error) { tb.Error(err) }})
+	host := replica.New(replica.Options{Node: 1, Store: st, GroupBytes: broker.DefaultInFlight, Fatal: func(err error) { tb.Error(err) }})
 	o := broker.Options{Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}}
 	if change != nil {
 		change(&o)

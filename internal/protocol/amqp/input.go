@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"errors"
+	"runtime/debug"
 
 	"github.com/polylog-mq/polylog/internal/budget"
 )
@@ -79,7 +80,7 @@ func (ch *channel) reserveMessage(body, properties int) error {
 	if ch.content.reserved > 0 {
 		return nil
 	}
-	if limit := maxUnfinished * ch.server.opts.Budget.Limit(); int64(ch.assembling+ch.uncommitted) > limit {
+	if limit := max(maxUnfinished*ch.server.opts.Budget.Limit(), maxTransactionBytes); int64(ch.assembling+ch.uncommitted) > limit {
 		return refuse(codePreconditionFailed, "the unfinished messages and transactions of this connection exceed %d bytes of memory; "+
 			"commit more often, or publish fewer large messages at a time", limit)
 	}
@@ -135,6 +136,13 @@ func (ch *channel) growBody(need int) {
 		}
 	} else if size > bodyGrowth*bodyGrowth*need {
 		size = bodyGrowth * need
+	} else if size > maxKeptBatch {
+		if int64(size) > ch.server.opts.Budget.Limit() {
+			debug.FreeOSMemory() // the previous such message was still referenced when this one was admitted
+		}
+		c.buffer = make([]byte, recordPrefix+size+recordSuffix+propertyCopies*len(c.properties))
+		c.body = append(c.buffer[recordPrefix:recordPrefix], c.body...)
+		return
 	}
 	c.body = append(make([]byte, 0, size), c.body...)
 }
@@ -144,5 +152,5 @@ func (ch *channel) recycleBody() {
 	if b := ch.content.body[:0]; cap(b) <= maxKeptBatch {
 		ch.server.bodies.Put(&b)
 	}
-	ch.content.body = nil
+	ch.content.body, ch.content.buffer = nil, nil
 }

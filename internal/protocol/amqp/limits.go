@@ -41,15 +41,20 @@ const (
 	idleTime = time.Second
 
 	// bodyCopies is the multiple of its size that a message reserves from the memory budget: it
-	// is assembled from its frames, and then copied into a batch.
+	// is assembled from its frames, and then copied into a batch or, if it is large, into the log.
 	bodyCopies = 2
+	// The buffer of a large message has room for what its batch adds: recordPrefix bytes before
+	// the body, and after it recordSuffix bytes and propertyCopies times the properties.
+	recordPrefix   = 128
+	recordSuffix   = 4 << 10
+	propertyCopies = 4
 	// bodyGrowth is the factor by which the buffer of a large message grows as its frames arrive.
 	bodyGrowth = 4
 	// maxKeptProperties is the largest buffer for properties, in bytes, that a channel has
 	// without reserving it.
 	maxKeptProperties = 4 << 10
 	// maxUnfinished bounds the unfinished messages and open transactions of one connection, as a
-	// multiple of the memory budget.
+	// multiple of the memory budget. The bound is never below maxTransactionBytes.
 	maxUnfinished = 2
 
 	// maxFrameBody is the hard limit on an announced body size.

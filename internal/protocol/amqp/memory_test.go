@@ -1,9 +1,13 @@
 package amqp
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -34,13 +38,12 @@ func TestPublishesReleaseTheirMemory(t *testing.T) {
 	expect[wire.TxCommitOk](p, 1)
 	check("committed", false)
 
-	for range 5 {
+	for range 5 { // more than the budget
 		p.publish(1, to("q"), wire.Properties{}, large)
 	}
-	if m := expect[wire.ChannelClose](p, 1); !strings.Contains(string(m.ReplyText), "commit more often") {
-		t.Errorf("a transaction beyond the budget: %s", m.ReplyText)
-	}
-	check("refused", false)
+	p.send(1, &wire.TxRollback{})
+	expect[wire.TxRollbackOk](p, 1)
+	check("rolled back", false)
 }
 
 // TestCreditFollowsTheBudget: a consumer of large messages gets them one by one, and none while
@@ -70,13 +73,60 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 	}
 }
 
-func TestAMessageTooLargeForTheMemoryIsRefused(t *testing.T) {
+// TestAMessageLargerThanTheBudgetPasses, and arrives intact and in order.
+func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.opts.Budget.SetLimit(32 << 20)
 	p := open(t, s)
 	p.channel(1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, strings.Repeat("x", 32<<20+1))
-	if m := expect[wire.ChannelClose](p, 1); !strings.Contains(string(m.ReplyText), "33554432 bytes that the server has memory for") {
-		t.Errorf("the channel was closed with: %s", m.ReplyText)
+	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
+	bodies := []string{"before", strings.Repeat("0123456789a", 3<<20), "after"}
+	for _, body := range bodies {
+		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)
+	}
+	p.s.awaitPending()
+	s.opts.Budget.SetLimit(budget.DefaultLimit) // this peer has no writer that would release its outbox
+	for i, want := range bodies {
+		p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
+		expect[wire.BasicGetOk](p, 1)
+		if _, got := p.content(1); string(got) != want {
+			t.Errorf("message %d has changed: %d bytes, want %d", i, len(got), len(want))
+		}
+	}
+}
+
+// TestWaitingReceiversFollowTheBudget: a consumer and a long poll that wait at an empty queue get
+// no large message while the budget is used up, and a basic.get does not wait behind them.
+func TestWaitingReceiversFollowTheBudget(t *testing.T) {
+	memory := budget.New(8<<20, slog.New(slog.DiscardHandler))
+	b := openBrokerWith(t, func(o *broker.Options) { o.Budget = memory })
+	p, large := open(t, server(t, b, nil)), strings.Repeat("x", 600_000)
+	p.channel(1)
+	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
+	p.send(1, &wire.BasicConsume{Queue: []byte("q"), NoAck: true})
+	expect[wire.BasicConsumeOk](p, 1)
+	p.queue(1, wire.QueueDeclare{Queue: []byte("polled")})
+	polled := make(chan int, 1)
+	b.Queue("/", "polled").Receive(&broker.ReceiveSpec{
+		Max: 10, For: 60_000, Wait: time.Hour, Done: func(got []broker.Delivery, _ error) { polled <- len(got) },
+	})
+	others := memory.Open("others", nil, nil)
+	taken := others.Answers.NewReservation()
+	taken.Resize(8 << 20)
+	for _, name := range []string{"q", "polled"} {
+		for range 2 {
+			p.publish(1, &wire.BasicPublish{RoutingKey: []byte(name)}, wire.Properties{}, large)
+		}
+		p.send(1, &wire.BasicGet{Queue: []byte(name), NoAck: true})
+		if m := expect[wire.BasicGetOk](p, 1); m.MessageCount != 1 {
+			t.Fatalf("%s: %d messages are left although there is no memory to deliver any", name, m.MessageCount)
+		}
+		p.content(1)
+	}
+	others.Close()
+	expect[wire.BasicDeliver](p, 1)
+	p.content(1)
+	if n := <-polled; n != 1 {
+		t.Errorf("the long poll got %d messages", n)
 	}
 }

@@ -156,6 +156,13 @@ func (c *Call) ReserveMessages(most, size int) (int, error) {
 	return room / size, err
 }
 
+// HoldMessages accounts for an answer with messages of the given bytes, which are in memory
+// already. It does not block. Another goroutine may call it while the call's own waits.
+func (c *Call) HoldMessages(bytes int) {
+	r := &c.exchange.out.reserved
+	r.Resize(max(r.Size(), readCopies*bytes))
+}
+
 // ReleaseMessages undoes ReserveMessages, before a long poll.
 func (c *Call) ReleaseMessages() { c.exchange.s.buffers.empty(c.exchange.out) }
 

@@ -34,8 +34,9 @@ type shareCall struct {
 	req      broker.ShareRequest
 	maxBytes int
 	records  budget.Reservation
-	deadline time.Duration // of the wait, on the monotonic clock
-	rounds   int           // of exchanges
+	awaited  budget.Reservation // for the next exchange; see awaitMemory
+	deadline time.Duration      // of the wait, on the monotonic clock
+	rounds   int                // of exchanges
 
 	rights *access.Snapshot // as of the latest authorization
 }
@@ -156,8 +157,12 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 		s.req.MaxRecords = 0
 	}
 	s.records.Release()
-	s.records = s.memory.Answers.NewReservation()
-	s.req.MaxBytes = s.records.Offer(s.maxBytes)
+	s.records, s.awaited = s.awaited, budget.Reservation{}
+	if s.records.Size() == 0 {
+		s.records = s.memory.Answers.NewReservation()
+	}
+	s.req.Memory = max(s.records.Offer(maxFetchBytes), 1)
+	s.req.MaxBytes = min(s.maxBytes, s.req.Memory)
 	s.locks.Exchange(&s.req, func() {
 		if s.epoch == finalEpoch {
 			s.locks.Close(func() { s.then(s.answer) })
@@ -165,7 +170,7 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 		}
 		s.then(s.answerOrWait)
 	})
-	s.records.Resize(s.size()) // the first batch is acquired whatever its size
+	s.records.Resize(s.size())
 	return false
 }
 
@@ -175,6 +180,10 @@ func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 	for i := range s.req.Parts {
 		p := &s.req.Parts[i]
 		fetches, news = fetches || p.Fetch, news || len(p.Acquired) > 0 || p.Err != nil || p.AckErr != nil
+	}
+	if s.req.Oversize > 0 && !news && !s.pipe.stopped() {
+		s.awaitMemory()
+		return false
 	}
 	left := s.deadline - s.server.opts.Clock.Mono()
 	// However little time there is, a second round sees what the acknowledgements have freed.
@@ -194,6 +203,23 @@ func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 	return false
 }
 
+// awaitMemory repeats the exchange once the batch that it left out is reserved. As in a Fetch,
+// that may last beyond max_wait, and the writer must not wait itself.
+func (s *shareCall) awaitMemory() {
+	size := s.size() + s.req.Oversize
+	s.req.Release()
+	s.records.Release()
+	r := s.memory.Answers.NewReservation()
+	go func() {
+		if r.Await(size) == nil {
+			s.then(func(*call, *wire.Output) bool {
+				r.Move(&s.awaited, size)
+				return s.prepare(nil, nil)
+			})
+		}
+	}()
+}
+
 // size returns how many bytes of records were read.
 func (s *shareCall) size() (n int) {
 	for i := range s.req.Parts {
@@ -208,6 +234,7 @@ func (s *shareCall) size() (n int) {
 func (s *shareCall) free() {
 	s.req.Release()
 	s.records.Release()
+	s.awaited.Release()
 	if s.session.sharing == s {
 		s.session.sharing = nil
 	}

@@ -56,7 +56,7 @@ func (m *AnswerMemory) Add(size, encoded int) (more bool, err error) {
 		return true, nil
 	}
 	cost := messageCost(size, encoded)
-	if int64(cost) > largestCopies*m.budget.LargestMessage() {
+	if int64(cost) > m.budget.LargestAnswer() {
 		return false, fmt.Errorf("a message of %d bytes is too large to return over HTTP with this server's memory, "+
 			"and all messages stay in the queue: read it with an AMQP or Kafka client", size)
 	}

@@ -48,7 +48,6 @@ const (
 	readCopies    = 2
 	encodedCopies = 3
 	// answerDivisor is the memory budget divided by what the messages of one JSON answer may
-	// reserve. The first message may take largestCopies times the largest message.
+	// reserve. The first message may take more.
 	answerDivisor = 4
-	largestCopies = 3
 )

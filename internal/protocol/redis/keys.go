@@ -141,14 +141,12 @@ func keysCommand(s *session, args [][]byte) {
 
 func dbsize(s *session, _ [][]byte) { s.Int(int64(s.countKeys())) }
 
-// randomkey returns one of the keys, another from moment to moment.
 func randomkey(s *session, _ [][]byte) {
-	all := s.keys()
-	if len(all) == 0 {
-		s.Null()
+	if name, ok := s.randomKey(); ok {
+		s.String(name)
 		return
 	}
-	s.String(all[s.server.opts.Clock.Now().UnixMicro()%int64(len(all))].name)
+	s.Null()
 }
 
 // scanning is the options of SCAN.

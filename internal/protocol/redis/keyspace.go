@@ -1,12 +1,11 @@
 package redis
 
 import (
-	"cmp"
-	"hash/fnv"
 	"iter"
 	"slices"
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/immutable"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -24,10 +23,10 @@ type keyOf struct {
 }
 
 // values is the bit of a place that those of values have.
-const values = 1 << 62
+const values = 1 << item.HashBits
 
-// keysFrom iterates over all keys whose places are at least from, by place. A stream costs
-// constant time. The values are sorted when the iteration reaches them.
+// keysFrom iterates over all keys whose places are at least from, by place. A key costs at
+// most logarithmic time.
 func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	return func(yield func(keyOf) bool) {
 		for t := range s.server.opts.Broker.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
@@ -35,18 +34,35 @@ func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 				return
 			}
 		}
-		var all []keyOf
-		s.server.opts.Broker.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
-			h := fnv.New64a()
-			_, _ = h.Write([]byte(name))
-			if place := values | h.Sum64()>>2; place >= from {
-				all = append(all, keyOf{name, isString, place})
+		for p := range s.server.opts.Broker.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
+			if !yield(keyOf{p.Name, isString, values | p.Hash}) {
+				return
 			}
-			return true
-		})
-		slices.SortFunc(all, func(a, b keyOf) int { return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.name, b.name)) })
-		slices.Values(all)(yield)
+		}
 	}
+}
+
+// randomKey returns the first key that the client may describe from a random place on, and
+// false if there is none.
+func (s *session) randomKey() (string, bool) {
+	b := s.server.opts.Broker
+	streams := b.CountLogs(s.tenant)
+	random := immutable.HashNumber(uint64(s.server.opts.Clock.Now().UnixNano()))
+	start := values | random%values
+	if n := int(random % uint64(max(streams+b.CountItems(s.tenant, itemTable), 1))); n < streams {
+		start = uint64(b.NthLog(s.tenant, n))
+	}
+	for _, from := range [...]uint64{start, 0} {
+		for k := range s.keysFrom(from) {
+			if from < start && k.place >= start {
+				break
+			}
+			if s.mayDescribe(k.name) {
+				return k.name, true
+			}
+		}
+	}
+	return "", false
 }
 
 func (s *session) mayDescribe(name string) bool {

@@ -87,3 +87,49 @@ func TestKeyspaceCost(t *testing.T) {
 		c.expect(fmt.Sprint(":", x.keys), "DBSIZE")
 	}
 }
+
+// TestValuesAreListedInOrder: SCAN returns each value once, also after overwrites and deletes,
+// and RANDOMKEY does not look at every key.
+func TestValuesAreListedInOrder(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	createStreams(t, b, []string{"s1", "s2"})
+	by := &counting{}
+	address, _ := serveOver(t, b, by)
+	c := dial(t, address)
+	want := []string{"s1", "s2"}
+	for i := range 300 {
+		name := fmt.Sprint("v", i)
+		c.do("SET", name, "1")
+		if c.do("SET", name, "2"); i%3 == 0 {
+			c.do("DEL", name)
+			continue
+		}
+		want = append(want, name)
+	}
+	var seen []string
+	for cursor := "0"; cursor != "0" || seen == nil; {
+		c.send("SCAN", cursor, "COUNT", "7")
+		lines := c.answer()
+		for i := 5; i < len(lines); i += 2 {
+			seen = append(seen, lines[i])
+		}
+		cursor = lines[2]
+	}
+	slices.Sort(want)
+	if slices.Sort(seen); !slices.Equal(seen, want) {
+		t.Errorf("SCAN returned %v", seen)
+	}
+	by.judged.Store(0)
+	random := map[string]bool{}
+	for range 100 {
+		c.send("RANDOMKEY")
+		name := c.answer()[1]
+		if random[name] = true; !slices.Contains(want, name) {
+			t.Fatalf("RANDOMKEY returned %q", name)
+		}
+	}
+	if n := by.judged.Load(); n > 100 || len(random) < 3 {
+		t.Errorf("100 RANDOMKEYs judged %d keys and returned %d different ones", n, len(random))
+	}
+}

@@ -118,6 +118,7 @@ func execCommand(s *session, _ [][]byte) {
 	s.multi.running = true
 	for _, q := range t.queue {
 		s.run(q.command, q.args)
+		_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 	}
 	s.commit()
 	s.multi.running = false

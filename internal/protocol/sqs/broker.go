@@ -259,7 +259,16 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 	done := make(chan answer, 1)
 	cancel := q.q.Receive(&broker.ReceiveSpec{
 		Owner: spec.Attempt, Again: spec.Attempt != "", Max: spec.Max, For: spec.For, Wait: time.Duration(spec.Wait) * time.Millisecond,
-		Done: func(got []broker.Delivery, err error) { done <- answer{got, err} },
+		Done: func(got []broker.Delivery, err error) {
+			if spec.Arrived != nil {
+				bytes := 0
+				for i := range got {
+					bytes += got[i].Record.MaxSize()
+				}
+				spec.Arrived(bytes)
+			}
+			done <- answer{got, err}
+		},
 	})
 	var a answer
 	var denied error

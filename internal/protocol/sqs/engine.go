@@ -107,6 +107,9 @@ type Receive struct {
 	// Authorize, if not nil, is called when rights change during the wait and when it ends. An
 	// error ends the receive and is returned; messages that it had got stay in the queue.
 	Authorize func() error
+	// Arrived, if not nil, is called with the bytes of the messages as soon as they are received,
+	// on any goroutine and before Receive returns. It must not block.
+	Arrived func(bytes int)
 }
 
 // Extension is a new end for a lease.

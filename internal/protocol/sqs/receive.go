@@ -47,9 +47,10 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 }
 
 // receiveReserved receives as many messages as the memory budget has room for. A long poll
-// reserves nothing, since it might hold the memory for nothing.
+// reserves nothing while it waits: the broker reserves its messages until they arrive.
 func (r *request) receiveReserved(spec *Receive) (got []broker.Delivery, err error) {
 	size := r.queue.MessageSize()
+	spec.Arrived = r.HoldMessages
 	if size*spec.Max <= budget.Allowance || spec.Attempt != "" { // a repeated attempt must get the same messages
 		return r.queue.Receive(r.Context, spec)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/codec"
 	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/immutable"
 	"github.com/polylog-mq/polylog/internal/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -73,8 +74,9 @@ func (k Key) table() table { return table{k.Tenant, k.Table} }
 type State struct {
 	tables map[table]map[string]*entry // none is empty
 	sizes  map[table]int               // of each table's values, in bytes
-	count  int                         // of all tables
-	bytes  int64                       // the sum of SizeOf
+	orders map[table]immutable.Set[Position]
+	count  int   // of all tables
+	bytes  int64 // the sum of SizeOf
 	due    due.Queue[*entry]
 	last   uint64 // version that was given last
 	pages  *page.Set[Key]
@@ -82,7 +84,7 @@ type State struct {
 
 // New returns a state without items.
 func New() *State {
-	s := &State{tables: map[table]map[string]*entry{}, sizes: map[table]int{}}
+	s := &State{tables: map[table]map[string]*entry{}, sizes: map[table]int{}, orders: map[table]immutable.Set[Position]{}}
 	s.pages = page.New(s.encodePage)
 	return s
 }
@@ -190,7 +192,6 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	case e == nil && s.count == MaxItems:
 		return nil, ErrTooMany
 	}
-	s.remove(e)
 	s.pages.Touch(c.Key)
 	s.pages.Touch(Key{})
 	s.last++
@@ -199,10 +200,17 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	return e.Item, nil
 }
 
+// add stores an entry, in place of the one with the same key.
 func (s *State) add(e *entry) {
 	t := e.key.table()
 	if s.tables[t] == nil {
 		s.tables[t] = map[string]*entry{}
+	}
+	if old := s.tables[t][e.key.Name]; old != nil {
+		e.key = old.key // the order shares its name
+		s.uncount(old)
+	} else {
+		s.orders[t] = s.orders[t].With(positionOf(e.key.Name))
 	}
 	s.tables[t][e.key.Name] = e
 	s.sizes[t] += len(e.Value)
@@ -218,13 +226,20 @@ func (s *State) remove(e *entry) {
 		return
 	}
 	s.pages.Touch(e.key)
-	s.due.Remove(e)
+	s.uncount(e)
 	t := e.key.table()
-	s.sizes[t] -= len(e.Value)
+	s.orders[t] = s.orders[t].Without(positionOf(e.key.Name))
 	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
 		delete(s.tables, t)
 		delete(s.sizes, t)
+		delete(s.orders, t)
 	}
+}
+
+// uncount takes an entry out of the totals and the deadlines.
+func (s *State) uncount(e *entry) {
+	s.due.Remove(e)
+	s.sizes[e.key.table()] -= len(e.Value)
 	s.count--
 	s.bytes -= SizeOf(e.key, e.Value)
 }

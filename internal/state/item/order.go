@@ -1,0 +1,39 @@
+package item
+
+import (
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/immutable"
+)
+
+// HashBits is the width of Position.Hash.
+const HashBits = 62
+
+// Position is an item's place in the order of its table: by a hash of its name, then by name.
+// It is the same on every node and in every version, so clients may keep a hash as a cursor.
+type Position struct {
+	Hash uint64
+	Name string
+}
+
+func positionOf(name string) Position {
+	h := uint64(14695981039346656037) // FNV-1a
+	for i := range len(name) {
+		h = (h ^ uint64(name[i])) * 1099511628211
+	}
+	return Position{h >> (64 - HashBits), name}
+}
+
+// Compare implements immutable.Ordered.
+func (p Position) Compare(o Position) int {
+	if p.Hash != o.Hash {
+		return cmp.Compare(p.Hash, o.Hash)
+	}
+	return cmp.Compare(p.Name, o.Name)
+}
+
+// Order returns a snapshot of the positions of a table's items, which may have ended. It takes
+// constant time.
+func (s *State) Order(tenant, name string) immutable.Set[Position] {
+	return s.orders[table{tenant, name}]
+}
