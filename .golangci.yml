@@ -1,4 +1,4 @@
-# golangci-lint v2. Floors, lengths and bans are internal/tidy's business: it
+# golangci-lint v2. Floors, lengths and bans are internal/testkit/tidy's business: it
 # runs with the tests and needs no tool.
 version: "2"
 
@@ -117,18 +117,18 @@ linters:
         linters: [gosec, errcheck, noctx, containedctx, exhaustive]
       - path: internal/cli/|cmd/|test/suites/
         linters: [forbidigo]
-      - path: _test\.go|internal/sim/
+      - path: _test\.go|internal/testkit/sim/
         linters: [revive]
         text: unused-parameter
-      - path: internal/sim/|internal/crashfs/|internal/script/|internal/promise/
+      - path: internal/testkit/sim/|internal/testkit/crashfs/|internal/testkit/script/|internal/testkit/compat/
         linters: [exhaustive, gosec] # they only run in tests
-      - path: internal/admin/management/|internal/shovel/
+      - path: internal/web/rabbitapi/|internal/bridge/shovel/
         text: error strings should not # RabbitMQ's words are kept as they are
         linters: [revive, staticcheck]
       - path: internal/broker/aliases\.go
         text: should have comment # aliases, documented where they are defined
         linters: [revive]
-      - path: internal/tidy/
+      - path: internal/testkit/tidy/
         linters: [noctx]
 
 formatters:

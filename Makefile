@@ -44,10 +44,10 @@ test: ## every test of the main module; `lint` vets them
 
 race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster
+	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
 
 lint: $(LINTER) ## golangci-lint on all code and its tests, and the house rules
-	$(GO) test -count=1 ./internal/tidy
+	$(GO) test -count=1 ./internal/testkit/tidy
 	@for module in . bench test packaging examples; do echo "golangci-lint: $$module"; (cd $$module && $(LAZYGC) $(LINTER) run) || exit 1; done
 
 $(LINTER):
@@ -88,9 +88,9 @@ bench-redis: ## streams on Polylog and on Redis, side by side; ARGS="-only REGEX
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover
-	$(GO) test -short -count=1 -coverpkg=$(COVERED) ./internal/store/... ./internal/replica ./internal/state/... ./internal/brokertest \
+	$(GO) test -short -count=1 -coverpkg=$(COVERED) ./internal/store/... ./internal/replica ./internal/state/... ./internal/testkit/brokertest \
 	  -args -test.gocoverdir=$(CURDIR)/bin/cover >bin/cover/log || { cat bin/cover/log; exit 1; }
-	$(GO) build -cover -coverpkg=$(COVERED) -o bin/polylog-sim ./internal/sim/cmd/polylog-sim
+	$(GO) build -cover -coverpkg=$(COVERED) -o bin/polylog-sim ./internal/testkit/sim/cmd/polylog-sim
 	GOCOVERDIR=$(CURDIR)/bin/cover ./bin/polylog-sim -seeds $(COVERSEEDS)
 	@$(GO) tool covdata textfmt -i=bin/cover -o bin/cover.txt
 	@$(GO) tool covdata percent -i=bin/cover
@@ -99,10 +99,10 @@ fuzz: ## every fuzz target, FUZZTIME seconds all together
 	@FUZZTIME=$(FUZZTIME) .ci/fuzz
 
 sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
-	$(GO) run ./internal/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
+	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
 
 sim-planted: ## plants one bug after the other and shows that the simulator catches it
-	$(GO) run -tags planted ./internal/sim/cmd/polylog-sim -planted
+	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted
 
 e2e: build ## real client libraries against the real binary
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./...

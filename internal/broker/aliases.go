@@ -2,12 +2,12 @@ package broker
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
-	"github.com/polylog-mq/polylog/internal/broker/cursors"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
-	"github.com/polylog-mq/polylog/internal/broker/dispatch"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/broker/shares"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -35,11 +35,11 @@ type (
 // Aliases of package shares.
 
 type (
-	ShareOffset  = shares.Offset
-	ShareRefusal = shares.Refusal
-	SharePart    = shares.Part
-	ShareRequest = shares.Request
-	ShareSession = shares.Session
+	ShareOffset  = sharegroups.Offset
+	ShareRefusal = sharegroups.Refusal
+	SharePart    = sharegroups.Part
+	ShareRequest = sharegroups.Request
+	ShareSession = sharegroups.Session
 )
 
 // The protocols that keep notes on topics.
@@ -51,64 +51,64 @@ const (
 // Aliases of package dispatch.
 
 type (
-	ClaimSpec       = dispatch.ClaimSpec
-	Claimed         = dispatch.Claimed
-	Consumer        = dispatch.Consumer
-	ConsumerSpec    = dispatch.ConsumerSpec
-	Delivery        = dispatch.Delivery
-	Drain           = dispatch.Drain
-	Draining        = dispatch.Draining
-	BatchInfo       = dispatch.BatchInfo
-	LeaseID         = dispatch.LeaseID
-	Lent            = dispatch.Lent
-	Publish         = dispatch.Publish
-	Queue           = dispatch.Queue
-	QueueDefinition = dispatch.QueueDefinition
-	QueueRetry      = dispatch.QueueRetry
-	QueueSettings   = dispatch.QueueSettings
-	QueueStats      = dispatch.QueueStats
-	Reader          = dispatch.Reader
-	ReceiveSpec     = dispatch.ReceiveSpec
-	Router          = dispatch.Router
-	Routes          = dispatch.Routes
-	Scheduled       = dispatch.Scheduled
-	Session         = dispatch.Session
-	Span            = dispatch.Span
-	Verdict         = dispatch.Verdict
+	ClaimSpec       = queues.ClaimSpec
+	Claimed         = queues.Claimed
+	Consumer        = queues.Consumer
+	ConsumerSpec    = queues.ConsumerSpec
+	Delivery        = queues.Delivery
+	Drain           = queues.Drain
+	Draining        = queues.Draining
+	BatchInfo       = queues.BatchInfo
+	LeaseID         = queues.LeaseID
+	Lent            = queues.Lent
+	Publish         = queues.Publish
+	Queue           = queues.Queue
+	QueueDefinition = queues.QueueDefinition
+	QueueRetry      = queues.QueueRetry
+	QueueSettings   = queues.QueueSettings
+	QueueStats      = queues.QueueStats
+	Reader          = queues.Reader
+	ReceiveSpec     = queues.ReceiveSpec
+	Router          = queues.Router
+	Routes          = queues.Routes
+	Scheduled       = queues.Scheduled
+	Session         = queues.Session
+	Span            = queues.Span
+	Verdict         = queues.Verdict
 )
 
 // The verdicts on a delivery, the policies of overflow, and what a Claim makes of the
 // count of returns.
 const (
-	Accept         = dispatch.Accept
-	Release        = dispatch.Release
-	ReleaseCounted = dispatch.ReleaseCounted
-	Reject         = dispatch.Reject
+	Accept         = queues.Accept
+	Release        = queues.Release
+	ReleaseCounted = queues.ReleaseCounted
+	Reject         = queues.Reject
 
-	DropHead                = dispatch.DropHead
-	RejectPublish           = dispatch.RejectPublish
-	RejectPublishDeadLetter = dispatch.RejectPublishDeadLetter
+	DropHead                = queues.DropHead
+	RejectPublish           = queues.RejectPublish
+	RejectPublishDeadLetter = queues.RejectPublishDeadLetter
 
-	Drained    = dispatch.Drained
-	DrainRuns  = dispatch.DrainRuns
-	DrainStuck = dispatch.DrainStuck
+	Drained    = queues.Drained
+	DrainRuns  = queues.DrainRuns
+	DrainStuck = queues.DrainStuck
 
-	CountUp   = dispatch.CountUp
-	CountKeep = dispatch.CountKeep
+	CountUp   = queues.CountUp
+	CountKeep = queues.CountKeep
 )
 
 // DefaultQueueSettings returns the settings of a queue declared without
 // options.
-func DefaultQueueSettings() QueueSettings { return dispatch.DefaultQueueSettings() }
+func DefaultQueueSettings() QueueSettings { return queues.DefaultQueueSettings() }
 
 // Aliases of package cursors.
 
 type (
-	CursorDelivery = cursors.Delivery
-	CursorGroup    = cursors.Group
-	CursorPlace    = cursors.Place
-	CursorStream   = cursors.Stream
-	CursorView     = cursors.View
+	CursorDelivery = redisgroups.Delivery
+	CursorGroup    = redisgroups.Group
+	CursorPlace    = redisgroups.Place
+	CursorStream   = redisgroups.Stream
+	CursorView     = redisgroups.View
 )
 
 // Aliases of package coordinator.

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
-	"github.com/polylog-mq/polylog/internal/broker/cursors"
-	"github.com/polylog-mq/polylog/internal/broker/dispatch"
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/broker/shares"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -20,18 +20,18 @@ import (
 
 // The parts whose methods a Broker exposes by embedding them.
 type (
-	queues       = dispatch.Queues
+	queueEngine  = queues.Queues
 	definitions  = metadata.Metadata
 	groups       = coordinator.Coordinator
-	cursorGroups = cursors.Cursors
-	shareGroups  = shares.Shares
+	cursorGroups = redisgroups.Cursors
+	shareGroups  = sharegroups.Shares
 	itemStore    = items.Items
 )
 
 // Broker is the state of one node. All methods may be called from any
 // goroutine.
 type Broker struct {
-	*queues
+	*queueEngine
 	*definitions
 	*groups
 	*cursorGroups
@@ -46,7 +46,7 @@ type Broker struct {
 	// controller signals when the metadata group has another leader.
 	controller shard.Signal
 
-	queueHooks    dispatch.Hooks
+	queueHooks    queues.Hooks
 	metadataHooks metadata.Hooks
 }
 
@@ -69,13 +69,13 @@ func Open(opts Options) (*Broker, error) {
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
-	b.queues, b.queueHooks = dispatch.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
+	b.queueEngine, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.groups, groups = coordinator.New(b.node, b.metadataHooks, b.definitions, opts.Groups)
 	b.node.Transactions = groups
 	cursorComponent, itemComponent := b.openState()
 	var shareComponent func(*shard.Shard) shard.Component
-	b.shareGroups, shareComponent = shares.New(shares.Options{
+	b.shareGroups, shareComponent = sharegroups.New(sharegroups.Options{
 		Node: b.node, Definitions: b.definitions, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
 	})
 	b.node.Components = func(s *shard.Shard) []shard.Component {
@@ -100,7 +100,7 @@ func Open(opts Options) (*Broker, error) {
 // openState creates the cursor groups and the items, and returns the
 // constructors of their shard components.
 func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Component) {
-	b.cursorGroups, ofCursors = cursors.New(b.node, b.DeleteStream)
+	b.cursorGroups, ofCursors = redisgroups.New(b.node, b.DeleteStream)
 	b.itemStore, ofItems = items.New(b.node)
 	return ofCursors, ofItems
 }

@@ -3,9 +3,9 @@ package broker
 import (
 	"errors"
 
-	"github.com/polylog-mq/polylog/internal/broker/dispatch"
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -107,20 +107,20 @@ var (
 	ErrUnknownQueue = route.ErrUnknownQueue
 	// ErrExclusive: an exclusive consumer has the queue, or one asks for a queue
 	// that has consumers. AMQP: 403.
-	ErrExclusive = dispatch.ErrExclusive
+	ErrExclusive = queues.ErrExclusive
 	// ErrConsumerTimeout: a session held a record longer than the queue allows,
 	// and has lost its leases in that queue. AMQP: 406 PRECONDITION_FAILED.
-	ErrConsumerTimeout = dispatch.ErrConsumerTimeout
+	ErrConsumerTimeout = queues.ErrConsumerTimeout
 	// ErrSettled: the record was settled before.
-	ErrSettled = dispatch.ErrSettled
+	ErrSettled = queues.ErrSettled
 	// ErrLeaseOver: the time of the lease has passed. SQS: the receipt handle has
 	// expired.
-	ErrLeaseOver = dispatch.ErrLeaseOver
+	ErrLeaseOver = queues.ErrLeaseOver
 	// ErrLeaseLost: the record has since been leased to another receiver, or
 	// this lease never existed.
-	ErrLeaseLost = dispatch.ErrLeaseLost
+	ErrLeaseLost = queues.ErrLeaseLost
 	// ErrTooLong: the lease would last longer than it may in all.
-	ErrTooLong = dispatch.ErrTooLong
+	ErrTooLong = queues.ErrTooLong
 	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack. Kafka: POLICY_VIOLATION.
 	ErrRejected = shard.ErrRejected
 
@@ -188,7 +188,7 @@ var (
 	// ErrNotQueue: a topic that was not declared as a queue. AMQP: 406.
 	ErrNotQueue = shard.ErrNotQueue
 	// ErrNotScheduled: the record is not, or no longer, scheduled for that time.
-	ErrNotScheduled = dispatch.ErrNotScheduled
+	ErrNotScheduled = queues.ErrNotScheduled
 
 	// ErrRebalancing answers a JoinGroup or SyncGroup whose member has sent
 	// another one since, and every member that must rejoin because of a

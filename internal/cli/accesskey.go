@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) accessKeyCommand() *cobra.Command {
@@ -18,7 +18,7 @@ func (a *App) accessKeyCommand() *cobra.Command {
 
 func (a *App) accessKeyCreate() *cobra.Command {
 	var c adminClient
-	var n adminapi.NewAccessKey
+	var n apitypes.NewAccessKey
 	var given bool
 	cmd := &cobra.Command{
 		Use: "create USER", Short: "Create an access key, and show its secret once", Args: arguments(1, 1),
@@ -34,7 +34,7 @@ func (a *App) accessKeyCreate() *cobra.Command {
 				}
 				n.Secret = secret
 			}
-			var made adminapi.NewAccessKey
+			var made apitypes.NewAccessKey
 			if err := c.ask(cmd.Context(), "POST", c.path("access-keys", "", ""), n, &made); err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func (a *App) accessKeyList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the access keys, without their secrets", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			keys := []adminapi.AccessKey{}
+			keys := []apitypes.AccessKey{}
 			if err := c.ask(cmd.Context(), "GET", c.path("access-keys", "", ""), nil, &keys); err != nil {
 				return err
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 const (
@@ -150,7 +150,7 @@ func (c *adminClient) ask(ctx context.Context, method, path string, body, into a
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer answer.Body.Close()
-	c.existed = answer.Header.Get(adminapi.Existed) != ""
+	c.existed = answer.Header.Get(apitypes.Existed) != ""
 	got, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
 		return fmt.Errorf("reading the answer: %w", err)
@@ -254,7 +254,7 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 // refusedBy returns the error that a server answered with.
 func refusedBy(answer *http.Response, body []byte) error {
 	var f struct {
-		adminapi.Failure
+		apitypes.Failure
 		Reason string // of RabbitMQ's management API, whose error is only a kind
 	}
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {
@@ -300,8 +300,8 @@ var refusals = map[string]string{
 
 // parseArguments reads name=value: numbers, booleans, JSON in quotes or brackets,
 // and texts.
-func parseArguments(texts []string) (adminapi.Arguments, error) {
-	args := adminapi.Arguments{}
+func parseArguments(texts []string) (apitypes.Arguments, error) {
+	args := apitypes.Arguments{}
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
@@ -324,7 +324,7 @@ func argumentFlag(cmd *cobra.Command, texts *[]string) {
 }
 
 // words writes arguments for people.
-func words(args adminapi.Arguments) string {
+func words(args apitypes.Arguments) string {
 	if len(args) == 0 {
 		return ""
 	}

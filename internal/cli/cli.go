@@ -25,7 +25,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/server"
-	"github.com/polylog-mq/polylog/internal/textfile"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // App is what the command line runs in.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 func (a *App) clusterCommand() *cobra.Command {
@@ -22,7 +22,7 @@ func (a *App) clusterCommand() *cobra.Command {
 
 func (a *App) clusterInvite() *cobra.Command {
 	var c adminClient
-	var asked adminapi.Invite
+	var asked apitypes.Invite
 	cmd := &cobra.Command{
 		Use: "invite", Short: "Print an invitation for one more node, good for an hour", Args: arguments(0, 0),
 		Long: "Print an invitation for one more node, good for an hour. It is a secret.\n\n" +
@@ -31,7 +31,7 @@ func (a *App) clusterInvite() *cobra.Command {
 		Example: "  polylog cluster invite --listen 10.0.0.1:7633\n" +
 			"  polylog serve --cluster-join TOKEN        on the other machine, with an empty data folder",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var invitation adminapi.Invitation
+			var invitation apitypes.Invitation
 			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/invitations", &asked, &invitation); err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ func (a *App) clusterStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes, and whether one of them can be lost", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s adminapi.Cluster
+			var s apitypes.Cluster
 			if err := c.ask(cmd.Context(), "GET", "/v1/cluster", nil, &s); err != nil {
 				return err
 			}
@@ -83,7 +83,7 @@ func (a *App) clusterSafe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "safe-to-stop NODE", Short: "Succeed if a node can be stopped without anybody noticing", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var answer adminapi.SafeToStop
+			var answer apitypes.SafeToStop
 			if err := c.ask(cmd.Context(), "GET", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/safe-to-stop", nil, &answer); err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ func (a *App) clusterFinishUpgrade() *cobra.Command {
 		Long: "Raise the feature level to that of the new version, without waiting for --cluster-upgrade-after.\n\n" +
 			"All nodes must be reachable and run the new version. Afterwards no node can go back to an older one.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s adminapi.Cluster
+			var s apitypes.Cluster
 			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/finish-upgrade", nil, &s); err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ var healthMeanings = map[string]string{
 	"ok":    "any one node can be lost",
 }
 
-func showCluster(w io.Writer, s *adminapi.Cluster, wide bool) error {
+func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 	health := s.Health
 	if s.Unavailable {
 		health = "unavailable"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 func (a *App) configCommand() *cobra.Command {
@@ -46,7 +46,7 @@ func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []confi
 	if !named && !c.timeout.Changed {
 		c.limit = time.Second
 	}
-	var changed []adminapi.ChangedSetting
+	var changed []apitypes.ChangedSetting
 	if err := c.ask(cmd.Context(), "GET", "/v1/settings", nil, &changed); err != nil && named {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (a *App) configSet() *cobra.Command {
 			"Kafka's dynamic broker settings, such as log.retention.ms, are stored and hold for all nodes; the value 'default' removes one.",
 		Example: "  polylog config set memory.refuse-above 80%\n  polylog config set log.retention.ms 86400000",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(cmd.Context(), "PUT", c.path("settings", args[0], ""), adminapi.Setting{Value: args[1]}, nil); err != nil {
+			if err := c.ask(cmd.Context(), "PUT", c.path("settings", args[0], ""), apitypes.Setting{Value: args[1]}, nil); err != nil {
 				return err
 			}
 			fmt.Fprintf(a.Out, "%s is %s\n", args[0], args[1])

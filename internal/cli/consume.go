@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
-	"github.com/polylog-mq/polylog/internal/recordfmt"
+	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
 
 // formatWideRecord is what "wide" means for records.

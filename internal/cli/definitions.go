@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
-	"github.com/polylog-mq/polylog/internal/textfile"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) definitionsCommand() *cobra.Command {
@@ -105,11 +105,11 @@ func (a *App) definitionsImport() *cobra.Command {
 
 // importDefinitions has definitions made, and shows a person how far that is. The
 // report is nil from a RabbitMQ, which makes none.
-func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string, all json.RawMessage) (*adminapi.ImportReport, error) {
-	var report *adminapi.ImportReport
+func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string, all json.RawMessage) (*apitypes.ImportReport, error) {
+	var report *apitypes.ImportReport
 	shown := false
 	err := c.follow(ctx, "POST", path, all, func(line json.RawMessage) error {
-		var l adminapi.ImportLine
+		var l apitypes.ImportLine
 		if err := json.Unmarshal(line, &l); err != nil {
 			return fmt.Errorf("%s does not answer like a Polylog server: %w", c.base, err)
 		}
@@ -127,7 +127,7 @@ func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string
 }
 
 // showImport says what became of the definitions in a file.
-func (a *App) showImport(file string, r *adminapi.ImportReport) error {
+func (a *App) showImport(file string, r *apitypes.ImportReport) error {
 	if r == nil {
 		fmt.Fprintf(a.Out, "imported %s\n", file)
 		return nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) exchangeCommand() *cobra.Command {
@@ -17,7 +17,7 @@ func (a *App) exchangeCommand() *cobra.Command {
 
 func (a *App) exchangeCreate() *cobra.Command {
 	var c adminClient
-	var n adminapi.NewExchange
+	var n apitypes.NewExchange
 	var texts []string
 	var transient bool
 	cmd := &cobra.Command{
@@ -51,7 +51,7 @@ func (a *App) exchangeList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all exchanges", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			exchanges := []adminapi.Exchange{}
+			exchanges := []apitypes.Exchange{}
 			if err := c.ask(cmd.Context(), "GET", c.path("exchanges", "", ""), nil, &exchanges); err != nil {
 				return err
 			}
@@ -66,17 +66,17 @@ func (a *App) exchangeDescribe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show an exchange", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			var x adminapi.Exchange
+			var x apitypes.Exchange
 			if err := c.ask(cmd.Context(), "GET", c.path("exchanges", names[0], ""), nil, &x); err != nil {
 				return err
 			}
-			return a.show(x, func(w io.Writer, _ bool) error { return writeExchanges(w, []adminapi.Exchange{x}, true) })
+			return a.show(x, func(w io.Writer, _ bool) error { return writeExchanges(w, []apitypes.Exchange{x}, true) })
 		},
 	}
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-func writeExchanges(w io.Writer, exchanges []adminapi.Exchange, wide bool) error {
+func writeExchanges(w io.Writer, exchanges []apitypes.Exchange, wide bool) error {
 	columns := []string{"NAME", "TYPE"}
 	if wide {
 		columns = append(columns, "FEATURES", "ARGUMENTS")
@@ -127,7 +127,7 @@ func (a *App) bindingCommand() *cobra.Command {
 // bindingChange is 'create' or 'delete'.
 func (a *App) bindingChange(verb, short, noun, action, done string) *cobra.Command {
 	var c adminClient
-	var b adminapi.Binding
+	var b apitypes.Binding
 	var texts []string
 	var toExchange bool
 	cmd := &cobra.Command{
@@ -163,7 +163,7 @@ func (a *App) bindingList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all bindings", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			bindings := []adminapi.Binding{}
+			bindings := []apitypes.Binding{}
 			if err := c.ask(cmd.Context(), "GET", c.path("bindings", "", ""), nil, &bindings); err != nil {
 				return err
 			}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/dashboards"
+	"github.com/polylog-mq/polylog/internal/web/dashboards"
 )
 
 func (a *App) generateCommand() *cobra.Command {

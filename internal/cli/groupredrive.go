@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) groupRedrive() *cobra.Command {
@@ -15,7 +15,7 @@ func (a *App) groupRedrive() *cobra.Command {
 		Long: "Deliver the records again that a share group has rejected or failed too often,\n" +
 			"as far as their topics still have them. No other reader gets them twice, and\nthe dead-letter topic stays as it is.",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			var n adminapi.Count
+			var n apitypes.Count
 			if err := c.ask(cmd.Context(), "POST", c.path("groups", names[0], "redrive"), nil, &n); err != nil {
 				return err
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 var errUnhealthy = errors.New("the server is not healthy")
@@ -42,7 +42,7 @@ func (a *App) healthCommand() *cobra.Command {
 
 // reportHealth prints the checks that a query asks for, and returns failure if they fail.
 func (a *App) reportHealth(ctx context.Context, c *adminClient, query url.Values, failure error) error {
-	var h adminapi.Health
+	var h apitypes.Health
 	if err := c.ask(ctx, "GET", "/v1/health?"+query.Encode(), nil, &h); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (a *App) reportHealth(ctx context.Context, c *adminClient, query url.Values
 	return failure
 }
 
-func (a *App) showHealth(h adminapi.Health, heading string) error {
+func (a *App) showHealth(h apitypes.Health, heading string) error {
 	return a.show(h, func(w io.Writer, _ bool) error {
 		fmt.Fprint(w, heading)
 		t := newTable(w, "CHECK", "STATUS", "DETAIL")
@@ -65,17 +65,17 @@ func (a *App) showHealth(h adminapi.Health, heading string) error {
 
 // watchHealth outlasts restarts of the server: that it cannot be reached is a status too.
 func (a *App) watchHealth(ctx context.Context, c *adminClient, untilHealthy bool) error {
-	var shown []adminapi.Check
+	var shown []apitypes.Check
 	for {
-		var h adminapi.Health
+		var h apitypes.Health
 		if err := c.ask(ctx, "GET", "/v1/health", nil, &h); err != nil {
 			message, _, code := explain(err)
 			if code != exitUnreachable || ctx.Err() != nil {
 				return err
 			}
-			h.Checks = []adminapi.Check{{Name: "ready", Status: adminapi.StatusCritical, Message: message}}
+			h.Checks = []apitypes.Check{{Name: "ready", Status: apitypes.StatusCritical, Message: message}}
 		}
-		if !slices.EqualFunc(shown, h.Checks, func(x, y adminapi.Check) bool { return x.Status == y.Status }) {
+		if !slices.EqualFunc(shown, h.Checks, func(x, y apitypes.Check) bool { return x.Status == y.Status }) {
 			if err := a.showHealth(h, "\n"+time.Now().Format(time.DateTime)+"\n"); err != nil {
 				return err
 			}
@@ -99,10 +99,10 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),
 		a.check("cluster", "Succeed on a single node, or if the cluster can lose one", nil),
 		a.check("certificates", "Succeed if no TLS certificate expires soon", func(f *pflag.FlagSet) {
-			f.Uint16("days", adminapi.DefaultCertificateDays, "how many days they must stay valid")
+			f.Uint16("days", apitypes.DefaultCertificateDays, "how many days they must stay valid")
 		}),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
-			f.Duration("max-lag", adminapi.DefaultMaxLag, "how long a record may wait")
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),
 		a.check("dead-letters [QUEUE]", "Succeed if the dead-letter queues are empty", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) permissionCommand() *cobra.Command {
@@ -25,7 +25,7 @@ func (a *App) permissionCommand() *cobra.Command {
 
 func (a *App) permissionSet() *cobra.Command {
 	var c adminClient
-	var p adminapi.Permission
+	var p apitypes.Permission
 	var only bool
 	cmd := &cobra.Command{
 		Use: "set USER", Short: "Set a user's permissions in a vhost", Args: arguments(1, 1),
@@ -72,7 +72,7 @@ func (a *App) agrees(ctx context.Context, question string) bool {
 }
 
 func (a *App) permissionList() *cobra.Command {
-	cmd := a.users("list", "List what users may do", func(w io.Writer, users []adminapi.User) error {
+	cmd := a.users("list", "List what users may do", func(w io.Writer, users []apitypes.User) error {
 		t := newTable(w, "USER", "VHOST", "CONFIGURE", "WRITE", "READ")
 		rules := 0
 		for _, u := range users {
@@ -97,7 +97,7 @@ func (a *App) permissionRules() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rules", Short: "List what is allowed and denied in the vhost /, as Kafka ACLs", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rules := []adminapi.Rule{}
+			rules := []apitypes.Rule{}
 			if err := c.ask(cmd.Context(), "GET", with(c.path("rules", "", ""), "all", "true"), nil, &rules); err != nil {
 				return err
 			}
@@ -130,11 +130,11 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 		Example: "  polylog permission " + verb + " app read --topic orders --group billing\n" +
 			"  polylog permission " + verb + " app write create --topic logs. --prefix",
 		RunE: func(cmd *cobra.Command, words []string) error {
-			var rules []adminapi.Rule
+			var rules []apitypes.Rule
 			add := func(resource string, names []string) {
 				for _, name := range names {
 					for _, operation := range words[1:] {
-						r := adminapi.Rule{Principal: words[0], Permission: permission, Operation: operation, Resource: resource, Name: name, Host: host}
+						r := apitypes.Rule{Principal: words[0], Permission: permission, Operation: operation, Resource: resource, Name: name, Host: host}
 						if prefixed && resource != "cluster" {
 							r.Pattern = "prefixed"
 						}
@@ -173,14 +173,14 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 
 // removeRules removes rules and reports how many of them existed. A principal may be written as
 // 'permission rules' shows it, such as Group:ops.
-func (a *App) removeRules(ctx context.Context, c *adminClient, verb string, rules []adminapi.Rule) error {
-	var before, after []adminapi.Rule
+func (a *App) removeRules(ctx context.Context, c *adminClient, verb string, rules []apitypes.Rule) error {
+	var before, after []apitypes.Rule
 	if err := c.ask(ctx, "GET", "/v1/rules?all=true", nil, &before); err != nil {
 		return err
 	}
 	named := len(rules)
 	kind, name, _ := strings.Cut(rules[0].Principal, ":")
-	if kind != "" && slices.ContainsFunc(before, func(r adminapi.Rule) bool { return r.PrincipalType == kind && r.Principal == name }) {
+	if kind != "" && slices.ContainsFunc(before, func(r apitypes.Rule) bool { return r.PrincipalType == kind && r.Principal == name }) {
 		for _, r := range rules[:named] {
 			r.PrincipalType, r.Principal = kind, name
 			rules = append(rules, r)
@@ -192,7 +192,7 @@ func (a *App) removeRules(ctx context.Context, c *adminClient, verb string, rule
 	if err := c.ask(ctx, "GET", "/v1/rules?all=true", nil, &after); err != nil {
 		return err
 	}
-	removed := map[adminapi.Rule]bool{}
+	removed := map[apitypes.Rule]bool{}
 	for _, r := range before {
 		removed[r] = true
 	}

@@ -9,19 +9,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func TestRevokeReportsWhatItRemoved(t *testing.T) {
-	stored := []adminapi.Rule{{PrincipalType: "Group", Principal: "ops", Permission: "allow", Operation: "read", Resource: "topic", Name: "t", Host: "*"}}
+	stored := []apitypes.Rule{{PrincipalType: "Group", Principal: "ops", Permission: "allow", Operation: "read", Resource: "topic", Name: "t", Host: "*"}}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			_ = json.NewEncoder(w).Encode(stored)
 			return
 		}
-		var gone []adminapi.Rule
+		var gone []apitypes.Rule
 		_ = json.NewDecoder(r.Body).Decode(&gone)
-		stored = slices.DeleteFunc(stored, func(r adminapi.Rule) bool { return slices.Contains(gone, r) })
+		stored = slices.DeleteFunc(stored, func(r apitypes.Rule) bool { return slices.Contains(gone, r) })
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer api.Close()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/recordfmt"
+	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
 
 // linger is how long a record waits for company when the input pauses.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/recordfmt"
+	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
 
 // publishing is a message as RabbitMQ's management API takes it.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) queueCommand() *cobra.Command {
@@ -45,7 +45,7 @@ func (q *queueArguments) flags(cmd *cobra.Command) {
 }
 
 // arguments returns what the flags say as AMQP's arguments.
-func (q *queueArguments) arguments() (adminapi.Arguments, error) {
+func (q *queueArguments) arguments() (apitypes.Arguments, error) {
 	args, err := parseArguments(q.texts)
 	if err != nil {
 		return nil, err
@@ -84,9 +84,9 @@ func (a *App) queueCreate() *cobra.Command {
 			if err != nil {
 				return usageError{err, cmd.CommandPath()}
 			}
-			n := adminapi.NewQueue{Durable: !q.transient, AutoDelete: q.autoDelete, Arguments: args}
+			n := apitypes.NewQueue{Durable: !q.transient, AutoDelete: q.autoDelete, Arguments: args}
 			for _, name := range names {
-				var made adminapi.Queue
+				var made apitypes.Queue
 				if err := c.ask(cmd.Context(), "PUT", c.path("queues", name, ""), n, &made); err != nil {
 					return err
 				}
@@ -108,7 +108,7 @@ func (a *App) queueList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all queues", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			queues := []adminapi.Queue{}
+			queues := []apitypes.Queue{}
 			if err := c.ask(cmd.Context(), "GET", c.path("queues", "", ""), nil, &queues); err != nil {
 				return err
 			}
@@ -118,7 +118,7 @@ func (a *App) queueList() *cobra.Command {
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-func writeQueues(w io.Writer, queues []adminapi.Queue, wide bool) error {
+func writeQueues(w io.Writer, queues []apitypes.Queue, wide bool) error {
 	columns := []string{"NAME", "READY", "UNACKED", "CONSUMERS"}
 	if wide {
 		columns = append(columns, "SCHEDULED", "DYING", "BYTES", "FEATURES", "ARGUMENTS")
@@ -141,7 +141,7 @@ func (a *App) queueDescribe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show a queue's settings and counts", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			var q adminapi.Queue
+			var q apitypes.Queue
 			if err := c.ask(cmd.Context(), "GET", c.path("queues", names[0], ""), nil, &q); err != nil {
 				return err
 			}
@@ -151,7 +151,7 @@ func (a *App) queueDescribe() *cobra.Command {
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-func writeQueue(w io.Writer, q *adminapi.Queue) error {
+func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	t := newTable(w, "name", q.Name)
 	for _, row := range [][2]any{
 		{"vhost", q.Tenant},
@@ -184,7 +184,7 @@ func (a *App) queueDelete() *cobra.Command {
 				return c.disposable(cmd.Context(), name, ifUnused, ifEmpty)
 			}, func(name string) error {
 				path := with(with(c.path("queues", name, ""), "if-unused", strconv.FormatBool(ifUnused)), "if-empty", strconv.FormatBool(ifEmpty))
-				var n adminapi.Count
+				var n apitypes.Count
 				if err := c.ask(cmd.Context(), "DELETE", path, nil, &n); err != nil {
 					return err
 				}
@@ -201,7 +201,7 @@ func (a *App) queueDelete() *cobra.Command {
 // disposable finds out in advance whether the server would refuse to delete or
 // purge a queue.
 func (c *adminClient) disposable(ctx context.Context, name string, ifUnused, ifEmpty bool) error {
-	var q adminapi.Queue
+	var q apitypes.Queue
 	if err := c.ask(ctx, "GET", c.path("queues", name, ""), nil, &q); err != nil {
 		return err
 	}
@@ -222,11 +222,11 @@ func (a *App) queuePurge() *cobra.Command {
 			return several(names, func(name string) error {
 				return c.disposable(cmd.Context(), name, false, false)
 			}, func(name string) error {
-				var n adminapi.Count
+				var n apitypes.Count
 				if err := c.ask(cmd.Context(), "POST", c.path("queues", name, "purge"), nil, &n); err != nil {
 					return err
 				}
-				var q adminapi.Queue
+				var q apitypes.Queue
 				if c.ask(cmd.Context(), "GET", c.path("queues", name, ""), nil, &q) != nil {
 					q.Dying = 0 // the purge has succeeded all the same
 				}
@@ -258,7 +258,7 @@ func (a *App) queuePeek() *cobra.Command {
 			if most < 1 {
 				return usageError{fmt.Errorf("--num is %d", most), cmd.CommandPath()}
 			}
-			messages := []adminapi.Message{}
+			messages := []apitypes.Message{}
 			path := with(c.path("queues", names[0], "peek"), "max", strconv.Itoa(most))
 			if err := c.ask(cmd.Context(), "POST", path, nil, &messages); err != nil {
 				return err
@@ -270,7 +270,7 @@ func (a *App) queuePeek() *cobra.Command {
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-func writeMessages(w io.Writer, messages []adminapi.Message, wide bool) error {
+func writeMessages(w io.Writer, messages []apitypes.Message, wide bool) error {
 	columns := []string{"OFFSET", "TIME", "VALUE"}
 	if wide {
 		columns = []string{"OFFSET", "TIME", "LEVEL", "REDELIVERED", "ATTEMPTS", "HEADERS", "VALUE"}
@@ -296,7 +296,7 @@ func writeMessages(w io.Writer, messages []adminapi.Message, wide bool) error {
 }
 
 // legible writes bytes on one line.
-func legible(b *adminapi.Bytes) string {
+func legible(b *apitypes.Bytes) string {
 	switch {
 	case b == nil:
 		return ""
@@ -311,7 +311,7 @@ func legible(b *adminapi.Bytes) string {
 
 func (a *App) queueRedrive() *cobra.Command {
 	var c adminClient
-	var r adminapi.Redrive
+	var r apitypes.Redrive
 	cmd := &cobra.Command{
 		Use: "redrive NAME --to QUEUE", Short: "Move the messages of a dead-letter queue to another queue", Args: arguments(1, 1),
 		Long: "Move the messages of a queue to the end of another, as they are.\n\n" +
@@ -344,8 +344,8 @@ func (a *App) queueRedrive() *cobra.Command {
 const redriveStep = 10_000
 
 // redrive moves what is ready at the beginning, and returns how many went.
-func (c *adminClient) redrive(ctx context.Context, queue string, r adminapi.Redrive) (moved int64, err error) {
-	var from adminapi.Queue
+func (c *adminClient) redrive(ctx context.Context, queue string, r apitypes.Redrive) (moved int64, err error) {
+	var from apitypes.Queue
 	if err := c.ask(ctx, "GET", c.path("queues", queue, ""), nil, &from); err != nil {
 		return 0, err
 	}
@@ -356,7 +356,7 @@ func (c *adminClient) redrive(ctx context.Context, queue string, r adminapi.Redr
 	defer c.progress.clear()
 	for {
 		r.Max = max(min(total-moved, redriveStep), 1) // without messages the request tells what is wrong with it
-		var n adminapi.Count
+		var n apitypes.Count
 		if err := c.ask(ctx, "POST", c.path("queues", queue, "redrive"), r, &n); err != nil {
 			return moved, err
 		}

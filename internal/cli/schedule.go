@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) scheduleCommand() *cobra.Command {
@@ -23,7 +23,7 @@ func (a *App) scheduleList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list QUEUE", Short: "List the scheduled messages of a queue", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, names []string) error {
-			list := []adminapi.Scheduled{}
+			list := []apitypes.Scheduled{}
 			path := with(c.path("queues", names[0], "schedule"), "max", strconv.Itoa(most))
 			if err := c.ask(cmd.Context(), "GET", path, nil, &list); err != nil {
 				return err
@@ -48,7 +48,7 @@ func (a *App) scheduleChange(verb, short, done string) *cobra.Command {
 		Use: verb + " QUEUE OFFSET...", Short: short, Args: arguments(2, -1),
 		Example: "  polylog schedule list reminders\n  polylog schedule " + verb + " reminders 17",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			list := []adminapi.Scheduled{}
+			list := []apitypes.Scheduled{}
 			if err := c.ask(cmd.Context(), "GET", with(c.path("queues", args[0], "schedule"), "max", "100000"), nil, &list); err != nil {
 				return err
 			}
@@ -72,13 +72,13 @@ func (a *App) scheduleChange(verb, short, done string) *cobra.Command {
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
-func scheduledAt(list []adminapi.Scheduled, offset int64) (adminapi.Scheduled, bool) {
+func scheduledAt(list []apitypes.Scheduled, offset int64) (apitypes.Scheduled, bool) {
 	for _, x := range list {
 		if x.Offset == offset {
 			return x, true
 		}
 	}
-	return adminapi.Scheduled{}, false
+	return apitypes.Scheduled{}, false
 }
 
 func (a *App) policyCommand() *cobra.Command {
@@ -92,7 +92,7 @@ func operatorFlag(cmd *cobra.Command, on *bool) {
 
 func (a *App) policySet() *cobra.Command {
 	var c adminClient
-	var p adminapi.Policy
+	var p apitypes.Policy
 	var operator bool
 	cmd := &cobra.Command{
 		Use: "set NAME PATTERN SETTING=VALUE...", Short: "Set defaults and limits for queues and exchanges", Args: arguments(3, -1),
@@ -132,7 +132,7 @@ func (a *App) policyList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all policies", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			policies := []adminapi.Policy{}
+			policies := []apitypes.Policy{}
 			path := with(c.path("policies", "", ""), "operator", strconv.FormatBool(operator))
 			if err := c.ask(cmd.Context(), "GET", path, nil, &policies); err != nil {
 				return err

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) tokenCommand() *cobra.Command {
@@ -17,7 +17,7 @@ func (a *App) tokenCommand() *cobra.Command {
 
 func (a *App) tokenCreate() *cobra.Command {
 	var c adminClient
-	var n adminapi.NewToken
+	var n apitypes.NewToken
 	var lifetime time.Duration
 	cmd := &cobra.Command{
 		Use: "create USER", Short: "Create a token and print it once", Args: arguments(1, 1),
@@ -28,7 +28,7 @@ func (a *App) tokenCreate() *cobra.Command {
 			if n.User = names[0]; lifetime != 0 {
 				n.Expires = time.Now().Add(lifetime)
 			}
-			var made adminapi.Token
+			var made apitypes.Token
 			if err := c.ask(cmd.Context(), "POST", c.path("tokens", "", ""), n, &made); err != nil {
 				return err
 			}
@@ -48,7 +48,7 @@ func (a *App) tokenList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the tokens, without their secrets", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens := []adminapi.Token{}
+			tokens := []apitypes.Token{}
 			if err := c.ask(cmd.Context(), "GET", c.path("tokens", "", ""), nil, &tokens); err != nil {
 				return err
 			}

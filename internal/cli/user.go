@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/adminapi"
-	"github.com/polylog-mq/polylog/internal/textfile"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) vhostCommand() *cobra.Command {
@@ -44,7 +44,7 @@ func (a *App) protect(use, short, method, done string) *cobra.Command {
 
 func (a *App) vhostCreate() *cobra.Command {
 	var c adminClient
-	var t adminapi.Tenant
+	var t apitypes.Tenant
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a vhost, or change its description and tags", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -66,7 +66,7 @@ func (a *App) vhostList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List all vhosts", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tenants := []adminapi.Tenant{}
+			tenants := []apitypes.Tenant{}
 			if err := c.ask(cmd.Context(), "GET", c.path("tenants", "", ""), nil, &tenants); err != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ func (a *App) userCommand() *cobra.Command {
 
 func (a *App) userCreate() *cobra.Command {
 	var c adminClient
-	var n adminapi.NewUser
+	var n apitypes.NewUser
 	var keep bool
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a user, or change password and tags", Args: arguments(1, 1),
@@ -174,7 +174,7 @@ func (a *App) unseen(f *os.File) (seen func()) {
 }
 
 func (a *App) userList() *cobra.Command {
-	return a.users("list", "List all users", func(w io.Writer, users []adminapi.User) error {
+	return a.users("list", "List all users", func(w io.Writer, users []apitypes.User) error {
 		t := newTable(w, "NAME", "TAGS", "VHOSTS", "LOGIN")
 		for _, u := range users {
 			var vhosts []string
@@ -188,12 +188,12 @@ func (a *App) userList() *cobra.Command {
 }
 
 // users is a verb that shows users.
-func (a *App) users(use, short string, people func(io.Writer, []adminapi.User) error) *cobra.Command {
+func (a *App) users(use, short string, people func(io.Writer, []apitypes.User) error) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			users := []adminapi.User{}
+			users := []apitypes.User{}
 			if err := c.ask(cmd.Context(), "GET", c.path("users", "", ""), nil, &users); err != nil {
 				return err
 			}

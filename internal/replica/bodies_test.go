@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/polylog-mq/polylog/internal/clock"
+import "github.com/polylog-mq/polylog/internal/lib/clock"
 
 // round delays the next commit briefly, so that the callers just answered can join it.
 //

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // TestRoundWaitsForThoseWhoAreQuick: a trial that is not filled makes the next

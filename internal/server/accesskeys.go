@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/textfile"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // Access keys sign requests to Amazon's services, and verifying a signature needs the

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // files is a system that tells what stands in it.

@@ -11,13 +11,13 @@ import (
 	"os"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/cluster"
-	"github.com/polylog-mq/polylog/internal/membership"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
-	"github.com/polylog-mq/polylog/internal/textfile"
 )
 
 // entry is how a node enters its cluster, found out before its shards are opened.
@@ -66,7 +66,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 			return nil, refuseData(s.opts.Config.Data.Dir, err)
 		}
 	}
-	if err := s.members.Begin(); errors.Is(err, cluster.ErrOutdated) || errors.Is(err, replica.ErrDiverged) {
+	if err := s.members.Begin(); errors.Is(err, transport.ErrOutdated) || errors.Is(err, replica.ErrDiverged) {
 		return nil, &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
 	} else if err != nil {
 		return nil, refuseData(s.opts.Config.Data.Dir, err)
@@ -86,7 +86,7 @@ const lostData = ". If this node was a member and has lost its data, also name i
 
 // refuseJoin refuses a node that has data of its own: two clusters cannot become one.
 func refuseJoin(text string, own [16]byte) error {
-	token, err := cluster.ParseToken(text)
+	token, err := transport.ParseToken(text)
 	if err == nil && token.Cluster == own {
 		return nil // the setting is left over from joining this cluster
 	}
@@ -98,7 +98,7 @@ func refuseJoin(text string, own [16]byte) error {
 
 // join joins the cluster that has invited the node.
 func (s *Server) join(ctx context.Context, e *entry) error {
-	token, err := cluster.ParseToken(s.opts.Config.Cluster.Join)
+	token, err := transport.ParseToken(s.opts.Config.Cluster.Join)
 	if err != nil {
 		return &Refusal{Setting: "cluster.join", Err: err, Way: "'polylog cluster invite' on a member prints a new one"}
 	}
@@ -114,7 +114,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 		return nil
 	}
 	r := &Refusal{Setting: "cluster.join", Err: err, Way: "make sure that a member runs and can be reached from here"}
-	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*transport.Refusal](err); ok {
 		r.Way = cmp.Or(refusal.Way, "an invitation is good for one node and one hour: 'polylog cluster invite' prints a new one"+lostData)
 	}
 	return errors.Join(r, e.listener.Close())
@@ -136,7 +136,7 @@ func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 		Seeds: seeds, Secret: secret, Info: s.describe, Replaces: record.NodeID(c.Replace), Logger: s.log,
 		KeepSecretsKey: s.keepVaultKey, Data: s.store, Waiting: s.members.NoteWaiting,
 	})
-	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*transport.Refusal](err); ok {
 		way := cmp.Or(refusal.Way, "all nodes need the same --cluster-seeds and --cluster-secret-file")
 		return &Refusal{Setting: "cluster.seeds", Err: err, Way: way}
 	}

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/config"
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 

@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/audit"
-	"github.com/polylog-mq/polylog/internal/oauth"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/polylog-mq/polylog/internal/membership"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 

@@ -18,15 +18,15 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/clock"
-	"github.com/polylog-mq/polylog/internal/cluster"
-	"github.com/polylog-mq/polylog/internal/config"
-	"github.com/polylog-mq/polylog/internal/federation"
-	"github.com/polylog-mq/polylog/internal/link"
-	"github.com/polylog-mq/polylog/internal/membership"
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
@@ -37,12 +37,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/shovel"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
-	"github.com/polylog-mq/polylog/internal/tracing"
 )
 
 // Options says what to run.
@@ -378,9 +378,9 @@ func (s *Server) runLinks() {
 
 // fail takes down the server: nothing more is acknowledged.
 func (s *Server) fail(err error) {
-	if errors.Is(err, cluster.ErrLevel) {
+	if errors.Is(err, transport.ErrLevel) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "start this node with the version that the others run"}
-	} else if errors.Is(err, cluster.ErrRetired) || errors.Is(err, member.ErrRetired) {
+	} else if errors.Is(err, transport.ErrRetired) || errors.Is(err, member.ErrRetired) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "the cluster no longer needs this folder; the machine can join again with an empty one"}
 	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}

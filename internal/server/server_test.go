@@ -12,7 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // settings are those of a server on free ports.

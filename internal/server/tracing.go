@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/tracing"
+	"github.com/polylog-mq/polylog/internal/ops/tracing"
 )
 
 // observer makes the tracer, or returns nil if tracing is off.

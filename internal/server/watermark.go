@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/budget"
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // watermark keeps the process from exhausting the machine's memory: above the limit

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/config"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // machine is a source of memory: what the process has, in MiB, what of that comes

@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 

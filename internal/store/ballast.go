@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/errors/oserror"
 
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // TestOpenOnAFullDisk: a store whose disk has filled up while it was closed

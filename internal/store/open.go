@@ -7,8 +7,8 @@ import (
 	"slices"
 	"weak"
 
-	"github.com/polylog-mq/polylog/internal/fault"
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/errors/oserror"
 
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/segment"
 	"github.com/polylog-mq/polylog/internal/store/wal"

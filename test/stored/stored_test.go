@@ -4,11 +4,11 @@
 // log. Then the server ends, once in good order and once by SIGKILL. The same is
 // done with three nodes.
 //
-//	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/upgrade/testdata/RELEASE
+//	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/testkit/upgrade/testdata/RELEASE
 //
 // puts the packed folders into a folder of that release. Without the flag they are
 // made with the binary under test and thrown away, which shows that this works.
-// internal/upgrade holds the test that opens them.
+// internal/testkit/upgrade holds the test that opens them.
 package stored
 
 import (

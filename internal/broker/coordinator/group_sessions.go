@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/clock"
-	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -15,14 +15,14 @@ import (
 type sessions struct {
 	g        *groups
 	byMember map[memberKey]*sessionTimer
-	queue    due.Queue[*sessionTimer]
+	queue    deadline.Queue[*sessionTimer]
 	timer    clock.Timer
 	armedFor time.Duration // 0: not armed
 }
 
 // sessionTimer is one member's session timer, in monotonic time.
 type sessionTimer struct {
-	due.Place
+	deadline.Place
 	key memberKey
 	due time.Duration // when the session is over
 	at  time.Duration // the next check, never after due

@@ -3,7 +3,7 @@ package deadletter
 import (
 	"encoding/json"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )

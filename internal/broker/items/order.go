@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -119,7 +119,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if err := w.check(p, settings); err != nil {
 		return err
 	}
-	if a.Conditions.Trim.By != cursor.TrimNothing && settings.Compact && !settings.Delete {
+	if a.Conditions.Trim.By != redisstream.TrimNothing && settings.Compact && !settings.Delete {
 		return fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
 	}
 	if settings.Lease != "" || p.gated.Load() {

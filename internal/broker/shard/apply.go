@@ -3,12 +3,12 @@ package shard
 import (
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -192,10 +192,10 @@ func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposa
 	if p.listener != nil {
 		a.notifyListener(h, n, v.Base)
 	}
-	if a.conds.Message != (cursor.Message{}) {
+	if a.conds.Message != (redisstream.Message{}) {
 		a.s.streams().Remember(a.e.Now, p.id, a.conds.Message, v.FirstID)
 	}
-	if a.conds.Trim.By != cursor.TrimNothing {
+	if a.conds.Trim.By != redisstream.TrimNothing {
 		a.s.streams().Trim(a.e.Now, p, a.conds.Trim)
 	}
 	return v, true

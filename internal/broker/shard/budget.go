@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // budget is the node's back-pressure: it counts the bytes of appends in flight in all

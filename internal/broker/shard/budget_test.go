@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 func TestBudgetRefusesAboveItsLimit(t *testing.T) {

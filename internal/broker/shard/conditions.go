@@ -4,11 +4,11 @@ import (
 	"errors"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -25,22 +25,22 @@ type Conditions struct {
 	ID     record.EntryID
 	AnySeq bool
 	// Trim says which records to remove from the start of the log after the append.
-	Trim cursor.Trim
+	Trim redisstream.Trim
 	// Fenced rejects the batch with ErrResharded unless the partition is in Generation.
 	Fenced     bool
 	Generation topic.Generation
 	// Message, if not zero, identifies an idempotent producer's message. If the
 	// partition remembers it, the batch is skipped and gets the original entry id.
 	// cursor.ErrTooMany.
-	Message cursor.Message
+	Message redisstream.Message
 }
 
 // Streams is what the conditions Trim and Message need of the component that has the
 // commands of KindCursor. It is called on the shard's loop; see cursor.State.
 type Streams interface {
-	Trim(now record.LogTime, p *Partition, t cursor.Trim)
-	Duplicate(p record.PartitionID, m cursor.Message) (record.EntryID, error)
-	Remember(now record.LogTime, p record.PartitionID, m cursor.Message, id record.EntryID)
+	Trim(now record.LogTime, p *Partition, t redisstream.Trim)
+	Duplicate(p record.PartitionID, m redisstream.Message) (record.EntryID, error)
+	Remember(now record.LogTime, p record.PartitionID, m redisstream.Message, id record.EntryID)
 }
 
 func (s *Shard) streams() Streams { return s.owners[KindCursor].(Streams) }
@@ -86,7 +86,7 @@ func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 		dst = codec.AppendUvarint(dst, t.ID.Seq)
 		dst = codec.AppendBool(dst, t.AnySeq)
 	}
-	if t.Trim.By != cursor.TrimNothing {
+	if t.Trim.By != redisstream.TrimNothing {
 		dst[start] |= condTrim
 		dst = t.Trim.AppendTo(dst)
 	}
@@ -94,7 +94,7 @@ func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 		dst[start] |= condFence
 		dst = codec.AppendUvarint(dst, t.Generation)
 	}
-	if t.Message != (cursor.Message{}) {
+	if t.Message != (redisstream.Message{}) {
 		dst[start] |= condMessage
 		dst = t.Message.AppendTo(dst)
 	}
@@ -118,13 +118,13 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 		t.AnySeq = r.Bool()
 	}
 	if which&condTrim != 0 {
-		t.Trim = cursor.ReadTrim(r)
+		t.Trim = redisstream.ReadTrim(r)
 	}
 	if which&condFence != 0 {
 		t.Fenced, t.Generation = true, topic.Generation(r.Uvarint(math.MaxUint32))
 	}
 	if which&condMessage != 0 {
-		t.Message = cursor.ReadMessage(r)
+		t.Message = redisstream.ReadMessage(r)
 	}
 	return t, bytes
 }
@@ -149,7 +149,7 @@ func (a *appender) isDuplicateKey(local *appendProposal) bool {
 // isDuplicateMessage reports whether Conditions.Message excludes the batch, and answers
 // it if so.
 func (a *appender) isDuplicateMessage(local *appendProposal) bool {
-	if a.conds.Message == (cursor.Message{}) {
+	if a.conds.Message == (redisstream.Message{}) {
 		return false
 	}
 	id, err := a.s.streams().Duplicate(a.part.id, a.conds.Message)

@@ -3,7 +3,7 @@ package shard
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 

@@ -3,7 +3,7 @@ package amqp
 import (
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )

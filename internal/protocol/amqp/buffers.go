@@ -1,6 +1,6 @@
 package amqp
 
-import "github.com/polylog-mq/polylog/internal/budget"
+import "github.com/polylog-mq/polylog/internal/lib/budget"
 
 // prepareBuffer compacts the read buffer and sets its size. need is the length of the next
 // frame, 0 if that is unknown. It may wait for the memory budget.

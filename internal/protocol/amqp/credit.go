@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
 // This file is the consumers' use of the memory budget. The broker pushes deliveries into the

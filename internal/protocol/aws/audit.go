@@ -3,7 +3,7 @@ package aws
 import (
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/audit"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 

@@ -7,9 +7,9 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/polylog-mq/polylog/internal/audit"
-	"github.com/polylog-mq/polylog/internal/budget"
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -115,10 +115,10 @@ func (c *call) topicSettings(config []broker.Config, inherits bool) []configEntr
 
 // entriesOf returns every setting of a topic or group whose own values, in any order,
 // come from source.
-func entriesOf(defs iter.Seq[*setting.Def], own []setting.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
+func entriesOf(defs iter.Seq[*kafkaconfig.Def], own []kafkaconfig.Pair, source kmsg.ConfigSource, set *dynamic.Snapshot) (out []configEntry) {
 	for d := range defs {
 		var values []synonym
-		if i := slices.IndexFunc(own, func(p setting.Pair) bool { return p.Name == d.Name }); i >= 0 {
+		if i := slices.IndexFunc(own, func(p kafkaconfig.Pair) bool { return p.Name == d.Name }); i >= 0 {
 			values = []synonym{{d.Name, own[i].Value, source}}
 		}
 		out = append(out, entryOf(d, append(values, inheritedValues(set, d)...)))
@@ -127,21 +127,21 @@ func entriesOf(defs iter.Seq[*setting.Def], own []setting.Pair, source kmsg.Conf
 }
 
 // inheritedValues returns a setting's broker-level values in order of precedence.
-func inheritedValues(set *dynamic.Snapshot, d *setting.Def) (values []synonym) {
+func inheritedValues(set *dynamic.Snapshot, d *kafkaconfig.Def) (values []synonym) {
 	if d.Synonym == "" {
 		return nil
 	}
-	if v, ok := setting.Get(set.Of(dynamic.Resource{Level: dynamic.Broker}), d.Synonym); ok {
+	if v, ok := kafkaconfig.Get(set.Of(dynamic.Resource{Level: dynamic.Broker}), d.Synonym); ok {
 		values = append(values, synonym{d.Synonym, v, kmsg.ConfigSourceDynamicBrokerConfig})
 	}
-	if v, ok := setting.Get(set.Of(dynamic.Resource{Level: dynamic.Cluster}), d.Synonym); ok {
+	if v, ok := kafkaconfig.Get(set.Of(dynamic.Resource{Level: dynamic.Cluster}), d.Synonym); ok {
 		values = append(values, synonym{d.Synonym, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
 	return append(values, synonym{d.Synonym, d.Default, kmsg.ConfigSourceDefaultConfig})
 }
 
 // entryOf returns a setting with the first of some values, or else with its default.
-func entryOf(d *setting.Def, values []synonym) configEntry {
+func entryOf(d *kafkaconfig.Def, values []synonym) configEntry {
 	e := configEntry{
 		name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig,
 		kind: kmsg.ConfigType(d.Type), doc: d.Doc, synonyms: values,

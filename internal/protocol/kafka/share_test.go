@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -46,7 +46,7 @@ func (r *shareRig) configure(settings ...string) {
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Group, Name: "g"}}
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
-		cmd.Changes = append(cmd.Changes, setting.Change{Name: name, Value: value})
+		cmd.Changes = append(cmd.Changes, kafkaconfig.Change{Name: name, Value: value})
 	}
 	r.must(func(done func(error)) { r.broker.AlterSettings(cmd, false, done) })
 }

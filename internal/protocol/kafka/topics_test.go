@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -596,7 +596,7 @@ func TestDescribeConfigsTellsEverySetting(t *testing.T) {
 }
 
 // checkSetting checks one setting of a topic with retention.ms=5000.
-func checkSetting(t *testing.T, version int16, c *kmsg.DescribeConfigsResponseResourceConfig, d *setting.Def) {
+func checkSetting(t *testing.T, version int16, c *kmsg.DescribeConfigsResponseResourceConfig, d *kafkaconfig.Def) {
 	t.Helper()
 	value, source, synonyms := d.Default, kmsg.ConfigSourceDefaultConfig, 0
 	if d.Synonym != "" {

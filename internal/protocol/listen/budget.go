@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
 // OpenRequest returns the memory budget's client for one HTTP request, which the caller must

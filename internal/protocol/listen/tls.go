@@ -13,7 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/textfile"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // Files names a TLS listener's PEM files. When one changes, they are reloaded for the

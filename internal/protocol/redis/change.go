@@ -8,18 +8,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // This file is how commands about streams and groups reach their shards.
 
 // in names a group of a stream; nil names none.
-func in(st *stream, group []byte) cursor.In {
-	return cursor.In{Partition: st.part.ID(), Group: string(group)}
+func in(st *stream, group []byte) redisstream.In {
+	return redisstream.In{Partition: st.part.ID(), Group: string(group)}
 }
 
 // propose has a command logged, and waits for its result.
-func propose[T any](s *session, st *stream, c cursor.Command) (result T, err error) {
+func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
 		s.server.opts.Broker.ProposeCursor(st.part, nil, c, func(r any, err error) {
 			result, _ = r.(T)
@@ -31,7 +31,7 @@ func propose[T any](s *session, st *stream, c cursor.Command) (result T, err err
 
 // submit has a command logged after what the pipeline has written so far, without waiting,
 // and leaves a gap for its result: a count or a list of outcomes.
-func (s *session) submit(st *stream, c cursor.Command) {
+func (s *session) submit(st *stream, c redisstream.Command) {
 	if a := s.openBatch(st); a != nil {
 		s.send(a)
 	}
@@ -46,24 +46,24 @@ func (s *session) submit(st *stream, c cursor.Command) {
 
 // submitted is a command under way.
 type submitted struct {
-	command cursor.Command
+	command redisstream.Command
 	result  any
 	err     error
 }
 
 // fill implements filler. Of a group or stream that is gone, nothing was changed.
 func (x *submitted) fill(w *resp.Writer, _ int) {
-	deletion, deletes := x.command.(*cursor.Delete)
-	outcomes, _ := x.result.([]cursor.Outcome)
+	deletion, deletes := x.command.(*redisstream.Delete)
+	outcomes, _ := x.result.([]redisstream.Outcome)
 	n, _ := x.result.(int)
 	switch {
-	case x.err != nil && !errors.Is(x.err, cursor.ErrUnknown):
+	case x.err != nil && !errors.Is(x.err, redisstream.ErrUnknown):
 		w.Error(errorText(x.err))
 	case deletes:
 		writeOutcomes(w, outcomes, len(deletion.Entries))
 	default:
 		for _, o := range outcomes {
-			if o == cursor.Deleted {
+			if o == redisstream.Deleted {
 				n++
 			}
 		}
@@ -72,7 +72,7 @@ func (x *submitted) fill(w *resp.Writer, _ int) {
 }
 
 // counted is a deletion that is answered by the number of entries that went.
-type counted struct{ *cursor.Delete }
+type counted struct{ *redisstream.Delete }
 
 // onlyAcks reports whether the pipeline waits for nothing but acknowledgements, which have
 // no bearing on what a group delivers next.
@@ -82,7 +82,7 @@ func (s *session) onlyAcks() bool {
 		if !ok {
 			return false
 		}
-		if _, ok := x.command.(*cursor.Ack); !ok {
+		if _, ok := x.command.(*redisstream.Ack); !ok {
 			return false
 		}
 	}
@@ -95,8 +95,8 @@ func (s *session) look(st *stream, fn func(broker.CursorView)) error {
 }
 
 // lookAtGroup is look for one group. cursor.ErrUnknown.
-func (s *session) lookAtGroup(st *stream, name []byte, fn func(*cursor.Group, cursor.Log)) error {
-	missing := cursor.ErrUnknown
+func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Group, redisstream.Log)) error {
+	missing := redisstream.ErrUnknown
 	err := s.look(st, func(v broker.CursorView) {
 		if g := v.State.Group(st.part.ID(), string(name)); g != nil {
 			missing = nil
@@ -125,10 +125,10 @@ func (s *session) seek(st *stream, i id) (record.Offset, error) {
 
 // entriesOf returns ids as a command names them: with their offsets if locate is set and the
 // stream has them, else with -1.
-func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]cursor.Run, error) {
-	runs := make([]cursor.Run, len(ids))
+func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Run, error) {
+	runs := make([]redisstream.Run, len(ids))
 	for i, want := range ids {
-		if runs[i] = (cursor.Run{ID: want, Offset: -1, N: 1}); !locate {
+		if runs[i] = (redisstream.Run{ID: want, Offset: -1, N: 1}); !locate {
 			continue
 		}
 		o, err := s.seek(st, want)

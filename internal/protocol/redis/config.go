@@ -9,7 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // tuning is the settings that CONFIG SET changes. As in Redis, they hold for one node and
@@ -23,8 +23,8 @@ type tuning struct {
 
 func (t *tuning) init() {
 	t.trimStep.Store(defaultTrimStep)
-	t.idmpSeconds.Store(cursor.DefaultWindow().Seconds)
-	t.idmpSize.Store(cursor.DefaultWindow().Size)
+	t.idmpSeconds.Store(redisstream.DefaultWindow().Seconds)
+	t.idmpSize.Store(redisstream.DefaultWindow().Size)
 }
 
 // parameter is a setting by Redis' name: a number within bounds, or a text that is fixed.
@@ -45,8 +45,8 @@ func (t *tuning) parameters() []parameter {
 		{name: "notify-keyspace-events"},
 		{name: "proto-max-bulk-len", fixed: strconv.Itoa(maxBulk)},
 		{name: "save"},
-		{name: "stream-idmp-duration", number: &t.idmpSeconds, least: 1, most: cursor.MaxWindowSeconds},
-		{name: "stream-idmp-maxsize", number: &t.idmpSize, least: 1, most: cursor.MaxWindowSize},
+		{name: "stream-idmp-duration", number: &t.idmpSeconds, least: 1, most: redisstream.MaxWindowSeconds},
+		{name: "stream-idmp-maxsize", number: &t.idmpSize, least: 1, most: redisstream.MaxWindowSize},
 		{name: "stream-node-max-bytes", fixed: "0"},
 		{name: "stream-node-max-entries", number: &t.trimStep, most: math.MaxInt64},
 		{name: "timeout", fixed: "0"},

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -32,7 +32,7 @@ func transactional(st *stream, e *topic.Entries) bool {
 // logGaps tells the shard which offsets of a stream hold no entry, before a trim that counts
 // them. It returns at once if the shard knows them all. adding is how many entries the
 // command adds before it trims.
-func (s *session) logGaps(st *stream, t *cursor.Trim, adding int64) error {
+func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
 		logged := st.part.LoggedGaps()
@@ -66,9 +66,9 @@ func (s *session) logGaps(st *stream, t *cursor.Trim, adding int64) error {
 
 // trimByOffset rewrites a trim by count for a shard that would count gaps as entries, and so
 // remove too many. Entries that are in flight make the stream longer until the next trim.
-func trimByOffset(t *cursor.Trim, e *topic.Entries, adding int64) {
-	if t.By == cursor.TrimByCount {
-		t.By, t.Before = cursor.TrimByID, e.Skip(e.Start, max(e.Len()+adding-t.Keep, 0))
+func trimByOffset(t *redisstream.Trim, e *topic.Entries, adding int64) {
+	if t.By == redisstream.TrimByCount {
+		t.By, t.Before = redisstream.TrimByID, e.Skip(e.Start, max(e.Len()+adding-t.Keep, 0))
 	}
 }
 

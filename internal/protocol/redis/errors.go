@@ -6,8 +6,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // The errors that clients and tests know by their words.
@@ -40,7 +40,7 @@ var errorCodes = []struct {
 	{broker.ErrTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrListTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrUnknownPartition, "ERR the stream was deleted meanwhile"},
-	{cursor.ErrUnknown, "NOGROUP the stream or the group was deleted meanwhile"},
+	{redisstream.ErrUnknown, "NOGROUP the stream or the group was deleted meanwhile"},
 	{broker.ErrUnknownQueue, errNoKey},
 	{broker.ErrUnknownTopic, errNoKey},
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
 	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // This file is the time to live of keys, streams and values alike.
@@ -24,7 +24,7 @@ func expire(s *session, args [][]byte)    { s.expire(args, s.now(), seconds) }
 func pexpire(s *session, args [][]byte)   { s.expire(args, s.now(), milliseconds) }
 func expireAt(s *session, args [][]byte)  { s.expire(args, 0, seconds) }
 func pexpireAt(s *session, args [][]byte) { s.expire(args, 0, milliseconds) }
-func persist(s *session, args [][]byte)   { s.setExpiry(args[1], 0, cursor.IfSome) }
+func persist(s *session, args [][]byte)   { s.setExpiry(args[1], 0, redisstream.IfSome) }
 
 // expire has a key deleted so many units after a base time.
 func (s *session) expire(args [][]byte, base, unit int64) {
@@ -40,9 +40,9 @@ func (s *session) expire(args [][]byte, base, unit int64) {
 	}
 }
 
-var conditions = map[string]cursor.Condition{"nx": cursor.IfNone, "xx": cursor.IfSome, "gt": cursor.IfLater, "lt": cursor.IfSooner}
+var conditions = map[string]redisstream.Condition{"nx": redisstream.IfNone, "xx": redisstream.IfSome, "gt": redisstream.IfLater, "lt": redisstream.IfSooner}
 
-func parseCondition(args [][]byte) (when cursor.Condition, refused string) {
+func parseCondition(args [][]byte) (when redisstream.Condition, refused string) {
 	for _, arg := range args {
 		c, ok := conditions[fold(arg)]
 		if !ok {
@@ -51,16 +51,16 @@ func parseCondition(args [][]byte) (when cursor.Condition, refused string) {
 		when |= c
 	}
 	switch {
-	case when&cursor.IfNone != 0 && when != cursor.IfNone:
+	case when&redisstream.IfNone != 0 && when != redisstream.IfNone:
 		return 0, "ERR NX and XX, GT or LT options at the same time are not compatible"
-	case when&cursor.IfLater != 0 && when&cursor.IfSooner != 0:
+	case when&redisstream.IfLater != 0 && when&redisstream.IfSooner != 0:
 		return 0, "ERR GT and LT options at the same time are not compatible"
 	}
 	return when, ""
 }
 
 // setExpiry sets when a key is deleted, 0 for never, and answers whether it did.
-func (s *session) setExpiry(key []byte, at record.LogTime, when cursor.Condition) {
+func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Condition) {
 	past := at != 0 && int64(at) <= s.now()
 	switch st, is := s.find(key); {
 	case is == isString, is == nothing:
@@ -76,7 +76,7 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when cursor.Condition
 		}
 	case !s.deletable(key, st, is), !s.alsoMay(access.Delete, key):
 	case !past:
-		s.submit(st, &cursor.Expire{In: in(st, nil), At: at, If: when})
+		s.submit(st, &redisstream.Expire{In: in(st, nil), At: at, If: when})
 	default: // the next command must not find it
 		s.settle()
 		switch was, _, err := s.expiry(key); {
@@ -118,7 +118,7 @@ func (s *session) expiry(key []byte) (at record.LogTime, found bool, err error) 
 		x := v.State.Stream(st.part.ID())
 		at, found = x.Expires, !x.Expired
 	})
-	if errors.Is(err, cursor.ErrUnknown) {
+	if errors.Is(err, redisstream.ErrUnknown) {
 		err = nil
 	}
 	return at, found, err

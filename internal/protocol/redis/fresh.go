@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // This file keeps clients of a cluster from reading a replica that is behind: each command
@@ -115,7 +115,7 @@ func (s *session) refreshAll() (err error) {
 // cursor.ErrUnknown, also if the stream is nil.
 func (s *session) group(st *stream, name []byte) (*broker.CursorGroup, error) {
 	if st == nil {
-		return nil, cursor.ErrUnknown
+		return nil, redisstream.ErrUnknown
 	}
 	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
 		return g, nil
@@ -124,5 +124,5 @@ func (s *session) group(st *stream, name []byte) (*broker.CursorGroup, error) {
 	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
 		return g, nil
 	}
-	return nil, cmp.Or(err, cursor.ErrUnknown)
+	return nil, cmp.Or(err, redisstream.ErrUnknown)
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // TestLongNames: a name that the log cannot hold is refused before it gets there.
@@ -25,7 +25,7 @@ func TestLongNames(t *testing.T) {
 		"XGROUP CREATE s ? 0", "XGROUP DESTROY s ?", "XGROUP CREATECONSUMER s g ?", "XREADGROUP GROUP g ? STREAMS s >",
 		"XCLAIM s g ? 0 1", "XAUTOCLAIM s g ? 0 0", "XACKDEL s ? IDS 1 1",
 	} {
-		c.expect("-ERR "+cursor.ErrName.Error(), strings.Fields(strings.ReplaceAll(line, "?", strings.Repeat("x", cursor.MaxNameLen+1)))...)
+		c.expect("-ERR "+redisstream.ErrName.Error(), strings.Fields(strings.ReplaceAll(line, "?", strings.Repeat("x", redisstream.MaxNameLen+1)))...)
 	}
 	c.expect("*1 *2 $1 s *1 *2 $3 1-0 *2 $1 a $1 b", "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // id is that of an entry: milliseconds, sequence.
@@ -122,7 +122,7 @@ func strictID(b []byte) (id, bool) {
 
 // parseIDs reads ids, each of which must be one.
 func parseIDs(args [][]byte) (ids []id, refused string) {
-	if len(args) > cursor.MaxIDs {
+	if len(args) > redisstream.MaxIDs {
 		return nil, "ERR too many IDs"
 	}
 	ids = make([]id, len(args))

@@ -7,21 +7,21 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // This file is for idempotent producers: XADD's options IDMP and IDMPAUTO, and their
 // settings. Names are kept as hashes, so that their length costs nothing.
 
-func keyOfName(name []byte) cursor.Key {
+func keyOfName(name []byte) redisstream.Key {
 	sum := sha256.Sum256(name)
-	return cursor.Key(sum[:])
+	return redisstream.Key(sum[:])
 }
 
 // keyOfFields returns the name that IDMPAUTO gives a message. As in Redis, the order of its
 // fields does not matter.
-func keyOfFields(fields [][]byte) cursor.Key {
+func keyOfFields(fields [][]byte) redisstream.Key {
 	pairs := slices.Collect(slices.Chunk(fields, 2))
 	slices.SortFunc(pairs, func(a, b [][]byte) int { return slices.CompareFunc(a, b, bytes.Compare) })
 	var all []byte
@@ -46,12 +46,12 @@ func (a *adds) parseMessage(option string, names [][]byte) (refused string) {
 }
 
 // message returns what an XADD is recognized by if it comes again.
-func (a *adds) message() (m cursor.Message) {
+func (a *adds) message() (m redisstream.Message) {
 	switch len(a.names) {
 	case 1:
-		return cursor.Message{Producer: keyOfName(a.names[0]), Key: keyOfFields(a.fields)}
+		return redisstream.Message{Producer: keyOfName(a.names[0]), Key: keyOfFields(a.fields)}
 	case 2:
-		return cursor.Message{Producer: keyOfName(a.names[0]), Key: keyOfName(a.names[1])}
+		return redisstream.Message{Producer: keyOfName(a.names[0]), Key: keyOfName(a.names[1])}
 	}
 	return m
 }
@@ -62,7 +62,7 @@ func xcfgset(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	c := &cursor.Configure{In: in(st, nil)}
+	c := &redisstream.Configure{In: in(st, nil)}
 	if s.refused(parseWindow(&c.Window, args[2:])) {
 		return
 	}
@@ -71,14 +71,14 @@ func xcfgset(s *session, args [][]byte) {
 	}
 }
 
-func parseWindow(w *cursor.Window, args [][]byte) (refused string) {
+func parseWindow(w *redisstream.Window, args [][]byte) (refused string) {
 	if len(args) == 0 {
 		return "ERR At least one parameter must be specified"
 	}
 	for pair := range slices.Chunk(args, 2) {
-		name, to, most, unit := "IDMP-DURATION", &w.Seconds, int64(cursor.MaxWindowSeconds), "seconds"
+		name, to, most, unit := "IDMP-DURATION", &w.Seconds, int64(redisstream.MaxWindowSeconds), "seconds"
 		if !is(pair[0], name) {
-			name, to, most, unit = "IDMP-MAXSIZE", &w.Size, cursor.MaxWindowSize, "entries"
+			name, to, most, unit = "IDMP-MAXSIZE", &w.Size, redisstream.MaxWindowSize, "entries"
 		}
 		switch {
 		case len(pair) < 2, !is(pair[0], name):
@@ -110,7 +110,7 @@ func xidmprecord(s *session, args [][]byte) {
 		s.Error("ERR No such message in stream")
 	default:
 		a := adds{names: args[2:4]}
-		if _, err := propose[any](s, st, &cursor.Record{In: in(st, nil), Message: a.message(), ID: entry[0].ID}); errors.Is(err, cursor.ErrExists) {
+		if _, err := propose[any](s, st, &redisstream.Record{In: in(st, nil), Message: a.message(), ID: entry[0].ID}); errors.Is(err, redisstream.ErrExists) {
 			s.Error("ERR IID already exists for this producer with a different stream ID")
 		} else if !s.failed(err) {
 			s.ok()

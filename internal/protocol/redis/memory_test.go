@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/budget"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
 // pipeClient connects a client to a server that has no listener.

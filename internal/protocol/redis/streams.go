@@ -5,7 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // stream is what a key stands for: a stream or a topic of one partition by its name, or one
@@ -135,8 +135,8 @@ func (s *session) make(key []byte) (*stream, bool) {
 	}
 	st, ok := s.infoStream(key) // it may be deleted already
 	t := &s.server.tuning
-	if w := (cursor.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); ok && w != cursor.DefaultWindow() {
-		_, err = propose[any](s, st, &cursor.Configure{In: in(st, nil), Window: w})
+	if w := (redisstream.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); ok && w != redisstream.DefaultWindow() {
+		_, err = propose[any](s, st, &redisstream.Configure{In: in(st, nil), Window: w})
 	}
 	return st, ok && !s.failed(err)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/promise"
+	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
 const matrixFile = "../../../docs/protocol/redis.md"
@@ -74,7 +74,7 @@ func TestNoCommandLeaves(t *testing.T) {
 			has = append(has, c.subs[i].full)
 		}
 	}
-	promise.Keep(t, "../../promise/redis.txt", has, *rewrite)
+	compat.Keep(t, "../../testkit/compat/redis.txt", has, *rewrite)
 }
 
 // TestTableIsSound: every command has what its table is read for.

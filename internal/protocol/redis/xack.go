@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // xack acknowledges entries. It does not wait: those of a pipeline share a commit.
@@ -15,11 +15,11 @@ func xack(s *session, args [][]byte) {
 	}
 	ids, refused := parseIDs(args[3:])
 	switch _, err := s.group(st, args[2]); {
-	case errors.Is(err, cursor.ErrUnknown):
+	case errors.Is(err, redisstream.ErrUnknown):
 		s.Int(0)
 	case s.failed(err), s.refused(refused):
 	default:
-		s.submit(st, &cursor.Ack{In: in(st, args[2]), IDs: ids})
+		s.submit(st, &redisstream.Ack{In: in(st, args[2]), IDs: ids})
 	}
 }
 
@@ -29,12 +29,12 @@ func xnack(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	c := &cursor.Release{In: in(st, args[2])}
+	c := &redisstream.Release{In: in(st, args[2])}
 	switch mode := args[3]; {
 	case is(mode, "silent"):
-		c.Count = cursor.CountDown
+		c.Count = redisstream.CountDown
 	case is(mode, "fail"):
-		c.Count = cursor.CountSame
+		c.Count = redisstream.CountSame
 	case is(mode, "fatal"):
 		c.Count = math.MaxInt64
 	default:
@@ -51,7 +51,7 @@ func xnack(s *session, args [][]byte) {
 }
 
 // parseRelease reads the options of XNACK.
-func parseRelease(c *cursor.Release, args [][]byte) (ids [][]byte, force bool, refused string) {
+func parseRelease(c *redisstream.Release, args [][]byte) (ids [][]byte, force bool, refused string) {
 	for i := 0; i < len(args) && refused == ""; i++ {
 		switch more := i+1 < len(args); {
 		case is(args[i], "force"):

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // adds are the options of XADD, and those of XTRIM.
@@ -26,14 +26,14 @@ type adds struct {
 
 // trim says what is removed from the beginning of a stream.
 type trim struct {
-	cursor.Trim
+	redisstream.Trim
 	// Which options were given: ~, LIMIT, and one of KEEPREF, DELREF and ACKED.
 	roughly, limited, referring bool
 }
 
 // prepare completes a trim for its shard. adding is how many entries the command adds first.
 func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
-	if t.By == cursor.TrimNothing {
+	if t.By == redisstream.TrimNothing {
 		return nil
 	}
 	if t.roughly {
@@ -41,7 +41,7 @@ func (s *session) prepare(st *stream, t *trim, adding int64) (err error) {
 			t.Limit = min(t.Step, math.MaxInt64/trimSteps) * trimSteps
 		}
 	}
-	if t.By == cursor.TrimByID {
+	if t.By == redisstream.TrimByID {
 		if t.Before, err = s.seek(st, t.Least); err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func xadd(s *session, args [][]byte) {
 		s.Error("ERR The ID specified in XADD must be greater than 0-0")
 		return
 	}
-	if a.trim.By != cursor.TrimNothing && s.denied(access.Delete, access.Topic, args[1]) {
+	if a.trim.By != redisstream.TrimNothing && s.denied(access.Delete, access.Topic, args[1]) {
 		s.Error("NOPERM User " + s.principal.String() + " has no permissions to trim this stream: leave out MAXLEN and MINID")
 		return
 	}
@@ -103,7 +103,7 @@ func xtrim(s *session, args [][]byte) {
 	}
 	// The barrier shows this node the transactions that have ended at other nodes.
 	if !s.failed(s.barrier(st.part.Shard())) && !s.failed(s.prepare(st, &a.trim, 0)) {
-		s.submit(st, &cursor.Shorten{In: in(st, nil), Trim: a.trim.Trim})
+		s.submit(st, &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim})
 	}
 }
 
@@ -141,9 +141,9 @@ func (a *adds) parse(args [][]byte, adding bool) (at int, refused string) {
 // parse reads MAXLEN or MINID at args[i] with what belongs to it, and returns where that
 // ends.
 func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
-	by := cursor.TrimByCount
+	by := redisstream.TrimByCount
 	if is(args[i], "minid") {
-		by = cursor.TrimByID
+		by = redisstream.TrimByID
 	}
 	if t.By != 0 {
 		return 0, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
@@ -154,7 +154,7 @@ func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
 	}
 	i++
 	var ok bool
-	if t.By = by; by == cursor.TrimByID {
+	if t.By = by; by == redisstream.TrimByID {
 		if t.Least, ok = strictID(args[i]); !ok {
 			return 0, errID
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // xclaim gives entries that others have to a consumer.
@@ -13,7 +13,7 @@ func xclaim(s *session, args [][]byte) {
 	if !ok {
 		return
 	}
-	c := &cursor.Claim{In: in(st, args[2]), Consumer: string(args[3]), Redelivery: cursor.Redelivery{Count: cursor.CountUp}}
+	c := &redisstream.Claim{In: in(st, args[2]), Consumer: string(args[3]), Redelivery: redisstream.Redelivery{Count: redisstream.CountUp}}
 	var refused string
 	if c.MinIdle, refused = parseIdle(args[4], "XCLAIM"); refused != "" {
 		s.Error(refused)
@@ -38,7 +38,7 @@ func xclaim(s *session, args [][]byte) {
 			return
 		}
 	}
-	list, err := propose[[]cursor.Loan](s, st, c)
+	list, err := propose[[]redisstream.Loan](s, st, c)
 	if err != nil {
 		s.groupError(err, args[1], args[2])
 		return
@@ -47,7 +47,7 @@ func xclaim(s *session, args [][]byte) {
 }
 
 // parseClaim reads the options behind the ids of XCLAIM.
-func (s *session) parseClaim(c *cursor.Claim, args [][]byte) (justID bool, refused string) {
+func (s *session) parseClaim(c *redisstream.Claim, args [][]byte) (justID bool, refused string) {
 	now := s.server.opts.Clock.Now().UnixMilli()
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
@@ -82,8 +82,8 @@ func (s *session) parseClaim(c *cursor.Claim, args [][]byte) (justID bool, refus
 	if c.Idle < 0 || c.Idle > now { // a time that cannot be counts as now
 		c.Idle = 0
 	}
-	if justID && c.Count == cursor.CountUp {
-		c.Count = cursor.CountSame
+	if justID && c.Count == redisstream.CountUp {
+		c.Count = redisstream.CountSame
 	}
 	return justID, ""
 }
@@ -119,7 +119,7 @@ func (s *session) pendingOf(key, group []byte) (st *stream, ok bool) {
 		return nil, false
 	}
 	_, err := s.group(st, group)
-	if errors.Is(err, cursor.ErrUnknown) {
+	if errors.Is(err, redisstream.ErrUnknown) {
 		s.Error(noKeyOrGroup(key, group))
 		return nil, false
 	}
@@ -131,7 +131,7 @@ func noKeyOrGroup(key, group []byte) string {
 }
 
 // writeClaimed answers with the entries that were claimed, or their ids.
-func (s *session) writeClaimed(st *stream, list []cursor.Loan, justID bool) {
+func (s *session) writeClaimed(st *stream, list []redisstream.Loan, justID bool) {
 	mark := len(s.B)
 	if justID {
 		s.Array(len(list))
@@ -148,7 +148,7 @@ func (s *session) writeClaimed(st *stream, list []cursor.Loan, justID bool) {
 
 // xautoclaim gives a consumer what others have had for too long.
 func xautoclaim(s *session, args [][]byte) {
-	c := &cursor.Sweep{Consumer: string(args[3]), Most: 100, Redelivery: cursor.Redelivery{Count: cursor.CountUp}}
+	c := &redisstream.Sweep{Consumer: string(args[3]), Most: 100, Redelivery: redisstream.Redelivery{Count: redisstream.CountUp}}
 	var refused string
 	if c.MinIdle, refused = parseIdle(args[4], "XAUTOCLAIM"); refused != "" {
 		s.Error(refused)
@@ -174,10 +174,10 @@ func xautoclaim(s *session, args [][]byte) {
 				s.Error("ERR COUNT must be > 0")
 				return
 			}
-			c.Most = int(min(n, cursor.MaxIDs))
+			c.Most = int(min(n, redisstream.MaxIDs))
 		case is(args[i], "justid"):
 			justID = true
-			c.Count = cursor.CountSame
+			c.Count = redisstream.CountSame
 		default:
 			s.Error(errSyntax)
 			return
@@ -188,7 +188,7 @@ func xautoclaim(s *session, args [][]byte) {
 		return
 	}
 	c.In = in(st, args[2])
-	swept, err := propose[*cursor.Swept](s, st, c)
+	swept, err := propose[*redisstream.Swept](s, st, c)
 	if err != nil {
 		s.groupError(err, args[1], args[2])
 		return

@@ -5,7 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // xdel deletes entries by their ids, for the readers of all protocols.
@@ -15,7 +15,7 @@ func xdel(s *session, args [][]byte) {
 	case st == nil:
 		s.Int(0)
 	default:
-		c := &cursor.Delete{In: in(st, nil)}
+		c := &redisstream.Delete{In: in(st, nil)}
 		if c.Entries, ok = s.parseEntries(st, args[2:], true); ok {
 			s.submit(st, counted{c})
 		}
@@ -23,7 +23,7 @@ func xdel(s *session, args [][]byte) {
 }
 
 // parseEntries reads ids for entriesOf. ok is false if that failed, which was answered.
-func (s *session) parseEntries(st *stream, args [][]byte, locate bool) (_ []cursor.Run, ok bool) {
+func (s *session) parseEntries(st *stream, args [][]byte, locate bool) (_ []redisstream.Run, ok bool) {
 	ids, refused := parseIDs(args)
 	if s.refused(refused) {
 		return nil, false
@@ -52,7 +52,7 @@ func (s *session) deleteEntries(key, group []byte, ack bool, options [][]byte) {
 	case st == nil:
 		writeOutcomes(&s.Writer, nil, len(ids))
 	default:
-		c := &cursor.Delete{In: in(st, group), Ack: ack, Refs: refs}
+		c := &redisstream.Delete{In: in(st, group), Ack: ack, Refs: refs}
 		if c.Entries, ok = s.parseEntries(st, ids, !ack); ok {
 			s.submit(st, c)
 		}
@@ -60,7 +60,7 @@ func (s *session) deleteEntries(key, group []byte, ack bool, options [][]byte) {
 }
 
 // parseDeletion reads [KEEPREF | DELREF | ACKED] and IDS numids id..., in any order.
-func parseDeletion(args [][]byte) (refs cursor.Refs, ids [][]byte, refused string) {
+func parseDeletion(args [][]byte) (refs redisstream.Refs, ids [][]byte, refused string) {
 	chosen := false
 	for i := 0; i < len(args); i++ {
 		if r, ok := parseRefs(args[i]); ok && !chosen {
@@ -92,20 +92,20 @@ func parseList(args [][]byte, notPositive, tooFew string) (list [][]byte, refuse
 }
 
 // parseRefs reads how a removal treats the references of groups.
-func parseRefs(arg []byte) (cursor.Refs, bool) {
+func parseRefs(arg []byte) (redisstream.Refs, bool) {
 	switch {
 	case is(arg, "delref"):
-		return cursor.DropRefs, true
+		return redisstream.DropRefs, true
 	case is(arg, "acked"):
-		return cursor.OnlyAcked, true
+		return redisstream.OnlyAcked, true
 	}
-	return cursor.KeepRefs, is(arg, "keepref")
+	return redisstream.KeepRefs, is(arg, "keepref")
 }
 
 // writeOutcomes writes what became of n entries; without outcomes all were absent.
-func writeOutcomes(w *resp.Writer, outcomes []cursor.Outcome, n int) {
+func writeOutcomes(w *resp.Writer, outcomes []redisstream.Outcome, n int) {
 	if outcomes == nil {
-		outcomes = slices.Repeat([]cursor.Outcome{cursor.Absent}, n)
+		outcomes = slices.Repeat([]redisstream.Outcome{redisstream.Absent}, n)
 	}
 	w.Array(n)
 	for _, o := range outcomes {

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 const errMakeStream = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
@@ -27,9 +27,9 @@ func (s *session) noGroup(key, group []byte) {
 // groupError answers with what became of a command about a group.
 func (s *session) groupError(err error, key, group []byte) {
 	switch {
-	case errors.Is(err, cursor.ErrUnknown):
+	case errors.Is(err, redisstream.ErrUnknown):
 		s.noGroup(key, group)
-	case errors.Is(err, cursor.ErrExists):
+	case errors.Is(err, redisstream.ErrExists):
 		s.Error("BUSYGROUP Consumer Group name already exists")
 	default:
 		s.Error(errorText(err))
@@ -65,7 +65,7 @@ func (o *groupOptions) parse(name []byte, args [][]byte, creating bool) (refused
 }
 
 // parsePosition reads where a group is to read on. SETID also takes - and +.
-func parsePosition(c *cursor.Create, arg []byte) (ok bool) {
+func parsePosition(c *redisstream.Create, arg []byte) (ok bool) {
 	switch {
 	case string(arg) == "$":
 		c.End, ok = true, true
@@ -94,7 +94,7 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 		s.Error(errMakeStream)
 		return
 	}
-	c := &cursor.Create{Exists: !creating, At: cursor.Position{Read: o.read}}
+	c := &redisstream.Create{Exists: !creating, At: redisstream.Position{Read: o.read}}
 	if !parsePosition(c, args[4]) {
 		s.Error(errID)
 		return
@@ -118,7 +118,7 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 
 func xgroupDestroy(s *session, args [][]byte) {
 	if st, ok := s.groupStream(args[2]); ok {
-		s.submit(st, &cursor.Destroy{In: in(st, args[3])})
+		s.submit(st, &redisstream.Destroy{In: in(st, args[3])})
 		s.settle() // prompt commands look for the group
 	}
 }
@@ -132,7 +132,7 @@ func (s *session) join(args [][]byte, leave bool) {
 	if !ok {
 		return
 	}
-	n, err := propose[int](s, st, &cursor.Join{In: in(st, args[3]), Consumer: string(args[4]), Leave: leave})
+	n, err := propose[int](s, st, &redisstream.Join{In: in(st, args[3]), Consumer: string(args[4]), Leave: leave})
 	if err != nil {
 		s.groupError(err, args[2], args[3])
 		return

@@ -4,13 +4,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // groupInfo is what XINFO tells of a group.
 type groupInfo struct {
 	name      string
-	position  cursor.Position
+	position  redisstream.Position
 	pending   int
 	consumers []consumerInfo
 	loans     []pending // the first, if they are asked for
@@ -29,9 +29,9 @@ type consumerInfo struct {
 
 // describe copies what XINFO tells of a group, with at most so many loans of the group and
 // of each consumer. left counts down how many may be listed in all.
-func (s *session) describe(st *stream, g *cursor.Group, loans int, left *int) groupInfo {
-	list := func(of *cursor.Consumer) []pending {
-		some := listPending(g, cursor.Filter{Of: of}, min(loans, *left))
+func (s *session) describe(st *stream, g *redisstream.Group, loans int, left *int) groupInfo {
+	list := func(of *redisstream.Consumer) []pending {
+		some := listPending(g, redisstream.Filter{Of: of}, min(loans, *left))
 		*left -= len(some)
 		return some
 	}
@@ -45,8 +45,8 @@ func (s *session) describe(st *stream, g *cursor.Group, loans int, left *int) gr
 
 // streamInfo is what XINFO tells of a stream.
 type streamInfo struct {
-	cursor.Ends
-	state  cursor.Stream
+	redisstream.Ends
+	state  redisstream.Stream
 	first  id
 	groups []groupInfo // by name
 }
@@ -131,7 +131,7 @@ func xinfoConsumers(s *session, args [][]byte) {
 		return
 	}
 	var x groupInfo
-	if err := s.lookAtGroup(st, args[3], func(g *cursor.Group, _ cursor.Log) { x = s.describe(st, g, 0, new(int)) }); err != nil {
+	if err := s.lookAtGroup(st, args[3], func(g *redisstream.Group, _ redisstream.Log) { x = s.describe(st, g, 0, new(int)) }); err != nil {
 		s.groupError(err, args[2], args[3])
 		return
 	}

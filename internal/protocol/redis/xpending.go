@@ -3,17 +3,17 @@ package redis
 import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // pending is a loan as XPENDING tells of it.
 type pending struct {
-	cursor.Loan
+	redisstream.Loan
 	consumer string
 }
 
 // listPending returns the first n loans that a filter selects, with their consumers.
-func listPending(g *cursor.Group, f cursor.Filter, n int) []pending {
+func listPending(g *redisstream.Group, f redisstream.Filter, n int) []pending {
 	loans := g.List(f, n)
 	list := make([]pending, len(loans))
 	for i := range loans {
@@ -70,11 +70,11 @@ func xpending(s *session, args [][]byte) {
 func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, idle, count int64) {
 	now := s.server.opts.Clock.Now().UnixMilli()
 	var list []pending
-	f := cursor.Filter{From: x.first, To: &x.last}
+	f := redisstream.Filter{From: x.first, To: &x.last}
 	if idle > 0 {
 		f.Before = record.LogTime(max(now-idle, 0) + 1)
 	}
-	err := s.lookAtGroup(st, args[2], func(g *cursor.Group, _ cursor.Log) {
+	err := s.lookAtGroup(st, args[2], func(g *redisstream.Group, _ redisstream.Log) {
 		if of != nil {
 			if f.Of = g.Consumer(string(of)); f.Of == nil {
 				return
@@ -114,7 +114,7 @@ func (s *session) pendingSummary(args [][]byte) {
 	var total int
 	var first, last id
 	var holders []has
-	err := s.lookAtGroup(st, args[2], func(g *cursor.Group, _ cursor.Log) {
+	err := s.lookAtGroup(st, args[2], func(g *redisstream.Group, _ redisstream.Log) {
 		total, first, last = g.Pending(), g.First(), g.Last()
 		for _, c := range g.Consumers() {
 			if c.Pending() > 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/cursor"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // groupRead is an XREADGROUP under way.
@@ -98,7 +98,7 @@ func xreadgroup(s *session, args [][]byte) {
 func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 	var key []byte
 	failed := func(err error) bool {
-		if errors.Is(err, cursor.ErrUnknown) || errors.Is(err, broker.ErrUnknownPartition) {
+		if errors.Is(err, redisstream.ErrUnknown) || errors.Is(err, broker.ErrUnknownPartition) {
 			return s.refused(noKeyOrGroup(key, x.group) + " in XREADGROUP with GROUP option")
 		}
 		return s.failed(err)
@@ -123,7 +123,7 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 	}
 	answered, err := s.readStreams(&x.reads, func(i int, count int64, full int) (n int, err error) {
 		key = x.keys[i]
-		mark, most := len(s.B), int(min(count, cursor.MaxIDs))
+		mark, most := len(s.B), int(min(count, redisstream.MaxIDs))
 		if h := x.histories[i]; h != nil {
 			return s.writeHistory(streams[i], x, h, most)
 		}
@@ -157,16 +157,16 @@ func (s *session) deliver(g *broker.CursorGroup, x *groupRead, most, full int) (
 		return len(s.B) < full && s.mayGrow()
 	}
 	for ; ; bounds = bounds[:1] {
-		var got cursor.Taken
+		var got redisstream.Taken
 		err := s.await(func(done func(error)) {
-			d.Done = func(t cursor.Taken, err error) {
+			d.Done = func(t redisstream.Taken, err error) {
 				got = t
 				done(err)
 			}
 			g.Deliver(d)
 		})
 		s.B = append(s.B[:mark], s.B[bounds[got.Skipped]:bounds[got.Skipped+got.N]]...)
-		if !errors.Is(err, cursor.ErrMoved) {
+		if !errors.Is(err, redisstream.ErrMoved) {
 			return got.N, err
 		}
 	}
@@ -186,7 +186,7 @@ func (s *session) writeRedelivered(i id, r *record.Record, idle, deliveries int6
 func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, error) {
 	var since record.LogTime
 	var some bool
-	if err := s.lookAtGroup(st, x.group, func(g *cursor.Group, log cursor.Log) { since, some = g.IdleSince(log) }); err != nil {
+	if err := s.lookAtGroup(st, x.group, func(g *redisstream.Group, log redisstream.Log) { since, some = g.IdleSince(log) }); err != nil {
 		return 0, err
 	}
 	left := x.minIdle
@@ -197,18 +197,18 @@ func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, 
 	if !some || left > 0 {
 		return 0, nil
 	}
-	got, err := propose[cursor.Reclaimed](s, st, &cursor.Reclaim{In: in(st, x.group), Consumer: string(x.consumer), MinIdle: x.minIdle, Most: most})
+	got, err := propose[redisstream.Reclaimed](s, st, &redisstream.Reclaim{In: in(st, x.group), Consumer: string(x.consumer), MinIdle: x.minIdle, Most: most})
 	if err != nil {
 		return 0, err
 	}
-	return len(got.Loans), s.walkLoans(st, got.Loans, func(l *cursor.Loan, r *record.Record) {
+	return len(got.Loans), s.walkLoans(st, got.Loans, func(l *redisstream.Loan, r *record.Record) {
 		s.writeRedelivered(l.ID, r, int64(got.At-l.Delivered), l.Count)
 	})
 }
 
 // writeHistory writes the entries after an id that the consumer has, and returns how many.
 func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (int, error) {
-	list, err := propose[[]cursor.Loan](s, st, &cursor.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
+	list, err := propose[[]redisstream.Loan](s, st, &redisstream.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
 	if err != nil {
 		return 0, err
 	}
@@ -216,14 +216,14 @@ func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (
 }
 
 // writeLoans writes the entries of loans as an array.
-func (s *session) writeLoans(st *stream, list []cursor.Loan) error {
+func (s *session) writeLoans(st *stream, list []redisstream.Loan) error {
 	s.Array(len(list))
-	return s.walkLoans(st, list, func(l *cursor.Loan, r *record.Record) { s.writeEntry(l.ID, r) })
+	return s.walkLoans(st, list, func(l *redisstream.Loan, r *record.Record) { s.writeEntry(l.ID, r) })
 }
 
 // walkLoans calls write for each loan with its record, nil if the log does not have it any
 // more. errMuch.
-func (s *session) walkLoans(st *stream, list []cursor.Loan, write func(*cursor.Loan, *record.Record)) error {
+func (s *session) walkLoans(st *stream, list []redisstream.Loan, write func(*redisstream.Loan, *record.Record)) error {
 	for len(list) > 0 {
 		n, at := 1, 0 // neighbours are read at once
 		for n < len(list) && list[n].Offset == list[n-1].Offset+1 {

@@ -3,7 +3,7 @@ package sqs
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/brokertest"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/clock"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 // pauses remembers on this node for a minute what was done. All methods may be called

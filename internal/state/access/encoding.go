@@ -3,7 +3,7 @@ package access
 import (
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // The parts that commands and pages have in common.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/ipaddr"
+	"github.com/polylog-mq/polylog/internal/lib/ipaddr"
 )
 
 // Kafka stores ACLs that have no effect, and tools that import or reconcile ACLs expect to read

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // Freeze makes the present state the cut of a checkpoint.

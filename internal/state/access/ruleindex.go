@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 // ruleIndex holds all rules, and those that permissions amount to, in two orders. Finding,

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 // ruleSet is the stored rules of one principal, prepared for authorization. It never changes; a

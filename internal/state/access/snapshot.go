@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 // Snapshot is the users at one moment. It never changes and may be used from any

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/regex"
+	"github.com/polylog-mq/polylog/internal/lib/regex"
 )
 
 // Verdicts on commands.

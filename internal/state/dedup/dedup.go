@@ -19,8 +19,8 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/polylog-mq/polylog/internal/due"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -56,9 +56,9 @@ type Verdict struct {
 
 // Table is the state of one shard's producers.
 type Table struct {
-	index  map[key]uint32   // slot by producer
-	leaves []*leaf          // by slot / slotsPerLeaf; nil: empty
-	due    due.Queue[*leaf] // the same leaves
+	index  map[key]uint32        // slot by producer
+	leaves []*leaf               // by slot / slotsPerLeaf; nil: empty
+	due    deadline.Queue[*leaf] // the same leaves
 	// free is the lowest leaf that may have a free slot.
 	free int
 	// later is when a tick that was told to hold wants to be asked again.
@@ -82,7 +82,7 @@ type leaf struct {
 	touched uint32         // the cut since which it is marked as changed
 	due     record.LogTime // when to look for expired ones: a lower bound, since producers speak again
 
-	due.Place // in Table.due
+	deadline.Place // in Table.due
 
 	slots [slotsPerLeaf]producer
 }

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // failer is a test of the testing package or of rapid.

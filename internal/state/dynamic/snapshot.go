@@ -13,8 +13,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
 // Level says what kind of resource has a setting. Its numbers are stored.
@@ -41,33 +41,33 @@ func (r Resource) hash() uint64 { return immutable.Hash(r.Name) + uint64(r.Level
 // Snapshot is the settings at one moment. It may be used from any goroutine; the slices
 // that it returns are read only.
 type Snapshot struct {
-	brokerDefs *setting.Table
-	values     immutable.Map[Resource, []setting.Pair]
-	brokers    []setting.Pair // Broker over Cluster
+	brokerDefs *kafkaconfig.Table
+	values     immutable.Map[Resource, []kafkaconfig.Pair]
+	brokers    []kafkaconfig.Pair // Broker over Cluster
 }
 
 // Of returns what was set for a resource, sorted by name.
-func (s *Snapshot) Of(r Resource) []setting.Pair {
+func (s *Snapshot) Of(r Resource) []kafkaconfig.Pair {
 	config, _ := s.values.Get(r.hash(), r)
 	return config
 }
 
 // BrokerDefs returns the settings of brokers that can be changed.
-func (s *Snapshot) BrokerDefs() *setting.Table { return s.brokerDefs }
+func (s *Snapshot) BrokerDefs() *kafkaconfig.Table { return s.brokerDefs }
 
 // Default returns the value of a setting for a topic or group that has none of its own.
-func (s *Snapshot) Default(d *setting.Def) string {
-	if v, ok := setting.Get(s.brokers, d.Synonym); ok {
+func (s *Snapshot) Default(d *kafkaconfig.Def) string {
+	if v, ok := kafkaconfig.Get(s.brokers, d.Synonym); ok {
 		return v
 	}
 	return d.Default
 }
 
 // Defaults returns those of some settings whose defaults were changed, in their order.
-func (s *Snapshot) Defaults(of iter.Seq[*setting.Def]) (changed []setting.Pair) {
+func (s *Snapshot) Defaults(of iter.Seq[*kafkaconfig.Def]) (changed []kafkaconfig.Pair) {
 	for d := range of {
 		if v := s.Default(d); v != d.Default {
-			changed = append(changed, setting.Pair{Name: d.Name, Value: v})
+			changed = append(changed, kafkaconfig.Pair{Name: d.Name, Value: v})
 		}
 	}
 	return changed
@@ -91,7 +91,7 @@ func (s *Snapshot) Altered(cmd *Alter) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	var inherited []setting.Pair
+	var inherited []kafkaconfig.Pair
 	if cmd.Level == Broker {
 		inherited = s.Of(Resource{Level: Cluster})
 	}
@@ -101,31 +101,31 @@ func (s *Snapshot) Altered(cmd *Alter) (*Snapshot, error) {
 		return nil, err
 	}
 	if cmd.Level == Group && len(old) == 0 && len(config) > 0 && s.values.Len() >= MaxGroups {
-		return nil, fmt.Errorf("%w: at most %d groups have settings of their own", setting.ErrInvalid, MaxGroups)
+		return nil, fmt.Errorf("%w: at most %d groups have settings of their own", kafkaconfig.ErrInvalid, MaxGroups)
 	}
 	return s.with(cmd.Resource, config), nil
 }
 
 // table returns the settings that a resource can have.
-func (s *Snapshot) table(r Resource) (*setting.Table, error) {
+func (s *Snapshot) table(r Resource) (*kafkaconfig.Table, error) {
 	switch {
 	case r == Resource{Level: Cluster}, r == Resource{Level: Broker}:
 		return s.brokerDefs, nil
 	case r.Level != Group:
-		return nil, fmt.Errorf("%w: no such resource", setting.ErrInvalid)
+		return nil, fmt.Errorf("%w: no such resource", kafkaconfig.ErrInvalid)
 	case r.Name == "" || len(r.Name) > MaxNameLen:
-		return nil, fmt.Errorf("%w: the id of a group with settings has 1 to %d bytes", setting.ErrInvalid, MaxNameLen)
+		return nil, fmt.Errorf("%w: the id of a group with settings has 1 to %d bytes", kafkaconfig.ErrInvalid, MaxNameLen)
 	}
 	return groupDefs, nil
 }
 
-func (s *Snapshot) with(r Resource, config []setting.Pair) *Snapshot {
+func (s *Snapshot) with(r Resource, config []kafkaconfig.Pair) *Snapshot {
 	next := *s
 	if len(config) == 0 {
 		next.values = s.values.Delete(r.hash(), r)
 	} else {
 		next.values = s.values.Put(r.hash(), r, config)
 	}
-	next.brokers = setting.Overlay(next.Of(Resource{Level: Broker}), next.Of(Resource{Level: Cluster}))
+	next.brokers = kafkaconfig.Overlay(next.Of(Resource{Level: Broker}), next.Of(Resource{Level: Cluster}))
 	return &next
 }

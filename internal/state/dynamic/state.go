@@ -5,9 +5,9 @@ import (
 	"iter"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/page"
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 )
 
 // Alter is the command that changes settings of a resource, all or none.
@@ -15,19 +15,19 @@ type Alter struct {
 	Resource
 	// Replace first drops every setting, as Kafka's old AlterConfigs does.
 	Replace bool
-	Changes []setting.Change
+	Changes []kafkaconfig.Change
 }
 
 // AppendTo appends the logged form, which Decode reads.
 func (c *Alter) AppendTo(dst []byte) []byte {
 	dst = codec.AppendBool(c.appendKey(append(dst, version)), c.Replace)
-	return setting.AppendChanges(dst, c.Changes)
+	return kafkaconfig.AppendChanges(dst, c.Changes)
 }
 
 // Decode reads a command without validating it, and keeps nothing of b.
 func Decode(b []byte) (*Alter, error) {
 	r := open(b)
-	c := &Alter{Resource: readResource(r), Replace: r.Bool(), Changes: setting.ReadChanges(r)}
+	c := &Alter{Resource: readResource(r), Replace: r.Bool(), Changes: kafkaconfig.ReadChanges(r)}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a change of settings: %w", err)
 	}
@@ -59,7 +59,7 @@ type State struct {
 
 // New returns a state in which nothing is set. Brokers can change the defaults of these
 // settings of topics.
-func New(topics iter.Seq[*setting.Def]) *State {
+func New(topics iter.Seq[*kafkaconfig.Def]) *State {
 	s := &State{snapshot: &Snapshot{brokerDefs: brokerDefs(topics)}}
 	s.pages = page.New(s.encodePage)
 	return s
@@ -95,14 +95,14 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 
 func (s *State) encodePage(dst []byte, r Resource) ([]byte, bool) {
 	config := s.snapshot.Of(r)
-	return setting.AppendPairs(append(dst, version), config), len(config) > 0
+	return kafkaconfig.AppendPairs(append(dst, version), config), len(config) > 0
 }
 
 // RestorePage takes one page of a checkpoint into a new state, in any order. Key
 // and value are not kept.
 func (s *State) RestorePage(key, value []byte) error {
 	k, v := codec.NewReader(key), open(value)
-	r, config := readResource(&k), setting.ReadPairs(v)
+	r, config := readResource(&k), kafkaconfig.ReadPairs(v)
 	table, err := s.snapshot.table(r)
 	if err == nil {
 		config, err = table.Canonical(config)

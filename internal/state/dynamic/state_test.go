@@ -5,25 +5,25 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-var topics = setting.NewTable("topic", []setting.Def{{Name: "policy", Synonym: "log.policy", Type: setting.List, Default: "a"}})
+var topics = kafkaconfig.NewTable("topic", []kafkaconfig.Def{{Name: "policy", Synonym: "log.policy", Type: kafkaconfig.List, Default: "a"}})
 
-func alter(level Level, id string, op setting.Op, name, value string) *Alter {
-	return &Alter{Resource: Resource{level, id}, Changes: []setting.Change{{Op: op, Name: name, Value: value}}}
+func alter(level Level, id string, op kafkaconfig.Op, name, value string) *Alter {
+	return &Alter{Resource: Resource{level, id}, Changes: []kafkaconfig.Change{{Op: op, Name: name, Value: value}}}
 }
 
 var steps = []struct {
 	cmd  *Alter
 	want string // defaults of topics, timeout of group g
 }{
-	{alter(Cluster, "", setting.Append, "log.policy", "b"), "[{policy a,b}] 45000"},
-	{alter(Broker, "", setting.Subtract, "log.policy", "a"), "[{policy b}] 45000"},
-	{alter(Broker, "", setting.Set, "group.share.session.timeout.ms", " +2000"), "[{policy b}] 2000"},
-	{alter(Group, "g", setting.Set, "share.session.timeout.ms", "3000"), "[{policy b}] 3000"},
+	{alter(Cluster, "", kafkaconfig.Append, "log.policy", "b"), "[{policy a,b}] 45000"},
+	{alter(Broker, "", kafkaconfig.Subtract, "log.policy", "a"), "[{policy b}] 45000"},
+	{alter(Broker, "", kafkaconfig.Set, "group.share.session.timeout.ms", " +2000"), "[{policy b}] 2000"},
+	{alter(Group, "g", kafkaconfig.Set, "share.session.timeout.ms", "3000"), "[{policy b}] 3000"},
 	{&Alter{Resource: Resource{Level: Broker}, Replace: true}, "[{policy a,b}] 3000"},
-	{alter(Group, "g", setting.Delete, "share.session.timeout.ms", ""), "[{policy a,b}] 45000"},
+	{alter(Group, "g", kafkaconfig.Delete, "share.session.timeout.ms", ""), "[{policy a,b}] 45000"},
 }
 
 // restored writes a checkpoint to disk and returns what that holds.
@@ -58,7 +58,7 @@ func TestLevelsOverrideEachOther(t *testing.T) {
 }
 
 func TestDefaultsAreValid(t *testing.T) {
-	for _, table := range []*setting.Table{groupDefs, brokerDefs(topics.All())} {
+	for _, table := range []*kafkaconfig.Table{groupDefs, brokerDefs(topics.All())} {
 		for d := range table.All() {
 			if v, err := d.Canonical(d.Default); err != nil || v != d.Default {
 				t.Errorf("%s: %q, %v", d.Name, v, err)
@@ -78,7 +78,7 @@ func FuzzCommand(f *testing.F) {
 			return
 		}
 		s := New(topics.All())
-		if err := s.Apply(cmd); err != nil && !errors.Is(err, setting.ErrInvalid) {
+		if err := s.Apply(cmd); err != nil && !errors.Is(err, kafkaconfig.ErrInvalid) {
 			t.Fatal(err)
 		}
 		got, want := restored(t, s, map[string][]byte{}).Of(cmd.Resource), s.Snapshot().Of(cmd.Resource)

@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // The commands and pages of Consumer and Share groups; docs/format/group.md draws them.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -61,7 +61,7 @@ func decodePageKey(b []byte) (pageKey, error) {
 	return k, r.Close()
 }
 
-// Freeze begins a checkpoint: see internal/page.
+// Freeze begins a checkpoint: see internal/lib/page.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits pages of the cut, a nil value for a page that is gone, until

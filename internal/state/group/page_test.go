@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

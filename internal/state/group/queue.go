@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -13,7 +13,7 @@ const never record.LogTime = math.MaxInt64
 
 // timer is a group's place in a queue.
 type timer struct {
-	due.Place
+	deadline.Place
 	group *group
 	at    record.LogTime
 }
@@ -25,7 +25,7 @@ func (t *timer) Before(o *timer) bool {
 }
 
 // queue is the timers that run.
-type queue struct{ due.Queue[*timer] }
+type queue struct{ deadline.Queue[*timer] }
 
 // set moves the timer to a deadline; never takes it out.
 func (q *queue) set(t *timer, at record.LogTime) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // TestScripts runs testdata/*.txt. A block may have several commands, one a

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/due"
-	"github.com/polylog-mq/polylog/internal/immutable"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -54,7 +54,7 @@ func (x *Item) Live(now record.LogTime) bool { return x != nil && (x.Ends == 0 |
 type entry struct {
 	*Item
 	key Key
-	due.Place
+	deadline.Place
 }
 
 // Before orders items by when they end.
@@ -77,7 +77,7 @@ type State struct {
 	orders map[table]immutable.Set[Position]
 	count  int   // of all tables
 	bytes  int64 // the sum of SizeOf
-	due    due.Queue[*entry]
+	due    deadline.Queue[*entry]
 	last   uint64 // version that was given last
 	pages  *page.Set[Key]
 }

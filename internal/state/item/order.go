@@ -3,7 +3,7 @@ package item
 import (
 	"cmp"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 // HashBits is the width of Position.Hash.

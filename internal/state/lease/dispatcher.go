@@ -3,7 +3,7 @@ package lease
 import (
 	"math/bits"
 
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // TestOffsets holds a set of offsets against an array, as it grows to a bitmap and

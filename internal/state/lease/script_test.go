@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // TestScripts runs testdata/*.txt: commands to a set and to the dispatcher over it, and

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/due"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -26,7 +26,7 @@ type Shares struct {
 	byPartition map[record.PartitionID][]*Share // ascending by id
 
 	// locking are the shares that may have locks, by when the first one may end.
-	locking due.Queue[*Share]
+	locking deadline.Queue[*Share]
 	// retries is when records that wait for their next attempt may be acquired again.
 	retries loanEnds
 
@@ -51,7 +51,7 @@ type ShareKey struct {
 // share-partition. A record of its lease set is held while it is locked, waits for its
 // next attempt or is dying. Records beyond the set have never been handed out.
 type Share struct {
-	due.Place
+	deadline.Place
 	id  ShareID
 	key ShareKey
 	set *Set

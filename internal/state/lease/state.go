@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/fault"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // world is a state with its checkpoint and what the shards' leaders say.

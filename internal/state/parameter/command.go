@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // Command is a command of the metadata group: *Put or *Delete.

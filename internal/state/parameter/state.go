@@ -3,8 +3,8 @@ package parameter
 import (
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 )
 
 // State is the parameters. It is not safe for concurrent use: it belongs to the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 func compareText(a, b string) int { return strings.Compare(a, b) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/regex"
+	"github.com/polylog-mq/polylog/internal/lib/regex"
 )
 
 // Policy supplies settings for a tenant's queues and exchanges whose names match. Only

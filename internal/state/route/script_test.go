@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // world is a state under test, beside topics that exist.

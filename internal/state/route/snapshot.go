@@ -3,7 +3,7 @@ package route
 import (
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
 )
 
 // Snapshot is what routing reads: the exchanges and their bindings at one

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/immutable"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -17,8 +17,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

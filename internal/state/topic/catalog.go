@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // catalogPage names a page of the catalog. Its key is the kind, then the topic
@@ -110,7 +110,7 @@ func (c *Catalog) encodeRoot(dst []byte) []byte {
 		dst = codec.AppendUvarint(dst, c.shards[i].confirmed)
 	}
 	if len(c.defaults) > 0 {
-		dst = setting.AppendPairs(dst, c.defaults)
+		dst = kafkaconfig.AppendPairs(dst, c.defaults)
 	}
 	return dst
 }
@@ -123,7 +123,7 @@ func encodeTopic(dst []byte, t *Topic) []byte {
 	dst = codec.AppendUvarint(dst, t.Revision)
 	dst = codec.AppendBool(dst, t.Deleted)
 	dst = codec.AppendUvarint(dst, uint(len(t.Partitions)))
-	dst = setting.AppendPairs(dst, t.Config)
+	dst = kafkaconfig.AppendPairs(dst, t.Config)
 	if t.Lease != nil || t.Attributes != nil {
 		dst = codec.AppendBytes(codec.AppendBytes(dst, t.Lease), t.Attributes)
 	}
@@ -219,7 +219,7 @@ func (c *Catalog) restoreRoot(r *codec.Reader) {
 	}
 	if r.Len() > 0 {
 		var err error
-		if c.defaults, err = configDefs.Canonical(setting.ReadPairs(r)); err != nil {
+		if c.defaults, err = configDefs.Canonical(kafkaconfig.ReadPairs(r)); err != nil {
 			r.Fail("defaults of topics: %v", err)
 		}
 	}
@@ -232,7 +232,7 @@ func (c *Catalog) restoreTopic(id ID, r *codec.Reader) {
 		Revision: Revision(r.Uvarint(math.MaxUint64)), Deleted: r.Bool(),
 	}
 	n := int(r.Uvarint(MaxPartitionsPerTopic))
-	config := setting.ReadPairs(r)
+	config := kafkaconfig.ReadPairs(r)
 	if r.Len() > 0 {
 		if t.Lease, t.Attributes = readBlob(r), readBlob(r); len(t.Lease) == 0 {
 			t.Lease = nil // a stream

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // The first byte of a logged command. They are part of the log's format: never
@@ -67,7 +67,7 @@ func (c *CreateTopic) AppendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, c.Tenant)
 	dst = codec.AppendBytes(dst, c.Name)
 	dst = codec.AppendVarint(dst, c.Partitions)
-	return setting.AppendPairs(dst, c.Config)
+	return kafkaconfig.AppendPairs(dst, c.Config)
 }
 
 // AppendTo implements CatalogCommand.
@@ -90,7 +90,7 @@ func (c *DeleteTopic) AppendTo(dst []byte) []byte {
 func (c *AlterConfigs) AppendTo(dst []byte) []byte {
 	dst = append(append(dst, kindAlterConfigs), c.UUID[:]...)
 	dst = codec.AppendBool(dst, c.Replace)
-	return setting.AppendChanges(dst, c.Changes)
+	return kafkaconfig.AppendChanges(dst, c.Changes)
 }
 
 // AppendTo implements CatalogCommand.
@@ -137,7 +137,7 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	case kindDeleteTopic:
 		cmd = &DeleteTopic{UUID: readUUID(&r)}
 	case kindAlterConfigs:
-		cmd = &AlterConfigs{UUID: readUUID(&r), Replace: r.Bool(), Changes: setting.ReadChanges(&r)}
+		cmd = &AlterConfigs{UUID: readUUID(&r), Replace: r.Bool(), Changes: kafkaconfig.ReadChanges(&r)}
 	case kindCreatePartitions:
 		cmd = &CreatePartitions{UUID: readUUID(&r), Count: int32(r.Varint(math.MinInt32, math.MaxInt32))}
 	case kindAllocateProducerIDs:
@@ -176,7 +176,7 @@ func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 		r.Fail("a topic created by command kind %d", kind)
 	}
 	c.UUID, c.Tenant, c.Name = readUUID(r), readText(r), readText(r)
-	c.Partitions, c.Config = int32(r.Varint(math.MinInt32, math.MaxInt32)), setting.ReadPairs(r)
+	c.Partitions, c.Config = int32(r.Varint(math.MinInt32, math.MaxInt32)), kafkaconfig.ReadPairs(r)
 	return c
 }
 

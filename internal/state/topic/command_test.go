@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // Whatever a client asks for is logged before it is judged, so it must come
@@ -23,8 +23,8 @@ func TestNonsenseIsRefusedByApplyNotByTheLog(t *testing.T) {
 		}
 	}
 	long := strings.Repeat("x", 1<<20)
-	manyConfigs := make([]Config, 10*setting.MaxCount)
-	manyChanges := make([]ConfigChange, 10*setting.MaxCount)
+	manyConfigs := make([]Config, 10*kafkaconfig.MaxCount)
+	manyChanges := make([]ConfigChange, 10*kafkaconfig.MaxCount)
 	for name, c2 := range map[string]struct {
 		cmd  CatalogCommand
 		want error

@@ -3,29 +3,29 @@ package topic
 import (
 	"iter"
 
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
 // The settings of a topic are written in the terms of package setting.
 type (
 	// Config is one setting of a topic.
-	Config = setting.Pair
+	Config = kafkaconfig.Pair
 	// ConfigChange changes one setting.
-	ConfigChange = setting.Change
+	ConfigChange = kafkaconfig.Change
 	// ConfigOp says what a ConfigChange does.
-	ConfigOp = setting.Op
+	ConfigOp = kafkaconfig.Op
 )
 
 // The operations of a ConfigChange.
 const (
-	ConfigSet      = setting.Set
-	ConfigDelete   = setting.Delete
-	ConfigAppend   = setting.Append
-	ConfigSubtract = setting.Subtract
+	ConfigSet      = kafkaconfig.Set
+	ConfigDelete   = kafkaconfig.Delete
+	ConfigAppend   = kafkaconfig.Append
+	ConfigSubtract = kafkaconfig.Subtract
 )
 
 // ConfigDefs iterates over all settings of topics, sorted by name.
-func ConfigDefs() iter.Seq[*setting.Def] { return configDefs.All() }
+func ConfigDefs() iter.Seq[*kafkaconfig.Def] { return configDefs.All() }
 
 // LookupConfig returns the setting of this name, nil if Kafka has none.
-func LookupConfig(name string) *setting.Def { return configDefs.Lookup(name) }
+func LookupConfig(name string) *kafkaconfig.Def { return configDefs.Lookup(name) }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
 const (
@@ -18,166 +18,166 @@ const (
 
 // configDefs are the topic settings of Kafka 4.2, sorted by name, with its
 // types, defaults and bounds (its topic configuration reference).
-var configDefs = setting.NewTable("topic", []setting.Def{
+var configDefs = kafkaconfig.NewTable("topic", []kafkaconfig.Def{
 	{
-		Name: "cleanup.policy", Type: setting.List, Default: "delete", Synonym: "log.cleanup.policy", Honoured: true,
+		Name: "cleanup.policy", Type: kafkaconfig.List, Default: "delete", Synonym: "log.cleanup.policy", Honoured: true,
 		OneOf: []string{"compact", "delete"},
 		Doc:   "What becomes of old records: \"delete\" removes whole segments when they pass the retention time or size, \"compact\" keeps the last record of each key, both do both. An empty list keeps everything.",
 	},
 	{
-		Name: "compression.gzip.level", Type: setting.Int, Default: "-1", Synonym: "compression.gzip.level",
+		Name: "compression.gzip.level", Type: kafkaconfig.Int, Default: "-1", Synonym: "compression.gzip.level",
 		Min: -1, Max: 9, Refuse: refuseZero,
 		Doc: "The compression level if compression.type is gzip: 1 to 9, or -1 for the codec's default.",
 	},
 	{
-		Name: "compression.lz4.level", Type: setting.Int, Default: "9", Synonym: "compression.lz4.level",
+		Name: "compression.lz4.level", Type: kafkaconfig.Int, Default: "9", Synonym: "compression.lz4.level",
 		Min: 1, Max: 17,
 		Doc: "The compression level if compression.type is lz4: 1 to 17.",
 	},
 	{
-		Name: "compression.type", Type: setting.String, Default: "producer", Synonym: "compression.type",
+		Name: "compression.type", Type: kafkaconfig.String, Default: "producer", Synonym: "compression.type",
 		OneOf: []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"},
 		Doc:   "The codec that batches are stored with; \"producer\" keeps what the producer chose.",
 	},
 	{
-		Name: "compression.zstd.level", Type: setting.Int, Default: "3", Synonym: "compression.zstd.level",
+		Name: "compression.zstd.level", Type: kafkaconfig.Int, Default: "3", Synonym: "compression.zstd.level",
 		Min: -131072, Max: 22,
 		Doc: "The compression level if compression.type is zstd: -131072 to 22.",
 	},
 	{
-		Name: "delete.retention.ms", Type: setting.Long, Default: dayMs, Synonym: "log.cleaner.delete.retention.ms", Honoured: true,
+		Name: "delete.retention.ms", Type: kafkaconfig.Long, Default: dayMs, Synonym: "log.cleaner.delete.retention.ms", Honoured: true,
 		Min: 0, Max: math.MaxInt64,
 		Doc: "How long a compacted topic keeps tombstones after they were first compacted, in ms: a reader that starts at the beginning must finish within it to see every deletion.",
 	},
 	{
-		Name: "errors.deadletterqueue.group.enable", Type: setting.Boolean, Default: "false", Honoured: true,
+		Name: "errors.deadletterqueue.group.enable", Type: kafkaconfig.Boolean, Default: "false", Honoured: true,
 		Doc: "Whether share groups may write their dead letters to this topic.",
 	},
 	{
-		Name: "file.delete.delay.ms", Type: setting.Long, Default: "60000", Synonym: "log.segment.delete.delay.ms",
+		Name: "file.delete.delay.ms", Type: kafkaconfig.Long, Default: "60000", Synonym: "log.segment.delete.delay.ms",
 		Min: 0, Max: math.MaxInt64,
 		Doc: "How long Kafka waits before it deletes a file, in ms. Polylog gives files back as soon as nothing in them is wanted.",
 	},
 	{
-		Name: "flush.messages", Type: setting.Long, Default: maxLong, Synonym: "log.flush.interval.messages", Honoured: true,
+		Name: "flush.messages", Type: kafkaconfig.Long, Default: maxLong, Synonym: "log.flush.interval.messages", Honoured: true,
 		Min: 1, Max: math.MaxInt64,
 		Doc: "After how many records Kafka syncs. Polylog syncs every record before it acknowledges it, so any value is met.",
 	},
 	{
-		Name: "flush.ms", Type: setting.Long, Default: maxLong, Synonym: "log.flush.interval.ms", Honoured: true,
+		Name: "flush.ms", Type: kafkaconfig.Long, Default: maxLong, Synonym: "log.flush.interval.ms", Honoured: true,
 		Min: 0, Max: math.MaxInt64,
 		Doc: "After how many ms Kafka syncs. Polylog syncs every record before it acknowledges it, so any value is met.",
 	},
 	{
-		Name: "follower.replication.throttled.replicas", Type: setting.List, Default: "", Refuse: refuseReplicas,
+		Name: "follower.replication.throttled.replicas", Type: kafkaconfig.List, Default: "", Refuse: refuseReplicas,
 		Doc: "The replicas whose replication Kafka throttles on the follower's side: pairs partition:broker, or *.",
 	},
 	{
-		Name: "index.interval.bytes", Type: setting.Int, Default: "4096", Synonym: "log.index.interval.bytes",
+		Name: "index.interval.bytes", Type: kafkaconfig.Int, Default: "4096", Synonym: "log.index.interval.bytes",
 		Min: 0, Max: math.MaxInt32,
 		Doc: "How often Kafka adds an entry to an offset index, in bytes. Polylog indexes every run of batches.",
 	},
 	{
-		Name: "leader.replication.throttled.replicas", Type: setting.List, Default: "", Refuse: refuseReplicas,
+		Name: "leader.replication.throttled.replicas", Type: kafkaconfig.List, Default: "", Refuse: refuseReplicas,
 		Doc: "The replicas whose replication Kafka throttles on the leader's side: pairs partition:broker, or *.",
 	},
 	{
-		Name: "local.retention.bytes", Type: setting.Long, Default: "-2", Synonym: "log.local.retention.bytes",
+		Name: "local.retention.bytes", Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.bytes",
 		Min: -2, Max: math.MaxInt64,
 		Doc: "How many bytes stay on local disk once they are in tiered storage; -2 means retention.bytes. There is no tiered storage here.",
 	},
 	{
-		Name: "local.retention.ms", Type: setting.Long, Default: "-2", Synonym: "log.local.retention.ms",
+		Name: "local.retention.ms", Type: kafkaconfig.Long, Default: "-2", Synonym: "log.local.retention.ms",
 		Min: -2, Max: math.MaxInt64,
 		Doc: "How long records stay on local disk once they are in tiered storage, in ms; -2 means retention.ms. There is no tiered storage here.",
 	},
 	{
-		Name: "max.compaction.lag.ms", Type: setting.Long, Default: maxLong, Synonym: "log.cleaner.max.compaction.lag.ms", Honoured: true,
+		Name: "max.compaction.lag.ms", Type: kafkaconfig.Long, Default: maxLong, Synonym: "log.cleaner.max.compaction.lag.ms", Honoured: true,
 		Min: 1, Max: math.MaxInt64,
 		Doc: "The longest time that a record of a compacted topic may stay uncompacted, in ms.",
 	},
 	{
-		Name: "max.message.bytes", Type: setting.Int, Default: "1048588", Synonym: "message.max.bytes", Honoured: true,
+		Name: "max.message.bytes", Type: kafkaconfig.Int, Default: "1048588", Synonym: "message.max.bytes", Honoured: true,
 		Min: 0, Max: math.MaxInt32,
 		Doc: "The largest record batch that is accepted, in bytes, after compression.",
 	},
 	{
-		Name: "message.timestamp.after.max.ms", Type: setting.Long, Default: "3600000", Synonym: "log.message.timestamp.after.max.ms", Honoured: true,
+		Name: "message.timestamp.after.max.ms", Type: kafkaconfig.Long, Default: "3600000", Synonym: "log.message.timestamp.after.max.ms", Honoured: true,
 		Min: 0, Max: math.MaxInt64,
 		Doc: "How far a producer's timestamp may lie after the broker's time, in ms. Not judged with LogAppendTime.",
 	},
 	{
-		Name: "message.timestamp.before.max.ms", Type: setting.Long, Default: maxLong, Synonym: "log.message.timestamp.before.max.ms", Honoured: true,
+		Name: "message.timestamp.before.max.ms", Type: kafkaconfig.Long, Default: maxLong, Synonym: "log.message.timestamp.before.max.ms", Honoured: true,
 		Min: 0, Max: math.MaxInt64,
 		Doc: "How far a producer's timestamp may lie before the broker's time, in ms. Not judged with LogAppendTime.",
 	},
 	{
-		Name: "message.timestamp.type", Type: setting.String, Default: "CreateTime", Synonym: "log.message.timestamp.type", Honoured: true,
+		Name: "message.timestamp.type", Type: kafkaconfig.String, Default: "CreateTime", Synonym: "log.message.timestamp.type", Honoured: true,
 		OneOf: []string{"CreateTime", "LogAppendTime"},
 		Doc:   "Whether a record's timestamp is the producer's (CreateTime) or the time it was appended (LogAppendTime).",
 	},
 	{
-		Name: "min.cleanable.dirty.ratio", Type: setting.Double, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio", Honoured: true,
+		Name: "min.cleanable.dirty.ratio", Type: kafkaconfig.Double, Default: "0.5", Synonym: "log.cleaner.min.cleanable.ratio", Honoured: true,
 		Doc: "The share of uncompacted bytes above which a compacted topic is compacted, 0 to 1.",
 	},
 	{
-		Name: "min.compaction.lag.ms", Type: setting.Long, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", Honoured: true,
+		Name: "min.compaction.lag.ms", Type: kafkaconfig.Long, Default: "0", Synonym: "log.cleaner.min.compaction.lag.ms", Honoured: true,
 		Min: 0, Max: math.MaxInt64,
 		Doc: "The shortest time that a record of a compacted topic stays uncompacted, in ms.",
 	},
 	{
-		Name: "min.insync.replicas", Type: setting.Int, Default: "1", Synonym: "min.insync.replicas",
+		Name: "min.insync.replicas", Type: kafkaconfig.Int, Default: "1", Synonym: "min.insync.replicas",
 		Min: 1, Max: math.MaxInt32,
 		Doc: "How many replicas must hold a record that is acknowledged with acks=all. Polylog always waits for a majority.",
 	},
 	{
-		Name: "preallocate", Type: setting.Boolean, Default: "false", Synonym: "log.preallocate",
+		Name: "preallocate", Type: kafkaconfig.Boolean, Default: "false", Synonym: "log.preallocate",
 		Doc: "Whether Kafka allocates a segment's file at once. Polylog's files are always allocated.",
 	},
 	{
-		Name: "remote.log.copy.disable", Type: setting.Boolean, Default: "false",
+		Name: "remote.log.copy.disable", Type: kafkaconfig.Boolean, Default: "false",
 		Doc: "Whether copying to tiered storage is off. There is no tiered storage here.",
 	},
 	{
-		Name: "remote.log.delete.on.disable", Type: setting.Boolean, Default: "false",
+		Name: "remote.log.delete.on.disable", Type: kafkaconfig.Boolean, Default: "false",
 		Doc: "Whether switching tiered storage off deletes what is there. There is no tiered storage here.",
 	},
 	{
-		Name: "remote.storage.enable", Type: setting.Boolean, Default: "false", Refuse: refuseTrue,
+		Name: "remote.storage.enable", Type: kafkaconfig.Boolean, Default: "false", Refuse: refuseTrue,
 		Doc: "Whether the topic uses tiered storage. There is none here, so true is refused, as by a Kafka broker without it.",
 	},
 	{
-		Name: "retention.bytes", Type: setting.Long, Default: "-1", Synonym: "log.retention.bytes", Honoured: true,
+		Name: "retention.bytes", Type: kafkaconfig.Long, Default: "-1", Synonym: "log.retention.bytes", Honoured: true,
 		Min: math.MinInt64, Max: math.MaxInt64,
 		Doc: "How many bytes a partition keeps before its oldest segments are removed, with cleanup.policy delete; negative for no limit.",
 	},
 	{
-		Name: "retention.ms", Type: setting.Long, Default: weekMs, Synonym: "log.retention.ms", Honoured: true,
+		Name: "retention.ms", Type: kafkaconfig.Long, Default: weekMs, Synonym: "log.retention.ms", Honoured: true,
 		Min: -1, Max: math.MaxInt64,
 		Doc: "How long records are kept before their segment is removed, in ms, with cleanup.policy delete; -1 for no limit.",
 	},
 	{
-		Name: "segment.bytes", Type: setting.Int, Default: "1073741824", Synonym: "log.segment.bytes", Honoured: true,
+		Name: "segment.bytes", Type: kafkaconfig.Int, Default: "1073741824", Synonym: "log.segment.bytes", Honoured: true,
 		Min: 1 << 20, Max: math.MaxInt32,
 		Doc: "The size of a segment. Retention removes whole segments, so smaller ones follow the limits more closely.",
 	},
 	{
-		Name: "segment.index.bytes", Type: setting.Int, Default: "10485760", Synonym: "log.index.size.max.bytes",
+		Name: "segment.index.bytes", Type: kafkaconfig.Int, Default: "10485760", Synonym: "log.index.size.max.bytes",
 		Min: 4, Max: math.MaxInt32,
 		Doc: "The size of the file that Kafka allocates for a segment's index.",
 	},
 	{
-		Name: "segment.jitter.ms", Type: setting.Long, Default: "0", Synonym: "log.roll.jitter.ms",
+		Name: "segment.jitter.ms", Type: kafkaconfig.Long, Default: "0", Synonym: "log.roll.jitter.ms",
 		Min: 0, Max: math.MaxInt64,
 		Doc: "By how much Kafka varies segment.ms at random. A segment is no file here, so there is no herd to scatter.",
 	},
 	{
-		Name: "segment.ms", Type: setting.Long, Default: weekMs, Synonym: "log.roll.ms", Honoured: true,
+		Name: "segment.ms", Type: kafkaconfig.Long, Default: weekMs, Synonym: "log.roll.ms", Honoured: true,
 		Min: 1, Max: math.MaxInt64,
 		Doc: "The span of time after which a segment is closed even if it is not full, in ms.",
 	},
 	{
-		Name: "unclean.leader.election.enable", Type: setting.Boolean, Default: "false", Synonym: "unclean.leader.election.enable",
+		Name: "unclean.leader.election.enable", Type: kafkaconfig.Boolean, Default: "false", Synonym: "unclean.leader.election.enable",
 		Doc: "Whether a replica that may lack records can lead. Here it never can.",
 	},
 })
@@ -201,7 +201,7 @@ func refuseReplicas(v string) error {
 	if v == "*" {
 		return nil
 	}
-	for _, pair := range setting.SplitList(v) {
+	for _, pair := range kafkaconfig.SplitList(v) {
 		partition, broker, ok := strings.Cut(pair, ":")
 		_, errP := strconv.ParseUint(partition, 10, 31)
 		_, errB := strconv.ParseUint(broker, 10, 31)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
 // The defaults of topics can be changed while the cluster runs. They hold for every topic
@@ -22,7 +22,7 @@ func (t *Topic) inherited(defaults []Config) []Config {
 // settingsWith returns the effective settings that t would have with this config under
 // these defaults, both canonical. ErrInvalidConfig if they contradict each other.
 func (t *Topic) settingsWith(config, defaults []Config) (*Settings, error) {
-	s, err := typed(setting.Overlay(config, t.inherited(defaults)))
+	s, err := typed(kafkaconfig.Overlay(config, t.inherited(defaults)))
 	if err != nil {
 		return nil, err
 	}

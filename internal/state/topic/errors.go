@@ -3,7 +3,7 @@ package topic
 import (
 	"errors"
 
-	"github.com/polylog-mq/polylog/internal/setting"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
 // Verdicts on commands. The text that a user should see is in the error that
@@ -21,7 +21,7 @@ var (
 	ErrInvalidPartitions = errors.New("invalid number of partitions")
 	// ErrInvalidConfig refuses an unknown setting, a value of the wrong type or
 	// range, or an operation that the setting's type does not have.
-	ErrInvalidConfig = setting.ErrInvalid
+	ErrInvalidConfig = kafkaconfig.ErrInvalid
 	// ErrTooMany refuses what would pass a limit of limits.go.
 	ErrTooMany = errors.New("limit reached")
 	// ErrNotReady refuses to place partitions while there is no data shard:

@@ -3,7 +3,7 @@ package topic
 import (
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -34,7 +34,7 @@ type Partition struct {
 	marks      Marks
 	gaps       *Gaps // nil before the first Exclude
 
-	due.Place // in Partitions.due, unless it is in no hurry
+	deadline.Place // in Partitions.due, unless it is in no hurry
 
 	due     record.LogTime // when retention or compaction looks next, if it is queued
 	touched uint32         // the cut since which it is marked as changed

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/due"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -16,7 +16,7 @@ type Partitions struct {
 	revision   Revision
 	topics     map[ID]*shardTopic
 	partitions map[record.PartitionID]*Partition
-	due        due.Queue[*Partition] // partitions with something that can expire
+	due        deadline.Queue[*Partition] // partitions with something that can expire
 
 	pages *page.Set[shardPage]
 	// cut counts the cuts, so that a partition that was touched since the last

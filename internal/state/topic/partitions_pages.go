@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

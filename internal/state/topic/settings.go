@@ -5,9 +5,9 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 // Settings are the effective settings of a topic, typed: what the catalog
@@ -97,7 +97,7 @@ func typed(config []Config) (*Settings, error) {
 
 func overDefaults(config []Config) (*Settings, error) {
 	get := func(name string) string {
-		if v, ok := setting.Get(config, name); ok {
+		if v, ok := kafkaconfig.Get(config, name); ok {
 			return v
 		}
 		return LookupConfig(name).Default
@@ -122,7 +122,7 @@ func overDefaults(config []Config) (*Settings, error) {
 		MaxCompactionLagMs:        long("max.compaction.lag.ms"),
 		MinCleanableDirtyPermille: int32(math.Round(ratio * 1000)),
 	}
-	for _, policy := range setting.SplitList(get("cleanup.policy")) {
+	for _, policy := range kafkaconfig.SplitList(get("cleanup.policy")) {
 		s.Delete = s.Delete || policy == "delete"
 		s.Compact = s.Compact || policy == "compact"
 	}

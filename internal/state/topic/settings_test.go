@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/setting"
 )
 
 func TestTableOfSettings(t *testing.T) {
@@ -74,12 +74,12 @@ func TestSettingsOfConfig(t *testing.T) {
 }
 
 func TestNewSettingsRefuses(t *testing.T) {
-	many := make([]Config, setting.MaxCount+1)
+	many := make([]Config, kafkaconfig.MaxCount+1)
 	for name, config := range map[string][]Config{
 		"unknown":   {{Name: "x", Value: "1"}},
 		"twice":     {{Name: "retention.ms", Value: "1"}, {Name: "retention.ms", Value: "1"}},
 		"too many":  many,
-		"too long":  {{Name: "cleanup.policy", Value: strings.Repeat(" ", setting.MaxValueLen) + "delete"}},
+		"too long":  {{Name: "cleanup.policy", Value: strings.Repeat(" ", kafkaconfig.MaxValueLen) + "delete"}},
 		"too large": {{Name: "segment.bytes", Value: "2147483648"}},
 		"no number": {{Name: "min.cleanable.dirty.ratio", Value: "NaN"}},
 		"hole":      {{Name: "cleanup.policy", Value: "delete,,compact"}},

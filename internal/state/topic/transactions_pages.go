@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
-	"github.com/polylog-mq/polylog/internal/fault"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // enlist lets producer=... write transaction number=... under epoch=... to p=...

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // world is a catalog with its shards, as the scripts drive it. Every command

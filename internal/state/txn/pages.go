@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/codec"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
 // Freeze makes the present state the cut of a checkpoint.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/due"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/script"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // TestScripts runs testdata/*.txt. A block may have several commands, one a line;
@@ -185,7 +185,7 @@ func (h *harness) reload() {
 	}
 	for id, want := range h.s.ids {
 		a, b := *s.ids[id], *want
-		a.Place, b.Place = due.Place{}, due.Place{}
+		a.Place, b.Place = deadline.Place{}, deadline.Place{}
 		a.due, b.due = 0, 0
 		if len(a.groups)+len(b.groups) == 0 {
 			a.groups, b.groups = nil, nil

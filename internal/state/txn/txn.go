@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/due"
-	"github.com/polylog-mq/polylog/internal/page"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -68,7 +68,7 @@ type txn struct {
 	partitions []Partition // ordered by id
 	groups     []string    // ordered
 
-	due.Place // in State.timeouts if timed is set, otherwise in State.expiries
+	deadline.Place // in State.timeouts if timed is set, otherwise in State.expiries
 
 	timed bool
 	due   record.LogTime
@@ -79,7 +79,7 @@ type State struct {
 	ids map[string]*txn
 	// timeouts holds the open transactions, expiries the idle ids. They are separate, so
 	// that an id whose expiry is held delays no timeout.
-	timeouts, expiries due.Queue[*txn]
+	timeouts, expiries deadline.Queue[*txn]
 	held               record.LogTime // no id expires before
 	pages              *page.Set[string]
 }

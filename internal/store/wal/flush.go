@@ -8,8 +8,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/fault"
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 

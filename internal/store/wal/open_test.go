@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // TestEnd: a lane that ends before what Options.End says is damaged, one that

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/osfs"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 )
 
 // category labels the lane's writes for the file system's statistics.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
 // ProtocolHeader is what a client sends first, and what it is sent back when

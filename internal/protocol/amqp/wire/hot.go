@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
 // Per-message methods have concrete, allocation-free functions: through the Method

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
 // ID is a method's class (upper 16 bits) and number.

@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/polylog-mq/polylog/internal/amqpdata"
+import "github.com/polylog-mq/polylog/internal/lib/amqpdata"
 
 // ConnectionStart is connection.start.
 type ConnectionStart struct {

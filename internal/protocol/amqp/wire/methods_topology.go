@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/polylog-mq/polylog/internal/amqpdata"
+import "github.com/polylog-mq/polylog/internal/lib/amqpdata"
 
 // ExchangeDeclare is exchange.declare.
 type ExchangeDeclare struct {

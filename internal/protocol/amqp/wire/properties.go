@@ -3,7 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
 // Properties are those of a content of class basic. Their codec lies below the broker,

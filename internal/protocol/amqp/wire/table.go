@@ -5,7 +5,7 @@ import (
 	"iter"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/amqpdata"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
 // The tags of field values, with the meanings that RabbitMQ gives them.

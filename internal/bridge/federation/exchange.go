@@ -1,0 +1,282 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// exchangeEnd implements a federated exchange. Its upstream queue is bound to an
+// internal exchange, the relay, which mirrors the local bindings. Each session creates
+// a new relay, so that no stale binding survives, and deletes the old one once the new
+// one is complete.
+type exchangeEnd struct {
+	*member
+	// plain is set if the upstream lacks the exchange type x-federation-upstream.
+	plain bool
+
+	mirroring sync.Mutex
+	relay     *relay // of the last session; nil before the first
+}
+
+// relay is where the bindings are mirrored to.
+type relay struct {
+	to           link.End
+	name, source string
+	reach        route.Reach // selects the bindings to propagate
+	info         wire.Table  // this server's entry for x-bound-from
+	bound        map[binding]struct{}
+	made         time.Time // when all of them were sent
+}
+
+// binding is one at the upstream.
+type binding struct{ key, arguments string }
+
+// internal marks what federation declares for itself, in RabbitMQ's words.
+func internal() wire.Table {
+	return wire.Table(nil).AppendString("x-internal-purpose", "federation")
+}
+
+func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher, error) {
+	queue := x.queue(s.Source)
+	if len(queue) > maxName-len(" A") {
+		return nil, fmt.Errorf("the upstream's queue would have a name of %d bytes: %s", len(queue), queue)
+	}
+	if err := x.declare(s.Source, queue); err != nil {
+		return nil, err
+	}
+	if err := x.relayTo(ctx, s.Source, queue); err != nil {
+		if closed, is := errors.AsType[*client.ClosedError](err); is && !x.plain && strings.Contains(closed.Text, "unknown exchange type") {
+			x.plain = true
+			return nil, errAgain // the upstream has closed the connection for that
+		}
+		return nil, err
+	}
+	if err := s.Prefetch(x.up.prefetch); err != nil {
+		return nil, err
+	}
+	if err := s.Source.Call(&wire.BasicConsume{Queue: []byte(queue), NoAck: x.up.ack == link.NoAck}, &wire.BasicConsumeOk{}); err != nil {
+		return nil, fmt.Errorf("consuming: %w", err)
+	}
+	return x.publish(s), nil
+}
+
+// queue names the queue at the upstream as RabbitMQ does.
+func (x *exchangeEnd) queue(up link.End) string {
+	name := "federation: " + x.key.remote + " -> " + x.key.cluster
+	switch {
+	case up.URI.Vhost != x.key.vhost:
+		name += ":" + x.key.vhost + ":" + x.key.name
+	case x.key.remote != x.key.name:
+		name += ":" + x.key.name
+	}
+	return name
+}
+
+// declare makes the queue, and the exchange unless there is one.
+func (x *exchangeEnd) declare(c link.End, queue string) error {
+	arguments := internal()
+	for _, a := range []struct {
+		name string
+		ms   int64
+	}{{"x-expires", x.up.expires}, {"x-message-ttl", x.up.ttl}} {
+		if a.ms > 0 {
+			arguments = arguments.AppendInt(a.name, a.ms)
+		}
+	}
+	if x.up.queueType != "" {
+		arguments = arguments.AppendString("x-queue-type", x.up.queueType)
+	}
+	if err := c.Call(&wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}, &wire.QueueDeclareOk{}); err != nil {
+		return fmt.Errorf("declaring the upstream's queue: %w", err)
+	}
+	there, err := exists(c, x.key.remote)
+	if here := x.opts.Broker.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
+		err = c.Call(&wire.ExchangeDeclare{
+			Exchange: []byte(x.key.remote), Type: []byte(here.Type), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: wire.Table(here.Arguments),
+		}, &wire.ExchangeDeclareOk{})
+	}
+	if err != nil {
+		return fmt.Errorf("declaring the upstream's exchange: %w", err)
+	}
+	return nil
+}
+
+func exists(c link.End, exchange string) (bool, error) {
+	err := c.Call(&wire.ExchangeDeclare{Exchange: []byte(exchange), Passive: true}, &wire.ExchangeDeclareOk{})
+	if link.NotFound(err) {
+		return false, c.Reopen()
+	}
+	return err == nil, err
+}
+
+// relayTo makes a new relay to the queue, with the bindings that there are, and deletes
+// the old one.
+func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) error {
+	old, next := queue+" B", queue+" A"
+	first, err := exists(c, old)
+	if err != nil {
+		return err
+	}
+	if !first {
+		old, next = next, old
+	} else if second, err := exists(c, next); err != nil {
+		return err
+	} else if second { // a session ended halfway, and neither may have all bindings
+		x.mirror(ctx, c, old)
+	}
+	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(next)}, &wire.ExchangeDeleteOk{}); err != nil {
+		return fmt.Errorf("deleting an exchange at the upstream: %w", err)
+	}
+	m := &wire.ExchangeDeclare{Exchange: []byte(next), Type: []byte("fanout"), Durable: true, AutoDelete: true, Internal: true, Arguments: internal()}
+	if !x.plain {
+		m.Type = []byte(route.Federation.String())
+		m.Arguments = m.Arguments.AppendInt("x-max-hops", x.up.hops)
+		m.Arguments = m.Arguments.AppendString("x-downstream-name", x.key.cluster).AppendString("x-downstream-vhost", x.key.vhost)
+	}
+	if err := c.Call(m, &wire.ExchangeDeclareOk{}); err != nil {
+		return fmt.Errorf("declaring an exchange at the upstream: %w", err)
+	}
+	if err := c.Call(&wire.QueueBind{Queue: []byte(queue), Exchange: []byte(next)}, &wire.QueueBindOk{}); err != nil {
+		return fmt.Errorf("binding the upstream's queue: %w", err)
+	}
+	x.mirror(ctx, c, next)
+	if ctx.Err() != nil { // it may lack bindings that the old one has
+		return ctx.Err()
+	}
+	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // answered after all bindings
+		return fmt.Errorf("mirroring the bindings: %w", err)
+	}
+	return nil
+}
+
+// mirror starts mirroring the local bindings to the named relay.
+func (x *exchangeEnd) mirror(ctx context.Context, c link.End, name string) {
+	r := &relay{to: c, name: name, source: x.key.remote, reach: route.Reach{Hops: math.MaxInt64, Tenant: c.URI.Vhost}}
+	if v, ok := c.Server().Get("cluster_name"); ok {
+		r.reach.Cluster = string(v.Raw)
+	}
+	r.info = wire.Table(nil).AppendString("cluster-name", x.key.cluster).AppendString("vhost", x.key.vhost)
+	r.info = r.info.AppendString("exchange", x.key.vhost+":"+x.key.name+name[len(name)-len(" A"):])
+	x.mirroring.Lock()
+	x.relay = r
+	x.mirroring.Unlock()
+	x.reconcile(ctx)
+}
+
+// reconcile updates the relay to match the local bindings, without waiting for replies. If
+// the upstream refuses one it closes the channel, and the next session starts over.
+func (x *exchangeEnd) reconcile(ctx context.Context) {
+	x.mirroring.Lock()
+	defer x.mirroring.Unlock()
+	r := x.relay
+	if r == nil {
+		return
+	}
+	answered := make(chan []broker.Binding, 1)
+	x.opts.Broker.BindingsFrom(x.key.vhost, x.key.name, func(all iter.Seq[broker.Binding]) { answered <- slices.Collect(all) })
+	wanted := map[binding]struct{}{}
+	select {
+	case all := <-answered:
+		for i := range all {
+			if b, ok := r.beyond(&all[i], x.up.hops); ok {
+				wanted[b] = struct{}{}
+			}
+		}
+	case <-ctx.Done():
+		return
+	}
+	again := time.Since(r.made) >= checkEvery
+	if again {
+		r.made = time.Now()
+	}
+	for b := range wanted {
+		if _, is := r.bound[b]; !is || again {
+			r.to.Send(client.Channel, &wire.ExchangeBind{
+				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: wire.Table(b.arguments), NoWait: true,
+			})
+		}
+	}
+	for b := range r.bound {
+		if _, stays := wanted[b]; !stays {
+			r.to.Send(client.Channel, &wire.ExchangeUnbind{
+				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: wire.Table(b.arguments), NoWait: true,
+			})
+		}
+	}
+	r.bound = wanted
+}
+
+// boundFrom is the binding argument that lists the servers a binding has passed
+// through, each with its remaining hops.
+const boundFrom = "x-bound-from"
+
+// beyond returns the upstream form of a local binding, or false if it is not
+// propagated. A binding from another server is propagated only if it has hops left and
+// did not come from this upstream.
+func (r *relay) beyond(b *broker.Binding, hops int64) (there binding, ok bool) {
+	arguments := wire.Table(b.Arguments)
+	before, _ := arguments.Get(boundFrom)
+	for last := range before.Elements() {
+		v, _ := wire.Table(last.Raw).Get("hops")
+		left, _ := v.Int()
+		hops = min(hops, left-1)
+		break
+	}
+	if hops <= 0 || !r.reach.Takes(b.Arguments, boundFrom) {
+		return there, false
+	}
+	info := append(wire.Table(nil), r.info...)
+	return binding{b.Key, string(link.Through(arguments, boundFrom, info.AppendInt("hops", hops)))}, true
+}
+
+// publish publishes to the local exchange with the message's original routing key.
+func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
+	name := []byte(x.key.name)
+	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}
+	var hops [2]wire.Table // of messages that are delivered again, and of others
+	for i, again := range []bool{true, false} {
+		hops[i] = wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
+		if cluster, ok := s.Source.Server().Get("cluster_name"); ok {
+			hops[i] = hops[i].AppendValue("cluster-name", cluster)
+		}
+		hops[i] = hops[i].AppendString("vhost", s.Source.URI.Vhost)
+	}
+	return x.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
+		if !reach.Takes(route.Table(p.Headers), route.ReceivedFrom) { // a plain relay lets everything through
+			return false
+		}
+		to.Exchange, to.RoutingKey = name, d.RoutingKey
+		hop := hops[1]
+		if d.Redelivered {
+			hop = hops[0]
+		}
+		p.Headers, p.Flags = link.Through(p.Headers, route.ReceivedFrom, hop), p.Flags|wire.HasHeaders
+		return true
+	})
+}
+
+// tidy deletes the queue at the upstream, and with it the relay.
+func (x *exchangeEnd) tidy(ctx context.Context) {
+	c, err := x.opts.Dialer.Dial(ctx, x.up.uris, x.connection())
+	if err == nil {
+		defer context.AfterFunc(ctx, c.Abort)()
+		err = c.Call(&wire.QueueDelete{Queue: []byte(x.queue(c))}, &wire.QueueDeleteOk{})
+		c.Close()
+	}
+	if err != nil {
+		x.log.Warn("the upstream keeps the queue of a link that is no longer wanted", "error", err)
+	}
+}

@@ -1,0 +1,248 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/lib/regex"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Options holds the links' dependencies.
+type Options struct {
+	Broker *broker.Broker
+	Dialer *link.Dialer
+	Logger *slog.Logger
+}
+
+// Links runs this node's federation links. It is safe for concurrent use.
+type Links struct {
+	opts  Options
+	fleet link.Fleet[key, terms, *member]
+}
+
+// Status describes a link.
+type Status struct {
+	link.Status
+	ID, Vhost string
+	// Queue is true for a queue's link, false for an exchange's. Name is the local name,
+	// Remote the upstream one.
+	Queue        bool
+	Name, Remote string
+	Upstream     string // the parameter
+	// URI is the upstream's address, without secrets. Connection names the local
+	// connection.
+	URI, Connection string
+	// Tag is the upstream consumer tag of a queue's link.
+	Tag string
+	// Moved counts messages since the link was configured or the server started.
+	Moved uint64
+}
+
+// New returns the links, none of which runs yet.
+func New(o Options) *Links { return &Links{opts: o} }
+
+// Run maintains the configured links until ctx is done, and returns once all have
+// stopped.
+func (l *Links) Run(ctx context.Context) {
+	defer l.fleet.Wait()
+	for {
+		routes := l.opts.Broker.WatchRoutes() // first: no change is missed
+		parameters, changed := l.opts.Broker.WatchParameters()
+		began := time.Now()
+		servers := upstreamsOf(parameters)
+		l.fleet.Adjust(ctx, l.wanted(ctx, servers), l.build)
+		for _, m := range l.fleet.Members() {
+			m.end.reconcile(ctx)
+		}
+		var again <-chan time.Time
+		if len(servers) == 0 {
+			routes = nil
+		} else {
+			again = time.After(checkEvery)
+		}
+		select {
+		case <-time.After(max(minRest, restShare*time.Since(began))):
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-routes:
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Status describes all links, sorted by vhost and name.
+func (l *Links) Status() []Status {
+	var list []Status
+	for _, m := range l.fleet.Members() {
+		s := Status{
+			Status: m.Status(), ID: m.key.id(), Vhost: m.key.vhost, Queue: m.key.queue != nil, Name: m.key.name, Remote: m.key.remote,
+			Upstream: m.key.upstream, Moved: m.moved.Load(),
+		}
+		m.mu.Lock()
+		s.URI, s.Connection = m.uri, m.local
+		m.mu.Unlock()
+		if s.Queue {
+			s.Tag = m.up.tag
+		}
+		list = append(list, s)
+	}
+	slices.SortFunc(list, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Upstream, b.Upstream), cmp.Compare(a.ID, b.ID))
+	})
+	return list
+}
+
+// Restart makes a link reconnect immediately and reports whether it exists.
+func (l *Links) Restart(vhost, id string) bool {
+	for _, m := range l.fleet.Members() {
+		if m.key.vhost == vhost && m.key.id() == id {
+			m.Restart()
+			return true
+		}
+	}
+	return false
+}
+
+// servers are the upstreams of a vhost, and its sets of them.
+type servers struct {
+	upstreams map[string]link.Fields
+	places    map[string]string // of the upstreams: their URIs, without secrets
+	sets      map[string][]link.Fields
+}
+
+// upstreamsOf returns the upstreams by vhost. It skips unreadable parameters, such as
+// those of a newer version.
+func upstreamsOf(parameters []broker.Parameter) map[string]*servers {
+	all := map[string]*servers{}
+	for _, p := range parameters {
+		if p.Component != Upstream {
+			continue
+		}
+		if fields, err := link.ReadFields(p.Value); err == nil {
+			vhost := route.TenantName(p.Tenant)
+			if all[vhost] == nil {
+				all[vhost] = &servers{map[string]link.Fields{}, map[string]string{}, map[string][]link.Fields{}}
+			}
+			var uris []*client.URI
+			_ = link.URIs(&uris, fields["uri"], vhost) // its link says what is wrong
+			all[vhost].upstreams[p.Name], all[vhost].places[p.Name] = fields, fmt.Sprint(uris)
+		}
+	}
+	for _, p := range parameters {
+		if s := all[route.TenantName(p.Tenant)]; s != nil && p.Component == UpstreamSet {
+			s.sets[p.Name], _ = members(p.Name, p.Value)
+		}
+	}
+	return all
+}
+
+// of returns the upstreams that a policy names: each as the member of a set.
+func (s *servers) of(p *broker.Policy) []link.Fields {
+	if p == nil {
+		return nil
+	}
+	if name := p.Definition.Text("federation-upstream"); name != "" {
+		return []link.Fields{{"upstream": name}}
+	}
+	set, names := p.Definition.Text("federation-upstream-set"), p.Definition.Text("federation-upstream-pattern")
+	if set != "all" && names == "" {
+		return s.sets[set]
+	}
+	re, err := regex.Compile(names) // "" is for all
+	var list []link.Fields
+	for upstream := range s.upstreams {
+		if err == nil && re.Match(upstream) {
+			list = append(list, link.Fields{"upstream": upstream})
+		}
+	}
+	return list
+}
+
+// wanted returns the links that there should be.
+func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]terms {
+	links, cluster := map[key]terms{}, l.opts.Broker.ClusterName()
+	for vhost, s := range all {
+		for x := range l.opts.Broker.Exchanges(vhost) {
+			if x.Name != "" && !x.Internal {
+				s.add(links, key{cluster: cluster, vhost: vhost, exchange: x.ID, name: x.Name}, x.Policy)
+			}
+		}
+		queues := slices.Collect(l.opts.Broker.Queues(vhost))
+		for some := range slices.Chunk(slices.DeleteFunc(queues, alone), policiesAtOnce) {
+			answered := make(chan []*broker.Policy, 1)
+			l.opts.Broker.PoliciesOf(some, func(user, _ []*broker.Policy) { answered <- user })
+			select {
+			case policies := <-answered:
+				for i, q := range some {
+					s.add(links, key{cluster: cluster, vhost: vhost, queue: q, name: q.Name()}, policies[i])
+				}
+			case <-ctx.Done():
+				return links
+			}
+		}
+	}
+	return links
+}
+
+// alone reports whether a queue is never federated: a stream, one of a single
+// connection, or one that is federation's own.
+func alone(q *broker.Queue) bool {
+	d := q.Definition()
+	return d == nil || d.IsStream() || d.Exclusive || d.Arguments.Text("x-internal-purpose") != ""
+}
+
+// add adds the links of an exchange or queue.
+func (s *servers) add(links map[key]terms, k key, p *broker.Policy) {
+	for _, member := range s.of(p) {
+		k.upstream, _ = member["upstream"].(string)
+		fields, there := s.upstreams[k.upstream]
+		if !there {
+			continue
+		}
+		fields = merge(fields, member)
+		k.remote = k.name
+		kind := "exchange"
+		if k.queue != nil {
+			kind = "queue"
+		}
+		if name, _ := fields[kind].(string); name != "" {
+			k.remote = name
+		}
+		k.place = fmt.Sprint(s.places[k.upstream], fields["expires"], fields["message-ttl"], fields["queue-type"])
+		text, _ := json.Marshal(fields) // it came as JSON
+		links[k] = terms{string(text), p.Name}
+	}
+}
+
+// build makes a link.
+func (l *Links) build(k key, t terms, r *link.Runner) *member {
+	m := &member{Runner: r, opts: &l.opts, key: k, terms: t}
+	m.log = l.opts.Logger.With("upstream", k.upstream, "vhost", k.vhost)
+	fields, _ := link.ReadFields([]byte(t.fields))
+	m.up, m.wrong = parse(k.vhost, k.upstream, fields)
+	if len(m.up.uris) > 0 {
+		m.uri = m.up.uris[0].String()
+	}
+	if k.queue != nil {
+		m.log = m.log.With("queue", k.name)
+		m.end = &queueEnd{m}
+	} else {
+		m.log = m.log.With("exchange", k.name)
+		m.end = &exchangeEnd{member: m}
+	}
+	return m
+}

@@ -1,0 +1,152 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// key identifies a link. A link with a different key inherits no upstream state.
+type key struct {
+	vhost string
+	// exchange is 0 for the link of a queue, and queue nil for that of an exchange.
+	exchange route.ID
+	queue    *broker.Queue
+	// name is that of the exchange or queue here, remote at the upstream.
+	name, remote string
+	upstream     string
+	// place says which server the upstream is, and how an exchange's queue is declared
+	// there.
+	place string
+	// cluster is the local cluster name, used in upstream queue names and for loop
+	// detection.
+	cluster string
+}
+
+// terms are a link's settings. Changing them restarts the link but keeps its upstream
+// backlog.
+type terms struct {
+	fields string // of the upstream, as JSON
+	policy string // its name
+}
+
+// end is the part of a link that differs between exchanges and queues.
+type end interface {
+	// prepare declares upstream resources, starts consuming, and returns the local
+	// publisher.
+	prepare(context.Context, *link.Session) (link.Publisher, error)
+	// reconcile propagates local changes to the upstream.
+	reconcile(context.Context)
+	// tidy deletes what was declared at the upstream.
+	tidy(context.Context)
+}
+
+// member is one link.
+type member struct {
+	*link.Runner
+	opts  *Options
+	log   *slog.Logger
+	key   key
+	terms terms
+	up    *upstream
+	wrong error         // from parsing the fields, if a newer version wrote them
+	moved atomic.Uint64 // messages
+	end   end
+
+	mu    sync.Mutex
+	uri   string // of the current, last or next upstream
+	local string // the connection to this server, as it is shown
+}
+
+// Run fetches messages until the link is stopped.
+func (m *member) Run() {
+	if m.wrong != nil {
+		m.Report(link.Terminated, m.wrong.Error())
+		return
+	}
+	m.Try(m.log, m.up.delay, m.once)
+	if m.up.cleanup != never {
+		m.Leave(tidyTime, m.end.tidy)
+	}
+}
+
+// errAgain asks for an immediate retry with a plain fanout relay.
+var errAgain = errors.New("the upstream takes no exchanges of federation's own type")
+
+// once runs a session and returns why it ended.
+func (m *member) once(ctx context.Context) error {
+	err := m.session(ctx)
+	if errors.Is(err, errAgain) {
+		err = m.session(ctx)
+	}
+	return err
+}
+
+func (m *member) session(ctx context.Context) error {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	here, err := client.ParseURI("amqp://", m.key.vhost)
+	if err != nil {
+		return fmt.Errorf("connecting to this server: %w", err)
+	}
+	s, err := m.opts.Dialer.Open(ctx, m.connection(), m.up.uris, []*client.URI{here})
+	if err != nil {
+		return err
+	}
+	defer s.Abort()
+	m.mu.Lock()
+	m.uri, m.local = s.Source.URI.String(), s.Dest.Name()
+	m.mu.Unlock()
+	s.Ack, s.Limit, s.Moved, s.Blocked = m.up.ack, link.Unlimited, &m.moved, m.ReportBlocked
+	if s.Publish, err = m.end.prepare(ctx, s); err != nil {
+		return err
+	}
+	m.Report(link.Running, "")
+	m.log.Info("the link runs", "from", s.Source.URI.String())
+	_, _, err = s.Run(ctx)
+	return err
+}
+
+// connection is how both servers show the connections of the link.
+func (m *member) connection() string {
+	return fmt.Sprintf("Federation link (upstream: %s, policy: %s)", m.key.upstream, m.terms.policy)
+}
+
+// id identifies the link in the management API.
+func (k key) id() string {
+	h := fnv.New32a()
+	fmt.Fprintf(h, "%q", []any{k.vhost, k.queue != nil, k.name, k.remote, k.upstream})
+	return fmt.Sprintf("%08x", h.Sum32())
+}
+
+// publisher returns a Publisher that lets to set each message's exchange, key and
+// properties. If to returns false, an unroutable empty message is published instead.
+func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
+	frameMax := s.Dest.FrameMax()
+	return func(b []byte, d *wire.BasicDeliver, c client.Content) ([]byte, error) {
+		var p wire.Properties
+		if err := p.Parse(c.Properties); err != nil {
+			return nil, fmt.Errorf("reading the properties of a message: %w", err)
+		}
+		var publish wire.BasicPublish
+		if !to(&publish, d, &p) {
+			publish, c.Body = wire.BasicPublish{}, nil // no queue has an empty name
+		}
+		if !m.up.trust {
+			p.Flags &^= wire.HasUserID
+		}
+		b = publish.Append(b, client.Channel)
+		b = wire.AppendContentHeader(b, client.Channel, uint64(len(c.Body)), &p)
+		return wire.AppendBody(b, client.Channel, c.Body, frameMax), nil
+	}
+}

@@ -1,0 +1,88 @@
+package shovel
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Component is the parameter component for shovels.
+const Component = "shovel"
+
+// Options holds the shovels' dependencies.
+type Options struct {
+	Broker *broker.Broker
+	Dialer *link.Dialer
+	Logger *slog.Logger
+}
+
+// Shovels runs this node's shovels. It is safe for concurrent use.
+type Shovels struct {
+	opts  Options
+	fleet link.Fleet[broker.ParameterKey, string, *shovel] // configured by the parameters' values
+}
+
+// Status describes a shovel.
+type Status struct {
+	Vhost, Name string
+	link.Status
+	// Config is what it does; Source and Destination are the servers that it is
+	// connected to, without secrets.
+	Config              *Config
+	Source, Destination string
+	// Moved is how many messages the destination has taken since the parameter was set,
+	// or the server started.
+	Moved uint64
+}
+
+// New returns the shovels, none of which runs yet.
+func New(o Options) *Shovels { return &Shovels{opts: o} }
+
+// Run runs a shovel for each parameter until ctx is done. It returns once all have
+// stopped.
+func (s *Shovels) Run(ctx context.Context) {
+	defer s.fleet.Wait()
+	for {
+		parameters, changed := s.opts.Broker.WatchParameters()
+		wanted := map[broker.ParameterKey]string{}
+		for _, p := range parameters {
+			if p.Component == Component {
+				wanted[p.Key] = string(p.Value)
+			}
+		}
+		s.fleet.Adjust(ctx, wanted, func(k broker.ParameterKey, value string, r *link.Runner) *shovel {
+			return newShovel(&s.opts, k, value, r)
+		})
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Status describes all shovels, sorted by vhost and name.
+func (s *Shovels) Status() []Status {
+	var list []Status
+	for _, sh := range s.fleet.Members() {
+		list = append(list, sh.now())
+	}
+	slices.SortFunc(list, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Name, b.Name)) })
+	return list
+}
+
+// Restart makes a shovel reconnect immediately and reports whether it exists.
+func (s *Shovels) Restart(vhost, name string) bool {
+	for _, sh := range s.fleet.Members() {
+		if route.TenantName(sh.key.Tenant) == vhost && sh.key.Name == name {
+			sh.Restart()
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,108 @@
+package queues
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// receiveAttempts are the leases of repeatable Receives, by attempt id (their owner).
+// They are rebuilt from the log, so the next leader recognises a repeat too.
+type receiveAttempts map[string][]LeaseID
+
+// openAttempts returns the attempts whose records are still leased.
+func (d *dispatcher) openAttempts() receiveAttempts {
+	if d.attempts == nil {
+		d.attempts = receiveAttempts{}
+		d.Set().Loans(0, func(l *lease.Loan) bool {
+			if l.Owner != "" && !l.Over {
+				d.attempts[l.Owner] = append(d.attempts[l.Owner], l.ID)
+			}
+			return true
+		})
+	}
+	if n := len(d.attempts); n > attemptsPruneAt && int64(n) > 2*d.Set().Lent() {
+		for owner, ids := range d.attempts { // drop the expired attempts
+			if !d.holdsAll(ids) {
+				delete(d.attempts, owner)
+			}
+		}
+	}
+	return d.attempts
+}
+
+// holdsAll reports whether none of the leases has ended.
+func (d *dispatcher) holdsAll(ids []LeaseID) bool {
+	return !slices.ContainsFunc(ids, func(id LeaseID) bool { return !d.Holds(nil, id) })
+}
+
+// recordAttempt records the leases of a repeatable Receive.
+func (d *dispatcher) recordAttempt(g *request, got []Delivery) {
+	if !g.receive.Again || len(got) == 0 {
+		return
+	}
+	ids := make([]LeaseID, len(got))
+	for i := range got {
+		ids[i] = got[i].Lease
+	}
+	d.openAttempts()[g.receive.Owner] = ids
+}
+
+// endAttempt forgets a lease's attempt when the lease is changed or settled.
+func (d *dispatcher) endAttempt(o record.Offset) {
+	if l := d.Set().Loan(o); l != nil && l.Owner != "" && len(d.attempts) > 0 {
+		delete(d.attempts, l.Owner)
+	}
+}
+
+// repeatReceive answers a repeated Receive with the same records, and reports whether it is
+// handling the request.
+func (d *dispatcher) repeatReceive(g *request) bool {
+	if !g.receive.Again {
+		return false
+	}
+	ids := d.openAttempts()[g.receive.Owner]
+	if len(ids) == 0 || !d.holdsAll(ids) || int64(d.q.logTime()-d.Set().Loan(ids[0].Offset).Since) >= attemptWindowMs {
+		return false
+	}
+	c := &claim{d: d, chosen: ids, found: map[record.Offset]*bufferedRecord{}}
+	d.q.shard.RunInBackground(func() {
+		err := c.read()
+		d.q.shard.Post(func() {
+			switch {
+			case d.closed:
+				g.fail(replica.ErrNotLeader)
+			case err != nil:
+				g.fail(err)
+			case !d.holdsAll(ids):
+				d.receive(g)
+			default:
+				d.finishRepeat(g, c)
+			}
+		})
+	})
+	return true
+}
+
+// finishRepeat delivers the reread records and restarts their lease time.
+func (d *dispatcher) finishRepeat(g *request, c *claim) {
+	var got []Delivery
+	for _, id := range c.chosen {
+		if f := c.found[id.Offset]; f != nil {
+			d.ExtendLoan(id, g.receive.For)
+			got = append(got, Delivery{
+				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Level: f.level,
+				First: d.Set().Loan(id.Offset).First,
+			})
+		}
+	}
+	d.workNow()
+	d.q.afterCommit(func(err error) {
+		if err != nil {
+			got = nil
+		}
+		g.answer(got, err)
+	})
+}

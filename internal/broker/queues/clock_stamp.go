@@ -1,0 +1,100 @@
+package queues
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+)
+
+// Records of message groups and of single active consumers have one owner, even
+// across a leader change: the new leader delivers nothing for newLeaderGrace, by
+// which time the old one must have finished its deliveries. Only the receiving
+// node can tell whether a forwarded delivery is recent enough. It sends
+// readings of its clock, and the leader stamps each delivery with the latest
+// reading it had when its leadership was last confirmed.
+
+// clockReading is a reading of another node's clock.
+type clockReading struct {
+	value     time.Duration
+	arrivedAt time.Duration // when it came, by this node's clock
+}
+
+// noClockStamp marks deliveries that need no clock reading.
+const noClockStamp = -1
+
+// clockStamp returns the reading for a delivery of a queue.
+func (p *proxy) clockStamp(q *Queue) time.Duration {
+	d := q.dispatcher
+	if d == nil || !d.Strict() {
+		return noClockStamp
+	}
+	reading := time.Duration(0)
+	for _, c := range p.clocks {
+		if c.arrivedAt <= d.confirmedAt {
+			reading = c.value
+		}
+	}
+	return reading
+}
+
+// recordClock stores a clock reading and echoes it.
+func (p *proxy) recordClock(reading time.Duration) {
+	if len(p.clocks) == keptClockReadings {
+		p.clocks = append(p.clocks[:0], p.clocks[1:]...)
+	}
+	p.clocks = append(p.clocks, clockReading{reading, p.q.clock.Mono()})
+	p.send(respClock, 0, codec.AppendVarint(nil, reading))
+}
+
+// strict reports whether a consumer's records have one owner.
+func (c *Consumer) strict() bool { return c.queue.strict() }
+
+func (q *Queue) strict() bool {
+	s := q.Settings()
+	return s != nil && (s.Grouped || s.SingleActive)
+}
+
+// sendClock sends readings as long as there are consumers that need them.
+func (f *forwarder) sendClock() {
+	if f.sendingClock {
+		return
+	}
+	needed := false
+	for _, n := range shard.SortedKeys(f.consumers) {
+		needed = needed || f.consumers[n].strict()
+	}
+	if !needed || f.q.shard.Leads() {
+		return
+	}
+	now := f.q.clock.Mono()
+	if now-f.echoed > contactTimeout {
+		f.revokeStrict()
+	}
+	f.sendingClock = true
+	f.send(reqClock, 0, codec.AppendVarint(nil, now))
+	f.q.clock.AfterFunc(clockInterval, func() {
+		f.q.shard.Post(func() {
+			f.sendingClock = false
+			f.sendClock()
+		})
+	})
+}
+
+// fresh reports whether deliveries may still be handed over.
+func (f *forwarder) fresh(reading time.Duration) bool {
+	return reading == noClockStamp || f.q.clock.Mono()-reading <= leaderLease+clockInterval || fault.On(fault.LateDelivery)
+}
+
+const (
+	// clockInterval is how often readings are sent, keptClockReadings how many are
+	// kept: enough to span more than leaderLease.
+	clockInterval     = 100 * time.Millisecond
+	keptClockReadings = 8
+	// contactTimeout is how long a node trusts its leases without an answer from
+	// the leader. proxyTimeout is how long the leader keeps them after the
+	// connection breaks.
+	contactTimeout = 4 * time.Second
+	proxyTimeout   = 5 * time.Second
+)

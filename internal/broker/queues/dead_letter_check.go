@@ -1,0 +1,85 @@
+package queues
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// A dead letter is a write like any other. If a target refuses it, it stays in its queue
+// and is offered again until the target or the route has changed. Later dead letters of
+// the queue wait behind it, because targets accept them only in order.
+
+// refusedDelay is how long a refused dead letter waits before it is offered again.
+const refusedDelay = time.Second
+
+// checkedLetter is a dead letter that all its targets accept. Only checkLetter creates
+// one, and a move takes nothing else.
+type checkedLetter struct {
+	batch    []byte
+	bodySize int64
+	targets  []*Queue
+}
+
+// checkLetter encodes a dead letter, or returns why one of its targets refuses it.
+func checkLetter(r *record.Record, targets []*Queue) (*checkedLetter, error) {
+	batch, err := batchOf(*r)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range targets {
+		if err := q.part.CheckWrite(batch); err != nil {
+			return nil, err
+		}
+	}
+	return &checkedLetter{batch, int64(len(r.Value)), targets}, nil
+}
+
+// holdRefused pauses the transfers of a queue whose oldest dead letter was refused.
+func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
+	if !d.refusalLogged {
+		d.q.log.Warn("a dead letter stays in its queue", "tenant", d.queue.Tenant(), "queue", d.queue.Name(), "offset", offset, "reason", refusal)
+	}
+	d.transferring, d.refusalLogged = true, true
+	d.retryTransfer(refusedDelay)
+}
+
+// DeadLetterRefusal passes done how many dead letters wait in the queue, and why the oldest
+// cannot leave: a target refuses it, or it cannot be read. The reason is nil if there is no
+// such letter. It works on any node, since every replica has the records and the routes.
+// done is called on the shard's loop or on a background goroutine.
+func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
+	q.owner.shard.Post(func() {
+		if q.set == nil || q.Deleted() || q.set.Dying() == 0 || q.Topic() == nil {
+			done(0, nil)
+			return
+		}
+		dead, settings := q.set.Deaths(0, 1)[0], *q.set.Settings()
+		if dead.Reason == lease.Moved { // drainedRecord never leaves one waiting
+			done(0, nil)
+			return
+		}
+		waiting, firstLent := q.set.Dying(), q.set.FirstLent(dead.Offset)
+		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, firstLent, &settings)) })
+	})
+}
+
+// checkDead reads a dead letter and checks it against its present targets. It may wait for
+// the disk.
+func (q *Queue) checkDead(dead lease.Dead, firstLent record.LogTime, settings *lease.Settings) error {
+	var buffer readBuffer
+	defer buffer.release()
+	rec, err := q.readOne(&buffer, dead.Offset)
+	if rec == nil {
+		return err
+	}
+	x := q.owner.all
+	router := x.NewRouter(q.Tenant())
+	router.Inside()
+	out, targets, err := deadLetter(router, q, settings, &rec.record, dead.Reason, firstLent, record.LogTime(x.node.Clock.Now().UnixMilli()))
+	if err == nil {
+		_, err = checkLetter(&out, targets)
+	}
+	return err
+}

@@ -1,0 +1,51 @@
+package queues
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/schedule"
+)
+
+func FuzzMove(f *testing.F) {
+	f.Add((&move{source: 3, settles: true, letters: []movedLetter{
+		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Level: 0}, {Partition: 1 << 40, Level: 9}}, bodySize: 4, batch: []byte("batch")}, {number: 2},
+	}}).appendTo(nil))
+	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Level: 255}}}}}).appendTo(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := decodeMove(b)
+		if err != nil {
+			return
+		}
+		for _, l := range m.letters {
+			if string(b[l.at:l.at+len(l.batch)]) != string(l.batch) {
+				t.Fatalf("batch %q is not at %d", l.batch, l.at)
+			}
+		}
+		again, err := decodeMove(m.appendTo(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range again.letters {
+			again.letters[i].at = m.letters[i].at // it was written in the shortest form
+		}
+		if !reflect.DeepEqual(m, again) {
+			t.Fatalf("%+v is read back as %+v", m, again)
+		}
+	})
+}
+
+func FuzzScheduleChange(f *testing.F) {
+	l := scheduleChange{true, schedule.Entry{At: 1000, Partition: 7, Offset: 12, Level: 3}}
+	f.Add(l.appendTo(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		l, err := decodeScheduleChange(b)
+		if err != nil {
+			return
+		}
+		if again, err := decodeScheduleChange(l.appendTo(nil)); err != nil || again != l {
+			t.Fatalf("%+v is read back as %+v, %v", l, again, err)
+		}
+	})
+}

@@ -1,0 +1,293 @@
+package queues
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// deadLetterTransfer moves a batch of a queue's dead letters, in the order in which they
+// died: first to targets in other shards, then, once they have arrived, to
+// those in the queue's own shard, where the same command settles them. After
+// any failure the whole transfer is retried.
+type deadLetterTransfer struct {
+	d      *dispatcher
+	deaths []lease.Dead
+	sizes  []int64
+	moves  map[record.ShardID]*move
+	own    *move
+	// unanswered is how many shards have not answered.
+	unanswered int
+	err        error
+}
+
+// errTargetUndefined keeps dead letters from a queue that its shard does not have yet. Apply
+// would take it for deleted, and drop them.
+var errTargetUndefined = errors.New("a target is still being created")
+
+// transferDead begins the next transfer, unless one is under way.
+func (d *dispatcher) transferDead() {
+	if d.transferring || d.closed || d.Set().Dying() == 0 || !d.q.shard.Leads() {
+		return
+	}
+	if d.part.Topic() == nil {
+		return // shardQueues.Named resumes once the topic is known
+	}
+	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true}}
+	total := 0
+	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
+		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
+		if err != nil {
+			d.q.log.Error("a dead letter cannot be read", "partition", d.part.ID(), "offset", dead.Offset, "reason", err)
+			d.retryPending(rereadDelay)
+			break
+		}
+		n, err := t.add(dead, rec)
+		if err != nil && len(t.deaths) == 0 {
+			d.holdRefused(dead.Offset, err)
+		}
+		if total += n; err != nil || total > transferBytes {
+			break
+		}
+	}
+	d.deadRead.release()
+	if len(t.deaths) == 0 {
+		return
+	}
+	if d.transferring, d.refusalLogged = true, false; t.err != nil {
+		t.retry(t.err)
+		return
+	}
+	t.send()
+}
+
+// add takes a dead letter into the transfer and returns its size, or why it is refused.
+// rec is nil if the log no longer has the record.
+func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, error) {
+	if rec == nil {
+		t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, 0)
+		return 0, nil
+	}
+	d := t.d
+	letter, err := d.buildDeadLetter(&rec.record, dead)
+	if err != nil {
+		return 0, err
+	}
+	var size int64
+	if dead.Reason == lease.DeliveryLimit {
+		size = int64(len(rec.record.Value))
+	}
+	t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, size)
+	for _, q := range letter.targets {
+		if q.part.Undefined() {
+			t.err = errTargetUndefined
+		}
+		m := t.own
+		if id := q.part.Shard(); id != d.part.Shard() {
+			if m = t.moves[id]; m == nil {
+				m = &move{source: d.part.ID()}
+				t.moves[id] = m
+			}
+		}
+		m.add(dead.Number, letter, q, deadletter.LevelOf(&rec.record, rec.level))
+	}
+	return len(letter.batch), nil
+}
+
+// buildDeadLetter builds the dead letter for a record, finds its targets and checks it
+// against them.
+func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*checkedLetter, error) {
+	if dead.Reason == lease.Moved {
+		return d.drainedRecord(rec)
+	}
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead.Reason, d.Set().FirstLent(dead.Offset), d.q.now)
+	if err != nil {
+		return nil, err
+	}
+	return checkLetter(&out, targets)
+}
+
+// deadLetter returns the record that a dead-letter exchange is given in place of one that
+// has died, and the queues that it routes it to.
+func deadLetter(
+	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstLent, now record.LogTime,
+) (out record.Record, targets []*Queue, err error) {
+	history, err := deadletter.Deaths(rec)
+	if err != nil {
+		history = nil // a foreign header must not block the record
+	}
+	exchange, _ := rec.Headers.Get(deadletter.HeaderExchange)
+	at := deadletter.AddressOf(rec, history, from.Name())
+	first := int64(0)
+	if why == lease.ReceiveLimit {
+		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(firstLent))
+	}
+	history = deadletter.AddDeath(history, deadletter.Death{
+		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now), FirstReceive: first,
+		Exchange: string(exchange), Keys: append([]string{string(at.Key)}, at.Copies...), Rekeyed: !settings.KeepKeys,
+	})
+	if !settings.KeepKeys {
+		at.Key, at.Copies, at.Blind = []byte(settings.DeadLetterKey), nil, nil
+	}
+	router.Properties(func(name string) []byte { return propertyOf(rec, name) })
+	routes, err := routeLetter(router, &at, settings)
+	if err != nil {
+		return out, nil, nil //nolint:nilerr // an exchange that is gone drops its dead letters, as RabbitMQ's does
+	}
+	for _, q := range routes.Queues {
+		if why == lease.Rejected || why == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
+			targets = append(targets, q)
+		}
+	}
+	out, err = deadletter.Letter(rec, history, []byte(settings.DeadLetterExchange), at.Key)
+	if err != nil {
+		return out, nil, err
+	}
+	if settings.ReceiveLimit > 0 {
+		out = deadletter.WithOrigin(&out, from.part.ID(), rec.Offset)
+	}
+	return out, targets, nil
+}
+
+// batchOf returns a batch of one record.
+func batchOf(r record.Record) ([]byte, error) {
+	var b record.Builder
+	b.Reset(record.Template(record.None))
+	b.Add(r)
+	return b.AppendTo(nil)
+}
+
+// propertyOf returns a property of AMQP's as records have it in their headers.
+func propertyOf(r *record.Record, name string) []byte {
+	value, _ := r.Headers.Get(strings.ReplaceAll(name, "_", "-"))
+	return value
+}
+
+func (d *dispatcher) router() *Router {
+	if d.deadRouter == nil {
+		d.deadRouter = d.q.all.NewRouter(d.queue.Tenant())
+		d.deadRouter.Inside()
+	}
+	return d.deadRouter
+}
+
+// routeLetter returns a dead letter's target queues.
+func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Routes, error) {
+	exchange := []byte(s.DeadLetterExchange)
+	keys := [][]byte{a.Key}
+	for _, further := range [...][]string{a.Copies, a.Blind} {
+		for _, key := range further {
+			keys = append(keys, []byte(key))
+		}
+	}
+	return router.RouteAll(exchange, keys, a.Headers)
+}
+
+// readOne reads one record through a buffer, whatever its level; nil if it does not exist.
+func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, error) {
+	f, known := buffer.seek(o)
+	if !known {
+		buffer.release()
+		l := readRequest{from: o, limit: q.part.HighWatermark(), size: 1}
+		if err := l.readInto(buffer, q); err != nil {
+			return nil, err
+		}
+		f, _ = buffer.seek(o)
+	}
+	if f != nil && f.record.Offset != o {
+		f = nil
+	}
+	return f, nil
+}
+
+// send begins with the other shards.
+func (t *deadLetterTransfer) send() {
+	t.unanswered = 1
+	for _, id := range shard.SortedKeys(t.moves) {
+		t.unanswered++
+		t.d.q.shard.Seat(id).ProposeOwn(shard.KindMove, t.moves[id].appendTo(nil), func(_ any, err error) {
+			t.d.q.shard.Post(func() { t.answered(err) })
+		})
+	}
+	t.answered(nil)
+}
+
+// answered counts the answers of the other shards, and then settles.
+func (t *deadLetterTransfer) answered(err error) {
+	t.err = errors.Join(t.err, err)
+	if t.unanswered--; t.unanswered > 0 || t.d.closed {
+		return
+	}
+	if t.err != nil {
+		t.retry(t.err)
+		return
+	}
+	// A dead letter without a target in this shard is still settled, in order.
+	own := t.own
+	arrived := own.letters
+	own.letters = make([]movedLetter, 0, len(t.deaths))
+	for i, dead := range t.deaths {
+		l := movedLetter{number: dead.Number}
+		if len(arrived) > 0 && arrived[0].number == dead.Number {
+			l, arrived = arrived[0], arrived[1:]
+		}
+		l.bytes = t.sizes[i]
+		own.letters = append(own.letters, l)
+	}
+	t.d.q.shard.ProposeOwn(shard.KindMove, own.appendTo(nil), func(_ any, err error) {
+		switch {
+		case t.d.closed:
+		case err != nil:
+			t.retry(err)
+		default:
+			t.d.transferring = false
+			t.d.workNow()
+		}
+	})
+}
+
+// retry retries the transfer after a delay.
+func (t *deadLetterTransfer) retry(err error) {
+	d := t.d
+	d.q.log.Debug("dead letters will be sent again", "partition", d.part.ID(), "reason", err)
+	d.retryTransfer(shard.ResendDelay)
+}
+
+// retryTransfer ends the current transfer after a delay, which starts the next one.
+func (d *dispatcher) retryTransfer(after time.Duration) {
+	d.notifyAllWaiters()
+	d.q.clock.AfterFunc(after, func() {
+		d.q.shard.Post(func() {
+			d.transferring = false
+			d.workNow()
+		})
+	})
+}
+
+// Rejected implements shard.Gate. It dead-letters the records of a batch that
+// the queue had no room for, if its settings say so. They were never in the
+// queue, so a failed publish loses them.
+func (d *dispatcher) Rejected(batch []byte) {
+	settings := d.Set().Settings()
+	if d.closed || !settings.DeadLetter || settings.Overflow != lease.RejectPublishDeadLetter {
+		return
+	}
+	err := record.Records(batch, func(rec record.Record) error {
+		letter, err := d.buildDeadLetter(&rec, lease.Dead{Reason: lease.MaxLength})
+		if err == nil && len(letter.targets) > 0 {
+			d.q.all.Publish(&Publish{
+				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Done: func(*Publish) {},
+			})
+		}
+		return err
+	})
+	if err != nil {
+		d.q.log.Error("a refused record cannot be dead-lettered", "partition", d.part.ID(), "reason", err)
+	}
+}

@@ -1,0 +1,76 @@
+package queues
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// deadWaiter waits for the dead letters of a queue up to a number.
+type deadWaiter struct {
+	last uint64
+	done func(error)
+}
+
+// DeadLettersMoved calls done once the queues' current dead letters have reached their
+// targets, so that the client which caused them finds them there. It waits for at most
+// one transfer per queue, and not for a failed one. done runs immediately or on a
+// shard's loop. Any goroutine may call it.
+func (x *Queues) DeadLettersMoved(queues []record.PartitionID, done func()) {
+	all := shard.Gather(len(queues), func(error) { done() })
+	for _, id := range queues {
+		q := x.shardOf(id)
+		if q == nil {
+			all(nil)
+			continue
+		}
+		q.shard.Post(func() { q.waitForDead(id, all) })
+	}
+}
+
+// waitForDead calls done once the present dead letters of a queue are moved.
+func (q *shardQueues) waitForDead(id record.PartitionID, done func(error)) {
+	if !q.shard.Leads() {
+		done(nil)
+		return
+	}
+	q.afterCommit(func(error) { // wait until pending deaths are applied
+		d := q.dispatcherOf(id)
+		if d == nil || d.closed {
+			done(nil)
+			return
+		}
+		deaths := d.Set().Deaths(0, maxDeadLetters+1)
+		if n := len(deaths); n > 0 && n <= maxDeadLetters {
+			d.deadWaiters = append(d.deadWaiters, deadWaiter{deaths[n-1].Number, done})
+			return
+		}
+		done(nil)
+	})
+}
+
+// notifyWaiters answers the waiters whose dead letters have gone.
+func (d *dispatcher) notifyWaiters() {
+	if len(d.deadWaiters) == 0 {
+		return
+	}
+	first := d.Set().Deaths(0, 1)
+	kept := d.deadWaiters[:0]
+	for _, m := range d.deadWaiters {
+		if len(first) > 0 && first[0].Number <= m.last {
+			kept = append(kept, m)
+			continue
+		}
+		m.done(nil)
+	}
+	clear(d.deadWaiters[len(kept):])
+	d.deadWaiters = kept
+}
+
+// notifyAllWaiters answers all of them, since their dead letters will take longer.
+func (d *dispatcher) notifyAllWaiters() {
+	waiters := d.deadWaiters
+	d.deadWaiters = nil
+	for _, m := range waiters {
+		m.done(nil)
+	}
+}

@@ -1,0 +1,31 @@
+package queues
+
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/schedule"
+)
+
+// shiftDelayed moves the records that wait for their queue's delay by as much as new settings
+// change it, if these are retroactive. Records that wait for a retry, or for longer than the
+// old delay, stay. It runs after the Tick of the entry that has the settings, so q.now is the
+// same on every replica.
+func (q *shardQueues) shiftDelayed(set *lease.Set, to *lease.Settings) {
+	if set == nil || !to.RetroactiveDelay {
+		return
+	}
+	from := set.Settings().Delay
+	if from == 0 || from == to.Delay {
+		return
+	}
+	delayed := q.schedule.Take(q.now+record.LogTime(from), func(e schedule.Entry) bool {
+		return e.Partition == set.ID() && set.Attempts(e.Offset) == 0
+	})
+	for _, e := range delayed {
+		if e.At += record.LogTime(to.Delay - from); e.At > q.now {
+			q.schedule.Add(e)
+		} else {
+			q.releaseScheduled(e)
+		}
+	}
+}

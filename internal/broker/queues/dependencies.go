@@ -1,0 +1,111 @@
+package queues
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// Shard is what the queues of a shard need of it. *shard.Shard implements it.
+type Shard interface {
+	Loop
+	Log
+	Records
+}
+
+// Loop runs all work on a shard's queues serially. Its methods, except Expect,
+// may be called from any goroutine.
+type Loop interface {
+	// Post runs fn on the loop.
+	Post(fn func())
+	// Expect announces, on the loop, that n more functions will be posted soon, so that the
+	// loop waits for them instead of sleeping. A negative n withdraws that.
+	Expect(n int)
+	// RunInBackground runs fn, which may wait for the disk, outside the loop.
+	RunInBackground(fn func())
+	// Closed reports whether the node is closing.
+	Closed() bool
+}
+
+// Log is the shard's Raft group. Its methods may be called from any goroutine.
+type Log interface {
+	shard.Seat
+	// ID returns the shard's id.
+	ID() record.ShardID
+	// Leads reports whether this node leads the shard; Term returns the current
+	// leader's term. LeadsAlone reports that no other node can lead.
+	Leads() bool
+	Term() record.Term
+	LeadsAlone() bool
+	// Shared reports whether other nodes can lead the shard and there is a transport to
+	// them. Incarnation counts the starts of this node.
+	Shared() bool
+	Incarnation() uint64
+	// Others returns the shard's other replicas.
+	Others() []record.NodeID
+	// SendToPeer sends a message to the queues of the same shard on another node, in order.
+	// It reports false, and sends nothing, if there is no connection.
+	SendToPeer(to record.NodeID, body []byte) bool
+	// Unavailable and Overdue say when a client's request stops waiting for the leader; see
+	// shard.Member.
+	Unavailable() bool
+	Overdue(since time.Duration) bool
+	// ConfirmLead asks the majority whether this node leads.
+	ConfirmLead(done func(error))
+	// Submit submits a proposal that must not be refused. Its Done calls ProposalDone,
+	// which translates the error.
+	Submit(p replica.Proposal)
+	ProposalDone(p replica.Proposal, err error) error
+	// FinishWith runs fn on the loop; the node does not close before.
+	FinishWith(fn func())
+	// CatchUp calls done once all that was proposed before is applied or has failed.
+	CatchUp(done func())
+	// Seat returns another shard's Seat.
+	Seat(id record.ShardID) shard.Seat
+}
+
+// Records gives access to the shard's stored records. All methods except Read
+// must be called on the shard's loop.
+type Records interface {
+	// Read adds records of a partition to dst; see store.Store.Read. It adds nothing of
+	// a partition that is gone. store.ErrOnDisk if dst.InMemory is set and the disk would
+	// have to be read.
+	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
+	// Partition returns a partition that is defined here, otherwise nil.
+	Partition(id record.PartitionID) *shard.Partition
+	// Deliver appends a batch as a part of the entry that is being applied; see
+	// shard.Shard.
+	Deliver(e *replica.Entry, t shard.Target, batch []byte, pos uint32, bytes int64) error
+	// Trim removes the records of a partition below an offset.
+	Trim(now record.LogTime, p *shard.Partition, below record.Offset)
+	// Recompact updates the partition's compaction settings in the store.
+	Recompact(p *shard.Partition)
+	// KeepSettled gives the store a way to look up a partition's settled
+	// records, nil if only its floor counts. NoteSettled reports newly settled
+	// bytes.
+	KeepSettled(p record.PartitionID, by store.Settled)
+	NoteSettled(bytes int64)
+	// Source returns a reader of the pages of one kind in the shard's durable
+	// checkpoint.
+	Source(k shard.PageKind) func(from, to []byte, yield func(key, value []byte) error) error
+}
+
+// Definitions is what queues need of the metadata group. Its methods may be called
+// from any goroutine.
+type Definitions interface {
+	// SettingsFor hands done the settings of the lease set of a topic's partition, nil if
+	// the topic is not known.
+	SettingsFor(p *shard.Partition, done func(*QueueSettings))
+	// DeleteUnused deletes a queue if used, which the metadata group calls,
+	// still returns false. Failures are not reported.
+	DeleteUnused(queue *shard.Topic, used func() bool)
+	// Owner returns the owner identity of a session of this node or, if its
+	// number is 0, of this incarnation of the node.
+	Owner(session uint64) route.Owner
+	// Post runs fn on the loop of the metadata group.
+	Post(fn func())
+}

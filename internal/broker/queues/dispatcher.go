@@ -1,0 +1,496 @@
+package queues
+
+import (
+	"container/list"
+	"math"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// dispatcher delivers the records of one queue to its consumers. It wraps the
+// lease.Dispatcher, which makes the decisions, and adds sessions and record
+// data. It exists only on the leader and is owned by the shard's loop.
+type dispatcher struct {
+	*lease.Dispatcher
+	q     *shardQueues
+	part  *shard.Partition
+	queue *Queue
+
+	// by session number
+	holders map[uint64]*holder
+	// requests are to be answered at once. waiting holds the Receives (*request) that wait
+	// for their first record.
+	requests   []*request
+	waiting    list.List
+	attempts   receiveAttempts // nil until first needed
+	reads      []readBuffer    // by level
+	readAhead  readAhead       // for one of reads
+	redelivery readBuffer      // for records that were requeued
+	deadRead   readBuffer      // for dead letters
+	// transferring is set during a dead-letter transfer. deadRouter routes the
+	// dead letters; deadWaiters wait for their arrival.
+	transferring bool
+	deadRouter   *Router
+	deadWaiters  []deadWaiter
+	// refusalLogged is set while the oldest dead letter is refused by a target.
+	refusalLogged bool
+	// withOutput are the consumers that have deliveries to be handed over.
+	withOutput []*Consumer
+	memory     deliveryMemory
+
+	// inFlight counts the records in flight to a queue that rejects publishes
+	// when full.
+	inFlight, inFlightBytes int64
+	// deliveredAt is the monotonic time of the last delivery to a consumer.
+	deliveredAt time.Duration
+	// pacedAt and paced are the time and the delivery count at the last rate
+	// measurement.
+	pacedAt time.Duration
+	paced   int64
+	rate    tokenBucket
+	// drainState is the last known state of the drain; leaving is set while
+	// records marked to be moved await their commit.
+	drainState   Draining
+	drainPending bool
+	drainRate    tokenBucket
+	pending      pendingDeliveries
+	// confirmedAt is when this node's leadership was confirmed for the latest pending delivery.
+	confirmedAt time.Duration
+	timeouts    timeoutSampler
+
+	// heads are the deadlines of the first record of each level, as far as they
+	// were looked up.
+	heads []headExpiry
+
+	deadline.Place // among the expiries
+
+	dueAt record.LogTime // when its first record expires, if it is queued
+
+	buffered      bool // its read buffers are kept
+	touched       bool
+	countsChanged bool
+	reporting     bool
+	posted        bool // a call of workNow is already posted
+	closed        bool
+}
+
+// holder is a session's state at one dispatcher.
+type holder struct {
+	lease.Holder
+	d       *dispatcher
+	session *Session
+}
+
+// request is a Get that waits until the dispatcher may deliver, or a Receive that waits
+// for records.
+type request struct {
+	consumer lease.Consumer
+	done     func(d *Delivery, remaining int64, ok bool, err error)
+
+	receive    *ReceiveSpec // nil: it is a Get
+	deliveries []Delivery
+	size       int
+	waits      bool          // for its first record
+	element    *list.Element // in dispatcher.waiting
+	timeout    clock.Timer   // nil if it has none
+	// cancelled is set once the caller no longer wants the answer.
+	cancelled bool
+}
+
+// fail answers the request with an error.
+func (g *request) fail(err error) {
+	if g.receive != nil {
+		g.answer(nil, err)
+		return
+	}
+	g.done(nil, 0, false, err)
+}
+
+// headExpiry is the expiry deadline of the record at an offset.
+type headExpiry struct {
+	offset   record.Offset
+	deadline record.LogTime
+}
+
+// never is later than any log time.
+const never = record.LogTime(math.MaxInt64)
+
+// holder returns the session's holder at this dispatcher, creating it if
+// needed.
+func (d *dispatcher) holder(s *Session) *holder {
+	if h := d.holders[s.number]; h != nil {
+		return h
+	}
+	h := &holder{d: d, session: s}
+	d.holders[s.number] = h
+	at := d.q.sessions[s.number]
+	if at == nil {
+		at = &shardSession{number: s.number}
+		d.q.sessions[s.number] = at
+	}
+	at.holders = append(at.holders, h)
+	return h
+}
+
+// endSession ends a session's consumers, requests and leases at this dispatcher.
+func (d *dispatcher) endSession(h *holder, number uint64) {
+	for _, c := range d.Consumers() {
+		if c.Holder == &h.Holder {
+			c.User.(*Consumer).dispatcher = nil
+		}
+	}
+	d.requests = endRequests(d.requests, h)
+	d.End(&h.Holder)
+	delete(d.holders, number)
+}
+
+// endRequests answers the gets of a session that has ended.
+func endRequests(gets []*request, h *holder) []*request {
+	kept := gets[:0]
+	for _, g := range gets {
+		if g.consumer.Holder == &h.Holder {
+			g.fail(replica.ErrStopped)
+			continue
+		}
+		kept = append(kept, g)
+	}
+	return kept
+}
+
+// close ends the dispatcher: its queue is deleted, or another node leads.
+func (d *dispatcher) close(reason error) {
+	d.closed = true
+	d.q.due.Remove(d)
+	if isNotLeader(reason) && d.q.shard.Shared() {
+		d.saveLeases()
+	}
+	for _, lc := range d.Consumers() {
+		c := lc.User.(*Consumer)
+		c.dispatcher = nil
+		if c.number > 0 && isNotLeader(reason) && d.q.shard.Shared() {
+			c.credit = lc.Credit() // it reattaches to the new leader
+			continue
+		}
+		d.q.forwarder.unregister(c)
+		if c.spec.Cancelled != nil {
+			c.spec.Cancelled(reason)
+		}
+	}
+	for _, g := range d.requests {
+		g.fail(reason)
+	}
+	d.requests = nil
+	for e := d.waiting.Front(); e != nil; e = e.Next() {
+		g := e.Value.(*request)
+		g.element = nil
+		g.fail(reason)
+	}
+	d.waiting.Init()
+	d.pending.close(reason)
+	d.notifyAllWaiters()
+	d.releaseBuffers()
+	d.memory.close()
+}
+
+// workNow is work for callers that are not applying an entry: it also sends the report.
+func (d *dispatcher) workNow() {
+	d.work()
+	d.q.sendReport()
+}
+
+// work delivers the available records and reports the decisions to the log.
+func (d *dispatcher) work() {
+	if d.closed {
+		return
+	}
+	if d.q.failover != nil {
+		d.q.report(d) // verdicts on loans, which are in the log, need not wait
+		return
+	}
+	more := !d.q.paused && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
+	d.expire()
+	d.overflow()
+	d.flushDeliveries()
+	d.deliverConfirmed()
+	d.releaseMemory()
+	d.drain()
+	d.transferDead()
+	d.notifyWaiters()
+	d.q.keepBuffers(d)
+	d.publishCounts()
+	d.q.report(d)
+	d.watchConsumers()
+	if more && !d.posted {
+		d.posted = true
+		d.q.shard.Post(func() {
+			d.posted = false
+			d.workNow()
+		})
+	}
+}
+
+// publishCounts publishes the counts.
+func (d *dispatcher) publishCounts() {
+	s, set := &d.queue.stats, d.Set()
+	s.ready.Store(d.Ready())
+	s.unacked.Store(d.Leased())
+	s.scheduled.Store(set.Held() - set.Dying() - set.Lent())
+	s.dying.Store(set.Dying())
+	s.bytes.Store(set.Bytes())
+	s.letters.Store(set.Letters())
+	d.queue.drainState.Store(uint32(d.drainState))
+	d.queue.behind.Store(d.behind())
+	d.queue.setUnusedCredit(d.UnusedCredit())
+	d.q.scheduleCounts(d)
+	var single *Consumer
+	if first := d.SingleActive(); first != nil {
+		single, _ = first.User.(*Consumer)
+	}
+	if d.queue.singleActive.Load() != single {
+		d.queue.singleActive.Store(single)
+	}
+	now := int64(len(d.Consumers()))
+	if was := s.consumers.Swap(now); was > 0 && now == 0 {
+		d.queue.lastConsumerGone()
+	}
+}
+
+// behind computes the value of Queue.Behind.
+func (d *dispatcher) behind() bool {
+	ready := d.ReadyBytes() + d.Ready()*recordOverhead
+	return ready >= behindBytes && ready < 2*behindBytes && d.q.clock.Mono()-d.deliveredAt < activeWithin
+}
+
+// deliver delivers a record. It returns false if the delivery window, the part of the queue
+// that the log lets this leader deliver, has to grow first.
+func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
+	var get *request
+	var to *lease.Consumer
+	if len(d.requests) == 0 && d.ReceiveNext() {
+		g := d.waiting.Remove(d.waiting.Front()).(*request)
+		g.element = nil
+		d.requests = append(d.requests, g)
+		d.ReceiveServed()
+	}
+	if len(d.requests) > 0 {
+		if get = d.requests[0]; get.receive != nil {
+			d.lend(get, w, f)
+			return true
+		}
+		to = &get.consumer
+	}
+	g, ok := d.Assign(w, d.found(f), to)
+	if !ok {
+		return false
+	}
+	x := d.delivery(w, f, &g)
+	if get != nil {
+		d.requests = d.requests[1:]
+		d.answerGet(get, x, f)
+		return true
+	}
+	d.rate.tokens--
+	c := g.Consumer.User.(*Consumer)
+	if len(c.out) == 0 {
+		d.withOutput = append(d.withOutput, c)
+	}
+	c.out = append(c.out, x)
+	d.memory.unflushed += len(f.record.Value)
+	return true
+}
+
+// answerGet answers a Get with a delivery.
+func (d *dispatcher) answerGet(get *request, x Delivery, f *bufferedRecord) {
+	if d.Strict() {
+		x.Record = f.record.Clone()
+		d.pending.add(&pendingDelivery{get: get, deliveries: []Delivery{x}})
+		return
+	}
+	if d.Set().Expires() { // what has expired behind it is not counted
+		x.Record = f.record.Clone()
+		d.expireBy(d.q.logTime())
+	}
+	get.done(&x, d.Ready(), true, nil)
+}
+
+// delivery describes a record that was given, and counts it.
+func (d *dispatcher) delivery(w lease.Want, f *bufferedRecord, g *lease.Grant) Delivery {
+	s := &d.queue.stats
+	s.delivered.Add(1)
+	if g.Redelivered {
+		s.redelivered.Add(1)
+	}
+	d.queue.part.NoteDelivered(&f.record, g.Redelivered)
+	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Level: w.Level, First: g.First}
+}
+
+// found describes a record to the lease.Dispatcher.
+func (d *dispatcher) found(f *bufferedRecord) lease.Found {
+	return foundOf(&f.record, d.Set().Settings())
+}
+
+func foundOf(r *record.Record, s *QueueSettings) lease.Found {
+	x := lease.Found{Offset: r.Offset, Size: int32(len(r.Value))}
+	if s != nil && (s.Grouped || s.Fair && len(r.Key) > 0) {
+		x.Group = groupOf(r.Key)
+	}
+	return x
+}
+
+// flushDeliveries passes deliveries to their consumers before the read buffers are
+// released. A strict dispatcher queues copies as pending deliveries instead.
+func (d *dispatcher) flushDeliveries() {
+	if len(d.withOutput) == 0 {
+		return
+	}
+	d.deliveredAt = d.q.clock.Mono()
+	d.resizeWindow()
+	for i, c := range d.withOutput {
+		if d.Strict() {
+			d.pending.add(&pendingDelivery{consumer: c, deliveries: cloned(c.out)})
+		} else {
+			c.spec.Deliver(c.out)
+		}
+		c.out = emptied(c.out)
+		d.withOutput[i] = nil
+	}
+	d.withOutput = d.withOutput[:0]
+	d.releaseHandedOver()
+}
+
+// resizeWindow sets how far ahead the delivery window grows: by as many records as are delivered
+// in windowTime at the present rate, since each time costs a commit.
+func (d *dispatcher) resizeWindow() {
+	took := d.deliveredAt - d.pacedAt
+	if took < windowTime/2 {
+		return
+	}
+	given := d.queue.stats.delivered.Load()
+	d.SetWindow(int64(float64(given-d.paced) * float64(windowTime) / float64(took)))
+	d.pacedAt, d.paced = d.deliveredAt, given
+}
+
+// deadline returns when a record expires.
+func (d *dispatcher) deadline(f *bufferedRecord) record.LogTime {
+	ttl, err := d.q.state.TTL(d.Set(), f.record.Offset)
+	if err != nil {
+		d.readFailed(f.record.Offset, err)
+	}
+	if age := d.Set().Settings().Age; age > 0 && (ttl < 0 || age < ttl) {
+		ttl = age
+	}
+	if ttl < 0 || ttl > int64(never)-int64(f.time) {
+		return never
+	}
+	return f.time + record.LogTime(ttl)
+}
+
+// expired removes a record whose deadline has passed: it is marked dead, or
+// dropped if it has reached the queue's maximum age.
+func (d *dispatcher) expired(w lease.Want, f *bufferedRecord, deadline record.LogTime) {
+	if age := d.Set().Settings().Age; age > 0 && deadline == f.time+record.LogTime(age) {
+		d.Drop(w, d.found(f))
+		return
+	}
+	d.MarkDead(w, d.found(f), lease.Expired, deadline)
+}
+
+// overReceiveLimit reports whether a record is to be dead-lettered instead of
+// redelivered. Without a dead-letter queue it is redelivered, since it would
+// otherwise be lost.
+func (d *dispatcher) overReceiveLimit(f *bufferedRecord) bool {
+	s := d.Set().Settings()
+	return s.ReceiveLimit > 0 && d.Set().Attempts(f.record.Offset) >= s.ReceiveLimit && s.DeadLetter &&
+		d.q.all.node.Topics.ByName(d.queue.Tenant(), s.DeadLetterKey) != nil
+}
+
+// expire removes the expired records at the head of each level and schedules
+// the next expiry.
+func (d *dispatcher) expire() { d.expireBy(d.q.now) }
+
+// expireBy is expire at a time that may be later than the last entry's.
+func (d *dispatcher) expireBy(now record.LogTime) {
+	if !d.Set().Expires() && d.Set().Settings().Age == 0 {
+		return
+	}
+	next := never
+	for n := range d.Levels() {
+		next = min(next, d.expireLevel(uint8(n), now))
+	}
+	d.q.due.set(d, next)
+}
+
+// justAppended reports whether a record with a time to live of 0 came with the entry that is
+// being settled: a consumer that waits for it gets it.
+func (d *dispatcher) justAppended(f *bufferedRecord, deadline record.LogTime) bool {
+	return deadline == f.time && f.time == d.q.now && len(d.requests) == 0
+}
+
+func (d *dispatcher) expireLevel(n uint8, now record.LogTime) record.LogTime {
+	for len(d.heads) <= int(n) {
+		d.heads = append(d.heads, headExpiry{offset: -1})
+	}
+	head := &d.heads[n]
+	for {
+		w, ok := d.Head(n)
+		if !ok {
+			return never
+		}
+		// A later record never reaches the maximum age before an earlier one.
+		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.holdExpiry) {
+			return head.deadline
+		}
+		f, ok := d.find(w)
+		if !ok {
+			return never
+		}
+		if f == nil {
+			continue
+		}
+		*head = headExpiry{f.record.Offset, d.deadline(f)}
+		if head.deadline <= now && !d.q.holdExpiry {
+			d.expired(w, f, head.deadline)
+		}
+	}
+}
+
+// Refuses implements shard.Gate.
+func (d *dispatcher) Refuses() bool {
+	s := d.Set().Settings()
+	return s.MaxLength >= 0 && d.Ready()+d.inFlight >= s.MaxLength ||
+		s.MaxBytes >= 0 && d.ReadyBytes()+d.inFlightBytes >= s.MaxBytes
+}
+
+// AddInFlight implements shard.Gate.
+func (d *dispatcher) AddInFlight(records, bytes int64) {
+	d.inFlight += records
+	d.inFlightBytes += bytes
+}
+
+// overflow marks the oldest records of the highest level dead while the queue
+// exceeds its limits.
+func (d *dispatcher) overflow() {
+	s := d.Set().Settings()
+	if s.Overflow != lease.DropHead || s.MaxLength < 0 && s.MaxBytes < 0 {
+		return
+	}
+	for s.MaxLength >= 0 && d.Ready() > s.MaxLength || s.MaxBytes >= 0 && d.ReadyBytes() > s.MaxBytes {
+		w, ok := d.Next()
+		if !ok {
+			return
+		}
+		f, ok := d.find(w)
+		if !ok {
+			return
+		}
+		if f != nil {
+			d.MarkDead(w, d.found(f), lease.MaxLength, 0)
+		}
+	}
+}

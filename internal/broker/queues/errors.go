@@ -1,0 +1,13 @@
+package queues
+
+import "errors"
+
+// This package's own errors. Package broker documents the full list.
+var (
+	ErrExclusive       = errors.New("the queue is in exclusive use")
+	ErrConsumerTimeout = errors.New("a delivery was not settled in time")
+	ErrSettled         = errors.New("the record is settled")
+	ErrLeaseOver       = errors.New("the time of the lease has passed")
+	ErrLeaseLost       = errors.New("the lease has another owner")
+	ErrTooLong         = errors.New("the lease would last longer than it may")
+)

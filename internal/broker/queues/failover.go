@@ -1,0 +1,188 @@
+package queues
+
+import (
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// Consumers keep their unacknowledged messages when a shard changes its leader. Leases
+// are not in the log, so each node tells the new leader what its clients hold, and the
+// leader decides nothing about any record until it has their lists.
+
+// failoverTimeout bounds how long a new leader waits for the nodes it is connected to.
+const failoverTimeout = 1250 * time.Millisecond
+
+// failover is a new leader's wait for the other nodes. It belongs to the shard's loop.
+type failover struct {
+	// leases are the leases to adopt, by the node whose sessions hold them; 0 is this one.
+	leases map[record.NodeID][]sessionLease
+	// deferred runs, in order, once the leases are adopted.
+	deferred []func()
+}
+
+// sessionLease is a lease and the session that holds it.
+type sessionLease struct {
+	lease.Held
+	session *Session
+}
+
+// beginFailover is called when this node begins to lead, before the dispatchers open.
+func (q *shardQueues) beginFailover() {
+	q.unattached = nil
+	if !q.shard.Shared() && len(q.forwarder.held) == 0 {
+		return
+	}
+	t := &failover{leases: map[record.NodeID][]sessionLease{0: q.forwarder.heldLeases()}}
+	q.failover, q.unattached = t, q.shard.Others()
+	q.shard.Post(func() { q.shard.Post(q.checkFailover) }) // after this node's consumers, which are posted next
+	q.clock.AfterFunc(failoverTimeout, func() {
+		q.shard.Post(func() {
+			if q.failover == t {
+				q.finishFailover()
+			}
+		})
+	})
+}
+
+// markAttached notes that a node has attached all its consumers.
+func (q *shardQueues) markAttached(node record.NodeID) {
+	q.unattached = slices.DeleteFunc(q.unattached, func(n record.NodeID) bool { return n == node })
+	q.checkFailover()
+}
+
+// checkFailover ends the wait if no connected node is missing.
+func (q *shardQueues) checkFailover() {
+	if q.failover != nil && !slices.ContainsFunc(q.unattached, q.all.node.Connected) {
+		q.finishFailover()
+	}
+}
+
+// finishFailover adopts the leases (the newer one if a record has two) and
+// starts delivering.
+func (q *shardQueues) finishFailover() {
+	var all []sessionLease
+	for _, n := range shard.SortedKeys(q.failover.leases) {
+		all = append(all, q.failover.leases[n]...)
+	}
+	slices.SortStableFunc(all, func(a, b sessionLease) int { return b.Compare(a.ID) })
+	for _, o := range all {
+		if d := q.dispatcherOf(o.Partition); d != nil && !fault.On(fault.ForgetLeases) {
+			d.Adopt(&d.holder(o.session).Holder, o.Held)
+			if !o.session.join(q, d.part.Shard()) { // it has ended, but its verdicts still count
+				q.afterFailover(func() { q.endSession(o.session) })
+			}
+		}
+	}
+	q.eachDispatcher(func(d *dispatcher) {
+		d.keepActive()
+		d.queue.Use()
+		q.touch(d)
+	})
+	q.forwarder.revoke(q.notHeld(q.failover.leases[0]))
+	q.endFailover()
+	q.runTouched()
+}
+
+// endFailover runs the deferred functions, whether this node still leads or
+// not.
+func (q *shardQueues) endFailover() {
+	t := q.failover
+	if q.failover = nil; t != nil {
+		for _, fn := range t.deferred {
+			fn()
+		}
+	}
+}
+
+// afterFailover runs fn now, or once the new leader has collected the leases
+// and consumers.
+func (q *shardQueues) afterFailover(fn func()) {
+	if t := q.failover; t != nil {
+		t.deferred = append(t.deferred, fn)
+		return
+	}
+	fn()
+}
+
+// notHeld returns the leases that their sessions do not have under this leader.
+func (q *shardQueues) notHeld(leases []sessionLease) (ids []LeaseID) {
+	for _, o := range leases {
+		if _, ok := q.describeLease(o.session, o.ID); !ok {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids
+}
+
+// describeLease returns a lease that a session has at a dispatcher of this node.
+func (q *shardQueues) describeLease(s *Session, id LeaseID) (lease.Held, bool) {
+	d := q.dispatcherOf(id.Partition)
+	if d == nil || d.holders[s.number] == nil {
+		return lease.Held{}, false
+	}
+	return d.Describe(&d.holders[s.number].Holder, id)
+}
+
+// eachDispatcher calls fn in a deterministic order.
+func (q *shardQueues) eachDispatcher(fn func(*dispatcher)) {
+	for _, set := range q.state.All() {
+		if d := q.dispatcherOf(set.ID()); d != nil {
+			fn(d)
+		}
+	}
+}
+
+// keepActive lets the single active consumer of the previous leader stay the active one.
+func (d *dispatcher) keepActive() {
+	if d.SingleActive() != nil {
+		d.Promote(slices.MaxFunc(d.Consumers(), func(a, b *lease.Consumer) int {
+			return a.User.(*Consumer).latest.Compare(b.User.(*Consumer).latest)
+		}))
+	}
+}
+
+// saveLeases notes, for the next leader, what this node's own sessions hold. Deliveries
+// that were never handed over go back, and so does their credit.
+func (d *dispatcher) saveLeases() {
+	for _, x := range d.pending.list {
+		for i := range x.deliveries {
+			if h := x.holder(); h != nil {
+				d.Settle(h, x.deliveries[i].Lease, lease.Release)
+			}
+		}
+		if x.consumer != nil {
+			d.Grant(&x.consumer.lease, int64(len(x.deliveries)))
+		}
+	}
+	for _, h := range d.holders {
+		if h.session.remote {
+			continue
+		}
+		for _, x := range d.HeldBy(&h.Holder) {
+			d.q.forwarder.hold(h.session, x)
+		}
+	}
+}
+
+// Pause implements shard.PeerHandler. Deliveries stop and the log learns how far they
+// went, so that the next leader does not flag undelivered records as redelivered.
+func (q *shardQueues) Pause(done func()) {
+	q.paused = true
+	q.eachDispatcher(func(d *dispatcher) {
+		d.ShrinkWindow()
+		q.report(d)
+	})
+	q.afterCommit(func(error) { done() })
+}
+
+// Resume implements shard.PeerHandler.
+func (q *shardQueues) Resume() {
+	q.paused = false
+	q.eachDispatcher(q.touch)
+	q.runTouched()
+}

@@ -1,0 +1,186 @@
+package queues
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// Each node records the leases that its sessions hold, so that any leader can learn
+// them. All of it runs on the shard's loop.
+
+// heldLease is a lease that one of this node's sessions holds.
+type heldLease struct {
+	lease.Held
+	// hasVerdict is set while the session's verdict is not known to be committed.
+	hasVerdict bool
+}
+
+// heldOf describes the lease of a delivery.
+func heldOf(d *Delivery, q *Queue) lease.Held {
+	f := foundOf(&d.Record, q.Settings())
+	return lease.Held{ID: d.Lease, Size: f.Size, Group: f.Group, Level: d.Level, Attempts: d.Attempts}
+}
+
+// hold notes that a session has a record.
+func (f *forwarder) hold(s *Session, x lease.Held) {
+	if f.held[s] == nil {
+		f.held[s] = map[LeaseID]heldLease{}
+	}
+	f.held[s][x.ID] = heldLease{Held: x}
+}
+
+// drop forgets leases of a session.
+func (f *forwarder) drop(s *Session, ids []LeaseID) {
+	held := f.held[s]
+	for _, id := range ids {
+		delete(held, id)
+	}
+	if len(held) == 0 {
+		delete(f.held, s)
+	}
+}
+
+// heldLeases lists all leases, in a deterministic order.
+func (f *forwarder) heldLeases() (all []sessionLease) {
+	for s, held := range f.held {
+		for _, x := range held {
+			all = append(all, sessionLease{x.Held, s})
+		}
+	}
+	slices.SortFunc(all, func(x, y sessionLease) int { return cmp.Or(cmp.Compare(x.Partition, y.Partition), x.Compare(y.ID)) })
+	return all
+}
+
+// settle carries out the verdicts of a session. The leases count as held until the
+// verdicts are committed, so that these can be repeated to the next leader.
+func (f *forwarder) settle(s *Session, v Verdict, ids []LeaseID, done func(error)) {
+	q := f.q
+	if !q.shard.Shared() && len(f.held) == 0 {
+		if done == nil {
+			q.applyVerdicts(s, v, ids)
+		} else {
+			q.commitVerdicts(s, v, ids, true, done)
+		}
+		return
+	}
+	for _, id := range ids {
+		if x, ok := q.describeLease(s, id); ok {
+			f.hold(s, x)
+		}
+		if x, ok := f.held[s][id]; ok {
+			f.held[s][id] = heldLease{x.Held, true}
+		}
+	}
+	c := &call{typ: reqSettle, body: appendLeases(codec.AppendBool(append(codec.AppendUvarint(nil, s.number), byte(v)), done != nil), ids)}
+	c.patient = done == nil
+	c.done = func(_ *codec.Reader, err error) {
+		if f.drop(s, ids); done != nil {
+			done(err)
+		}
+	}
+	c.local = func() {
+		n := f.track(c)
+		q.commitVerdicts(s, v, ids, done != nil, func(err error) {
+			if f.calls[n] == c && !isNotLeader(err) {
+				delete(f.calls, n)
+				c.done(nil, err)
+			}
+		})
+	}
+	f.run(c)
+}
+
+// revoke forgets leases whose records go to other consumers. If a record must not have
+// two owners, the consumer that works on it is cancelled.
+func (f *forwarder) revoke(ids []LeaseID) {
+	lost := make(map[LeaseID]bool, len(ids))
+	for _, id := range ids {
+		lost[id] = true
+	}
+	for _, o := range f.heldLeases() {
+		if !lost[o.ID] {
+			continue
+		}
+		hasVerdict := f.held[o.session][o.ID].hasVerdict
+		f.drop(o.session, []LeaseID{o.ID})
+		for _, c := range slices.Clone(f.sessions[o.session]) {
+			if !hasVerdict && c.strict() && c.queue.ID() == o.Partition {
+				f.evict(c)
+			}
+		}
+	}
+}
+
+// revokeStrict cancels the consumers that work on records of strict queues: the leader
+// has been silent for so long that it is about to give them to others.
+func (f *forwarder) revokeStrict() {
+	var ids []LeaseID
+	for _, o := range f.heldLeases() {
+		if x := f.q.queues[o.Partition]; x != nil && x.strict() && !f.held[o.session][o.ID].hasVerdict {
+			ids = append(ids, o.ID)
+		}
+	}
+	if len(ids) > 0 {
+		f.revoke(ids)
+		f.reattach()
+	}
+}
+
+// evict cancels a consumer, here and at the leader.
+func (f *forwarder) evict(c *Consumer) {
+	f.send(reqCancel, 0, codec.AppendUvarint(nil, c.number))
+	c.cancel(func() { f.attached(c, errLeaseRevoked) })
+}
+
+// endSession ends a session's consumers and leases at the shard's leader, after
+// its pending verdicts.
+func (f *forwarder) endSession(s *Session, done func()) {
+	for _, c := range f.sessions[s] {
+		delete(f.consumers, c.number)
+	}
+	delete(f.sessions, s)
+	// Leases with a verdict stay until that is committed, also under another leader.
+	maps.DeleteFunc(f.held[s], func(_ LeaseID, x heldLease) bool { return !x.hasVerdict })
+	f.drop(s, nil)
+	local := func() {
+		f.q.endSession(s)
+		done()
+	}
+	if s.remote || !f.q.shard.Shared() {
+		local()
+		return
+	}
+	c := &call{typ: reqCloseSession, body: codec.AppendUvarint(nil, s.number), local: local, done: func(*codec.Reader, error) { done() }}
+	if f.run(c); !c.sent && !f.q.shard.Leads() && !f.q.shard.Closed() {
+		done() // no leader is reachable: the call stays pending, but the caller does not wait
+		done = func() {}
+	}
+}
+
+func appendSessionLeases(dst []byte, leases []sessionLease) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(leases)))
+	for _, o := range leases {
+		dst = appendLease(codec.AppendUvarint(dst, o.session.number), o.ID)
+		dst = codec.AppendVarint(codec.AppendVarint(dst, o.Size), o.Attempts)
+		dst = append(codec.AppendUvarint(dst, o.Group), o.Level)
+	}
+	return dst
+}
+
+// readSessionLeases decodes what appendSessionLeases wrote; session returns the proxy
+// for a session of the other node.
+func readSessionLeases(r *codec.Reader, session func(number uint64) *Session) []sessionLease {
+	leases := make([]sessionLease, r.Count(math.MaxInt32, 9))
+	for i := range leases {
+		o := &leases[i]
+		o.session, o.ID = session(r.Uvarint(math.MaxUint64)), readLease(r)
+		o.Size, o.Attempts = int32(r.Varint(0, math.MaxInt32)), int32(r.Varint(0, math.MaxInt32))
+		o.Group, o.Level = r.Uvarint(math.MaxUint64), r.Byte()
+	}
+	return leases
+}

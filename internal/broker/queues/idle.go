@@ -1,0 +1,120 @@
+package queues
+
+import (
+	"sync/atomic"
+	"time"
+	"weak"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// idleExpiry is the state for a queue's expiry (x-expires). All nodes watch a
+// queue, but the shard's leader decides: it sees every use, and counts from
+// when it began to lead. Only a committed command deletes the queue.
+type idleExpiry struct {
+	// after is for how many ms the queue may be unused, 0 for ever.
+	after atomic.Int64
+	// used is when it was last used, on the monotonic clock.
+	used atomic.Int64
+	// watched is set while an expiry timer runs.
+	watched atomic.Bool
+}
+
+// Use notes that the queue is used, so that it does not expire. Any goroutine.
+func (q *Queue) Use() {
+	q.idle.used.Store(int64(q.owner.clock.Mono()))
+	if q.idle.after.Load() > 0 && q.owner.shard.Shared() && !q.owner.shard.Leads() {
+		q.owner.shard.Post(func() { q.owner.forwarder.send(reqUse, 0, codec.AppendUvarint(nil, q.part.ID())) })
+	}
+}
+
+// lastConsumerGone is called on the shard's loop: an auto-delete queue is
+// deleted when its last consumer leaves.
+func (q *Queue) lastConsumerGone() {
+	q.Use()
+	if d := q.Definition(); d != nil && d.AutoDelete {
+		q.owner.all.deleteUnused(q)
+	}
+}
+
+// watchExpiry sets a timer for a queue that expires when it is not used.
+func (x *Queues) watchExpiry(q *Queue, encoded []byte) {
+	settings, err := lease.DecodeSettings(encoded)
+	if err == nil && q.settings.Load() == nil {
+		q.announcedSettings.Store(settings)
+	}
+	if err != nil || settings.Expires <= 0 {
+		q.idle.after.Store(0)
+		return
+	}
+	q.idle.after.Store(settings.Expires)
+	if !q.idle.watched.Swap(true) {
+		q.Use()
+		x.scheduleExpiryCheck(q, settings.Expires)
+	}
+}
+
+// scheduleExpiryCheck schedules a queue's expiry check after the given number of ms.
+func (x *Queues) scheduleExpiryCheck(q *Queue, after int64) {
+	waiting := weak.Make(q) // a timer of hours must not hold a stopped server in memory
+	x.node.Clock.AfterFunc(time.Duration(after)*time.Millisecond, func() {
+		if q := waiting.Value(); q != nil {
+			x := q.owner.all
+			x.definitions.Post(func() { x.checkExpiry(q) })
+		}
+	})
+}
+
+// checkExpiry deletes a queue that has been idle long enough, and schedules the next
+// check.
+func (x *Queues) checkExpiry(q *Queue) {
+	after := q.idle.after.Load()
+	if after == 0 || q.Deleted() || x.node.Closed() {
+		q.idle.watched.Store(false)
+		return
+	}
+	if q.Stats().Consumers > 0 || !q.decidesExpiry() {
+		q.idle.used.Store(int64(x.node.Clock.Mono()))
+	}
+	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)
+	if idle >= after {
+		x.deleteUnused(q)
+		idle = 0
+	}
+	x.scheduleExpiryCheck(q, after-idle)
+}
+
+// deleteUnused deletes a queue unless it has gained a consumer. A failed
+// deletion is retried only when the queue next loses its last consumer or
+// expires.
+func (x *Queues) deleteUnused(q *Queue) {
+	t := q.Topic()
+	if !q.owner.shard.Shared() || fault.On(fault.ExpireByOwnCount) {
+		x.definitions.DeleteUnused(t, func() bool { return q.Stats().Consumers > 0 })
+		return
+	}
+	// A deposed leader knows nothing of its successor's consumers.
+	q.owner.shard.ConfirmLead(func(err error) {
+		if err == nil && q.owner.failover == nil {
+			x.definitions.DeleteUnused(t, func() bool { return !q.decidesExpiry() || q.Stats().Consumers > 0 })
+		}
+	})
+}
+
+// decidesExpiry reports whether this node knows of every use of the queue.
+func (q *Queue) decidesExpiry() bool {
+	return q.owner.shard.Leads() || fault.On(fault.ExpireByOwnCount)
+}
+
+// orphanTimeout is how long an auto-delete queue waits under a new leader for the consumers
+// that it had: their node may be cut off for a while, or gone.
+const orphanTimeout = 30 * time.Second
+
+// awaitConsumers is called on the shard's loop when this node begins to lead.
+func (q *Queue) awaitConsumers() {
+	if d := q.Definition(); q.stats.consumers.Swap(0) > 0 && d != nil && d.AutoDelete {
+		q.owner.clock.AfterFunc(orphanTimeout, func() { q.owner.all.deleteUnused(q) })
+	}
+}

@@ -1,0 +1,91 @@
+package queues
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+)
+
+// Limits.
+const (
+	// pumpRecords is how many records a queue delivers before others of its shard
+	// have their turn.
+	pumpRecords = 1024
+	// A queue is behind when behindBytes wait in it, and no longer when twice
+	// as many do, as long as its consumers took something within activeWithin.
+	// The read cache for all queues together is four times as large;
+	// recordOverhead is a record's approximate size in the log without its
+	// body.
+	behindBytes    = 16 << 20
+	activeWithin   = 10 * time.Millisecond
+	recordOverhead = 96
+	// windowTime is for about how long a delivery window lasts.
+	windowTime = 10 * time.Millisecond
+	// minReadBytes and maxReadBytes bound how much of a queue is read at a time,
+	// maxBufferedQueues is how many queues of a shard keep what they have read, and
+	// arenaBytes how much memory is taken at a time for records that were
+	// compressed.
+	minReadBytes = 2 << 10
+	maxReadBytes = 32 << 10
+	// diskReadBytes bounds one read of a queue from disk. While one buffer is delivered,
+	// buffersAhead more are read, and the store prefetches up to drainAhead further bytes
+	// into its read-ahead memory.
+	diskReadBytes     = 256 << 10
+	buffersAhead      = 2
+	drainAhead        = 4 << 20
+	maxBufferedQueues = 16
+	// largeReadBytes is the size above which a batch is not read ahead, and not kept after its
+	// delivery.
+	largeReadBytes = 2 << 20
+	// maxReusedCap is the largest capacity of a list that a queue or consumer
+	// keeps for reuse.
+	maxReusedCap = 32
+	arenaBytes   = 64 << 10
+	// maxDeadLetters bounds the dead letters of one move, transferBytes is the size
+	// at which no more are added.
+	maxDeadLetters = shard.MaxLetters
+	transferBytes  = 256 << 10
+	// maxReceive bounds the records of one Receive or Claim; none are added
+	// once they reach receiveBytes. maxOwner bounds an owner's name, in bytes.
+	maxReceive   = 1 << 12
+	receiveBytes = 1 << 20
+	maxOwner     = 255
+	// attemptWindowMs is how long a Receive can be repeated, in ms. attemptsPruneAt is
+	// how many attempts are kept before expired ones are pruned.
+	attemptWindowMs = 5 * 60 * 1000
+	attemptsPruneAt = 1 << 10
+	// maxPending and maxPendingBytes bound a queue's pending deliveries: at either
+	// limit it assigns no more records.
+	maxPending      = 1 << 12
+	maxPendingBytes = 4 << 20
+	// leaderLease is the maximum age of the proof that this node leads when
+	// it hands over a record of a queue with message groups or a single active
+	// consumer. A new leader waits newLeaderGrace, which is longer, so that the
+	// old one has handed over its last record by then, or never will.
+	leaderLease    = 500 * time.Millisecond
+	newLeaderGrace = 750 * time.Millisecond
+	// reportItems bounds the items of one report; reportSize is the size
+	// accounted for it. reportDelay is the delay of a report that no caller
+	// waits for.
+	reportItems = 1 << 14
+	reportSize  = 1 << 12
+	reportDelay = 5 * time.Millisecond
+
+	// floorLag is roughly how many records can be settled above the floor of a
+	// queue that is consumed in order.
+	floorLag = 1 << 13
+
+	// maxCachedRoutes and maxCachedTargets bound what a router remembers: keys, and
+	// the queues that they lead to.
+	maxCachedRoutes  = 1024
+	maxCachedTargets = 1 << 16
+
+	// streamReadBytes is how many bytes of a stream are read at a time for a reader, and
+	// lastRecordScan how far from the end its last record is looked for: markers of
+	// transactions may follow it.
+	streamReadBytes = 64 << 10
+	lastRecordScan  = 16
+
+	// maxWaiting bounds the offsets that Waiting examines.
+	maxWaiting = 1 << 16
+)

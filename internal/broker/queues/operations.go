@@ -1,0 +1,373 @@
+package queues
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// This file holds the clients' queue operations. They run locally if this node
+// leads the shard or no other node can; otherwise they are forwarded to the
+// leader.
+
+// Consume begins to deliver. done is called before the first delivery, with
+// ErrUnknownQueue, ErrExclusive, ErrNotLeader or ErrClosed if it fails.
+func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
+	f, c := &q.owner.forwarder, &Consumer{queue: q, spec: *spec, credit: max(int64(spec.Credit), -1)}
+	if !q.owner.shard.Shared() {
+		q.consume(c, func(err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			f.register(c)
+			done(c, nil)
+		})
+		return
+	}
+	if !spec.Session.join(q.owner, q.part.Shard()) {
+		done(nil, replica.ErrStopped)
+		return
+	}
+	q.owner.shard.Post(func() {
+		if spec.Session.ended.Load() {
+			done(nil, replica.ErrStopped)
+			return
+		}
+		f.register(c)
+		c.onAttach = done
+		f.attach(c)
+	})
+}
+
+// Grant lets n more records be delivered, or fewer if n is negative. A consumer that has
+// once had unlimited credit keeps it.
+func (c *Consumer) Grant(n int32) {
+	c.queue.owner.shard.Post(func() {
+		if c.credit >= 0 {
+			c.credit = max(c.credit+int64(n), 0) // a negative value would mean unlimited
+		}
+		switch {
+		case c.dispatcher != nil || c.number == 0:
+			c.grant(int64(n))
+		case n < 0:
+			c.queue.owner.forwarder.send(reqLimit, c.number, codec.AppendVarint(nil, c.credit))
+		default:
+			c.queue.owner.forwarder.send(reqGrant, c.number, codec.AppendVarint(nil, n))
+		}
+	})
+}
+
+// Limit replaces the credit: from now on at most n records are delivered,
+// negative for any number, besides what Grant adds.
+func (c *Consumer) Limit(n int32) {
+	c.queue.owner.shard.Post(func() {
+		c.credit = max(int64(n), -1)
+		if c.dispatcher == nil && c.number > 0 {
+			c.queue.owner.forwarder.send(reqLimit, c.number, codec.AppendVarint(nil, c.credit))
+			return
+		}
+		c.limit(int64(n))
+	})
+}
+
+// Cancel ends the consumer. Its leases stay with the session. done may be nil;
+// no delivery follows it.
+func (c *Consumer) Cancel(done func()) {
+	if done == nil {
+		done = func() {}
+	}
+	c.queue.owner.shard.Post(func() {
+		f := &c.queue.owner.forwarder
+		leave := func() {
+			f.unregister(c)
+			c.cancel(done)
+		}
+		if f.consumers[c.number] != c || f.q.shard.Leads() {
+			leave()
+			return
+		}
+		// Deliveries on their way are still handed over: without acknowledgements they are
+		// settled already.
+		f.run(&call{
+			typ: reqCancel, body: codec.AppendUvarint(nil, c.number), local: leave,
+			done: func(*codec.Reader, error) { leave() },
+		})
+		c.cancelled = true
+	})
+}
+
+// Get takes one record, if one is ready, which ok reports. remaining is how many are
+// ready after it. The delivery's bytes are gone when done returns. Errors as for
+// Consume.
+func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
+	if !q.owner.shard.Shared() {
+		q.get(s, noAck, done)
+		return
+	}
+	if !s.join(q.owner, q.part.Shard()) {
+		done(nil, 0, false, replica.ErrStopped)
+		return
+	}
+	q.forward(&call{
+		typ: reqGet, body: codec.AppendBool(codec.AppendUvarint(nil, s.number), noAck), once: noAck,
+		local: func() {
+			q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
+				if isNotLeader(err) && q.owner.shard.Shared() {
+					q.Get(s, noAck, done)
+					return
+				}
+				done(d, remaining, ok, err)
+			})
+		},
+		done: func(r *codec.Reader, err error) {
+			if err != nil {
+				done(nil, 0, false, err)
+				return
+			}
+			remaining := r.Varint(0, 1<<62)
+			if ds := readDeliveries(r); r.Err() == nil && len(ds) == 1 {
+				if !noAck {
+					q.owner.forwarder.hold(s, heldOf(&ds[0], q))
+				}
+				done(&ds[0], remaining, true, nil)
+				return
+			}
+			done(nil, 0, false, nil)
+		},
+	})
+}
+
+// forward sends a request about the queue to its leader.
+func (q *Queue) forward(c *call) {
+	c.body = append(codec.AppendUvarint(nil, q.part.ID()), c.body...)
+	q.owner.forwarder.post(c)
+}
+
+// retryIfNotLeader returns done, except that a call which found this node no longer leading is
+// made again.
+func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
+	return func(result T, err error) {
+		if isNotLeader(err) {
+			again()
+			return
+		}
+		done(result, err)
+	}
+}
+
+// Purge settles all records that are ready, and answers how many there were. A topic that
+// is consumed as a queue keeps them for its other readers. ErrNotQueue for a stream.
+func (q *Queue) Purge(done func(n int64, err error)) {
+	if q.IsStream() {
+		done(0, fmt.Errorf("%w: %q is a stream, which is trimmed by its retention", shard.ErrNotQueue, q.Name()))
+		return
+	}
+	if !q.owner.shard.Shared() {
+		q.purge(done)
+		return
+	}
+	q.forward(&call{typ: reqPurge, local: func() { q.purge(retryIfNotLeader(done, func() { q.Purge(done) })) }, done: countReply(done)})
+}
+
+// Discard settles the records at these offsets that are ready, and answers how
+// many it settled; leased records stay. sizes are those of their bodies, in
+// bytes. Neither slice is kept. ErrNotLeader, ErrUnknownQueue.
+func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+	if !q.owner.shard.Shared() {
+		q.discard(offsets, sizes, done)
+		return
+	}
+	offsets, sizes = slices.Clone(offsets), slices.Clone(sizes)
+	body := codec.AppendUvarint(nil, uint(len(offsets)))
+	for i, o := range offsets {
+		body = codec.AppendVarint(codec.AppendVarint(body, o), sizes[i])
+	}
+	local := func() { q.discard(offsets, sizes, retryIfNotLeader(done, func() { q.Discard(offsets, sizes, done) })) }
+	q.forward(&call{typ: reqDiscard, body: body, local: local, done: countReply(done)})
+}
+
+func countReply(done func(int64, error)) func(*codec.Reader, error) {
+	return func(r *codec.Reader, err error) {
+		if err != nil {
+			done(0, err)
+			return
+		}
+		done(r.Varint(0, 1<<62), nil)
+	}
+}
+
+// Waiting returns the records in [from, to) that a consumer holds or can get: those not
+// settled, scheduled, awaiting dead-lettering or leased for a fixed time. It examines
+// at most maxWaiting offsets. For a topic not used as a queue, all records qualify.
+// Errors as for Discard.
+func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
+	if !q.owner.shard.Shared() {
+		q.unsettled(from, to, done)
+		return
+	}
+	q.forward(&call{
+		typ: reqWaiting, body: codec.AppendVarint(codec.AppendVarint(nil, from), to),
+		local: func() { q.unsettled(from, to, done) },
+		done: func(r *codec.Reader, err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			done(readSpans(r), nil)
+		},
+	})
+}
+
+// CatchUp calls done once everything that this node has published to the queue
+// before is in it or has failed; then Stats includes it, whichever node leads.
+// Without CatchUp, Stats includes a publish once it is committed. done must not
+// block.
+func (q *Queue) CatchUp(done func()) { q.owner.shard.CatchUp(func() { q.Count(done) }) }
+
+// Receive leases records for a time, without a session. From the call of Done
+// they belong to the owner, even across a leader change, until they are settled
+// (SettleLent) or claimed, or the lease expires. Expiry requeues them at their
+// original position and counts as a return; a lease of 0 ms expires at once. A
+// Receive may get several records of one message group. While it waits, it
+// takes turns with the queue's consumers.
+//
+// The returned function cancels the Receive: Done is called soon, if it was not
+// yet, and records not yet handed over are requeued without counting as a
+// return.
+func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
+	if !q.owner.shard.Shared() || len(spec.Owner) > maxOwner {
+		return q.receiveLocally(spec)
+	}
+	body := codec.AppendBool(codec.AppendBytes(nil, spec.Owner), spec.Again)
+	body = codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(body, spec.Max), spec.For), spec.Wait)
+	stop, stopped := func() {}, false
+	c := &call{
+		typ: reqReceive, body: body, local: func() {
+			own := *spec
+			own.Done = func(ds []Delivery, err error) {
+				if isNotLeader(err) && q.owner.shard.Shared() && !stopped {
+					stop = q.Receive(spec)
+					return
+				}
+				spec.Done(ds, err)
+			}
+			stop = q.receiveLocally(&own)
+		},
+		done: func(r *codec.Reader, err error) {
+			if err != nil {
+				spec.Done(nil, err)
+				return
+			}
+			spec.Done(readDeliveries(r), nil)
+		},
+	}
+	q.forward(c)
+	return func() {
+		q.owner.shard.Post(func() {
+			stopped = true
+			f := &q.owner.forwarder
+			for n, x := range f.calls {
+				if x == c {
+					f.send(reqCancelReceive, n, nil)
+					return
+				}
+			}
+			stop()
+		})
+	}
+}
+
+// SettleLent applies a verdict to records that were received or claimed. Any
+// caller that knows the leases may do so, also if they were given under another
+// leader. An expired lease is honoured, unless strict is set, the verdict is a
+// release, or the record was given to another receiver since. done, on the
+// shard's loop, gets for each lease nil, ErrSettled, ErrLeaseOver or
+// ErrLeaseLost; err says why the verdicts are not known to be committed:
+// ErrNotLeader, ErrUnknownQueue, ErrUnknownFate. The slice is not kept.
+func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(each []error, err error)) {
+	if !q.owner.shard.Shared() {
+		q.settleLent(v, strict, leases, done)
+		return
+	}
+	ids := append([]LeaseID(nil), leases...)
+	q.forward(&call{
+		typ: reqSettleLent, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), once: true,
+		local: func() {
+			q.settleLent(v, strict, ids, retryIfNotLeader(done, func() { q.SettleLent(v, strict, ids, done) }))
+		}, done: errorsReply(done),
+	})
+}
+
+// Extend makes leases expire ms from now, at most ten years; with a negative ms they
+// last until claimed, and 0 requeues the records, counting a return. If most is not 0,
+// a lease that would then last longer than most ms in total stays as it is: ErrTooLong.
+// Unless the queue has message groups, an earlier lease of a record stands for its current one.
+// done is as for SettleLent.
+func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
+	if !q.owner.shard.Shared() {
+		q.extend(leases, ms, most, done)
+		return
+	}
+	ids := append([]LeaseID(nil), leases...)
+	q.forward(&call{
+		typ: reqExtend, body: appendLeases(codec.AppendVarint(codec.AppendVarint(nil, ms), most), ids),
+		local: func() { q.extend(ids, ms, most, retryIfNotLeader(done, func() { q.Extend(ids, ms, most, done) })) }, done: errorsReply(done),
+	})
+}
+
+func errorsReply(done func([]error, error)) func(*codec.Reader, error) {
+	return func(r *codec.Reader, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		done(readErrors(r), nil)
+	}
+}
+
+// ListLent lists up to limit loans (leases without a session) that pass the
+// optional filter, in offset order starting at from. Errors: ErrNotLeader,
+// ErrUnknownQueue.
+func (q *Queue) ListLent(from record.Offset, limit int, filter func(*Lent) bool, done func([]Lent, error)) {
+	if !q.owner.shard.Shared() {
+		q.listLent(from, limit, filter, done)
+		return
+	}
+	q.fetchLent(from, limit, filter, nil, done)
+}
+
+// fetchLent fetches the loans from the leader page by page.
+func (q *Queue) fetchLent(from record.Offset, limit int, filter func(*Lent) bool, got []Lent, done func([]Lent, error)) {
+	q.forward(&call{
+		typ: reqListLent, body: codec.AppendUvarint(codec.AppendVarint(nil, from), uint(maxReceive)),
+		local: func() {
+			q.listLent(from, limit-len(got), filter, func(list []Lent, err error) { done(append(got, list...), err) })
+		},
+		done: func(r *codec.Reader, err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			list := readLent(r)
+			for i := range list {
+				if filter == nil || filter(&list[i]) {
+					got = append(got, list[i])
+				}
+				if len(got) == limit {
+					done(got, nil)
+					return
+				}
+			}
+			if len(list) < maxReceive {
+				done(got, nil)
+				return
+			}
+			q.fetchLent(list[len(list)-1].Lease.Offset+1, limit, filter, got, done)
+		},
+	})
+}

@@ -1,0 +1,225 @@
+package queues
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// msgType is the type of a message between the queues of two nodes. Every message
+// begins with the type, the incarnation (start count) of the node whose clients it
+// concerns, its round (see forwarder) and a number.
+type msgType byte
+
+// From a node whose clients use a queue to the one that leads it. The number is that of
+// the call, whose answer bears it too, or of the consumer.
+const (
+	reqConsume msgType = iota + 1
+	reqGrant
+	reqLimit
+	reqCancel
+	reqDelivered // acknowledges deliveries that reached the consumer
+	reqGet
+	reqSettle
+	reqCloseSession // a session
+	reqPurge
+	reqReceive
+	reqCancelReceive
+	reqSettleLent
+	reqExtend
+	reqListLent
+	reqDiscard
+	reqWaiting
+	reqStats
+	reqUse
+	reqReturn   // leases of a consumer that is gone
+	reqClock    // a reading of the node's clock; see clock_stamp.go
+	reqAttach   // begins a round: which consumers there are, and what the sessions hold
+	reqAttached // all consumers of the round have been named
+)
+
+// From the leader to the clients' node.
+const (
+	respReply msgType = iota + 64
+	respDelivery
+	respCancelled
+	respTimeout
+	respClock    // echoes a reqClock
+	respReattach // a message may have been lost: reattach
+	respRevoked  // leases that the sessions have lost
+	respCounts   // the counts of some queues
+)
+
+// newMessage returns a message's header.
+func newMessage(typ msgType, incarnation, round, number uint64) []byte {
+	dst := codec.AppendUvarint([]byte{byte(typ)}, incarnation)
+	return codec.AppendUvarint(codec.AppendUvarint(dst, round), number)
+}
+
+// readHeader reads what newMessage wrote.
+func readHeader(b []byte) (typ msgType, incarnation, round, number uint64, r codec.Reader) {
+	r = codec.NewReader(b)
+	typ = msgType(r.Byte())
+	incarnation, round, number = r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
+	return typ, incarnation, round, number, r
+}
+
+// wireErrors lists the errors that keep their identity on the wire, numbered from 1.
+var wireErrors = [...]error{
+	replica.ErrNotLeader, replica.ErrUnknown, replica.ErrBusy, replica.ErrStopped, route.ErrUnknownQueue,
+	route.ErrInvalidArgument, shard.ErrNotQueue, ErrExclusive, ErrConsumerTimeout, ErrSettled, ErrLeaseOver,
+	ErrLeaseLost, ErrTooLong, shard.ErrStorage,
+}
+
+func appendError(dst []byte, err error) []byte {
+	if err == nil {
+		return append(dst, 0)
+	}
+	for i, known := range wireErrors {
+		if errors.Is(err, known) {
+			return codec.AppendBytes(append(dst, byte(i+1)), "")
+		}
+	}
+	return codec.AppendBytes(append(dst, 255), err.Error())
+}
+
+func readError(r *codec.Reader) error {
+	n := r.Byte()
+	if n == 0 {
+		return nil
+	}
+	text := r.String(math.MaxUint16)
+	if int(n) <= len(wireErrors) {
+		return wireErrors[n-1]
+	}
+	return fmt.Errorf("%w: on another node: %s", shard.ErrStorage, text)
+}
+
+func appendLease(dst []byte, id LeaseID) []byte {
+	dst = codec.AppendVarint(codec.AppendUvarint(dst, id.Partition), id.Offset)
+	return codec.AppendUvarint(codec.AppendUvarint(dst, id.Term), id.Counter)
+}
+
+func readLease(r *codec.Reader) LeaseID {
+	return LeaseID{
+		Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Offset: record.Offset(r.Varint(0, math.MaxInt64)),
+		Term: record.Term(r.Uvarint(math.MaxUint64)), Counter: r.Uvarint(math.MaxUint64),
+	}
+}
+
+func appendLeases(dst []byte, ids []LeaseID) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(ids)))
+	for _, id := range ids {
+		dst = appendLease(dst, id)
+	}
+	return dst
+}
+
+func readLeases(r *codec.Reader) []LeaseID {
+	ids := make([]LeaseID, r.Count(math.MaxInt32, 4))
+	for i := range ids {
+		ids[i] = readLease(r)
+	}
+	return ids
+}
+
+func appendErrors(dst []byte, each []error) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(each)))
+	for _, err := range each {
+		dst = appendError(dst, err)
+	}
+	return dst
+}
+
+func readErrors(r *codec.Reader) []error {
+	each := make([]error, r.Count(math.MaxInt32, 1))
+	for i := range each {
+		each[i] = readError(r)
+	}
+	return each
+}
+
+// appendDeliveries appends deliveries, each with its record as a batch.
+func appendDeliveries(dst []byte, ds []Delivery) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(ds)))
+	var b record.Builder
+	for i := range ds {
+		d := &ds[i]
+		dst = appendLease(dst, d.Lease)
+		dst = append(codec.AppendVarint(codec.AppendBool(dst, d.Redelivered), d.Attempts), d.Level)
+		dst = codec.AppendVarint(dst, d.First)
+		b.Reset(record.Template(record.None))
+		b.Add(d.Record)
+		batch, err := b.AppendTo(nil)
+		if err != nil { // it was a record in the log, and none is compressed here
+			panic(fmt.Sprintf("encoding record %d: %v", d.Record.Offset, err))
+		}
+		record.SetBaseOffset(batch, d.Record.Offset)
+		dst = codec.AppendBytes(dst, batch)
+	}
+	return dst
+}
+
+// readDeliveries decodes deliveries. The records alias the message's bytes.
+func readDeliveries(r *codec.Reader) []Delivery {
+	ds := make([]Delivery, r.Count(math.MaxInt32, 8))
+	for i := range ds {
+		d := &ds[i]
+		d.Lease, d.Redelivered = readLease(r), r.Bool()
+		d.Attempts, d.Level = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Byte()
+		d.First = record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
+		batch := r.Bytes(math.MaxInt32)
+		if r.Err() != nil {
+			return nil
+		}
+		if err := record.Records(batch, func(x record.Record) error { d.Record = x; return nil }); err != nil {
+			r.Fail("a delivery: %v", err)
+			return nil
+		}
+	}
+	return ds
+}
+
+func appendLent(dst []byte, list []Lent) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(list)))
+	for i := range list {
+		l := &list[i]
+		dst = codec.AppendBytes(appendLease(dst, l.Lease), l.Owner)
+		dst = codec.AppendVarint(codec.AppendVarint(dst, l.Idle), l.Left)
+		dst = codec.AppendBool(codec.AppendVarint(dst, l.Attempts), l.Over)
+	}
+	return dst
+}
+
+func readLent(r *codec.Reader) []Lent {
+	list := make([]Lent, r.Count(math.MaxInt32, 8))
+	for i := range list {
+		l := &list[i]
+		l.Lease, l.Owner = readLease(r), r.String(maxOwner)
+		l.Idle, l.Left = r.Varint(0, math.MaxInt64), r.Varint(math.MinInt64, math.MaxInt64)
+		l.Attempts, l.Over = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Bool()
+	}
+	return list
+}
+
+func appendSpans(dst []byte, list []Span) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(list)))
+	for _, s := range list {
+		dst = codec.AppendVarint(codec.AppendVarint(dst, s.First), s.Last)
+	}
+	return dst
+}
+
+func readSpans(r *codec.Reader) []Span {
+	list := make([]Span, r.Count(math.MaxInt32, 2))
+	for i := range list {
+		list[i].First, list[i].Last = record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
+	}
+	return list
+}

@@ -1,0 +1,478 @@
+package queues
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// proxy represents another node's clients at the shard's leader, through local sessions
+// and consumers. After proxyTimeout without a connection it ends and releases their
+// leases. The shard's loop owns it.
+type proxy struct {
+	q                  *shardQueues
+	from               record.NodeID
+	incarnation, round uint64
+	sessions           map[uint64]*Session
+	consumers          map[uint64]*remoteConsumer
+	receives           map[uint64]func()
+	clocks             []clockReading
+	// connChanges counts the connection's state changes. reattachDue is set while a request
+	// to reattach is scheduled, ended once the proxy has released its leases.
+	connChanges int
+	reattachDue bool
+	ended       bool
+}
+
+// remoteConsumer is a consumer on another node. The dispatcher gets only part of its
+// credit at a time, which bounds the deliveries in flight so that one consumer
+// cannot fill the connection.
+type remoteConsumer struct {
+	c *Consumer
+	// credit is the part that the dispatcher does not have yet, negative for unlimited.
+	// inFlight is how many records it was granted that the other node has not acknowledged.
+	credit, inFlight int64
+	size             int64 // estimated bytes per record
+}
+
+// handleRequest handles a request from another node.
+func (q *shardQueues) handleRequest(from record.NodeID, typ msgType, incarnation, round, number uint64, r *codec.Reader) {
+	p := q.proxies[from]
+	switch {
+	case typ == reqAttach:
+		q.attach(from, incarnation, round, r)
+	case p == nil || p.ended:
+		q.earlyPeers[from] = [2]uint64{incarnation, round}
+		q.requestReattach(from)
+	case p.incarnation != incarnation || p.round != round: // a stale message
+	default:
+		p.serve(typ, number, r)
+	}
+}
+
+// requestReattach asks a node to reattach if its request arrived while this node did not
+// lead.
+func (q *shardQueues) requestReattach(node record.NodeID) {
+	if at, ok := q.earlyPeers[node]; ok && q.shard.Leads() {
+		q.shard.SendToPeer(node, newMessage(respReattach, at[0], at[1], 0))
+	}
+}
+
+// attach begins a new round for another node. Its sessions keep the leases that
+// they list; their other leases are released.
+func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *codec.Reader) {
+	p := q.proxies[from]
+	switch term := record.Term(r.Uvarint(math.MaxUint64)); {
+	case p != nil && (p.incarnation > incarnation || p.incarnation == incarnation && p.round >= round):
+		return
+	case !q.shard.Leads() || term != q.shard.Term():
+		q.earlyPeers[from] = [2]uint64{incarnation, round}
+		return
+	case p != nil && p.incarnation != incarnation:
+		p.end()
+	}
+	if p == nil || p.ended {
+		p = &proxy{q: q, from: from, incarnation: incarnation, sessions: map[uint64]*Session{}, consumers: map[uint64]*remoteConsumer{}, receives: map[uint64]func(){}}
+		if q.proxies[from] = p; !q.all.node.Connected(from) {
+			p.connectionChanged(false)
+		}
+	}
+	delete(q.earlyPeers, from)
+	consumers := make(map[uint64]bool)
+	for range r.Count(math.MaxInt32, 1) {
+		consumers[r.Uvarint(math.MaxUint64)] = true
+	}
+	if leases := readSessionLeases(r, p.session); r.Err() == nil {
+		p.retain(round, consumers, leases)
+	}
+	q.eachDispatcher(q.scheduleCounts)
+}
+
+// retain cancels the proxy's Receives, ends its consumers and leases except the given
+// ones, begins the round, and tells it which of the given leases it has lost.
+func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []sessionLease) {
+	q := p.q
+	for _, n := range shard.SortedKeys(p.receives) {
+		p.receives[n]()
+	}
+	clear(p.receives)
+	for _, n := range shard.SortedKeys(p.consumers) {
+		// The consumer's reqConsume follows, with its remaining credit.
+		if p.consumers[n].c.limit(0); !consumers[n] {
+			p.cancel(n)
+		}
+	}
+	held := map[*Session][]LeaseID{}
+	for _, o := range leases {
+		held[o.session] = append(held[o.session], o.ID)
+	}
+	for _, n := range shard.SortedKeys(p.sessions) {
+		q.retainLeases(p.sessions[n], held[p.sessions[n]])
+	}
+	// Not earlier: the node must drop what was delivered above, since those leases have ended.
+	p.round = round
+	if q.failover != nil {
+		q.failover.leases[p.from] = leases
+	}
+	q.afterFailover(func() {
+		if lost := q.notHeld(leases); len(lost) > 0 && q.shard.Leads() {
+			p.send(respRevoked, 0, appendLeases(nil, lost))
+		}
+	})
+	q.runTouched()
+}
+
+// retainLeases releases all of a session's leases except ids.
+func (q *shardQueues) retainLeases(s *Session, ids []LeaseID) {
+	at := q.sessions[s.number]
+	if at == nil {
+		return
+	}
+	of := map[record.PartitionID][]LeaseID{}
+	for _, id := range ids {
+		of[id.Partition] = append(of[id.Partition], id)
+	}
+	for _, h := range at.holders {
+		h.d.RetainOnly(&h.Holder, of[h.d.part.ID()])
+		q.touch(h.d)
+	}
+}
+
+// connectionChanged handles the connection to the proxy's node going up or down.
+func (p *proxy) connectionChanged(up bool) {
+	p.connChanges++
+	if up {
+		p.send(respReattach, 0, nil)
+		return
+	}
+	breaks := p.connChanges
+	p.q.clock.AfterFunc(proxyTimeout, func() {
+		p.q.shard.Post(func() {
+			if p.connChanges == breaks {
+				p.end()
+			}
+		})
+	})
+}
+
+// send sends a message to the node. If sending fails, the message is lost and
+// the node is asked to reattach, which requeues any lost deliveries.
+func (p *proxy) send(typ msgType, number uint64, body []byte) {
+	if p.q.shard.SendToPeer(p.from, append(newMessage(typ, p.incarnation, p.round, number), body...)) || p.reattachDue {
+		return
+	}
+	p.reattachDue = true
+	p.q.clock.AfterFunc(reattachDelay, func() {
+		p.q.shard.Post(func() {
+			if p.reattachDue = false; !p.ended && p.q.proxies[p.from] == p {
+				p.send(respReattach, 0, nil)
+			}
+		})
+	})
+}
+
+// reply answers a call.
+func (p *proxy) reply(number uint64, err error, body []byte) {
+	if errors.Is(err, replica.ErrStopped) && p.q.shard.Closed() {
+		err = replica.ErrNotLeader // only this node stops: the other node retries at the next leader
+	}
+	if !p.ended {
+		p.send(respReply, number, append(appendError(nil, err), body...))
+	}
+}
+
+// end cancels the proxy's Receives and closes its sessions, releasing their leases.
+func (p *proxy) end() {
+	if p.ended {
+		return
+	}
+	p.ended = true
+	for _, n := range shard.SortedKeys(p.receives) {
+		p.receives[n]()
+	}
+	for _, n := range shard.SortedKeys(p.sessions) {
+		p.sessions[n].Close(nil)
+	}
+}
+
+// session returns the local proxy for a session of the other node.
+func (p *proxy) session(number uint64) *Session {
+	s := p.sessions[number]
+	if s == nil {
+		s = p.q.all.OpenSession()
+		s.remote = true
+		s.OnTimeout(func(q *Queue) { p.send(respTimeout, number, codec.AppendUvarint(nil, q.part.ID())) })
+		p.sessions[number] = s
+	}
+	return s
+}
+
+// queue returns a queue of the shard, nil if there is none.
+func (p *proxy) queue(r *codec.Reader) *Queue {
+	if part := p.q.shard.Partition(record.PartitionID(r.Uvarint(math.MaxUint64))); part != nil {
+		return queueOf(part, p.q)
+	}
+	return nil
+}
+
+// serve carries out a message.
+func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
+	switch typ {
+	case reqReturn:
+		p.requeue(p.consumers[number], readLeases(r))
+		return
+	case reqCancel:
+		p.cancel(r.Uvarint(math.MaxUint64))
+		p.reply(number, nil, nil)
+		return
+	case reqGrant, reqLimit, reqDelivered:
+		p.flowControl(typ, number, r)
+		return
+	case reqSettle:
+		p.settle(number, r)
+		return
+	case reqCloseSession:
+		p.closeSession(number, r.Uvarint(math.MaxUint64))
+		return
+	case reqAttached:
+		p.q.shard.Post(func() { // after its consumers, which were posted
+			if p.q.proxies[p.from] == p {
+				p.q.markAttached(p.from)
+			}
+		})
+		return
+	case reqClock:
+		p.recordClock(time.Duration(r.Varint(0, math.MaxInt64)))
+		return
+	case reqCancelReceive:
+		if cancel := p.receives[number]; cancel != nil {
+			cancel()
+		}
+		return
+	default:
+	}
+	q := p.queue(r)
+	if q == nil {
+		p.q.refuseUnknown(func(err error) { p.reply(number, err, nil) })
+		return
+	}
+	p.serveQueue(q, typ, number, r)
+}
+
+// closeSession ends a session after its pending verdicts.
+func (p *proxy) closeSession(number, session uint64) {
+	p.q.afterFailover(func() {
+		s := p.session(session)
+		delete(p.sessions, session)
+		maps.DeleteFunc(p.consumers, func(_ uint64, x *remoteConsumer) bool { return x.c.spec.Session == s })
+		s.Close(func() { p.reply(number, nil, nil) })
+	})
+}
+
+// serveQueue handles a request for one queue.
+func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader) {
+	switch typ {
+	case reqConsume:
+		p.consume(q, number, r)
+	case reqGet:
+		s, noAck := p.session(r.Uvarint(math.MaxUint64)), r.Bool()
+		round := p.round
+		q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
+			if p.round != round { // a new round has superseded the call
+				if ok {
+					ids := []LeaseID{d.Lease}
+					p.q.shard.Post(func() { p.q.applyVerdicts(s, Release, ids) })
+				}
+				return
+			}
+			var body []byte
+			if body = codec.AppendVarint(nil, remaining); ok {
+				body = appendDeliveries(body, []Delivery{*d})
+			}
+			p.reply(number, err, body)
+		})
+	case reqPurge:
+		q.purge(func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
+	case reqReceive:
+		p.receive(q, number, r)
+	case reqSettleLent:
+		v, strict, ids := Verdict(r.Byte()), r.Bool(), readLeases(r)
+		q.settleLent(v, strict, ids, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
+	case reqExtend:
+		ms, most, ids := r.Varint(math.MinInt64, math.MaxInt64), r.Varint(0, math.MaxInt64), readLeases(r)
+		q.extend(ids, ms, most, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
+	case reqListLent:
+		from, limit := record.Offset(r.Varint(0, math.MaxInt64)), int(r.Uvarint(maxReceive))
+		q.listLent(from, limit, nil, func(list []Lent, err error) { p.reply(number, err, appendLent(nil, list)) })
+	case reqDiscard:
+		offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
+		sizes := make([]int, len(offsets))
+		for i := range offsets {
+			offsets[i], sizes[i] = record.Offset(r.Varint(0, math.MaxInt64)), int(r.Varint(0, math.MaxInt32))
+		}
+		q.discard(offsets, sizes, func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
+	case reqWaiting:
+		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
+		q.unsettled(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
+	case reqStats:
+		// The other node may have applied entries that this one has not yet.
+		q.owner.shard.CatchUp(func() {
+			q.awaitLocalCounts(func(err error) { p.reply(number, err, q.appendCounts(nil)) })
+		})
+	case reqUse:
+		q.Use()
+	default:
+		p.reply(number, replica.ErrUnknown, nil) // a request of a newer version
+	}
+}
+
+// consume begins a consumer.
+func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
+	if x := p.consumers[number]; x != nil { // an existing consumer reattaches
+		_, _, _, _ = r.Uvarint(math.MaxUint64), r.Bool(), r.Bool(), r.Varint(math.MinInt32, math.MaxInt32)
+		x.credit, x.inFlight = r.Varint(-1, math.MaxInt64), 0
+		x.c.limit(x.nextGrant())
+		p.reply(number, nil, nil)
+		return
+	}
+	x := &remoteConsumer{size: initialRecordSize}
+	spec := ConsumerSpec{
+		Session: p.session(r.Uvarint(math.MaxUint64)), Exclusive: r.Bool(), NoAck: r.Bool(),
+		Priority: int32(r.Varint(math.MinInt32, math.MaxInt32)),
+		Deliver:  func(ds []Delivery) { p.deliver(number, x, ds) },
+		Cancelled: func(reason error) {
+			delete(p.consumers, number)
+			if !isNotLeader(reason) {
+				p.send(respCancelled, number, appendError(nil, reason))
+			}
+		},
+	}
+	x.credit = r.Varint(-1, math.MaxInt64)
+	if r.Err() != nil {
+		p.reply(number, route.ErrInvalidArgument, nil)
+		return
+	}
+	x.c = &Consumer{queue: q, spec: spec, credit: x.nextGrant(), latest: readLease(r)}
+	p.consumers[number] = x
+	q.consume(x.c, func(err error) {
+		if err != nil {
+			delete(p.consumers, number)
+		}
+		p.reply(number, err, nil)
+	})
+}
+
+// nextGrant returns how many records the dispatcher may deliver in addition to those
+// in flight.
+func (x *remoteConsumer) nextGrant() int64 {
+	n := max(min(maxInFlightBytes/x.size, maxInFlightRecords)-x.inFlight, 0)
+	if x.credit >= 0 {
+		n = min(n, x.credit)
+		x.credit -= n
+	}
+	x.inFlight += n
+	return n
+}
+
+func (p *proxy) deliver(number uint64, x *remoteConsumer, ds []Delivery) {
+	if p.ended {
+		return
+	}
+	p.send(respDelivery, number, appendDeliveries(codec.AppendVarint(nil, p.clockStamp(x.c.queue)), ds))
+}
+
+// flowControl handles a consumer's flow-control messages.
+func (p *proxy) flowControl(typ msgType, number uint64, r *codec.Reader) {
+	x := p.consumers[number]
+	if x == nil {
+		return
+	}
+	switch typ {
+	case reqGrant:
+		if n := r.Varint(0, math.MaxInt32); x.credit >= 0 {
+			x.credit += n
+		}
+		x.c.grant(x.nextGrant())
+	case reqLimit:
+		x.credit = r.Varint(-1, math.MaxInt64)
+		x.inFlight = 0 // ignore the few deliveries in flight
+		x.c.limit(x.nextGrant())
+	case reqDelivered:
+		n, bytes := int64(r.Uvarint(math.MaxInt32)), int64(r.Uvarint(math.MaxInt64))
+		x.inFlight = max(x.inFlight-n, 0)
+		x.size = max((x.size+bytes/max(n, 1))/2, 1)
+		x.c.grant(x.nextGrant())
+	default:
+	}
+}
+
+// cancel ends a consumer, if it is there.
+func (p *proxy) cancel(number uint64) {
+	if x := p.consumers[number]; x != nil {
+		delete(p.consumers, number)
+		x.c.cancel(func() {})
+	}
+}
+
+// requeue releases deliveries that the other node did not hand over. x is nil if their
+// consumer has gone meanwhile.
+func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
+	if x == nil {
+		for _, n := range shard.SortedKeys(p.sessions) {
+			p.q.applyVerdicts(p.sessions[n], Release, ids)
+		}
+		return
+	}
+	x.inFlight = max(x.inFlight-int64(len(ids)), 0)
+	if x.credit >= 0 {
+		x.credit += int64(len(ids))
+	}
+	p.q.applyVerdicts(x.c.spec.Session, Release, ids)
+	x.c.grant(x.nextGrant())
+}
+
+// settle carries out verdicts.
+func (p *proxy) settle(number uint64, r *codec.Reader) {
+	s, v, urgent, ids := p.session(r.Uvarint(math.MaxUint64)), Verdict(r.Byte()), r.Bool(), readLeases(r)
+	p.q.commitVerdicts(s, v, ids, urgent, func(err error) { p.reply(number, err, nil) })
+}
+
+func (p *proxy) receive(q *Queue, number uint64, r *codec.Reader) {
+	spec := &ReceiveSpec{
+		Owner: r.String(maxOwner), Again: r.Bool(), Max: int(r.Varint(0, math.MaxInt32)), For: r.Varint(math.MinInt64, math.MaxInt64),
+		Wait: time.Duration(r.Varint(0, math.MaxInt64)),
+	}
+	round := p.round
+	spec.Done = func(ds []Delivery, err error) {
+		if p.round != round { // it was cancelled, and asked again under the same number
+			return
+		}
+		delete(p.receives, number)
+		p.reply(number, err, appendDeliveries(nil, ds))
+	}
+	p.receives[number] = func() {}
+	cancel := q.receiveLocally(spec)
+	if _, waits := p.receives[number]; waits {
+		p.receives[number] = cancel
+	}
+}
+
+func isNotLeader(err error) bool { return errors.Is(err, replica.ErrNotLeader) }
+
+const (
+	// maxInFlightBytes and maxInFlightRecords bound a consumer's deliveries that the other
+	// node has not acknowledged. initialRecordSize is the first estimate of a record's
+	// size.
+	maxInFlightBytes   = 4 << 20
+	maxInFlightRecords = 1024
+	initialRecordSize  = 64 << 10
+	// reattachDelay is the delay between a failed send and the request to reattach.
+	reattachDelay = 100 * time.Millisecond
+)

@@ -1,0 +1,167 @@
+package queues
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// BatchInfo is what the broker must know of published records without reading them. It
+// applies to all records of a batch.
+type BatchInfo struct {
+	// Level is the priority, clamped to each queue's MaxPriority.
+	Level uint8
+	// Expires means that the records live TTL ms at most.
+	Expires bool
+	TTL     int64
+	// Delay is the delivery delay in ms: 0 for the queue's default, negative for none.
+	Delay int64
+	// Bytes is the size of the bodies of all records together, which the limits
+	// of queues count.
+	Bytes int64
+}
+
+// logged returns the BatchInfo in its logged form.
+func (f *BatchInfo) logged() shard.BatchInfo {
+	l := shard.BatchInfo{TTL: -1, Delay: max(f.Delay, -1), Bytes: f.Bytes}
+	if f.Expires {
+		l.TTL = f.TTL
+	}
+	return l
+}
+
+// Publish is one batch on its way into queues (and topics of one partition). The
+// caller fills the first fields, and may pool and reuse the whole after Done.
+type Publish struct {
+	// Batch is one record batch with a valid checksum. The broker references it until
+	// Done and never modifies it. A large batch is spliced into the log.
+	Batch []byte
+	// Targets are the queues, each once. A queue that was deleted meanwhile
+	// counts as having taken the batch.
+	Targets []*Queue
+	Info    BatchInfo
+	// Conditions are evaluated per queue. Conditions.Once deduplicates the batch as a whole.
+	Conditions shard.Conditions
+	// Client is nil if the batch is wanted even after its publisher has disconnected.
+	Client shard.Client
+	// Done is called once, on a shard's loop or in Publish, when every queue has
+	// answered. It must not block.
+	Done func(*Publish)
+
+	// Err is nil when the batch is committed in every queue; otherwise what one
+	// of them answered: ErrRejected (the queue is full), ErrNotLeader,
+	// ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed, ErrTooLarge.
+	// Other queues may have the batch. It is ErrUnknownFate if one answered that:
+	// then the batch may yet be written, and its memory must not be changed. If a
+	// target's settings refuse the batch (shard.Partition.CheckWrite), no queue has it.
+	Err error
+	// Answer is the first target's result, if Err is nil and that queue still exists.
+	shard.Answer
+
+	publishState
+}
+
+// publishState is the part of a Publish that the broker works on.
+type publishState struct {
+	left atomic.Int32
+	mu   sync.Mutex        // guards Err while several shards answer
+	one  shard.Publication // of the first target's shard
+}
+
+// Publish appends a batch to queues. It never blocks. What one goroutine
+// publishes keeps its order in every queue. The bytes are stored once per shard.
+func (x *Queues) Publish(p *Publish) { x.publish(p, false) }
+
+// PublishQuietly is Publish without waking the shard loops. The caller must call Help
+// after its last publish.
+func (x *Queues) PublishQuietly(p *Publish) { x.publish(p, true) }
+
+func (x *Queues) publish(p *Publish, quiet bool) {
+	p.Err = nil
+	p.left.Store(1) // for this function
+	some, others, err := p.addTargets()
+	if err == nil && some {
+		p.submit(&p.one, quiet)
+		if others != nil {
+			for _, id := range shard.SortedKeys(others) {
+				p.submit(others[id], quiet)
+			}
+		}
+	}
+	(*publisher)(p).Finish(err)
+}
+
+// addTargets checks the batch against all targets before any of them gets it. It adds those
+// in the first one's shard to p.one, and returns a publication for each other shard.
+func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publication, err error) {
+	p.one.Reset(p.Batch)
+	var first *shardQueues
+	for _, q := range p.Targets {
+		if p.Info.Delay > 0 && q.Settings() == nil {
+			(*publisher)(p).Fail(fmt.Errorf("%q is %w, and only a queue can delay a message: publish it without a delay", q.Name(), shard.ErrNotQueue))
+			continue
+		}
+		a := &p.one
+		if first = cmp.Or(first, q.owner); q.owner != first {
+			if others == nil {
+				others = map[record.ShardID]*shard.Publication{}
+			}
+			if a = others[q.part.Shard()]; a == nil {
+				a = new(shard.Publication)
+				a.Reset(p.Batch)
+				others[q.part.Shard()] = a
+			}
+		}
+		if err := a.Add(q.part, q.level(p.Info.Level)); err != nil {
+			return false, nil, err
+		}
+	}
+	return first != nil, others, nil
+}
+
+// level returns the priority that a record has in this queue if it asks for the given one.
+func (q *Queue) level(asked uint8) uint8 {
+	if s := q.Settings(); s != nil {
+		return min(asked, s.MaxPriority)
+	}
+	return 0
+}
+
+// submit hands the batch to one shard.
+func (p *Publish) submit(a *shard.Publication, quiet bool) {
+	p.left.Add(1)
+	a.Conditions, a.Client = p.Conditions, p.Client
+	if err := a.Publish((*publisher)(p), p.Info.logged(), quiet); err != nil {
+		(*publisher)(p).Finish(err)
+	}
+}
+
+// publisher is a Publish as the shards see it. It implements shard.Publisher.
+type publisher Publish
+
+// Fail keeps the first error, except that ErrUnknown takes precedence.
+func (p *publisher) Fail(err error) {
+	if err == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Err == nil || errors.Is(err, replica.ErrUnknown) {
+		p.Err = err
+	}
+}
+
+// Finish counts the answer of a shard.
+func (p *publisher) Finish(err error) {
+	p.Fail(err)
+	if p.left.Add(-1) == 0 {
+		p.Answer = p.one.Answer()
+		p.Done((*Publish)(p))
+	}
+}

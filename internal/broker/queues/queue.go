@@ -1,0 +1,222 @@
+package queues
+
+import (
+	"cmp"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// The vocabulary of queues is that of package lease.
+type (
+	// QueueSettings configure a queue. Begin with DefaultQueueSettings: the
+	// zero value is not the default.
+	QueueSettings = lease.Settings
+	// QueueRetry is their policy of exponential backoff.
+	QueueRetry = lease.Retry
+	// Drain is the setting that moves records out of a queue.
+	Drain = lease.Drain
+	// LeaseID names one delivery of one record.
+	LeaseID = lease.ID
+	// QueueDefinition is what a queue was declared as. It never changes.
+	QueueDefinition = route.Queue
+	// Verdict is what becomes of a leased record.
+	Verdict = lease.Verdict
+)
+
+// The verdicts.
+const (
+	Accept         = lease.Accept
+	Release        = lease.Release
+	ReleaseCounted = lease.ReleaseCounted
+	Reject         = lease.Reject
+)
+
+// The policies of overflow.
+const (
+	DropHead                = lease.DropHead
+	RejectPublish           = lease.RejectPublish
+	RejectPublishDeadLetter = lease.RejectPublishDeadLetter
+)
+
+// DefaultQueueSettings returns the settings of a queue declared without
+// options.
+func DefaultQueueSettings() QueueSettings { return lease.DefaultSettings() }
+
+// Queue is the handle of one queue: a partition whose records are given to
+// consumers one by one. It stays valid, and the same, for as long as the queue
+// exists; when that was deleted its operations answer ErrUnknownQueue. All
+// methods may be called from any goroutine.
+type Queue struct {
+	part     *shard.Partition
+	owner    *shardQueues
+	settings atomic.Pointer[QueueSettings]
+	// announcedSettings stands in for settings while this node's replica of the shard lags behind the
+	// metadata and has yet to define the queue.
+	announcedSettings atomic.Pointer[QueueSettings]
+
+	stats queueStats
+	// behind is what Behind returns.
+	behind atomic.Bool
+	// unusedCredit is what UnusedCredit returns, and creditChanged tells when it changes.
+	unusedCredit  atomic.Bool
+	drainState    atomic.Uint32 // what Draining returns
+	creditChanged shard.Signal
+	// singleActive is the single active consumer, nil if all consumers may get
+	// records.
+	singleActive atomic.Pointer[Consumer]
+	idle         idleExpiry
+	// readers counts the open Readers from Read.
+	readers atomic.Int64
+
+	// The rest belongs to the shard's loop: the lease set, nil if there is
+	// none, and the dispatcher, nil except on the leader.
+	set        *lease.Set
+	dispatcher *dispatcher
+}
+
+// Name returns the queue's name within its tenant.
+func (q *Queue) Name() string { return q.Topic().Name }
+
+// Topic returns the queue as the topic that it is too. The view is immutable.
+func (q *Queue) Topic() *shard.Topic { return q.part.Topic() }
+
+// Partition returns the log of the queue, from which it can be replayed.
+func (q *Queue) Partition() *shard.Partition { return q.part }
+
+// ID returns the id of the queue's partition, which is never reused.
+func (q *Queue) ID() record.PartitionID { return q.part.ID() }
+
+// Settings returns the queue's settings. They never change; a later call may
+// return others.
+func (q *Queue) Settings() *QueueSettings {
+	announced := q.announcedSettings.Load() // first: it is cleared after settings is set
+	return cmp.Or(q.settings.Load(), announced)
+}
+
+// OwnSettings returns the queue's declared settings, without policies. For a
+// topic that was not declared as a queue it returns Settings or the defaults.
+func (q *Queue) OwnSettings() QueueSettings {
+	if d := q.Definition(); d != nil {
+		if s, err := lease.DecodeSettings(d.Settings); err == nil {
+			return *s
+		}
+	}
+	if s := q.Settings(); s != nil {
+		return *s
+	}
+	return DefaultQueueSettings()
+}
+
+// Refuses reports whether the queue refuses records when it is full: all of a batch,
+// or none.
+func (q *Queue) Refuses() bool {
+	s := q.Settings()
+	return s != nil && s.Refuses()
+}
+
+// Deleted reports whether the queue is gone.
+func (q *Queue) Deleted() bool { return q.part.Deleted() }
+
+// QueueStats holds a queue's counts as of the last applied entry. They are read
+// one by one, so may be slightly inconsistent. For a stream, or a topic never
+// used as a queue, all retained records count as ready and all records ever
+// written as published.
+type QueueStats struct {
+	// Ready records can be delivered, Unacked are leased, Scheduled wait for
+	// their time, Dying for their dead-letter target.
+	Ready, Unacked, Scheduled, Dying int64
+	// Bytes is the size of the bodies of all records that are not settled, as reported by
+	// the publishers (BatchInfo.Bytes).
+	Bytes int64
+	// Consumers is the number of consumers.
+	Consumers int64
+	// Published, Delivered, Redelivered and Settled count records since the node,
+	// or the whole cluster, was started.
+	Published, Delivered, Redelivered, Settled int64
+	// Letters is the total number of records that were dead-lettered or moved
+	// by a drain.
+	Letters int64
+}
+
+// queueStats is QueueStats as the shard's loop publishes it.
+type queueStats struct {
+	ready, unacked, scheduled, dying, bytes, consumers atomic.Int64
+	published, delivered, redelivered, settled         atomic.Int64
+	letters                                            atomic.Int64
+}
+
+// Behind reports whether publishers outpace active consumers, so that the
+// backlog is about to leave memory and would have to be read from disk.
+// Publishers should pause briefly. It is false again once the backlog far
+// exceeds that memory: pausing would not help then.
+func (q *Queue) Behind() bool { return q.behind.Load() }
+
+// UnusedCredit reports whether consumers wait for records while there are none,
+// not counting consumers of a negative priority. changed is closed when the
+// result changes.
+func (q *Queue) UnusedCredit() (is bool, changed <-chan struct{}) {
+	changed = q.creditChanged.Watch() // first: no change is missed
+	return q.unusedCredit.Load(), changed
+}
+
+// Stats returns the queue's counts. It takes no lock. Where another node leads,
+// the numbers are up to countsInterval old; see Count.
+func (q *Queue) Stats() QueueStats {
+	s := &q.stats
+	if q.settings.Load() == nil {
+		p := q.part
+		floor, high := p.Floor(), p.HighWatermark() // in this order, so that they are consistent
+		return QueueStats{
+			Ready: int64(high - floor), Bytes: p.Size(), Consumers: q.readers.Load(),
+			Published: int64(high), Delivered: s.delivered.Load(),
+		}
+	}
+	return QueueStats{
+		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), Dying: s.dying.Load(),
+		Bytes: s.bytes.Load(), Consumers: s.consumers.Load() + q.readers.Load(),
+		Published: s.published.Load(), Delivered: s.delivered.Load(),
+		Redelivered: s.redelivered.Load(), Settled: s.settled.Load(), Letters: s.letters.Load(),
+	}
+}
+
+// Draining returns how far the queue is drained.
+func (q *Queue) Draining() Draining { return Draining(q.drainState.Load()) }
+
+// Tenant returns the tenant that the queue is in.
+func (q *Queue) Tenant() string {
+	if t := q.Topic(); t != nil {
+		return t.Tenant
+	}
+	return ""
+}
+
+// Definition returns what the queue was declared as, nil for a topic that is
+// used as a queue without having been declared one. Where a shard is led before the node
+// has heard of the topic, it is nil for a moment too.
+func (q *Queue) Definition() *QueueDefinition {
+	if t := q.Topic(); t != nil {
+		return t.Definition
+	}
+	return nil
+}
+
+// IsStream reports whether the queue is a log that is only read: it was declared
+// as a stream.
+func (q *Queue) IsStream() bool {
+	d := q.Definition()
+	return d != nil && d.IsStream()
+}
+
+// CheckLock returns nil if a session may use the queue, ErrLocked if it is
+// exclusive to another. s may be nil.
+func (q *Queue) CheckLock(s *Session) error {
+	t := q.Topic()
+	if t.Definition == nil || !t.Definition.Exclusive {
+		return nil
+	}
+	return t.Definition.MayUse(q.owner.all.definitions.Owner(s.Number()), shard.TenantKey(t.Tenant), t.Name)
+}

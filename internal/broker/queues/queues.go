@@ -1,0 +1,82 @@
+package queues
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Queues are the queues of a node. All methods may be called from any goroutine.
+type Queues struct {
+	node        *shard.Node
+	definitions Definitions
+	shards      map[record.ShardID]*shardQueues // fixed once the node is open
+	// consumerTimeout is that of queues that have none of their own, 0 for ever.
+	consumerTimeout time.Duration
+	budget          *budget.Budget // nil: deliveries reserve no memory
+	// opened counts the sessions that were opened.
+	opened atomic.Uint64
+}
+
+// New returns the queues of a node without shards, and their hooks for other
+// packages. consumerTimeout is how long a session may hold a record of a queue
+// without its own timeout, 0 for ever. Deliveries reserve memory from b, which may be nil.
+func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.Budget) (*Queues, Hooks) {
+	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout, budget: b}
+	return x, Hooks{x}
+}
+
+// Hooks holds the methods that the shards, the metadata group and package
+// broker call.
+type Hooks struct{ x *Queues }
+
+// Component returns the part of a shard that holds its queues.
+func (h Hooks) Component(s *shard.Shard) shard.Component {
+	q := newShardQueues(h.x, s, h.x.node.Clock, h.x.node.Log)
+	h.x.shards[s.ID()] = q
+	return q
+}
+
+// Shown is called on the loop of the metadata group when a queue, or its new settings,
+// which are encoded, become visible. It sets a timer if the queue expires.
+func (h Hooks) Shown(t *shard.Topic, settings []byte) {
+	h.x.watchExpiry(h.x.of(t.Partitions[0]), settings)
+}
+
+// PoliciesChanged applies the current policies to a topic's partition that is consumed
+// as a queue. settings is called only if there is such a queue.
+func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSettings) {
+	q := h.x.of(p)
+	if q.Settings() == nil {
+		return // not yet consumed as a queue
+	}
+	s := settings()
+	q.owner.shard.Post(func() { q.owner.changeSettings(q, s) })
+}
+
+// Of returns a partition as a queue.
+func (h Hooks) Of(p *shard.Partition) *Queue { return h.x.of(p) }
+
+// OfTopic returns the target of messages for a topic: the queue, or the
+// partition that the key hashes to.
+func (h Hooks) OfTopic(t *shard.Topic, key []byte) *Queue { return h.x.ofTopic(t, key) }
+
+func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, x.shards[p.Shard()]) }
+
+func (x *Queues) ofTopic(t *shard.Topic, key []byte) *Queue {
+	p := t.Partitions[0]
+	if n := len(t.Partitions); n > 1 {
+		if i := int(topic.SlotOf("", string(key))) % n; !t.Resting(int32(i)) { // partition 0 never rests
+			p = t.Partitions[i]
+		}
+	}
+	return x.of(p)
+}
+
+func queueOf(p *shard.Partition, of *shardQueues) *Queue {
+	return p.Queue(func() shard.Listener { return &Queue{part: p, owner: of} }).(*Queue)
+}

@@ -1,0 +1,237 @@
+package queues
+
+import (
+	"errors"
+	"fmt"
+	"sort"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// readBuffer holds the records of a range of one level of a queue's log.
+type readBuffer struct {
+	res store.Result
+	// [from, next) is what it covers; empty if nothing was read.
+	from, next record.Offset
+	records    []bufferedRecord
+	size       int    // how much the next read takes
+	arena      []byte // of records that were compressed
+}
+
+// bufferedRecord is a record in a readBuffer.
+type bufferedRecord struct {
+	record record.Record
+	time   record.LogTime // of its append
+	level  uint8
+}
+
+// release releases the buffers.
+func (r *readBuffer) release() {
+	if r.next == r.from {
+		return
+	}
+	r.res.Release()
+	r.records, r.from, r.next = emptied(r.records), 0, 0
+	r.arena = nil
+}
+
+// emptied clears a list for reuse, or drops it if it has grown large, since there may
+// be many queues.
+func emptied[T any](list []T) []T {
+	if cap(list) > maxReusedCap {
+		return nil
+	}
+	clear(list)
+	return list[:0]
+}
+
+// seek returns the first record at or above o; ok is false if o is outside the buffer.
+func (r *readBuffer) seek(o record.Offset) (f *bufferedRecord, ok bool) {
+	if o < r.from || o >= r.next {
+		return nil, false
+	}
+	i := sort.Search(len(r.records), func(i int) bool { return r.records[i].record.Offset >= o })
+	if i == len(r.records) {
+		return nil, true
+	}
+	return &r.records[i], true
+}
+
+// keepBuffers retains a dispatcher's read buffers, for at most maxBufferedQueues dispatchers, so
+// that fetching records one by one does not cause a read for each.
+func (q *shardQueues) keepBuffers(d *dispatcher) {
+	switch {
+	case d.closed || d.Ready() == 0:
+		d.releaseBuffers()
+	case !d.buffered:
+		d.buffered = true
+		if len(q.buffered) == maxBufferedQueues {
+			oldest := q.buffered[0]
+			q.buffered = append(q.buffered[:0], q.buffered[1:]...)
+			oldest.buffered = false
+			oldest.releaseBuffers()
+		}
+		q.buffered = append(q.buffered, d)
+	}
+}
+
+// releaseBuffers releases the dispatcher's read buffers.
+func (d *dispatcher) releaseBuffers() {
+	for i := range d.reads {
+		d.reads[i].release()
+	}
+	d.redelivery.release()
+	d.readAhead.release()
+}
+
+// releaseSpent releases a large read buffer once its last record, f, is delivered.
+func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
+	if r := d.bufferFor(w); r.res.Size > largeReadBytes && len(r.records) > 0 && f == &r.records[len(r.records)-1] {
+		d.flushDeliveries()
+		r.release()
+	}
+}
+
+// bufferFor returns where the record of a Want is read.
+func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
+	if w.Exact {
+		return &d.redelivery
+	}
+	for len(d.reads) <= int(w.Level) {
+		d.reads = append(d.reads, readBuffer{})
+	}
+	return &d.reads[w.Level]
+}
+
+// find returns the record for w. It is nil if the dispatcher should try the next Want;
+// ok is false if it must stop for now.
+func (d *dispatcher) find(w lease.Want) (f *bufferedRecord, ok bool) {
+	r := d.bufferFor(w)
+	f, known := r.seek(w.From)
+	if !known {
+		switch err := d.read(r, w); {
+		case errors.Is(err, errReadPending):
+			return nil, false
+		case err != nil:
+			d.readFailed(w.From, err)
+			return nil, false
+		}
+		f, _ = r.seek(w.From)
+	}
+	alone := d.Levels() == 1
+	switch {
+	case f == nil:
+		d.Pass(w, min(r.next, w.Limit), alone)
+	case f.record.Offset != w.From:
+		d.Pass(w, min(f.record.Offset, w.Limit), alone)
+		return nil, true
+	case d.Blocked(w, d.found(f)):
+		return nil, true
+	}
+	return f, true
+}
+
+// errReadPending means that a background read is running and will resume the dispatcher.
+var errReadPending = errors.New("the records are being read")
+
+// read replaces r with the records from w.From on. Records not in memory are read in
+// the background, so that the loop never waits for the disk.
+func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
+	if d.readAhead.has(w) {
+		d.flushDeliveries()
+		r.release()
+		*r = *d.readAhead.pop()
+		d.prefetch(w, r)
+		return nil
+	}
+	if d.readAhead.loadingFor(w) {
+		return errReadPending
+	}
+	d.flushDeliveries()
+	// Sequential reads, even across other levels' records, double in size.
+	size := min(max(2*r.size, minReadBytes), maxReadBytes)
+	if skipped := w.From - r.next; skipped < 0 || skipped > r.next-r.from {
+		size = minReadBytes
+	}
+	l := readRequest{from: w.From, limit: w.Limit, size: size, oneLevel: d.Levels() > 1, level: w.Level, inMemory: true}
+	if w.Exact { // the batch that holds the record may end beyond it
+		l.limit, l.size = d.part.HighWatermark(), 1
+	}
+	r.release()
+	r.size = size
+	err := l.readInto(r, d.queue)
+	if errors.Is(err, store.ErrOnDisk) {
+		l.inMemory = false
+		if size == maxReadBytes {
+			l.size = diskReadBytes
+		}
+		d.readInBackground(w, l)
+		return errReadPending
+	}
+	return err
+}
+
+// readFailed logs a read error that stalls the queue, and schedules another attempt.
+func (d *dispatcher) readFailed(o record.Offset, err error) {
+	if errors.Is(err, replica.ErrStopped) {
+		return
+	}
+	if !store.IsReported(err) {
+		d.q.log.Error("a queue cannot be read", "partition", d.part.ID(), "offset", o, "reason", err)
+	}
+	d.retryPending(rereadDelay)
+}
+
+// rereadDelay is the pause before a failed read is repeated.
+const rereadDelay = time.Second
+
+// parse splits a buffer's batches into records, skipping control records and aborted
+// transactions.
+func (r *readBuffer) parse(p *shard.Partition) error {
+	aborted := p.Aborted(nil, r.from, min(r.next, p.LastStable()))
+	err := r.res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
+		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
+			return nil
+		}
+		return h.Records(records, func(rec record.Record) error {
+			if rec.Offset >= r.from {
+				if h.Codec() != record.None {
+					r.copyRecord(&rec)
+				}
+				r.records = append(r.records, bufferedRecord{rec, run.LogTime, run.Level})
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("%w: %w", store.ErrDamaged, err)
+	}
+	return nil
+}
+
+// copyRecord copies a record whose bytes are only lent.
+func (r *readBuffer) copyRecord(rec *record.Record) {
+	rec.Key, rec.Value = r.copied(rec.Key), r.copied(rec.Value)
+	headers := record.Headers{}
+	for name, value := range rec.Headers.All() {
+		headers.Add(string(name), r.copied(value))
+	}
+	rec.Headers = headers
+}
+
+func (r *readBuffer) copied(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	at := len(r.arena)
+	if cap(r.arena)-at < len(b) || r.arena == nil { // an empty slice of nil would be null
+		r.arena, at = make([]byte, 0, max(arenaBytes, len(b))), 0
+	}
+	r.arena = append(r.arena, b...)
+	return r.arena[at:len(r.arena):len(r.arena)]
+}

@@ -1,0 +1,166 @@
+package queues
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// readAhead reads a queue's records from disk outside the shard's loop: the buffer that
+// consumers wait for, then up to buffersAhead more. One goroutine reads them in
+// sequence, since starting one costs as much as a read. The loop owns the fields unless
+// noted.
+type readAhead struct {
+	loading bool       // a read is running
+	loaded  lease.Want // the Want that it serves
+
+	level   uint8
+	ready   []*readBuffer // prefetched buffers of the level, in order
+	waiting atomic.Int32  // how many are ready, or on their way to the loop; any goroutine
+}
+
+// has reports whether a prefetched buffer covers w, and discards earlier buffers.
+func (a *readAhead) has(w lease.Want) bool {
+	if w.Exact || a.level != w.Level {
+		return false
+	}
+	for len(a.ready) > 0 && w.From >= a.ready[0].next {
+		a.pop().release()
+	}
+	return len(a.ready) > 0 && w.From >= a.ready[0].from
+}
+
+// pop takes the next buffer.
+func (a *readAhead) pop() *readBuffer {
+	r := a.ready[0]
+	a.ready = append(a.ready[:0], a.ready[1:]...)
+	a.waiting.Add(-1)
+	return r
+}
+
+func (a *readAhead) release() {
+	for len(a.ready) > 0 {
+		a.pop().release()
+	}
+}
+
+// loadingFor reports whether the record of a Want may be among what is being read.
+func (a *readAhead) loadingFor(w lease.Want) bool {
+	return a.loading && a.loaded.Exact == w.Exact && a.loaded.Level == w.Level
+}
+
+// readInBackground starts a background read for w, unless one is running.
+func (d *dispatcher) readInBackground(w lease.Want, l readRequest) {
+	if d.readAhead.loading {
+		return
+	}
+	if !w.Exact {
+		d.readAhead.release()
+	}
+	d.startRead(w, l, false)
+}
+
+// prefetch reads the buffer after r, if r was a full-size disk read.
+func (d *dispatcher) prefetch(w lease.Want, r *readBuffer) {
+	if n := len(d.readAhead.ready); n > 0 {
+		r = d.readAhead.ready[n-1]
+	}
+	if r.size == diskReadBytes && r.next < w.Limit && !d.readAhead.loading && int(d.readAhead.waiting.Load()) < buffersAhead {
+		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, oneLevel: d.Levels() > 1, level: w.Level}, true)
+	}
+}
+
+func (d *dispatcher) startRead(w lease.Want, l readRequest, ahead bool) {
+	d.readAhead.loading, d.readAhead.loaded = true, w
+	d.q.shard.Expect(1)
+	d.q.shard.RunInBackground(func() {
+		for more := true; more; ahead = true {
+			more = d.load(w, &l, ahead)
+		}
+	})
+}
+
+// errTooLargeAhead ends reading ahead at a batch that is read only when its turn comes.
+var errTooLargeAhead = errors.New("the batch is too large to read ahead")
+
+// load reads one buffer and hands it to the loop. It reports whether the next one is to
+// be read, too. Any goroutine.
+func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) {
+	r := &readBuffer{size: l.size}
+	if ahead {
+		r.res.MaxBatch = largeReadBytes
+	}
+	err := l.readInto(r, d.queue)
+	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other levels
+		l.from = d.part.Floor()
+		err = l.readInto(r, d.queue)
+	}
+	if r.res.MaxBatch = 0; r.res.Oversize > 0 {
+		r.res.Release()
+		err = errTooLargeAhead
+	}
+	if ahead && err == nil {
+		d.readAhead.waiting.Add(1)
+	}
+	l.from = r.next
+	more = err == nil && l.size == diskReadBytes && l.from < l.limit && int(d.readAhead.waiting.Load()) < buffersAhead
+	d.q.shard.Post(func() {
+		if !more {
+			d.readAhead.loading = false
+			d.q.shard.Expect(-1)
+		}
+		d.onBackgroundRead(w, r, ahead, err)
+	})
+	return more
+}
+
+// onBackgroundRead accepts a buffer from a background read and resumes the dispatcher.
+func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, err error) {
+	switch {
+	case d.closed:
+		r.release()
+		return
+	case err != nil && !ahead:
+		d.readFailed(w.From, err)
+		return
+	case err != nil: // reported when the dispatcher reaches that offset
+	case ahead:
+		d.readAhead.level = w.Level
+		d.readAhead.ready = append(d.readAhead.ready, r)
+	default:
+		at := d.bufferFor(w)
+		at.release()
+		*at = *r
+	}
+	d.workNow()
+}
+
+// readRequest describes a read of a partition. Any goroutine may run it.
+type readRequest struct {
+	from, limit record.Offset
+	size        int
+	oneLevel    bool // of one level
+	level       uint8
+	inMemory    bool
+}
+
+// readInto reads what is wanted of a queue's partition.
+func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
+	r.res.Ahead = 0
+	if l.size == diskReadBytes { // a backlog is being drained sequentially
+		r.res.Ahead = drainAhead
+	}
+	r.res.Lasting, r.res.OneLevel, r.res.Level, r.res.InMemory = true, l.oneLevel, l.level, l.inMemory
+	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil || r.res.Oversize > 0 {
+		return err
+	}
+	r.from, r.next = l.from, max(r.res.Next, l.from)
+	if r.next == l.from {
+		r.next = max(l.limit, l.from+1) // there is nothing
+		return nil
+	}
+	return r.parse(q.part)
+}

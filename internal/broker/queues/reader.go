@@ -1,0 +1,182 @@
+package queues
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Reader reads a queue's log, usually a stream's, record by record without consuming
+// it. It skips control records and open or aborted transactions. Except for Leave, it
+// is not safe for concurrent use.
+type Reader struct {
+	q    *Queue
+	next record.Offset
+	// seen is the watermark that the last read was limited by.
+	seen   record.Offset
+	buffer readBuffer
+	at     int // index in buffer.records
+	left   atomic.Bool
+	// browsing is set for Browse: the reader is not counted in statistics.
+	browsing bool
+}
+
+// Read returns a reader that starts at an offset, or at the floor if that is higher.
+// The reader counts as a consumer of the queue until Leave or Close.
+func (q *Queue) Read(from record.Offset) *Reader {
+	q.readers.Add(1)
+	return &Reader{q: q, next: from}
+}
+
+// Browse is like Read, but counts neither as a consumer nor as deliveries.
+func (q *Queue) Browse(from record.Offset) *Reader {
+	r := &Reader{q: q, next: from, browsing: true}
+	r.left.Store(true)
+	return r
+}
+
+// Fill reads more records if Take has none left, and reports whether there are any now.
+// If not, the reader has reached the end. It may read the disk. ErrUnknownQueue (it was
+// deleted), ErrDamaged, ErrStorage, ErrClosed.
+func (r *Reader) Fill() (bool, error) {
+	ok, _, err := r.FillWithin(math.MaxInt)
+	return ok, err
+}
+
+// FillWithin is Fill that reads at most limit bytes, which must be positive. If the next
+// batch is larger, it reads nothing and returns that batch's size.
+func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
+	p := r.q.part
+	for r.at == len(r.buffer.records) {
+		list := r.buffer.records
+		r.release()
+		if r.q.Deleted() {
+			return false, 0, route.ErrUnknownQueue
+		}
+		r.next = max(r.next, p.Floor())
+		if r.seen = p.LastStable(); r.next >= r.seen {
+			r.buffer.size = 0
+			return false, 0, nil
+		}
+		r.buffer.records, r.buffer.res.MaxBatch = list[:0], limit // reuse its memory
+		size := min(max(2*r.buffer.size, minReadBytes), streamReadBytes, limit)
+		l := readRequest{from: r.next, limit: r.seen, size: size}
+		err := l.readInto(&r.buffer, r.q)
+		switch {
+		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the floor
+			continue
+		case errors.Is(err, topic.ErrUnknownPartition):
+			return false, 0, route.ErrUnknownQueue
+		case err != nil:
+			return false, 0, fmt.Errorf("reading %q at offset %d: %w", r.q.Name(), r.next, err)
+		case r.buffer.res.Oversize > 0:
+			oversize = r.buffer.res.Oversize
+			r.buffer.res.Release()
+			return false, oversize, nil
+		}
+		r.buffer.size, r.next = size, r.buffer.next
+	}
+	return true, 0, nil
+}
+
+// Buffered returns about how many bytes the records of the latest Fill take, or 0 once Take
+// has returned them all.
+func (r *Reader) Buffered() int {
+	if r.at == len(r.buffer.records) {
+		return 0
+	}
+	decompressed := 0
+	if r.buffer.arena != nil {
+		for i := range r.buffer.records {
+			decompressed += len(r.buffer.records[i].record.Value)
+		}
+	}
+	return r.buffer.res.Size + decompressed
+}
+
+// DropBuffer releases the records of the latest Fill. The next Fill reads again those that
+// Take has not returned.
+func (r *Reader) DropBuffer() {
+	if r.at < len(r.buffer.records) {
+		r.next = r.buffer.records[r.at].record.Offset
+	}
+	r.release()
+}
+
+// Take returns the next record that Fill has read, nil if there is none. It lends
+// the bytes until the next Fill, and never reads the disk.
+func (r *Reader) Take() *record.Record {
+	if r.at == len(r.buffer.records) {
+		return nil
+	}
+	rec := &r.buffer.records[r.at].record
+	r.at++
+	if !r.browsing {
+		r.q.part.NoteDelivered(rec, false)
+	}
+	return rec
+}
+
+// Appended returns when the record that Take has returned last was appended, in ms since
+// the Unix epoch.
+func (r *Reader) Appended() int64 { return int64(r.buffer.records[r.at-1].time) }
+
+// Interest returns what to wait for when Fill has found nothing.
+func (r *Reader) Interest() shard.Interest {
+	return shard.Interest{Partition: r.q.part, Seen: r.seen, Stable: true}
+}
+
+// Skip is Interest from the log's current end, for a reader that waits only for events other
+// than appends.
+func (r *Reader) Skip() shard.Interest {
+	r.seen = r.q.part.LastStable()
+	return r.Interest()
+}
+
+// release releases the read buffers.
+func (r *Reader) release() {
+	if !r.browsing {
+		r.q.stats.delivered.Add(int64(r.at))
+	}
+	r.at = 0
+	r.buffer.release()
+}
+
+// Leave stops counting the reader as a consumer. Any goroutine may call it.
+func (r *Reader) Leave() {
+	if !r.left.Swap(true) {
+		r.q.readers.Add(-1)
+	}
+}
+
+// Close gives up the reader's memory. Nothing of it may be used afterwards.
+func (r *Reader) Close() {
+	r.Leave()
+	r.release()
+}
+
+// Last returns the offset of the last record that can be read, the end of the log
+// if there is none. It may read the disk.
+func (q *Queue) Last() (record.Offset, error) {
+	p := q.part
+	end := p.LastStable()
+	l := readRequest{from: max(p.Floor(), end-lastRecordScan), limit: end, size: streamReadBytes}
+	if l.from >= end {
+		return end, nil
+	}
+	var r readBuffer
+	defer r.release()
+	if err := l.readInto(&r, q); err != nil && !errors.Is(err, topic.ErrOffsetOutOfRange) {
+		return 0, fmt.Errorf("looking for the last record of %q: %w", q.Name(), err)
+	}
+	if n := len(r.records); n > 0 && r.next >= end {
+		return r.records[n-1].record.Offset, nil
+	}
+	return max(p.Floor(), end-1), nil
+}

@@ -1,0 +1,229 @@
+package queues
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// ReceiveSpec holds a Receive's parameters.
+type ReceiveSpec struct {
+	// Owner names the receiver, in at most 255 bytes; it may be empty.
+	Owner string
+	// Again makes Owner an attempt id: a repeat within five minutes gets the same
+	// records and leases, with their time restarted, unless one of them has changed or
+	// ended.
+	Again bool
+	// Max is how many records it takes, from 1 to 4,096; it takes fewer if they
+	// are large.
+	Max int
+	// For is the lease duration in ms, at most ten years; negative means until settled
+	// or claimed.
+	For int64
+	// Wait is how long it waits for the first record if there is none.
+	Wait time.Duration
+	// Done is called once, on the shard's loop, with the records, none if there
+	// were none or it was cancelled, or with an error: ErrUnknownQueue, ErrNotLeader,
+	// ErrClosed, ErrInvalidArgument. The bytes belong to it. It must not block.
+	Done func([]Delivery, error)
+}
+
+// receiveLocally is Receive at the leader.
+func (q *Queue) receiveLocally(spec *ReceiveSpec) (cancel func()) {
+	if spec.Max < 1 || spec.Max > maxReceive || spec.For > lease.MaxTime || len(spec.Owner) > maxOwner {
+		spec.Done(nil, fmt.Errorf("%w: receiving %d records for %d ms", route.ErrInvalidArgument, spec.Max, spec.For))
+		return func() {}
+	}
+	qs := q.owner
+	g := &request{receive: spec, waits: spec.Wait > 0}
+	qs.withDispatcher(q, nil, func(err error) { g.answer(nil, err) }, func(d *dispatcher) {
+		if g.cancelled {
+			g.answer(nil, nil)
+			return
+		}
+		if !d.repeatReceive(g) {
+			d.receive(g)
+		}
+	})
+	return func() {
+		qs.shard.Post(func() {
+			g.cancelled = true
+			if d := q.dispatcher; d != nil {
+				d.endWait(g)
+			}
+		})
+	}
+}
+
+// receive begins to gather records for a Receive.
+func (d *dispatcher) receive(g *request) {
+	d.requests = append(d.requests, g)
+	d.workNow()
+	if g.waits {
+		g.timeout = d.q.clock.AfterFunc(g.receive.Wait, func() { d.q.shard.Post(func() { d.endWait(g) }) })
+	}
+}
+
+// endWait ends a Receive's wait with an empty result.
+func (d *dispatcher) endWait(g *request) {
+	g.waits = false
+	if g.element != nil {
+		d.waiting.Remove(g.element)
+		g.element = nil
+		d.SetWaitingReceives(d.waiting.Len())
+		g.answer(nil, nil)
+	}
+}
+
+// answer answers a Receive.
+func (g *request) answer(got []Delivery, err error) {
+	if g.timeout != nil {
+		g.timeout.Stop()
+	}
+	g.receive.Done(got, err)
+}
+
+// lend gives a record to a Receive.
+func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
+	switch {
+	case len(get.deliveries) == 0:
+		get.waits = false
+		d.BeginReceive()
+	case d.lentTo(get, f.record.Offset): // the lease expired while more records were being read
+		d.requests = d.requests[1:]
+		d.received(get)
+		return
+	}
+	g := d.Lend(w, d.found(f), get.receive.Owner, get.receive.For)
+	x := d.delivery(w, f, &g)
+	x.Record = f.record.Clone()
+	get.deliveries = append(get.deliveries, x)
+	get.size += len(x.Record.Value)
+	d.rate.tokens--
+	if len(get.deliveries) == get.receive.Max || get.size >= receiveBytes {
+		d.requests = d.requests[1:]
+		d.received(get)
+	}
+}
+
+// lentTo reports whether the current Receive, which has records, has the one at o.
+func (d *dispatcher) lentTo(get *request, o record.Offset) bool {
+	l := d.Set().Loan(o)
+	return l != nil && l.ID.Compare(get.deliveries[0].Lease) >= 0
+}
+
+// received queues a completed Receive's records for delivery.
+func (d *dispatcher) received(g *request) {
+	d.EndReceive()
+	d.pending.add(&pendingDelivery{get: g, deliveries: g.deliveries})
+}
+
+// settleLent is SettleLent at the leader.
+func (q *Queue) settleLent(v Verdict, strict bool, leases []LeaseID, done func(each []error, err error)) {
+	q.applyToLoans(leases, func(d *dispatcher, id LeaseID) error {
+		o := d.SettleLoan(id, v, strict)
+		if o == lease.Valid {
+			d.queue.stats.settled.Add(1)
+		}
+		return outcomes[o]
+	}, done)
+}
+
+// extend is Extend at the leader.
+func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
+	if ms > lease.MaxTime {
+		done(nil, fmt.Errorf("%w: extending leases by %d ms", route.ErrInvalidArgument, ms))
+		return
+	}
+	q.applyToLoans(leases, func(d *dispatcher, id LeaseID) error {
+		l := d.Set().Loan(id.Offset)
+		if l != nil && !d.Set().Settings().Grouped && id.Compare(l.ID) < 0 {
+			id = l.ID // as in SQS, an earlier lease of a record stands for the current one
+		}
+		if most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {
+			return ErrTooLong
+		}
+		return outcomes[d.ExtendLoan(id, ms)]
+	}, done)
+}
+
+// outcomes maps the dispatcher's outcomes to errors.
+var outcomes = [...]error{
+	lease.Valid: nil, lease.WasSettled: ErrSettled, lease.WasExpired: ErrLeaseOver, lease.WasLost: ErrLeaseLost,
+}
+
+func (q *Queue) applyToLoans(leases []LeaseID, judge func(*dispatcher, LeaseID) error, done func([]error, error)) {
+	ids := append([]LeaseID(nil), leases...)
+	q.onLeader(func(err error) { done(nil, err) }, func(d *dispatcher) {
+		each := make([]error, len(ids))
+		for i, id := range ids {
+			if each[i] = ErrLeaseLost; id.Partition == q.part.ID() {
+				d.endAttempt(id.Offset)
+				each[i] = judge(d, id)
+			}
+		}
+		d.workNow()
+		d.q.afterCommit(func(err error) { done(each, err) })
+	})
+}
+
+// onLeader runs fn on the shard's loop, or calls refuse with the reason why it cannot.
+func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
+	s := q.owner.shard
+	s.Post(func() {
+		switch d := q.dispatcher; {
+		case q.part.Deleted():
+			refuse(route.ErrUnknownQueue)
+		case !s.Leads():
+			refuse(replica.ErrNotLeader)
+		case d == nil: // the topic was never consumed as a queue
+			q.owner.refuseUnknown(refuse)
+		default:
+			fn(d)
+		}
+	})
+}
+
+// Lent describes a loan: a lease without a session.
+type Lent struct {
+	Lease LeaseID
+	Owner string
+	// Idle is the ms since delivery, Left the ms until expiry; negative if it never
+	// expires.
+	Idle, Left int64
+	// Attempts is how often it was given back before.
+	Attempts int32
+	// Over is set if the loan has expired and the record was not yet redelivered.
+	Over bool
+}
+
+// listLent is ListLent at the leader.
+func (q *Queue) listLent(from record.Offset, limit int, filter func(*Lent) bool, done func([]Lent, error)) {
+	q.onLeader(func(err error) { done(nil, err) }, func(d *dispatcher) {
+		var list []Lent
+		d.Set().Loans(from, func(l *lease.Loan) bool {
+			x := d.describe(l)
+			if filter == nil || filter(&x) {
+				list = append(list, x)
+			}
+			return len(list) < limit
+		})
+		done(list, nil)
+	})
+}
+
+func (d *dispatcher) describe(l *lease.Loan) Lent {
+	now := d.q.logTime()
+	x := Lent{
+		Lease: l.ID, Owner: l.Owner, Idle: int64(max(now-l.Since, 0)), Left: -1,
+		Attempts: d.Set().Attempts(l.Offset), Over: l.Over,
+	}
+	if l.Until != lease.Never {
+		x.Left = int64(max(l.Until-now, 0))
+	}
+	return x
+}

@@ -1,0 +1,217 @@
+package queues
+
+import (
+	"errors"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// report is the proposal of a lease.Report. It is filled when it is encoded, so that it
+// includes what the dispatchers decide while the commit before it runs.
+type report struct {
+	shard.Position
+	q *shardQueues
+	// changes is nil until it is encoded.
+	changes     []lease.Change
+	dispatchers []*dispatcher
+	waiters     []func(error)
+	filled      bool
+	// number and filledAt say which one it is, and when it was filled by the
+	// monotonic clock.
+	number   uint64
+	filledAt time.Duration
+	// ended means that it was answered before it was applied.
+	ended bool
+}
+
+// Size implements replica.Proposal. What a report will hold is not known yet; it
+// is bounded by reportItems.
+func (r *report) Size() int { return reportSize }
+
+// report makes sure that a dispatcher's decisions are reported. A Receive that went on reading
+// after its leases were reported waits for one more report, which may be empty.
+func (q *shardQueues) report(d *dispatcher) {
+	if d.Idle() {
+		if !d.pending.unreported() {
+			return
+		}
+		q.urgent = true
+	}
+	if !d.reporting {
+		d.reporting = true
+		q.dirty = append(q.dirty, d)
+	}
+	if !d.CanDelayReport() {
+		q.urgent = true
+	}
+}
+
+// sendReport proposes a report, unless one waits already. If no caller waits for it, it is
+// delayed by reportDelay, so that more settles share a commit.
+func (q *shardQueues) sendReport() {
+	switch {
+	case len(q.dirty) == 0 || q.proposed != nil || !q.shard.Leads():
+	case q.urgent || q.shard.Closed():
+		q.proposeReport()
+	case !q.delayed.Load():
+		q.delayed.Store(true)
+		q.clock.AfterFunc(reportDelay, func() {
+			q.shard.Post(func() {
+				q.delayed.Store(false)
+				q.flushReport()
+			})
+		})
+	}
+}
+
+// flushReport proposes the pending report without delay.
+func (q *shardQueues) flushReport() {
+	q.urgent = len(q.dirty) > 0
+	q.sendReport()
+}
+
+// Finish implements shard.PartitionComponent: deliveries stop and any delayed
+// report is sent now. The closing node waits for it.
+func (q *shardQueues) Finish() {
+	if !q.shard.Leads() {
+		return
+	}
+	q.shard.FinishWith(func() {
+		q.eachDispatcher(func(d *dispatcher) {
+			d.Stop()
+			q.report(d)
+		})
+		q.flushReport()
+	})
+}
+
+func (q *shardQueues) proposeReport() {
+	q.proposed, q.lazyWaiters = &report{q: q, waiters: q.lazyWaiters}, nil
+	q.shard.Submit(q.proposed)
+}
+
+// afterCommit calls done when everything decided so far is committed.
+func (q *shardQueues) afterCommit(done func(error)) {
+	if q.flushReport(); q.proposed != nil {
+		q.proposed.waiters = append(q.proposed.waiters, done)
+		return
+	}
+	if n := len(q.inLog); n > 0 {
+		r := q.inLog[n-1]
+		r.waiters = append(r.waiters, done)
+		return
+	}
+	done(nil)
+}
+
+// afterCommitLazily is afterCommit without hurrying the report.
+func (q *shardQueues) afterCommitLazily(done func(error)) {
+	if len(q.dirty) == 0 || q.proposed != nil {
+		q.afterCommit(done)
+		return
+	}
+	q.lazyWaiters = append(q.lazyWaiters, done)
+}
+
+// fill collects the dispatchers' decisions.
+func (r *report) fill() {
+	q := r.q
+	q.reports++
+	q.urgent = false
+	r.filled, r.number, r.filledAt = true, q.reports, q.clock.Mono()
+	left := reportItems
+	n := 0
+	for ; n < len(q.dirty) && left > 0; n++ {
+		d := q.dirty[n]
+		d.reporting = false
+		if d.closed {
+			continue
+		}
+		c := d.Take(left)
+		left -= c.Items()
+		if d.Idle() {
+			d.pending.markReported(r)
+		}
+		r.changes = append(r.changes, c)
+		r.dispatchers = append(r.dispatchers, d)
+		q.report(d) // if it has more
+	}
+	q.dirty = append(q.dirty[:0], q.dirty[n:]...)
+	q.proposed = nil
+	q.inLog = append(q.inLog, r)
+	q.sendReport()
+}
+
+// AppendTo implements shard.Encodable.
+func (r *report) AppendTo(dst []byte) []byte {
+	if !r.filled {
+		r.fill()
+	}
+	start := len(dst)
+	dst = shard.BeginCommand(dst, shard.KindLease)
+	dst = (&lease.Report{Changes: r.changes}).AppendTo(dst)
+	shard.EndCommand(dst, start)
+	return dst
+}
+
+// reportApplied tells the dispatchers that the oldest report in the log was applied.
+// In its own term only the leader writes reports, so it is this one, even if
+// its proposal was already answered.
+func (q *shardQueues) reportApplied(e *replica.Entry) {
+	if len(q.inLog) == 0 || e.Term != q.shard.Term() {
+		return
+	}
+	r := q.inLog[0]
+	q.inLog = q.inLog[1:]
+	for i, d := range r.dispatchers {
+		d.Applied(&r.changes[i])
+		d.pending.markConfirmed(r)
+		if !d.closed {
+			q.touch(d)
+		}
+	}
+}
+
+// Done implements replica.Proposal.
+func (r *report) Done(err error) {
+	q := r.q
+	if err = q.shard.ProposalDone(r, err); err != nil {
+		if q.proposed == r {
+			q.proposed = nil
+		}
+		if !errors.Is(err, replica.ErrUnknown) {
+			r.rollBack()
+		}
+	}
+	if !r.ended {
+		r.ended = true
+		for _, done := range r.waiters {
+			done(err)
+		}
+	}
+	if errors.Is(err, replica.ErrBusy) {
+		q.clock.AfterFunc(shard.ResendDelay, func() { q.shard.Post(q.sendReport) })
+	}
+}
+
+// rollBack returns the unlogged changes to the dispatchers.
+func (r *report) rollBack() {
+	q := r.q
+	for i, f := range q.inLog {
+		if f == r {
+			q.inLog = append(q.inLog[:i:i], q.inLog[i+1:]...)
+			break
+		}
+	}
+	for i, d := range r.dispatchers {
+		if !d.closed {
+			d.Refused(&r.changes[i])
+			d.pending.unmarkReported(r)
+			q.report(d)
+		}
+	}
+	r.dispatchers, r.changes = nil, nil
+}

@@ -1,0 +1,115 @@
+package queues
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/schedule"
+)
+
+// Scheduled is a record of a queue that waits for its time: it was published with
+// a delay, or given back under a retry policy.
+type Scheduled struct {
+	// At is the log time at which it can be delivered, in ms since the Unix
+	// epoch.
+	At     int64
+	Offset record.Offset
+	Level  uint8
+}
+
+// ErrNotScheduled means that the record is not, or no longer, scheduled for that time.
+var ErrNotScheduled = fmt.Errorf("the record is not scheduled for this time")
+
+// Scheduled lists up to limit scheduled records due at or after from (ms),
+// roughly in time order. Every node has the schedule. It fails with
+// ErrUnknownQueue.
+func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) {
+	s := q.owner
+	s.shard.Post(func() {
+		if q.part.Deleted() {
+			done(nil, route.ErrUnknownQueue)
+			return
+		}
+		var list []Scheduled
+		err := s.schedule.List(q.part.ID(), func(e schedule.Entry) bool {
+			if int64(e.At) >= from && len(list) < limit {
+				list = append(list, Scheduled{int64(e.At), e.Offset, e.Level})
+			}
+			return len(list) < limit
+		})
+		done(list, err)
+	})
+}
+
+// CancelScheduled settles a scheduled record: it will never be delivered.
+// ErrNotScheduled if it has been delivered already.
+func (q *Queue) CancelScheduled(x Scheduled, done func(error)) { q.changeSchedule(x, false, done) }
+
+// DeliverNow lets a scheduled record be delivered at once. ErrNotScheduled.
+func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, true, done) }
+
+func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
+	c := scheduleChange{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Level: x.Level}}
+	q.owner.shard.Seat(q.part.Shard()).Propose(shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
+}
+
+// scheduleChange is the command that ends a scheduled record's wait early.
+type scheduleChange struct {
+	now   bool // make it deliverable; otherwise settle it
+	entry schedule.Entry
+}
+
+// appendTo appends the logged form, drawn in docs/format/lease.md.
+func (l *scheduleChange) appendTo(dst []byte) []byte {
+	dst = codec.AppendVarint(codec.AppendBool(dst, l.now), l.entry.At)
+	dst = codec.AppendUvarint(dst, l.entry.Partition)
+	return append(codec.AppendVarint(dst, l.entry.Offset), l.entry.Level)
+}
+
+func decodeScheduleChange(payload []byte) (scheduleChange, error) {
+	r := codec.NewReader(payload)
+	l := scheduleChange{r.Bool(), schedule.Entry{
+		At: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), Partition: record.PartitionID(r.Uvarint(math.MaxUint64)),
+		Offset: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)), Level: r.Byte(),
+	}}
+	if err := r.Close(); err != nil {
+		return l, fmt.Errorf("%w: a change of a schedule: %w", shard.ErrBody, err)
+	}
+	return l, nil
+}
+
+// applyScheduleChange applies a scheduleChange.
+func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, local *shard.Command) error {
+	l, err := decodeScheduleChange(payload)
+	if err != nil {
+		return err
+	}
+	set := q.state.Lookup(l.entry.Partition)
+	switch {
+	case set == nil || !q.schedule.Remove(l.entry):
+		err = ErrNotScheduled
+	case l.now || fault.On(fault.KeepCancelled):
+		q.releaseScheduled(l.entry)
+	default:
+		q.state.Settle(set, l.entry.Offset)
+		q.recordGone(l.entry.Partition, l.entry.Offset)
+		q.updateSet(e, set)
+	}
+	if local != nil {
+		local.Result, local.Err = true, err
+	}
+	return nil
+}
+
+// recordGone tells the dispatcher that a record will never be delivered again.
+func (q *shardQueues) recordGone(id record.PartitionID, o record.Offset) {
+	if d := q.dispatcherOf(id); d != nil {
+		d.Gone(o)
+	}
+}

@@ -1,0 +1,427 @@
+package queues
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Session is the owner of leases: a channel of AMQP, a connection of another
+// protocol. When it ends, the records that it has not settled go back to their
+// places in the order. Its methods may be called from any goroutine.
+type Session struct {
+	number uint64
+	ended  atomic.Bool
+	// remote is set if it is a proxy for a session of another node.
+	remote bool
+	// timedOut is what OnTimeout has set.
+	timedOut atomic.Pointer[func(*Queue)]
+
+	mu sync.Mutex
+	// shards are those that know of the session.
+	shards map[record.ShardID]*shardQueues
+}
+
+// OpenSession begins a session. It costs nothing until it consumes.
+func (x *Queues) OpenSession() *Session {
+	return &Session{number: x.opened.Add(1), shards: map[record.ShardID]*shardQueues{}}
+}
+
+// Number returns the session's number, which no other has until the node restarts; 0 for
+// nil.
+func (s *Session) Number() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.number
+}
+
+// OnTimeout sets the function called when the session has held a record of a
+// queue for longer than the queue's ConsumerTimeout: it has lost its leases in
+// that queue, its consumers there have ended (ErrConsumerTimeout), and its
+// other queues are unaffected. fn runs on the shard's loop and must not block.
+func (s *Session) OnTimeout(fn func(*Queue)) { s.timedOut.Store(&fn) }
+
+// Close ends the session: its consumers are cancelled, without being told, and
+// its leases given back. done may be nil; it is called, possibly before Close
+// returns, when other consumers can have the records. After Close no delivery
+// of the session begins.
+func (s *Session) Close(done func()) {
+	s.mu.Lock()
+	s.ended.Store(true)
+	shards := s.shards
+	s.shards = nil
+	s.mu.Unlock()
+	left := int32(len(shards))
+	if left == 0 && done != nil {
+		done()
+	}
+	waiting := &atomic.Int32{}
+	waiting.Store(left)
+	for _, id := range shard.SortedKeys(shards) {
+		q := shards[id]
+		q.shard.Post(func() {
+			q.forwarder.endSession(s, func() {
+				if waiting.Add(-1) == 0 && done != nil {
+					done()
+				}
+			})
+		})
+	}
+}
+
+// join notes that a shard knows the session; false if it has ended.
+func (s *Session) join(q *shardQueues, id record.ShardID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended.Load() {
+		return false
+	}
+	s.shards[id] = q
+	return true
+}
+
+// Delivery is one record on its way to a consumer.
+type Delivery struct {
+	// Lease settles the record. It means nothing if the consumer asked for no
+	// acknowledgements: the record is then settled already.
+	Lease LeaseID
+	// Record is the record with its offset. The bytes are only lent: they are
+	// gone when the function that was given the delivery returns.
+	Record record.Record
+	// Redelivered means that the record may have been delivered before.
+	Redelivered bool
+	// Attempts is how often it was given back, as far as returns are counted.
+	Attempts int32
+	// Level is its priority.
+	Level uint8
+	// First is when the record was received first, 0 if that is
+	// unknown. Consumers do not count.
+	First record.LogTime
+}
+
+// ConsumerSpec describes a consumer.
+type ConsumerSpec struct {
+	Session *Session
+	// Exclusive refuses, and is refused by, any other consumer: ErrExclusive.
+	Exclusive bool
+	// NoAck settles every record as it is delivered.
+	NoAck bool
+	// Priority: consumers of a lower one get records only while none of a
+	// higher one has credit.
+	Priority int32
+	// Credit is how many records may be delivered, besides what Grant adds;
+	// negative for any number.
+	Credit int32
+	// Deliver takes deliveries, at least one. It is called on the shard's loop:
+	// it must not block, and copies what it keeps of the bytes.
+	Deliver func([]Delivery)
+	// Cancelled is called once, on the shard's loop, if the consumer ends
+	// otherwise than by Cancel or by the end of its session: ErrUnknownQueue
+	// (deleted), ErrNotLeader. It may be nil.
+	Cancelled func(reason error)
+}
+
+// Consumer is a consumer of a queue. Its methods may be called from any
+// goroutine.
+type Consumer struct {
+	queue *Queue
+	spec  ConsumerSpec
+
+	// The rest belongs to the shard's loop.
+
+	// number identifies the consumer among this node's clients, 0 for a proxy's. credit is
+	// its remaining credit, negative for unlimited, while it has no local dispatcher.
+	// onAttach is called when it first attaches, on any node.
+	number   uint64
+	credit   int64
+	onAttach func(*Consumer, error)
+	// latest is a lease of its latest delivery, if its queue is strict.
+	latest LeaseID
+
+	lease      lease.Consumer
+	dispatcher *dispatcher // nil before it consumes and after it has ended
+	out        []Delivery
+	cancelled  bool // it was cancelled
+}
+
+// consume begins to deliver from this node to a consumer, with the credit that it has.
+func (q *Queue) consume(c *Consumer, done func(error)) {
+	spec := &c.spec
+	q.owner.withDispatcher(q, spec.Session, done, func(d *dispatcher) {
+		if c.cancelled || c.dispatcher != nil { // cancelled, or attached twice, while this was posted
+			return
+		}
+		h := d.holder(spec.Session)
+		c.lease = lease.Consumer{
+			Holder: &h.Holder, Exclusive: spec.Exclusive, NoAck: spec.NoAck, Priority: spec.Priority, User: c,
+		}
+		if err := d.Add(&c.lease, c.credit); err != nil {
+			done(ErrExclusive)
+			return
+		}
+		c.dispatcher = d
+		done(nil)
+		d.workNow()
+	})
+}
+
+// withDispatcher runs a queue operation on the shard's loop, or calls refuse with the
+// reason why it cannot. session may be nil. A partition that has no lease set
+// gets one.
+func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func(error), fn func(*dispatcher)) {
+	if q.shard.Closed() || session != nil && !session.join(q, queue.part.Shard()) {
+		refuse(replica.ErrStopped)
+		return
+	}
+	queue.Use()
+	q.shard.Post(func() {
+		p := queue.part
+		switch {
+		case session != nil && session.ended.Load():
+			refuse(replica.ErrStopped)
+		case p.Deleted():
+			refuse(route.ErrUnknownQueue)
+		case !q.shard.Leads():
+			refuse(replica.ErrNotLeader)
+		case p.State() == nil:
+			q.refuseUnknown(refuse)
+		case queue.dispatcher == nil:
+			q.openSet(queue, refuse, func() { q.withDispatcher(queue, session, refuse, fn) })
+		default:
+			fn(queue.dispatcher)
+		}
+	})
+}
+
+// grant, limit and cancel are Grant, Limit and Cancel at the leader, on the shard's loop.
+func (c *Consumer) grant(n int64) {
+	if d := c.dispatcher; d != nil {
+		d.Grant(&c.lease, n)
+		d.workNow()
+	} else if c.number == 0 { // a proxy's, about to be added
+		c.credit += n
+	}
+}
+
+func (c *Consumer) limit(n int64) {
+	if d := c.dispatcher; d != nil {
+		d.Limit(&c.lease, n)
+		d.workNow()
+	} else {
+		c.credit = n
+	}
+}
+
+func (c *Consumer) cancel(done func()) {
+	c.cancelled = true
+	if d := c.dispatcher; d != nil {
+		c.dispatcher = nil
+		d.Remove(&c.lease)
+		d.workNow()
+	}
+	done()
+}
+
+// Active reports whether the consumer may get records: not while another one is its
+// queue's single active consumer.
+func (c *Consumer) Active() bool {
+	single := c.queue.singleActive.Load()
+	return single == nil || single == c
+}
+
+// Queue returns the consumer's queue.
+func (c *Consumer) Queue() *Queue { return c.queue }
+
+// get is Get at the leader.
+func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
+	q.owner.withDispatcher(q, s, func(err error) { done(nil, 0, false, err) }, func(d *dispatcher) {
+		h := d.holder(s)
+		d.requests = append(d.requests, &request{consumer: lease.Consumer{Holder: &h.Holder, NoAck: noAck}, done: done})
+		d.workNow()
+	})
+}
+
+// Settle applies a verdict to leased records, of any queues. Leases that are
+// not, or no longer, the session's are ignored. The slice is not kept. done, if
+// not nil, is called when the verdict is committed everywhere; without it the
+// verdicts still reach the log, in their order, with the next commit. Errors:
+// ErrNotLeader and ErrUnknownFate (the record may come again).
+func (x *Queues) Settle(s *Session, v Verdict, leases []LeaseID, done func(error)) {
+	byShard := map[*shardQueues][]LeaseID{}
+	var shards []*shardQueues
+	var at *shardQueues
+	var last record.PartitionID
+	for _, id := range leases {
+		if at == nil || id.Partition != last {
+			at, last = x.shardOf(id.Partition), id.Partition
+		}
+		if at == nil {
+			continue
+		}
+		if byShard[at] == nil {
+			shards = append(shards, at)
+		}
+		byShard[at] = append(byShard[at], id)
+	}
+	var all func(error)
+	if done != nil {
+		all = shard.Gather(len(shards), done)
+	}
+	for _, q := range shards {
+		ids := byShard[q]
+		q.shard.Post(func() { q.forwarder.settle(s, v, ids, all) })
+	}
+}
+
+// shardOf returns the queues of the shard that a partition is in, nil if it is not
+// known.
+func (x *Queues) shardOf(id record.PartitionID) *shardQueues {
+	if s := x.node.ShardOf(id); s != nil {
+		return x.shards[s.ID()]
+	}
+	return nil
+}
+
+// applyVerdicts carries out the verdicts of a session on the shard's loop. It reports whether the
+// session had lost one of the leases by a change of leaders or a broken connection.
+func (q *shardQueues) applyVerdicts(s *Session, v Verdict, ids []LeaseID) (lost bool) {
+	var d *dispatcher
+	var h *holder
+	for i, id := range ids {
+		if i == 0 || id.Partition != ids[i-1].Partition {
+			h = nil
+			if d = q.dispatcherOf(id.Partition); d != nil {
+				h = d.holders[s.number]
+			}
+		}
+		if h != nil && d.Settle(&h.Holder, id, v) {
+			d.queue.stats.settled.Add(1)
+			q.touch(d)
+		} else if id.Term != q.shard.Term() || s.remote && d != nil {
+			lost = true
+		}
+	}
+	q.runTouched()
+	return lost
+}
+
+// commitVerdicts is applyVerdicts, and calls done when the verdicts are committed;
+// urgent sends the report at once. ErrNotLeader asks for them to be repeated to the next
+// leader.
+func (q *shardQueues) commitVerdicts(s *Session, v Verdict, ids []LeaseID, urgent bool, done func(error)) {
+	q.afterFailover(func() {
+		lost := q.applyVerdicts(s, v, ids)
+		committed := func(err error) {
+			switch {
+			case err == nil && lost:
+				err = replica.ErrUnknown
+			case errors.Is(err, replica.ErrUnknown) && q.shard.Shared():
+				err = replica.ErrNotLeader
+			}
+			done(err)
+		}
+		switch {
+		case !q.shard.Leads():
+			done(replica.ErrNotLeader)
+		case urgent:
+			q.afterCommit(committed)
+		default:
+			q.afterCommitLazily(committed)
+		}
+	})
+}
+
+// endSession releases a session's leases in this shard and ends its consumers.
+func (q *shardQueues) endSession(s *Session) {
+	at := q.sessions[s.number]
+	if at == nil {
+		return
+	}
+	delete(q.sessions, s.number)
+	for _, h := range at.holders {
+		h.d.endSession(h, s.number)
+		q.touch(h.d)
+	}
+	q.runTouched()
+}
+
+// purge is Purge at the leader.
+func (q *Queue) purge(done func(n int64, err error)) {
+	q.asQueue(func(err error) { done(0, err) }, func(d *dispatcher) {
+		n := d.Purge()
+		d.workNow()
+		d.q.afterCommit(func(err error) { done(n, err) })
+	})
+}
+
+// discard is Discard at the leader.
+func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+	list := make([]lease.Found, len(offsets))
+	for i, o := range offsets {
+		list[i] = lease.Found{Offset: o, Size: int32(sizes[i])}
+	}
+	q.asQueue(func(err error) { done(0, err) }, func(d *dispatcher) {
+		n := d.Discard(list)
+		d.workNow()
+		d.q.afterCommit(func(err error) { done(n, err) })
+	})
+}
+
+// Span is offsets [First, Last].
+type Span = lease.Range
+
+// unsettled is Waiting at the leader.
+func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
+	s := q.owner.shard
+	s.Post(func() {
+		from := max(from, q.part.Floor())
+		to := min(to, from+maxWaiting, q.part.HighWatermark())
+		switch d := q.dispatcher; {
+		case q.part.Deleted():
+			done(nil, route.ErrUnknownQueue)
+		case !s.Leads():
+			done(nil, replica.ErrNotLeader)
+		case from >= to:
+			done(nil, nil)
+		case d == nil:
+			done([]Span{{First: from, Last: to - 1}}, nil)
+		default:
+			var list []Span
+			d.Set().EachReady(from, to, func(s Span) bool {
+				list = append(list, s)
+				return true
+			})
+			done(list, nil)
+		}
+	})
+}
+
+// asQueue runs fn on the shard's loop, or calls refuse with the reason why it cannot. A
+// topic that was never consumed as a queue becomes one.
+func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
+	s := q.owner
+	s.shard.Post(func() {
+		d := q.dispatcher
+		switch {
+		case q.part.Deleted():
+			refuse(route.ErrUnknownQueue)
+		case !s.shard.Leads():
+			refuse(replica.ErrNotLeader)
+		case q.part.State() == nil:
+			s.refuseUnknown(refuse)
+		case s.failover != nil:
+			s.afterFailover(func() { q.asQueue(refuse, fn) })
+		case d == nil:
+			s.openSet(q, refuse, func() { q.asQueue(refuse, fn) })
+		default:
+			fn(d)
+		}
+	})
+}

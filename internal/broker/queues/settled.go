@@ -1,0 +1,48 @@
+package queues
+
+import (
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// settledPages reads for the store, from the checkpoint's pages of lease sets,
+// which records of queues are settled. It implements store.Settled.
+type settledPages struct{}
+
+// PageAt implements store.Settled.
+func (settledPages) PageAt(p record.PartitionID, o record.Offset) []byte {
+	return append([]byte{byte(shard.KindLease)}, lease.SettledPage(p, o)...)
+}
+
+// ReadPage implements store.Settled.
+func (settledPages) ReadPage(key, value []byte, yield func(p record.PartitionID, first, last record.Offset)) error {
+	if len(key) == 0 || key[0] != byte(shard.KindLease) {
+		return fmt.Errorf("page %q does not belong to a lease set", key)
+	}
+	return lease.ReadSettled(key[1:], value, yield)
+}
+
+// registerSettled tells the store whether it has to keep the settled records of a
+// partition: it does if the queue is kept for replay, or if it is a topic that
+// is consumed as a queue.
+func (q *shardQueues) registerSettled(x *Queue) {
+	if !x.declared() || x.set.Settings().Retention != 0 {
+		q.shard.KeepSettled(x.part.ID(), nil)
+		return
+	}
+	q.shard.KeepSettled(x.part.ID(), settledPages{})
+}
+
+// noteSettledAboveFloor reports settled bytes to the store when the floor is stuck far below
+// them. Otherwise the store learns of them from the rising floor.
+func (q *shardQueues) noteSettledAboveFloor(r *lease.Report) {
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		if set := q.state.Lookup(c.Partition); set != nil && set.SettledAbove() > floorLag {
+			q.shard.NoteSettled(c.Bytes)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package redisgroups
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Cursors are the groups of a node's shards. All methods may be called from any goroutine.
+type Cursors struct {
+	node *shard.Node
+	// remove deletes a topic whose time to live has passed.
+	remove func(*shard.Topic, func(error))
+
+	mu     sync.RWMutex
+	groups map[key]*Group
+}
+
+type key struct {
+	partition record.PartitionID
+	name      string
+}
+
+// New returns the groups of a node, and the constructor of each shard's
+// component. remove deletes a topic, without blocking.
+func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Cursors, func(*shard.Shard) shard.Component) {
+	x := &Cursors{node: n, remove: remove, groups: map[key]*Group{}}
+	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: redisstream.New()} }
+}
+
+// CursorGroup returns a group of a partition, nil if there is none of this name.
+func (x *Cursors) CursorGroup(p *shard.Partition, name []byte) *Group {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.groups[key{p.ID(), string(name)}]
+}
+
+// component is the groups of one shard. It belongs to the shard's loop.
+type component struct {
+	x         *Cursors
+	shard     *shard.Shard
+	state     *redisstream.State
+	log       partitionLog   // see logOf
+	trimLog   entryLog       // see trimLogOf
+	holdUntil record.LogTime // nothing expires before
+}
+
+// Kinds implements shard.Component.
+func (c *component) Kinds() []shard.Kind { return []shard.Kind{shard.KindCursor} }
+
+// Apply implements shard.Component.
+func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, local *shard.Command) error {
+	cmd, err := redisstream.DecodeCommand(payload)
+	if err != nil {
+		return fmt.Errorf("%w: %w", shard.ErrBody, err)
+	}
+	in := cmd.Of()
+	p := c.shard.Partition(in.Partition)
+	var result any
+	switch _, trims := cmd.(*redisstream.Shorten); {
+	case p == nil || p.State().Dropped():
+		err = redisstream.ErrUnknown
+	case trims && !trimmable(p):
+		err = fmt.Errorf("%w: the topic is only compacted", topic.ErrNotDeletable)
+	case trims:
+		result, err = c.state.Apply(e.Now, c.trimLogOf(e.Now, p), cmd)
+	default:
+		result, err = c.state.Apply(e.Now, c.logOf(e.Now, p), cmd)
+	}
+	if local != nil {
+		local.Result, local.Err = result, err
+	}
+	if err == nil {
+		c.publishChange(p, cmd)
+	}
+	return nil
+}
+
+// publishChange tells the handle of a group what a command has changed.
+func (c *component) publishChange(p *shard.Partition, cmd redisstream.Command) {
+	switch x := cmd.(type) {
+	case *redisstream.Destroy:
+		c.unpublish(key{x.Partition, x.Group})
+	case *redisstream.Read:
+		c.publish(p, x.Group)
+	case *redisstream.Create:
+		h := c.publish(p, x.Group)
+		h.distributor.failed.Store(true)
+		h.drained.Store(int64(h.position.Load().Next))
+	case *redisstream.Join:
+		if x.Leave {
+			c.publish(p, x.Group).forgetPolls(x.Consumer)
+		}
+	case *redisstream.Claim:
+		if h := c.publish(p, x.Group); x.Idle > 0 {
+			h.waiters.wakeAll() // wake the consumers that wait to reclaim
+		}
+	case *redisstream.Release:
+		c.publish(p, x.Group).waiters.wakeAll()
+	}
+}
+
+// publish brings the handle of a group up to date, and returns it.
+func (c *component) publish(p *shard.Partition, name string) *Group {
+	g, k := c.state.Group(p.ID(), name), key{p.ID(), name}
+	c.x.mu.RLock()
+	h := c.x.groups[k]
+	c.x.mu.RUnlock()
+	if h == nil {
+		h = newGroup(c, p, name)
+		c.x.mu.Lock()
+		c.x.groups[k] = h
+		c.x.mu.Unlock()
+	}
+	at := g.Position()
+	if was := h.position.Load(); was == nil || *was != at {
+		h.position.Store(&at)
+	}
+	return h
+}
+
+// unpublish removes the handle of a deleted group and wakes its waiters.
+func (c *component) unpublish(k key) {
+	c.x.mu.Lock()
+	h := c.x.groups[k]
+	delete(c.x.groups, k)
+	c.x.mu.Unlock()
+	if h != nil {
+		h.end()
+	}
+}
+
+// Forget implements shard.Forgetter.
+func (c *component) Forget(id record.PartitionID) {
+	for _, g := range c.state.Groups(id) {
+		c.unpublish(key{id, g.Name()})
+	}
+	c.state.Drop(id)
+}
+
+// Tick implements shard.Component. A deletion that fails is asked for again by a later tick.
+func (c *component) Tick(e *replica.Entry) {
+	if e.Hold {
+		c.holdUntil = e.Now + holdDelay
+		return
+	}
+	for _, id := range c.state.Tick(e.Now) {
+		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() {
+			c.x.remove(t, func(error) {})
+		}
+	}
+}
+
+// holdDelay is how long, in ms, expiry is put off by an entry that forbids it.
+const holdDelay = 1000
+
+// NextDeadline implements shard.Component.
+func (c *component) NextDeadline() (record.LogTime, bool) {
+	at, ok := c.state.NextDeadline()
+	return max(at, c.holdUntil), ok
+}
+
+// LeaderChanged implements shard.Component. Deliveries in flight have failed,
+// and waiting consumers are woken to find the new leader.
+func (c *component) LeaderChanged(bool, record.NodeID, record.Term) {
+	for _, h := range c.handles() {
+		h.waiters.wakeAll()
+	}
+}
+
+// handles returns the handles of the shard's groups.
+func (c *component) handles() (list []*Group) {
+	c.x.mu.RLock()
+	defer c.x.mu.RUnlock()
+	for id, g := range c.state.All {
+		if h := c.x.groups[key{id, g.Name()}]; h != nil {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// Reset implements shard.Component.
+func (c *component) Reset() {
+	for id, g := range c.state.All {
+		c.unpublish(key{id, g.Name()})
+	}
+	c.state = redisstream.New()
+}
+
+// Sections implements shard.Component.
+func (c *component) Sections(add func(shard.Kind, shard.Section)) {
+	add(shard.KindCursor, section{c.state, c})
+}
+
+// section publishes the handles of a checkpoint's groups when it is restored.
+type section struct {
+	*redisstream.State
+	c *component
+}
+
+// Restored implements shard.Section.
+func (r section) Restored() error {
+	if err := r.State.Restored(); err != nil {
+		return err
+	}
+	for id, g := range r.State.All {
+		r.c.publish(r.c.x.node.Handle(id, r.c.shard), g.Name())
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package redisgroups
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Delivery asks for the next entries of a group.
+type Delivery struct {
+	Consumer string
+	// Most bounds the number of entries; at least 1.
+	Most int
+	// Settled means that they need not be acknowledged.
+	Settled bool
+	// Each is given, before Deliver returns, the entries that the consumer may get, to be
+	// copied. It returns false if no more are wanted.
+	Each func(id record.EntryID, r *record.Record) bool
+	// Done is told which of them it has got, once that is committed; none if there are
+	// none. It is called once, on any goroutine, and must not block. After cursor.ErrMoved
+	// the caller asks again. Other errors: cursor.ErrUnknown, cursor.ErrTooMany,
+	// cursor.ErrName, those of reading and of proposing.
+	Done func(redisstream.Taken, error)
+}
+
+// distributor hands out the entries after a group's position to this node's consumers, one after
+// the other.
+type distributor struct {
+	mu     sync.Mutex
+	result shard.Result
+	// next is the position once the deliveries in flight are committed.
+	next redisstream.Position
+	// entrySize is about how many bytes an entry of the latest read took.
+	entrySize int
+
+	// The loop that applies a delivery changes these; it cannot wait for mu.
+	inFlight atomic.Int32
+	failed   atomic.Bool // next counts on a delivery that did not happen
+	// spare is how many entries are offered beyond those asked for.
+	spare atomic.Int32
+}
+
+// Limits of a read for a delivery.
+const (
+	minReadBytes = 1 << 10 // bytes
+	maxReadBytes = 1 << 20
+	maxSpare     = 1 << 14 // entries
+)
+
+// Deliver gives the next entries to a consumer. It may read the disk, and does not wait for
+// the commit.
+func (g *Group) Deliver(d *Delivery) {
+	k := &g.distributor
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	idle := k.inFlight.Load() == 0 // before the position, which then has all deliveries
+	at := g.position.Load()
+	if at == nil {
+		d.Done(redisstream.Taken{}, redisstream.ErrUnknown)
+		return
+	}
+	if k.failed.Swap(false) || idle || k.next.ID.Compare(at.ID) < 0 {
+		k.next = *at
+	}
+	cmd := &redisstream.Read{In: g.in, Consumer: d.Consumer, After: k.next.ID, Most: min(d.Most, redisstream.MaxIDs), Settled: d.Settled}
+	if err := g.read(cmd, d); err != nil {
+		k.failed.Store(true)
+		d.Done(redisstream.Taken{}, err)
+		return
+	}
+	if !g.recordPoll(d.Consumer, len(cmd.Entries) > 0) {
+		d.Done(redisstream.Taken{}, nil)
+		return
+	}
+	k.inFlight.Add(1)
+	g.component.x.ProposeCursor(g.part, nil, cmd, func(result any, err error) {
+		t, _ := result.(redisstream.Taken)
+		d.Done(t, g.finishDelivery(cmd, t, err))
+	})
+}
+
+// finishDelivery notes the end of a delivery, and returns its error.
+func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err error) error {
+	k := &g.distributor
+	defer k.inFlight.Add(-1)
+	if err != nil {
+		k.failed.Store(true)
+		g.forgetPolls(cmd.Consumer)
+		g.waiters.wakeAll() // the entries are available again
+		return err
+	}
+	spare := int(k.spare.Load())
+	k.spare.Store(int32(min(max(2*t.Skipped, spare*7/8), maxSpare)))
+	if t.N == 0 && t.Skipped > 0 {
+		return redisstream.ErrMoved
+	}
+	return nil
+}
+
+// read fills a command with the entries after distributor.next, and moves that past those that are
+// asked for.
+func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
+	k := &g.distributor
+	limit, from := g.part.LastStable(), max(k.next.Next, g.part.Floor())
+	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
+	each := func(id record.EntryID, r *record.Record) error {
+		if id.Compare(cmd.After) <= 0 { // the group was set to an id that was yet to come
+			return nil
+		}
+		cmd.Note(id, r.Offset)
+		if n++; n <= cmd.Most {
+			g.part.NoteDelivered(r, false)
+			k.next.ID, k.next.Next = id, r.Offset+1
+		}
+		if !d.Each(id, r) || n == want {
+			want = n
+			return record.SkipRest
+		}
+		return nil
+	}
+	for from < limit && n < want {
+		next, err := g.part.Entries(&k.result, from, limit, min((want-n)*k.entrySize+minReadBytes, maxReadBytes), each)
+		k.entrySize = k.result.Size / max(int(next-from), 1)
+		k.result.Release()
+		switch {
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.Floor() > from:
+			next = g.part.Floor()
+		case err != nil:
+			return err
+		case next <= from:
+			next = limit
+		}
+		from = next
+	}
+	if n > 0 {
+		limit = k.next.Next
+	}
+	g.drained.Store(int64(limit))
+	return nil
+}

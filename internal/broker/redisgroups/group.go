@@ -1,0 +1,124 @@
+package redisgroups
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// Group is the handle of a group. It stays valid when the group is gone; its operations
+// then answer cursor.ErrUnknown. All methods may be called from any goroutine.
+type Group struct {
+	in        redisstream.In
+	component *component
+	part      *shard.Partition
+	position  atomic.Pointer[redisstream.Position] // nil once it is gone
+	// drained is an offset below which no entry is left to deliver.
+	drained     atomic.Int64
+	distributor distributor
+	waiters     waitList
+
+	mu sync.Mutex
+	// polls are of the consumers that have asked at this node, by name.
+	polls map[string]poll
+}
+
+// poll is when a consumer last asked for entries, and when that was last logged.
+type poll struct{ at, logged record.LogTime }
+
+// pollLogInterval is how often, in ms, a consumer's empty polls are logged. Clients
+// delete consumers that seem idle, so other nodes must hear of it, but not at
+// the price of a sync for every poll.
+const pollLogInterval = 5000
+
+// recordPoll notes that a consumer has asked for entries, and reports whether that must be
+// logged, as it must if any were found.
+func (g *Group) recordPoll(consumer string, found bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.polls == nil {
+		g.polls = map[string]poll{}
+	}
+	p := g.polls[consumer]
+	p.at = record.LogTime(g.component.x.node.Clock.Now().UnixMilli())
+	log := found || p.at-p.logged >= pollLogInterval
+	if log {
+		p.logged = p.at
+	}
+	g.polls[consumer] = p
+	return log
+}
+
+// LastPoll returns when a consumer last asked for entries at this node, 0 if it has not.
+// That may be later than the group's state knows.
+func (g *Group) LastPoll(consumer string) record.LogTime {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.polls[consumer].at
+}
+
+// forgetPolls drops the poll times of a consumer that the group's state may not
+// have, so that its next poll is logged.
+func (g *Group) forgetPolls(consumer string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.polls, consumer)
+}
+
+func newGroup(c *component, p *shard.Partition, name string) *Group {
+	g := &Group{in: redisstream.In{Partition: p.ID(), Group: name}, component: c, part: p}
+	g.waiters.init(c.x.node, p)
+	return g
+}
+
+// Partition returns the partition that the group reads.
+func (g *Group) Partition() *shard.Partition { return g.part }
+
+// end marks the group as deleted and wakes its waiters.
+func (g *Group) end() {
+	g.position.Store(nil)
+	g.waiters.wakeAll()
+}
+
+// ProposeCursor proposes a command, as a part of a bundle unless that is nil, and passes
+// done the result of applying it; see the commands of package cursor and cursor.Encode
+// for results and errors. done is called as by shard.Seat.
+func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
+	switch body, err := redisstream.Encode(c); {
+	case err != nil:
+		done(nil, err)
+	case with != nil:
+		with.Propose(shard.KindCursor, body, done)
+	default:
+		x.node.Seat(p.Shard()).Propose(shard.KindCursor, body, done)
+	}
+}
+
+// View is the state of a shard and the log of one of its partitions, to be read only.
+type View struct {
+	State *redisstream.State
+	Log   redisstream.Log
+}
+
+// ViewCursors calls fn and then done, on the loop of the partition's shard. fn must keep
+// nothing of the view. cursor.ErrUnknown if the partition is gone, ErrStopped.
+func (x *Cursors) ViewCursors(p *shard.Partition, fn func(View), done func(error)) {
+	s := x.node.Shard(p.Shard())
+	if s.Closed() {
+		done(replica.ErrStopped)
+		return
+	}
+	s.FinishWith(func() {
+		if s.Partition(p.ID()) == nil {
+			done(redisstream.ErrUnknown)
+			return
+		}
+		c := s.Component(shard.KindCursor).(*component)
+		fn(View{c.state, c.logOf(0, p)})
+		done(nil)
+	})
+}

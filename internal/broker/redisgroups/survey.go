@@ -1,0 +1,62 @@
+package redisgroups
+
+import (
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// CursorPartitions returns the partitions that have at least one group, in no order.
+func (x *Cursors) CursorPartitions() (all []*shard.Partition) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	seen := map[*shard.Partition]bool{}
+	for _, g := range x.groups {
+		if p := g.Partition(); !seen[p] {
+			seen[p] = true
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// LookAtCursors is ViewCursors for the groups of a partition, by name, and the ends of its log.
+func (x *Cursors) LookAtCursors(p *shard.Partition, fn func(groups []*redisstream.Group, ends shard.Ends), done func(error)) {
+	x.ViewCursors(p, func(v View) { fn(v.State.Groups(p.ID()), shard.EndsOf(p)) }, done)
+}
+
+// Stream is what definitions keep of a partition's groups and settings.
+type Stream struct {
+	Groups []string // sorted
+	Window redisstream.Window
+}
+
+// SurveyStreams passes done the partitions that have a group or a window other than the
+// default, as far as this node has applied the logs. It visits each shard once. ErrStopped.
+func (x *Cursors) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
+	var mu sync.Mutex
+	found, ids := map[*shard.Partition]Stream{}, x.node.Shards()
+	answered := shard.Gather(len(ids), func(err error) { done(found, err) })
+	for _, id := range ids {
+		s := x.node.Shard(id)
+		if s.Closed() {
+			answered(replica.ErrStopped)
+			continue
+		}
+		s.FinishWith(func() {
+			state := s.Component(shard.KindCursor).(*component).state
+			mu.Lock()
+			for _, p := range state.Configured() {
+				stream := Stream{Window: state.Stream(p).Window}
+				for _, g := range state.Groups(p) {
+					stream.Groups = append(stream.Groups, g.Name())
+				}
+				found[s.Partition(p)] = stream
+			}
+			mu.Unlock()
+			answered(nil)
+		})
+	}
+}

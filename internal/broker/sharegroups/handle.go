@@ -1,0 +1,133 @@
+package sharegroups
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// handle is what the leader keeps of a share beside its state.
+type handle struct {
+	c     *component
+	id    lease.ShareID
+	group string
+	part  *shard.Partition
+	// queue is nil before the first request.
+	queue atomic.Pointer[queueSettings]
+
+	// reading lets one fetch at a time choose, read and reserve.
+	reading sync.Mutex
+	waiting waitList
+
+	// The rest is guarded by c.mu.
+
+	share *lease.Share // nil once it is dropped, or this node no longer leads
+	rules rules        // of the latest request
+	// reserved is what commands under way take or skip, ascending; taking counts the
+	// records that they take.
+	reserved []lease.Range
+	taking   int64
+	// appends wakes the first of waiting when the log grows.
+	appends *shard.Waiter
+	// sending says that dead letters are under way, stuck that their last attempt failed.
+	sending, stuck bool
+}
+
+// queueSettings are those of queues over the partition, as of a version of the routes.
+type queueSettings struct {
+	*lease.Settings
+	version uint64
+}
+
+func newHandle(c *component, x *lease.Share) *handle {
+	h := &handle{c: c, id: x.ID(), group: x.Key().Group, part: c.shard.Partition(x.Key().Partition), share: x}
+	h.appends = c.Node.NewWaiter(func() { h.waiting.wakeFirst() })
+	return h
+}
+
+// room returns how many more records may be locked. c.mu is held.
+func (h *handle) room() int64 { return h.rules.maxLocks - h.share.Locked() - h.taking }
+
+// free yields the records below limit that are available and not reserved. c.mu is held.
+func (h *handle) free(limit record.Offset) iter.Seq[lease.Acquired] {
+	return func(yield func(lease.Acquired) bool) {
+		from := h.part.Floor()
+		for i := 0; i <= len(h.reserved); i++ {
+			next := lease.Range{First: limit, Last: limit}
+			if i < len(h.reserved) {
+				next = h.reserved[i]
+			}
+			for a := range h.share.Available(from, min(next.First, limit)) {
+				if !yield(a) {
+					return
+				}
+			}
+			from = max(from, next.Last+1)
+		}
+	}
+}
+
+// choose returns the first ranges of free records below limit that have want records
+// together; the last one may go on beyond those. c.mu is held.
+func (h *handle) choose(want int64, limit record.Offset) (chosen []lease.Range) {
+	for a := range h.free(limit) {
+		switch n := len(chosen); {
+		case h.rules.lastChance(a.Delivery) && n == 0:
+			return []lease.Range{{First: a.First, Last: a.First}}
+		case h.rules.lastChance(a.Delivery):
+			return chosen
+		}
+		chosen = appendRange(chosen, a.Range)
+		if want -= a.Len(); want <= 0 {
+			break
+		}
+	}
+	return chosen
+}
+
+// reserve keeps the offsets of a command from other fetches. c.mu is held.
+func (h *handle) reserve(cmd *lease.Exchange) {
+	h.reserved = append(append(h.reserved, cmd.Skip...), cmd.Take...)
+	slices.SortFunc(h.reserved, compareRanges)
+	h.taking += count(cmd.Take)
+}
+
+// unreserve ends what reserve began, when the command is applied or has failed.
+func (h *handle) unreserve(cmd *lease.Exchange) {
+	h.c.mu.Lock()
+	defer h.c.mu.Unlock()
+	h.reserved = slices.DeleteFunc(h.reserved, func(r lease.Range) bool {
+		_, taken := slices.BinarySearchFunc(cmd.Take, r, compareRanges)
+		_, skipped := slices.BinarySearchFunc(cmd.Skip, r, compareRanges)
+		return taken || skipped
+	})
+	h.taking -= count(cmd.Take)
+	h.offer()
+}
+
+func compareRanges(a, b lease.Range) int { return cmp.Compare(a.First, b.First) }
+
+func count(ranges []lease.Range) (n int64) {
+	for _, r := range ranges {
+		n += r.Len()
+	}
+	return n
+}
+
+// appendRange appends r unless it is empty, joined to the last range if it follows that.
+func appendRange(ranges []lease.Range, r lease.Range) []lease.Range {
+	switch n := len(ranges); {
+	case r.Len() <= 0:
+		return ranges
+	case n > 0 && ranges[n-1].Last+1 == r.First:
+		ranges[n-1].Last = r.Last
+		return ranges
+	}
+	return append(ranges, r)
+}

@@ -1,0 +1,133 @@
+package sharegroups
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// Offset is how far a share group has come in a partition.
+type Offset struct {
+	Group string
+	// Topic is the partition's, under the name that Kafka's clients know.
+	Topic     *shard.Topic
+	Partition *shard.Partition
+	lease.Progress
+}
+
+// kafkaTopic returns the topic of a partition as Kafka's clients see it, nil if this node
+// does not know it yet.
+func kafkaTopic(p *shard.Partition) *shard.Topic {
+	if t := p.Topic(); t != nil {
+		return cmp.Or(t.Spelled, t)
+	}
+	return nil
+}
+
+// ShareOffsets answers, at any node, with the progress of a share group in all partitions
+// that it has read, by topic and partition. What was committed before the call is in it.
+func (x *Shares) ShareOffsets(group string, done func([]Offset, error)) {
+	x.gatherOffsets(ofGroup(group), (*shard.Shard).ConfirmLead, done)
+}
+
+// SurveyShares is ShareOffsets as far as this node has applied the logs. It needs no
+// majority, and may miss the latest commits. For the group "" it answers for all groups, in
+// one visit to each shard.
+func (x *Shares) SurveyShares(group string, done func([]Offset, error)) {
+	choose := ofGroup(group)
+	if group == "" {
+		choose = (*lease.Shares).All
+	}
+	x.gatherOffsets(choose, func(s *shard.Shard, read func(error)) { s.Post(func() { read(nil) }) }, done)
+}
+
+func ofGroup(group string) func(*lease.Shares) []*lease.Share {
+	return func(s *lease.Shares) []*lease.Share { return s.OfGroup(group) }
+}
+
+// gatherOffsets reads each shard when enter calls back without an error, on the shard's loop.
+func (x *Shares) gatherOffsets(choose func(*lease.Shares) []*lease.Share, enter func(*shard.Shard, func(error)), done func([]Offset, error)) {
+	ids := x.opts.Node.Shards()
+	found := make([][]Offset, len(ids))
+	answered := shard.Gather(len(ids), func(err error) {
+		all := slices.Concat(found...)
+		slices.SortFunc(all, func(a, b Offset) int {
+			return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(a.Partition.Number(), b.Partition.Number()))
+		})
+		done(all, x.opts.Node.Explain(err))
+	})
+	for i, id := range ids {
+		c := x.shards[id]
+		enter(c.shard, func(err error) {
+			if err == nil {
+				found[i] = c.offsets(choose(c.state))
+			}
+			answered(err)
+		})
+	}
+}
+
+// offsets is called on the shard's loop.
+func (c *component) offsets(shares []*lease.Share) (found []Offset) {
+	for _, x := range shares {
+		p := c.shard.Partition(x.Key().Partition)
+		if t := kafkaTopic(p); t != nil {
+			found = append(found, Offset{x.Key().Group, t, p, c.state.Progress(x)})
+		}
+	}
+	return found
+}
+
+// SetShareOffset has a share group begin anew in a partition, at the nearest offset that the
+// log has, and forget its locks, counts and archive there. The caller sees to it that the
+// group exists and has no members.
+func (x *Shares) SetShareOffset(group string, p *shard.Partition, start record.Offset, done func(error)) {
+	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
+	x.propose(p.Shard(), group, cmd, func(_ any, err error) { done(err) })
+}
+
+// DeleteShareOffsets has a share group forget a topic, or with nil all topics. The caller
+// sees to it that the group has no members. After an error it may have forgotten some
+// partitions.
+func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(error)) {
+	ids, parts := x.opts.Node.Shards(), map[record.ShardID][]record.PartitionID{}
+	if t != nil {
+		for _, p := range t.Partitions {
+			parts[p.Shard()] = append(parts[p.Shard()], p.ID())
+		}
+		ids = shard.SortedKeys(parts)
+	}
+	answered := shard.Gather(len(ids), done)
+	for _, id := range ids {
+		x.propose(id, group, &lease.DropShares{Group: group, Partitions: parts[id]}, func(_ any, err error) { answered(err) })
+	}
+}
+
+// RedriveShares delivers the records again that a share group has rejected or failed too
+// often, to that group alone and counted from 1, as far as their topics still have them. It
+// answers how many. After an error it may be called again: no record comes twice for that.
+func (x *Shares) RedriveShares(group string, done func(int64, error)) {
+	var n atomic.Int64
+	ids := x.opts.Node.Shards()
+	answered := shard.Gather(len(ids), func(err error) { done(n.Load(), err) })
+	for _, id := range ids {
+		x.propose(id, group, &lease.RedriveShares{Group: group}, func(result any, err error) {
+			r, _ := result.(lease.ShareResult)
+			n.Add(r.Redriven)
+			answered(err)
+		})
+	}
+}
+
+// propose sends a command about a group to a shard, whoever leads it.
+func (x *Shares) propose(to record.ShardID, group string, cmd lease.ShareCommand, done func(any, error)) {
+	if err := checkGroup(group); err != nil {
+		done(nil, err)
+		return
+	}
+	x.opts.Node.Seat(to).Propose(shard.KindShare, cmd.AppendTo(nil), done)
+}

@@ -1,0 +1,130 @@
+package sharegroups
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// reading is the read of one fetch in one partition.
+type reading struct {
+	part      *shard.Partition
+	dst       *shard.Result
+	limit     record.Offset
+	committed bool
+	// want is how many records are asked for; more are taken to end with a batch, up to most.
+	want, most int64
+	maxBytes   int
+	// memory bounds the bytes of dst, whole batches included; 0 means no bound.
+	memory int
+}
+
+// readBatches adds batches to dst within the memory bound; see shard.Partition.Read.
+func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool) error {
+	if r.dst.MaxBatch = 0; r.memory > 0 {
+		r.dst.MaxBatch = max(r.memory-r.dst.Size, 1)
+	}
+	return r.part.Read(r.dst, from, to, maxBytes, minOne)
+}
+
+// fill reads the chosen records, as far as they are wanted, and says in cmd which to take
+// and which to skip.
+func (r *reading) fill(cmd *lease.Exchange, chosen []lease.Range) error {
+	end, err := r.read(chosen)
+	if err != nil {
+		return err
+	}
+	batches, err := r.deliverable(chosen[0].First, end)
+	if err != nil {
+		return err
+	}
+	cmd.Take, cmd.Skip = divide(chosen, batches, end, r.most)
+	return nil
+}
+
+// read returns the offset below which all batches with chosen records are in dst.
+func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
+	want := r.want
+	for _, c := range chosen {
+		from, to := max(c.First, end), c.First+record.Offset(min(c.Len(), want))
+		if want -= c.Len(); from >= to {
+			continue
+		}
+		if r.full() {
+			break
+		}
+		if err := r.readBatches(from, to, r.maxBytes-r.dst.Size, r.dst.Size == 0); err != nil {
+			return 0, err
+		}
+		switch end = r.dst.Next; {
+		case end >= to:
+			continue
+		case r.dst.More || r.dst.Oversize > 0 || r.full():
+			return end, nil
+		}
+		// The next batch reaches beyond what is wanted.
+		if err := r.readBatches(end, r.limit, 1, true); err != nil {
+			return 0, err
+		}
+		if r.dst.Oversize > 0 {
+			return end, nil
+		}
+		if r.dst.Next == end { // compaction has left none
+			return r.limit, nil
+		}
+		if end = r.dst.Next; end < to {
+			break
+		}
+	}
+	return end, nil
+}
+
+func (r *reading) full() bool { return r.dst.Size >= max(r.maxBytes, 1) }
+
+// deliverable returns the offsets of those batches in dst that have records for the group.
+func (r *reading) deliverable(from, end record.Offset) (batches []lease.Range, err error) {
+	var aborted []topic.Aborted
+	if r.committed {
+		aborted = r.part.Aborted(nil, from, end)
+	}
+	err = r.dst.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
+		void := h.Control() || h.Count == 0 || h.Transactional() && slices.ContainsFunc(aborted, func(a topic.Aborted) bool {
+			return a.Producer == h.ProducerID && a.First <= h.BaseOffset && h.BaseOffset < a.Last
+		})
+		if !void {
+			batches = appendRange(batches, lease.Range{First: h.BaseOffset, Last: h.LastOffset()})
+		}
+		return nil
+	})
+	return batches, err
+}
+
+// divide parts the chosen offsets below end into those that lie in batches, at most so
+// many, and the others.
+func divide(chosen, batches []lease.Range, end record.Offset, most int64) (take, skip []lease.Range) {
+	for _, c := range chosen {
+		for c.Last = min(c.Last, end-1); c.First <= c.Last && most > 0; {
+			for len(batches) > 0 && batches[0].Last < c.First {
+				batches = batches[1:]
+			}
+			part := c
+			switch {
+			case len(batches) == 0:
+				skip = appendRange(skip, part)
+			case c.First < batches[0].First:
+				part.Last = min(c.Last, batches[0].First-1)
+				skip = appendRange(skip, part)
+			default:
+				part.Last = min(c.Last, batches[0].Last, c.First+record.Offset(most)-1)
+				take = appendRange(take, part)
+				most -= part.Len()
+			}
+			c.First = part.Last + 1
+		}
+	}
+	return take, skip
+}

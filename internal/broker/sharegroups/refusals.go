@@ -1,0 +1,61 @@
+package sharegroups
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Refusal says why the dead letters of a share group cannot leave a partition.
+type Refusal struct {
+	Group, Topic string
+	// Waiting is the number of dead letters; Reason concerns the oldest one.
+	Waiting int64
+	Reason  error
+}
+
+// ShareRefusals passes done the shares whose oldest dead letter cannot be sent. It works on
+// any node, as far as that has applied the logs. done is called on a shard's loop or on a
+// background goroutine.
+func (x *Shares) ShareRefusals(done func([]Refusal)) {
+	ids := x.opts.Node.Shards()
+	found := make([][]Refusal, len(ids))
+	answered := shard.Gather(len(ids), func(error) { done(slices.Concat(found...)) })
+	for i, id := range ids {
+		c := x.shards[id]
+		c.shard.Post(func() {
+			waiting, transfers := c.oldestLetters()
+			if len(waiting) == 0 {
+				answered(nil)
+				return
+			}
+			c.Node.RunInBackground(func() {
+				for j, t := range transfers {
+					if _, waiting[j].Reason = t.checkedLetter(t.deaths[0]); waiting[j].Reason != nil {
+						found[i] = append(found[i], waiting[j])
+					}
+				}
+				answered(nil)
+			})
+		})
+	}
+}
+
+// oldestLetters returns the shares with waiting dead letters, and for each a transfer of the
+// oldest one, which must not be run. It is called on the shard's loop.
+func (c *component) oldestLetters() (waiting []Refusal, transfers []*transfer) {
+	for _, x := range c.state.All() {
+		if x.Set().Dying() == 0 {
+			continue
+		}
+		h := &handle{c: c, group: x.Key().Group, part: c.shard.Partition(x.Key().Partition)}
+		if t := kafkaTopic(h.part); t != nil {
+			waiting = append(waiting, Refusal{Group: h.group, Topic: t.Name, Waiting: x.Set().Dying()})
+			transfers = append(transfers, &transfer{
+				handle: h, settings: x.Settings(), deaths: slices.Clone(x.Set().Deaths(0, 1)), records: map[record.Offset]*record.Record{},
+			})
+		}
+	}
+	return waiting, transfers
+}

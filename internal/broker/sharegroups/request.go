@@ -1,0 +1,202 @@
+package sharegroups
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Request is what a member acknowledges and asks for. It goes through Session.Prepare and
+// Session.Exchange, then through Wait and these two again for as long as its sender likes
+// while nothing is acquired, and ends with Release. One goroutine at a time uses it.
+type Request struct {
+	// Parts are served in their order, until the limits are reached. Each has another
+	// partition.
+	Parts []Part
+	// MaxRecords and MaxBytes bound what is acquired. Both are exceeded to end with a
+	// whole batch, but with Exact MaxRecords is not (KIP-1206).
+	MaxRecords, MaxBytes int
+	Exact                bool
+	// Memory, if above 0, bounds the bytes that are read, whole batches included. It must be
+	// at least MaxBytes. Exchange sets Oversize to the size of a batch that it left out for
+	// that reason, or to 0.
+	Memory, Oversize int
+
+	places []*place
+}
+
+// Part is one partition of a Request.
+type Part struct {
+	Partition *shard.Partition
+	// Acks are carried out, all or none, by the first Exchange, which sets them to nil.
+	Acks []lease.Ack
+	// Fetch asks for records.
+	Fetch bool
+
+	// AckErr says why the acknowledgements were refused: lease.ErrInvalidAcks,
+	// lease.ErrNotAcquired, or as Err. Nil means that they are committed.
+	AckErr error
+	// Err says why nothing can be acquired: lease.ErrUnknownShare, lease.ErrTooManyShares,
+	// ErrUnknownPartition, and the errors of reading and of appending.
+	Err error
+	// Acquired are the records that are now locked for the member. If there are any,
+	// Records has their batches, which may hold other records too.
+	Acquired []lease.Acquired
+	Records  *shard.Result
+
+	handle *handle
+}
+
+// Release ends a wait and gives back the memory of the records. It may be called again,
+// and while an Exchange is being committed.
+func (r *Request) Release() {
+	r.endWait()
+	for i := range r.Parts {
+		r.Parts[i].releaseRecords()
+	}
+}
+
+// results keeps the buffers of reads: of the many parts of a request few read anything.
+var results = sync.Pool{New: func() any { return new(shard.Result) }}
+
+func (p *Part) releaseRecords() {
+	if p.Records != nil {
+		p.Records.Release()
+		results.Put(p.Records)
+		p.Records = nil
+	}
+}
+
+// step is the command that an Exchange has for one part.
+type step struct {
+	part *Part
+	lease.Exchange
+}
+
+// plan reads and reserves records, and returns the commands of the request.
+func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step) {
+	left := quota{records: int64(min(r.MaxRecords, lease.MaxAcquired)), bytes: r.MaxBytes, exact: r.Exact, memory: r.Memory}
+	r.Oversize = 0
+	for i := range r.Parts {
+		p := &r.Parts[i]
+		p.releaseRecords()
+		cmd := lease.Exchange{Member: member, Acks: p.takeAcks()}
+		if p.Acquired = nil; p.Err != nil || left.records <= 0 && len(cmd.Acks) == 0 {
+			continue
+		}
+		p.Err = p.plan(&cmd, rulesOf(config, p.handle.queue.Load().Settings), &left)
+		if p.Records != nil && r.Oversize == 0 {
+			r.Oversize = p.Records.Oversize
+		}
+		if len(cmd.Acks)+len(cmd.Skip)+len(cmd.Take) > 0 || cmd.Settings != nil {
+			steps = append(steps, step{p, cmd})
+		}
+	}
+	return steps
+}
+
+// takeAcks returns the part's acknowledgements, once, unless it refuses them.
+func (p *Part) takeAcks() []lease.Ack {
+	acks := p.Acks
+	switch p.Acks = nil; {
+	case len(acks) == 0:
+	case errors.Is(p.Err, lease.ErrUnknownShare):
+		p.AckErr = lease.ErrNotAcquired
+	case p.Err != nil:
+		p.AckErr = p.Err
+	default:
+		p.AckErr = lease.CheckAcks(acks)
+	}
+	if p.AckErr != nil {
+		return nil
+	}
+	return acks
+}
+
+// quota is what a request may still acquire.
+type quota struct {
+	records int64
+	bytes   int
+	memory  int // 0: no bound
+	exact   bool
+}
+
+// plan completes the part's command, and takes what it acquires off the quota.
+func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
+	h := p.handle
+	r := reading{part: h.part, committed: rules.committed, most: lease.MaxAcquired, maxBytes: left.bytes, memory: left.memory}
+	// Released records come before new ones, so they must be back before any are chosen.
+	if p.Fetch && left.records > 0 && !slices.ContainsFunc(cmd.Acks, func(a lease.Ack) bool { return a.Type == lease.AckRelease }) {
+		r.want = left.records
+		h.reading.Lock()
+		defer h.reading.Unlock()
+	}
+	chosen, err := h.begin(cmd, rules, &r)
+	if len(chosen) == 0 {
+		return err
+	}
+	p.Records = results.Get().(*shard.Result)
+	if r.dst = p.Records; left.exact {
+		r.most = r.want
+	}
+	switch err := r.fill(cmd, chosen); {
+	case errors.Is(err, topic.ErrOffsetOutOfRange): // retention has overtaken the read
+		return nil
+	case err != nil:
+		return err
+	}
+	left.records -= count(cmd.Take)
+	if left.memory > 0 {
+		left.memory = max(left.memory-r.dst.Size, 1)
+	}
+	if left.bytes -= r.dst.Size; left.bytes <= 0 {
+		left.records = 0
+	}
+	h.c.mu.Lock()
+	defer h.c.mu.Unlock()
+	h.reserve(cmd)
+	return nil
+}
+
+// begin addresses a command to the share under the present rules, and chooses the records
+// to read. It lowers r.want to what there is room for.
+func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Range, error) {
+	cmd.Share, cmd.LockMs = h.id, rules.lockMs
+	h.c.mu.Lock()
+	defer h.c.mu.Unlock()
+	if h.share == nil {
+		return nil, replica.ErrNotLeader
+	}
+	if h.rules = rules; h.share.Settings() != rules.ShareSettings {
+		cmd.Settings = new(rules.ShareSettings)
+	}
+	room := h.room()
+	if h.waiting.empty() { // else the room that the acknowledgements make is for those who wait
+		room += h.share.Unlocks(cmd.Member, cmd.Acks)
+	}
+	if r.want, r.limit = min(r.want, room), rules.limit(h.part); r.want <= 0 {
+		return nil, nil
+	}
+	return h.choose(r.want, r.limit), nil
+}
+
+// finish tells the part what has become of its command.
+func (s *step) finish(result any, err error) {
+	p := s.part
+	if len(s.Take)+len(s.Skip) > 0 {
+		p.handle.unreserve(&s.Exchange)
+	}
+	r, _ := result.(lease.ShareResult)
+	if p.Acquired = r.Acquired; err != nil {
+		p.Err, r.AckErr = err, err
+	}
+	if len(s.Acks) > 0 {
+		p.AckErr = r.AckErr
+	}
+}

@@ -1,0 +1,87 @@
+package sharegroups
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// rules are what holds for one share: the settings of its group over those that queues of
+// its topic have, by declaration or policy.
+type rules struct {
+	lease.ShareSettings
+	lockMs, maxLocks int64
+	committed        bool // read_committed
+}
+
+func rulesOf(group dynamic.GroupConfig, queue *lease.Settings) rules {
+	r := rules{
+		lockMs:    group.Int("share.record.lock.duration.ms"),
+		maxLocks:  group.Int("share.partition.max.record.locks"),
+		committed: group.Text("share.isolation.level") == "read_committed",
+	}
+	if queue.InFlightLimit > 0 {
+		r.maxLocks = min(r.maxLocks, int64(queue.InFlightLimit))
+	}
+	r.Settings = lease.DefaultSettings()
+	r.Retry, r.DeliveryLimit = queue.Retry, queue.ReturnLimit()
+	r.Retry.Attempts = 0 // DeliveryLimit has it
+	if queue.ReceiveLimit > 0 {
+		r.DeliveryLimit = queue.ReceiveLimit - 1
+	}
+	if group.Has("share.delivery.count.limit") || r.DeliveryLimit < 0 || r.DeliveryLimit == lease.CountOnly {
+		r.DeliveryLimit = int32(group.Int("share.delivery.count.limit")) - 1
+	}
+	if name := group.Text("errors.deadletterqueue.topic.name"); name != "" {
+		r.DeadLetter = true
+		r.Letters = lease.DeadLetterTopic{Name: name, CopyRecord: group.Bool("errors.deadletterqueue.copy.record.enable")}
+	} else {
+		r.DeadLetter, r.KeepKeys = queue.DeadLetter, queue.KeepKeys
+		r.DeadLetterExchange, r.DeadLetterKey = queue.DeadLetterExchange, queue.DeadLetterKey
+	}
+	return r
+}
+
+// limit returns below which offset the group may read.
+func (r *rules) limit(p *shard.Partition) record.Offset {
+	if r.committed {
+		return p.LastStable()
+	}
+	return p.HighWatermark()
+}
+
+// lastChance reports whether a delivery is the last one of a record that has failed
+// repeatedly. Such a record is handed out alone: if it crashes its consumer every time, it
+// must not take the rest of its batch with it.
+func (r *rules) lastChance(delivery int32) bool { return delivery > max(2, r.DeliveryLimit) }
+
+// queueSettings hands done what holds for queues over a partition, nil if that is not known.
+func (o *Options) queueSettings(p *shard.Partition, done func(*lease.Settings)) {
+	if s := p.Settings(); s != nil && s.Lease != "" {
+		if declared, err := lease.DecodeSettings([]byte(s.Lease)); err == nil {
+			done(declared)
+			return
+		}
+	}
+	o.Policies.SettingsFor(p, done)
+}
+
+// firstOffset returns where a group begins in a partition (share.auto.offset.reset). It may
+// read the disk.
+func (o *Options) firstOffset(group string, p *shard.Partition) (record.Offset, error) {
+	reset := o.Definitions.GroupConfig(group).Text("share.auto.offset.reset")
+	if reset == "earliest" {
+		return 0, nil
+	}
+	end := p.HighWatermark()
+	age, ok := dynamic.ResetDuration(reset)
+	if !ok {
+		return end, nil
+	}
+	found, err := p.OffsetForTime(max(0, o.Node.Clock.Now().UnixMilli()-age), end)
+	if found.Offset < 0 {
+		return end, err
+	}
+	return found.Offset, nil
+}

@@ -1,0 +1,122 @@
+package membership
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+func open(t *testing.T, fs vfs.FS) *Folder {
+	t.Helper()
+	f, err := OpenFolder(fs, "data")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func newDisk(t *testing.T) *crashfs.FS {
+	t.Helper()
+	fs := crashfs.New()
+	if err := fs.MkdirAll("data", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	root, err := fs.OpenDir("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(root.Sync(), root.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return fs
+}
+
+// TestFoundingGoesOnAfterACrash: until the log has the authority's key, the folder has it.
+func TestFoundingGoesOnAfterACrash(t *testing.T) {
+	fs := newDisk(t)
+	if f := open(t, fs); f.Member() {
+		t.Fatal("an empty folder belongs to a member")
+	}
+	first, err := open(t, fs).found([16]byte{1}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fs = fs.Crash(nil)
+	f := open(t, fs)
+	if nonce, err := f.start(); nonce != 0 || err != nil {
+		t.Errorf("a start is told to a log that knows no cluster: %d, %v", nonce, err)
+	}
+	again, err := f.found([16]byte{1}, 1)
+	if err != nil || !bytes.Equal(again.Key, first.Key) || !bytes.Equal(again.Certificate, first.Certificate) {
+		t.Errorf("after a crash the authority is another: %v", err)
+	}
+	if err := f.founded(); err != nil {
+		t.Fatal(err)
+	}
+	if f = open(t, fs.Crash(nil)); f.Founding != nil || !f.Member() {
+		t.Errorf("the authority's key is left in the folder, or nothing is: %+v", f.identity)
+	}
+}
+
+// TestStartsAreNotForgotten: whatever a crash leaves, the next start has a higher number
+// than any that others may have heard of.
+func TestStartsAreNotForgotten(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		fs := newDisk(t)
+		f := open(t, fs)
+		if _, err := f.found([16]byte{1}, 1); err != nil {
+			t.Fatal(err)
+		}
+		if err := f.founded(); err != nil {
+			t.Fatal(err)
+		}
+		told, nonces := uint64(0), map[uint64]bool{}
+		for range 5 {
+			fs = fs.Crash(rng)
+			f = open(t, fs)
+			nonce, err := f.start()
+			if err != nil || nonce == 0 || nonces[nonce] || f.Starts <= told {
+				t.Fatalf("seed %d: start %d after %d, nonce %d: %v", seed, f.Starts, told, nonce, err)
+			}
+			told, nonces[nonce] = f.Starts, true
+		}
+		fs.FailSyncs(true)
+		if _, err := f.start(); err == nil {
+			t.Fatal("a start counts that may be forgotten")
+		}
+	}
+}
+
+// TestErrorsTravel: a node tells apart what another one refuses for good.
+func TestErrorsTravel(t *testing.T) {
+	for code, want := range errorCodes {
+		a := answerOf(member.Result{Node: 7}, nil)
+		if want != nil {
+			a = answerOf(member.Result{}, fmt.Errorf("with more words: %w", want))
+		}
+		text, err := json.Marshal(&a)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got answer
+		if err := json.Unmarshal(text, &got); err != nil {
+			t.Fatal(err)
+		}
+		if err := got.err(); !errors.Is(err, want) || code != got.Code || lasting(err) != (code > 2) {
+			t.Errorf("%v arrives as %v, lasting %v", want, err, lasting(err))
+		}
+	}
+	unknown := answerOf(member.Result{}, errors.New("something else"))
+	if err := unknown.err(); err == nil || err.Error() != "something else" || lasting(err) {
+		t.Errorf("an error of no kind arrives as %v", err)
+	}
+}

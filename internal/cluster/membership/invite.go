@@ -1,0 +1,226 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Found makes a node that was on its own the first of a cluster, and listens for others.
+// It does nothing if the node is a member.
+func (m *Manager) Found(ctx context.Context, at Addresses) error {
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	f := m.o.Folder
+	if f.Member() && f.Founding == nil {
+		return nil
+	}
+	if !f.Member() {
+		var l net.Listener
+		if !m.listening {
+			var err error
+			if l, err = f.Listen(ctx, at); err != nil {
+				return err
+			}
+		}
+		if err := m.become(f); err != nil {
+			if l != nil {
+				err = errors.Join(err, l.Close())
+			}
+			return err
+		}
+		m.broker.Connect(m, f.Starts+1)
+		m.serve(l)
+	}
+	return m.finishFounding(ctx, f)
+}
+
+// foundAgain resumes founding a cluster after a crash interrupted it.
+func (m *Manager) foundAgain(ctx context.Context) {
+	m.folder.Lock()
+	interrupted := m.o.Folder.Founding != nil
+	m.folder.Unlock()
+	if interrupted && !m.starting.Swap(true) {
+		go func() {
+			defer m.starting.Store(false)
+			if err := m.Found(ctx, Addresses{}); err != nil {
+				m.o.Logger.Warn("a cluster cannot be founded", "error", err)
+			}
+		}()
+	}
+}
+
+// become gives the node its identity.
+func (m *Manager) become(f *Folder) error {
+	if _, err := f.found(m.broker.ClusterID(), m.broker.NodeID()); err != nil {
+		return err
+	}
+	nonce, err := newNonce()
+	if err != nil {
+		return err
+	}
+	return m.Become(f.self(nonce))
+}
+
+// finishFounding logs the founding. After a crash it resumes with the same keys.
+func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
+	a, err := f.found(f.Cluster, f.Node)
+	if err != nil {
+		return err
+	}
+	public, err := transport.PublicKey(f.Key)
+	if err != nil {
+		return err
+	}
+	if err := m.o.Data.RaiseFormat(member.HighestLevel); err != nil { // a cluster starts at its founder's level
+		return fmt.Errorf("founding a cluster: %w", err)
+	}
+	_, err = m.command(ctx, &member.Found{Node: f.Node, Key: public, Authority: a, Info: f.info(m.o.Info)})
+	if err != nil && !errors.Is(err, member.ErrFounded) {
+		return fmt.Errorf("founding a cluster: %w", err)
+	}
+	m.again()
+	return f.founded()
+}
+
+// Invite opens an invitation for one node. The first one makes the node listen for others,
+// at Options.Addresses where at has none.
+func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, error) {
+	at.Listen, at.Advertise = cmp.Or(at.Listen, m.o.Addresses.Listen), cmp.Or(at.Advertise, m.o.Addresses.Advertise)
+	if err := m.Found(ctx, at); err != nil {
+		return nil, err
+	}
+	s := m.members()
+	t := &transport.Token{Cluster: m.broker.ClusterID(), Authority: sha256.Sum256(s.Authority().Certificate)}
+	if _, err := rand.Read(t.Secret[:]); err != nil {
+		return nil, fmt.Errorf("drawing a secret: %w", err)
+	}
+	if _, err := m.command(ctx, &member.Invite{Secret: t.Hash()}); err != nil {
+		return nil, fmt.Errorf("opening an invitation: %w", err)
+	}
+	t.Addresses = []string{m.Address()} // the other nodes follow as fallbacks
+	for _, n := range s.Nodes() {
+		if n.ID != m.broker.NodeID() {
+			t.Addresses = append(t.Addresses, n.Peers)
+		}
+	}
+	return t, nil
+}
+
+// Address is where other nodes reach this one, "" of a node on its own.
+func (m *Manager) Address() string {
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	if !m.o.Folder.Member() {
+		return ""
+	}
+	return m.o.Folder.Advertise
+}
+
+// Admit implements cluster.Gate.
+func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.Admission, error) {
+	if !m.open.Load() { // this node is still searching for a cluster
+		return m.empty()
+	}
+	s := m.members()
+	if !s.Founded() {
+		return nil, &transport.Refusal{Reason: "the node is not in a cluster yet", Later: true}
+	}
+	if r.Rebuild {
+		return m.admitSuccessor(ctx, s, r)
+	}
+	cmd := &member.Join{Vouched: r.Vouched, Key: r.Key, Replaces: r.Replaces, Info: r.Info}
+	if !r.Vouched {
+		cmd.Secret = sha256.Sum256(r.Secret)
+	}
+	if refusal := m.refusePlace(s, r); refusal != nil {
+		if !r.Vouched && !s.Invited(cmd.Secret) { // a stranger learns nothing about the nodes
+			refusal = &transport.Refusal{Reason: member.ErrInvitation.Error()}
+		}
+		return nil, refusal
+	}
+	return m.admit(ctx, s, cmd)
+}
+
+// admit logs that a node joins, and returns its admission.
+func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Join) (*transport.Admission, error) {
+	joined, err := m.command(ctx, cmd)
+	if err != nil {
+		return nil, &transport.Refusal{Reason: err.Error(), Later: !lasting(err)}
+	}
+	certificate, err := transport.Vouch(s.Authority(), m.broker.ClusterID(), m.Recovery(), joined.Node, cmd.Key)
+	if err != nil {
+		return nil, err
+	}
+	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", cmd.Info.Peers)
+	a := &transport.Admission{
+		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
+		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.Level(),
+	}
+	if m.o.SecretsKey != nil {
+		a.SecretsKey = m.o.SecretsKey()
+	}
+	for _, n := range s.Nodes() {
+		a.Nodes[n.ID] = n.Peers
+	}
+	return a, nil
+}
+
+// refusePlace returns why the cluster has no place for a node, or nil if it has one.
+func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transport.Refusal {
+	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
+		return nil
+	}
+	if r.Info.Level < s.Level() {
+		return &transport.Refusal{Reason: transport.ErrLevel.Error(), Way: "start this node with the version that the others run"}
+	}
+	if old := s.Node(r.Replaces); old != nil && !old.Retired {
+		if m.reports.get(old.ID) == nil {
+			return nil
+		}
+		return &transport.Refusal{Reason: fmt.Sprintf("node %d still answers", old.ID), Way: "stop it before another one takes its place"}
+	}
+	for _, n := range slices.Backward(s.Nodes()) {
+		if n.Peers == r.Info.Peers {
+			return &transport.Refusal{
+				Reason: fmt.Sprintf("the address %s belongs to node %d, and this data folder is empty", n.Peers, n.ID),
+				Way:    fmt.Sprintf("use that node's folder or, if its data is lost, start once with --cluster-replace %d", n.ID),
+			}
+		}
+	}
+	const way = "name the node whose place this one takes with --cluster-replace; 'polylog cluster status' lists them"
+	switch {
+	case r.Replaces != 0:
+		return &transport.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
+	case s.Full():
+		return &transport.Refusal{Reason: "the cluster has three nodes, which is the limit", Way: way}
+	}
+	return nil
+}
+
+// empty answers other nodes that look for a cluster too.
+func (m *Manager) empty() (*transport.Admission, error) {
+	public, err := transport.PublicKey(m.o.Folder.Key)
+	return &transport.Admission{Empty: true, Key: public}, err
+}
+
+// Look answers other nodes on l while this one looks for a cluster itself (Folder.Gather).
+func (m *Manager) Look(l net.Listener) error {
+	if err := m.o.Folder.needKey(); err != nil {
+		return err
+	}
+	if err := m.Become(m.o.Folder.self(1)); err != nil {
+		return err
+	}
+	m.serve(l)
+	return nil
+}

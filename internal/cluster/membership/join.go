@@ -1,0 +1,153 @@
+package membership
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Joining says how a node with an empty folder finds its cluster.
+type Joining struct {
+	// Token is its invitation. If it is nil, the node asks the Seeds, which share Secret.
+	Token  *transport.Token
+	Seeds  []string
+	Secret []byte
+	// Replaces is the node whose place it is to take, 0 if none.
+	Replaces record.NodeID
+	Info     func(peers string) member.Info
+	Logger   *slog.Logger
+	// Waiting is told what the node waits for, whenever that may have changed.
+	Waiting func(reason string)
+	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
+	// as a member.
+	KeepSecretsKey func(key []byte) error
+	// Data is raised to the format of the cluster's feature level, also before that.
+	Data DataFormat
+}
+
+// NoteWaiting is a Joining.Waiting that keeps the reason for WaitsFor.
+func (m *Manager) NoteWaiting(reason string) { m.waitsFor.Store(&reason) }
+
+// WaitsFor returns the latest reason why the node could not join, "" if there was none. It may
+// be called before Attach.
+func (m *Manager) WaitsFor() string {
+	if reason := m.waitsFor.Load(); reason != nil {
+		return *reason
+	}
+	return ""
+}
+
+// ErrNobody is returned when no node that can let others in has answered.
+var ErrNobody = errors.New("no node of the cluster has answered")
+
+// Join asks the nodes of an invitation to let this one in, and keeps the answer in the
+// folder. A *cluster.Refusal says why not.
+func (f *Folder) Join(ctx context.Context, j *Joining) error {
+	if err := f.needKey(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	var last error
+	for ctx.Err() == nil {
+		for _, address := range j.Token.Addresses {
+			a, err := f.apply(ctx, j, address)
+			if err == nil {
+				return f.admitted(a)
+			}
+			if r, ok := errors.AsType[*transport.Refusal](err); ok && !r.Later {
+				return fmt.Errorf("joining by %s: %w", address, err)
+			}
+			last = fmt.Errorf("joining by %s: %w", address, err)
+			j.Waiting(last.Error())
+			j.Logger.Debug("cannot join yet", "by", address, "reason", err)
+		}
+		wait(ctx, seedDelay)
+	}
+	return errors.Join(ErrNobody, last)
+}
+
+func (f *Folder) apply(ctx context.Context, j *Joining, address string) (*transport.Admission, error) {
+	x := transport.Applicant{Key: f.Key, Token: j.Token, Secret: j.Secret, Request: transport.Request{Info: f.info(j.Info), Replaces: j.Replaces}}
+	a, err := x.Join(ctx, address)
+	if err == nil && a.SecretsKey != nil {
+		err = j.KeepSecretsKey(a.SecretsKey)
+	}
+	if err == nil {
+		err = j.Data.RaiseFormat(a.Level)
+	}
+	return a, err
+}
+
+func wait(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-ctx.Done():
+	}
+}
+
+// Gather joins the cluster that a seed belongs to. If all seeds have answered and none
+// is in a cluster, the one with the lowest address founds one: begin is true on that
+// node. A node that reaches only some seeds waits, since the others may have a cluster
+// already. Meanwhile it must answer other nodes' requests (Manager.Look).
+func (f *Folder) Gather(ctx context.Context, j *Joining) (begin bool, err error) {
+	if err := f.needKey(); err != nil {
+		return false, err
+	}
+	own, err := transport.PublicKey(f.Key)
+	if err != nil {
+		return false, err
+	}
+	seeds := slices.Compact(slices.Sorted(slices.Values(j.Seeds)))
+	logged := map[string]time.Time{}
+	for ctx.Err() == nil {
+		first, missing := []byte(nil), []string(nil)
+		for i, address := range seeds {
+			one, cancel := context.WithTimeout(ctx, seedTime)
+			a, err := f.apply(one, j, address)
+			cancel()
+			switch {
+			case err == nil && !a.Empty:
+				return false, f.admitted(a)
+			case err == nil:
+				if i == 0 {
+					first = a.Key
+				}
+			default:
+				if r, ok := errors.AsType[*transport.Refusal](err); ok && !r.Later {
+					return false, fmt.Errorf("joining by %s: %w", address, err)
+				}
+				missing = append(missing, address)
+				if ctx.Err() == nil && time.Since(logged[address]) >= remindEvery {
+					level := slog.LevelWarn
+					if logged[address].IsZero() {
+						level = slog.LevelInfo
+					}
+					logged[address] = time.Now()
+					j.Logger.Log(ctx, level, "waiting for a seed: a new cluster begins only when all seeds answer", "seed", address, "reason", err)
+				}
+			}
+		}
+		switch {
+		case missing != nil:
+			j.Waiting("waiting for seeds that do not answer: " + strings.Join(missing, ", "))
+		case bytes.Equal(first, own):
+			return true, nil
+		default:
+			j.Waiting("all seeds answer; waiting for " + seeds[0] + " to begin the cluster")
+		}
+		wait(ctx, seedDelay)
+	}
+	return false, ctx.Err()
+}

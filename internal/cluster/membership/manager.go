@@ -1,0 +1,343 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Broker is what the manager needs of the broker. *broker.Broker implements it.
+type Broker interface {
+	ClusterID() [16]byte
+	NodeID() record.NodeID
+	// Controller returns the metadata group's leader, 0 if none is known.
+	Controller() record.NodeID
+	// WatchMembers returns the members, and a channel that is closed when they change.
+	WatchMembers() (*member.Snapshot, <-chan struct{})
+	// ChangeMembers proposes a command; this node must lead the metadata group.
+	ChangeMembers(cmd member.Command, done func(member.Result, error))
+	// RequireLevel logs a feature level on a node that is in no cluster.
+	RequireLevel(level uint32, done func(error))
+	// Shards returns the data shards.
+	Shards() []record.ShardID
+	// Connect sets the transport to other nodes' brokers. Linked reports connection
+	// changes, and Received delivers their messages.
+	Connect(l broker.Links, life uint64)
+	Linked(node record.NodeID, session uint64)
+	Received(from record.NodeID, body []byte) error
+	// HandOver transfers the leadership of a group to another node.
+	HandOver(id record.ShardID, to record.NodeID, done func(error))
+	// EndLife deletes the resources tied to another node's process.
+	EndLife(node record.NodeID, done func(error))
+	// CutOff reports whether this node has lost contact with the majority.
+	CutOff() bool
+	Health() broker.Health
+}
+
+// Options holds a Manager's dependencies.
+type Options struct {
+	Folder *Folder
+	Data   DataFormat
+	// Addresses are those of the node's settings. An invitation may name others.
+	Addresses Addresses
+	// Info returns the node's description, given its address for peers.
+	Info func(peers string) member.Info
+	// Version is the program's.
+	Version string
+	Logger  *slog.Logger
+	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
+	Secret []byte
+	// Calls is connected to the other nodes.
+	Calls *Calls
+	// UpgradeAfter is how long all nodes run a newer program before its level is logged.
+	UpgradeAfter time.Duration
+	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
+	// called only after Attach, and may itself be nil.
+	SecretsKey func() []byte
+	// Store tells whether the node needs a rebuild. It may be nil.
+	Store CheckedStore
+	// Fatal ends the process: the node is no longer a member, or must not continue.
+	Fatal func(error)
+}
+
+// Manager runs a node as a member of its cluster. Its methods may be called from any
+// goroutine once Attach has returned. It implements replica.Transport.
+type Manager struct {
+	*transport.Peers
+	o Options
+
+	nonce uint64 // of this start, 0 if the start is not to be logged
+	// Set by Attach.
+	host   *replica.Host
+	broker Broker
+	open   atomic.Bool
+
+	folder    sync.Mutex // guards o.Folder and listening
+	listening bool
+	serving   sync.WaitGroup
+	wake      chan struct{}
+	asks      asks
+	reports   reports
+	waitsFor  atomic.Pointer[string] // see NoteWaiting
+	finishing atomic.Int32           // calls of FinishUpgrade under way
+	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
+	diverged atomic.Pointer[[]record.NodeID]
+
+	// These belong to Run.
+	told     map[record.NodeID]string // the addresses last passed to Peers.Know
+	started  bool                     // logging this start has begun
+	starting atomic.Bool
+	planning atomic.Bool
+	draining atomic.Bool
+	placing  sync.Map // record.ShardID: a step is under way
+	settled  sync.Map // record.ShardID: the placement that was carried out
+	refused  sync.Map // record.ShardID: when a hand-over failed
+	ready    atomic.Bool
+	// greet says that a connection has come or gone, which is reported without delay.
+	greet  atomic.Bool
+	absent map[record.NodeID]*absence
+	// formatFailed is set while the data format cannot be raised, which is logged once.
+	formatFailed bool
+	// triedRebuild is when the node last checked whether it has room for a rebuild.
+	triedRebuild time.Time
+	// warning, advice and split are the latest findings of logFindings.
+	warning, advice, split finding
+	// began is when the process started, missingSince since when it has not heard a node that
+	// others reach (zero if it hears all), troubledAt when it was last unfit to lead.
+	began, missingSince, troubledAt time.Time
+}
+
+// New returns a manager that is to be attached.
+func New(o Options) *Manager {
+	m := &Manager{o: o, wake: make(chan struct{}, 1), told: map[record.NodeID]string{}}
+	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
+	m.asks.waiting = map[uint64]chan answer{}
+	m.reports.of, m.reports.inSync = map[record.NodeID]*report{}, inSync{}
+	m.Peers = transport.New(transport.Options{
+		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: member.HighestLevel, Secret: o.Secret,
+		Refused: m.turnAway, Seeds: o.Addresses.Seeds,
+	})
+	m.diverged.Store(new(o.Folder.DivergedNodes))
+	o.Calls.manager.Store(m)
+	return m
+}
+
+// TurnedAway reports that the cluster no longer accepts this node as a member.
+type TurnedAway struct{ Err error }
+
+func (e *TurnedAway) Error() string { return "the cluster has turned this node away: " + e.Err.Error() }
+func (e *TurnedAway) Unwrap() error { return e.Err }
+
+// hostOf hands messages to the host once there is one.
+type hostOf struct{ m *Manager }
+
+func (h hostOf) Receive(from record.NodeID, m replica.Message) {
+	if h.m.open.Load() {
+		h.m.host.Receive(from, m)
+	}
+}
+
+func (h hostOf) Unreachable(node record.NodeID) {
+	if h.m.open.Load() {
+		h.m.host.Unreachable(node)
+	}
+}
+
+// nobody is the empty member list used before Attach.
+var nobody = member.New().Snapshot()
+
+func (m *Manager) members() *member.Snapshot {
+	if !m.open.Load() {
+		return nobody
+	}
+	s, _ := m.broker.WatchMembers()
+	return s
+}
+
+// Begin counts a start of a member, durably. It is to be called before Attach.
+func (m *Manager) Begin() (err error) {
+	if m.o.Folder.Diverged {
+		return &TurnedAway{replica.ErrDiverged}
+	}
+	if m.o.Folder.Outdated {
+		return &TurnedAway{replica.ErrRolledBack}
+	}
+	if m.o.Folder.Starts > 0 || len(m.o.Folder.Shards) == 0 { // a restart, not a newcomer
+		m.troubledAt = time.Now()
+	}
+	m.nonce, err = m.o.Folder.start()
+	return err
+}
+
+// Listening reports whether the node listens for others.
+func (m *Manager) Listening() bool {
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	return m.listening
+}
+
+// Attach sets the node's host and broker. If the node is a member, it then connects to
+// the other nodes and listens for them on l.
+func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
+	m.host, m.broker = h, b
+	m.open.Store(true)
+	h.AllowHistories(func() bool { return m.members().Level() >= member.Level2 })
+	f := m.o.Folder
+	if !f.Member() {
+		return nil
+	}
+	self := f.self(m.nonce)
+	self.Recovered = h.Recovered()
+	if err := m.Become(self); err != nil {
+		return err
+	}
+	b.Connect(m, f.Starts+1)
+	m.Know(f.Nodes)
+	if len(f.Abandoned) > 0 {
+		m.WatchAbandoned(f.Abandoned)
+	}
+	m.serve(l)
+	return nil
+}
+
+// serve accepts other nodes on l. The caller holds m.folder, or the folder is not shared yet.
+func (m *Manager) serve(l net.Listener) {
+	if l == nil {
+		return // it listens already
+	}
+	m.listening = true
+	m.serving.Go(func() {
+		if err := m.Serve(l); err != nil {
+			m.o.Fatal(err)
+		}
+	})
+}
+
+// Run performs a member's periodic tasks until ctx is done. A standalone node waits for
+// an invitation.
+func (m *Manager) Run(ctx context.Context) {
+	defer m.serving.Wait()
+	defer m.Close()
+	for ctx.Err() == nil {
+		members, changed := m.broker.WatchMembers()
+		var next <-chan time.Time
+		if m.isMember() {
+			m.step(ctx, members)
+			next = time.After(stepEvery)
+		}
+		select {
+		case <-changed:
+		case <-next:
+		case <-m.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *Manager) isMember() bool {
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	return m.o.Folder.Member()
+}
+
+// step runs one round of the periodic tasks.
+func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
+	m.follow(s)
+	m.start(ctx)
+	if !s.Founded() {
+		m.foundAgain(ctx)
+		return
+	}
+	m.followUpgrade(s)
+	m.report(s)
+	status := m.Status()
+	m.logFindings(&status)
+	m.rememberDiverged(&status, s)
+	if m.broker.Controller() == m.broker.NodeID() {
+		m.plan(ctx, s)
+		m.endLives()
+		m.finishUpgradeWhenDue(ctx, s)
+	} else {
+		clear(m.absent)
+	}
+	m.place(s)
+	m.lead(s)
+	m.stopIfUnusable(s)
+}
+
+// follow tracks the other nodes' addresses and saves them for the next start, when the
+// node must find its peers before it can read the log.
+func (m *Manager) follow(s *member.Snapshot) {
+	now := map[record.NodeID]string{}
+	for _, n := range s.Nodes() {
+		if n.ID != m.broker.NodeID() {
+			now[n.ID] = n.Peers
+		}
+	}
+	if len(now) == 0 || maps.Equal(now, m.told) {
+		return
+	}
+	// Only what has changed in the log: a node's own word, or a search at the seeds, is newer.
+	known := maps.Clone(now)
+	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.told[id] == address })
+	for id := range m.told {
+		if now[id] == "" {
+			known[id] = "" // it has left
+		}
+	}
+	m.Know(known)
+	m.told = now
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	if !maps.Equal(m.o.Folder.Nodes, now) {
+		m.o.Folder.Nodes = now
+		if err := m.o.Folder.save(); err != nil {
+			m.o.Logger.Warn("the addresses of the other nodes are not kept", "error", err)
+		}
+	}
+}
+
+// info returns the node's description of itself.
+func (m *Manager) info() member.Info {
+	m.folder.Lock()
+	defer m.folder.Unlock()
+	return m.o.Folder.info(m.o.Info)
+}
+
+// start logs this start of the node, retrying until it is applied or rejected.
+func (m *Manager) start(ctx context.Context) {
+	if m.nonce == 0 || m.started || m.starting.Swap(true) {
+		return
+	}
+	m.started = true
+	go func() {
+		defer m.starting.Store(false)
+		m.folder.Lock()
+		cmd := &member.Start{Node: m.o.Folder.Node, Count: m.o.Folder.Starts, Nonce: m.nonce}
+		m.folder.Unlock()
+		cmd.Info = m.info()
+		for ctx.Err() == nil {
+			_, err := m.command(ctx, cmd)
+			switch {
+			case err == nil:
+				return
+			case errors.Is(err, member.ErrOldFolder), errors.Is(err, member.ErrRetired), errors.Is(err, member.ErrUnknownNode):
+				m.turnAway(err)
+				return
+			}
+			m.o.Logger.Debug("the log has not heard of this start yet", "reason", err)
+			wait(ctx, retryDelay)
+		}
+	}()
+}

@@ -1,0 +1,321 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/cluster/transport"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Status is the cluster as this node knows it.
+type Status struct {
+	Nodes  []NodeStatus
+	Shards []ShardStatus
+	// Alone: no cluster has been founded.
+	Alone bool
+	// Outsiders are the running nodes on the other side of a split.
+	Outsiders []transport.Outsider
+}
+
+// NodeStatus is the status of one node.
+type NodeStatus struct {
+	*member.Node
+	State   State
+	Version string
+	Stalled int64 // ms
+	// Leads and Keeps count the groups that it leads and has a replica of.
+	Leads, Keeps int
+	// differs lists the nodes whose committed entries it has found to differ from its own.
+	differs []record.NodeID
+	// misses lists the nodes that it does not reach, although this node does.
+	misses []record.NodeID
+}
+
+// Reachable reports whether the node has sent a report lately.
+func (n *NodeStatus) Reachable() bool { return n.State != Unreachable && n.State != Diverged }
+
+// State is what a node's latest report says of it.
+type State string
+
+// The states. A node that is alive or drained counts toward every majority, and one that is
+// behind toward those of the shards in which it is in sync.
+const (
+	Alive       State = "alive"
+	Drained     State = "drained"
+	Behind      State = "behind"
+	Damaged     State = "damaged" // it counts, except in the shards of which it cannot read records
+	Starting    State = "starting"
+	DiskFull    State = "disk full"
+	SlowDisk    State = "slow disk"
+	Unreachable State = "unreachable"
+	Diverged    State = "diverged"
+)
+
+// troubles words the states in which a node does not count toward a majority.
+var troubles = map[State]string{
+	Starting: "is starting", DiskFull: "has a full disk", SlowDisk: "has a slow disk", Unreachable: "cannot be reached",
+	Diverged: "has stopped because its data differs from the majority's",
+}
+
+// counts reports whether a node in this state can acknowledge entries.
+func (s State) counts() bool { return troubles[s] == "" }
+
+// state returns the state of the report's node. r is nil if there is no recent report.
+func (r *report) state() State {
+	switch {
+	case r == nil:
+		return Unreachable
+	case r.Full:
+		return DiskFull
+	case r.Stalled >= slowDisk.Milliseconds():
+		return SlowDisk
+	case r.Starting:
+		return Starting
+	case r.Damaged:
+		return Damaged
+	case r.Draining:
+		return Drained
+	}
+	return Alive
+}
+
+// ShardStatus is the status of one group.
+type ShardStatus struct {
+	ID               record.ShardID
+	Leader           record.NodeID // 0: none is known
+	Voters, Learners []record.NodeID
+	Behind           uint64
+	// Lagging lists the voters and learners that are not in sync with the leader.
+	Lagging []record.NodeID
+	// Unreadable lists the nodes that cannot read some of the shard's records.
+	Unreadable []record.NodeID
+	// Joint is set while the voters change: a majority of the old ones is needed too.
+	Joint bool
+}
+
+// Status returns the cluster as this node knows it.
+func (m *Manager) Status() Status {
+	members := m.members()
+	s := Status{Alone: !members.Founded()}
+	leads, keeps := map[record.NodeID]int{}, map[record.NodeID]int{}
+	for _, id := range m.groups() {
+		g := m.host.Group(id)
+		if g == nil {
+			continue
+		}
+		now := g.Status()
+		shard := ShardStatus{ID: id, Leader: now.Leader, Voters: slices.Sorted(slices.Values(now.Voters)), Learners: slices.Sorted(slices.Values(now.Learners))}
+		if shard.Joint = now.Joint; !s.Alone {
+			shard.Lagging = m.reports.lagging(&shard)
+		}
+		if r := m.reports.get(now.Leader); r != nil {
+			shard.Behind = r.Leads[id].Behind
+		}
+		leads[now.Leader]++
+		for _, n := range slices.Concat(now.Voters, now.Learners) {
+			keeps[n]++
+		}
+		s.Shards = append(s.Shards, shard)
+	}
+	for _, n := range members.Nodes() {
+		r := m.reports.get(n.ID)
+		node := NodeStatus{Node: n, State: r.state(), Leads: leads[n.ID], Keeps: keeps[n.ID]}
+		if r != nil {
+			node.Version, node.Stalled = r.Version, r.Stalled
+			s.addUnreadable(n.ID, r.UnreadableGroups)
+			for _, other := range members.Nodes() {
+				if r.Partial && other.ID != n.ID && !slices.Contains(r.Reaches, other.ID) && m.reports.get(other.ID) != nil {
+					node.misses = append(node.misses, other.ID)
+				}
+			}
+		}
+		if node.State.counts() && s.Lag(n.ID) != "" {
+			node.State = Behind
+		}
+		s.Nodes = append(s.Nodes, node)
+	}
+	m.addDivergence(&s)
+	return s
+}
+
+// addUnreadable notes the shards of which a node cannot read records.
+func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
+	for i := range s.Shards {
+		if shard := &s.Shards[i]; slices.Contains(groups, shard.ID) {
+			shard.Unreadable = append(shard.Unreadable, id)
+		}
+	}
+}
+
+// The kinds of health.
+const (
+	HealthAlone    = "alone"    // one node: losing it stops everything
+	HealthCopying  = "copying"  // one node votes; others have copies, or get them
+	HealthOK       = "ok"       // one node can be lost
+	HealthDegraded = "degraded" // a split, or some shard has no leader or too few good replicas to lose another node
+)
+
+// Health returns the cluster's health and, if it is degraded or copying, the reason. Without
+// a split, it is HealthOK exactly if SafeToStop holds for every node.
+func (s *Status) Health() (health, why string) {
+	if advice := s.splitAdvice(); advice != "" {
+		return HealthDegraded, advice
+	}
+	if s.Alone || len(s.Nodes) == 1 {
+		return HealthAlone, ""
+	}
+	if n := s.leaderless(); n > 0 {
+		return HealthDegraded, fmt.Sprintf("no leader for %d of %d shards%s", n, len(s.Shards), s.causes())
+	}
+	copying := false
+	for i := range s.Shards {
+		shard := &s.Shards[i]
+		switch n, up := len(shard.Voters), len(s.working(shard)); {
+		case n > 1 && slices.ContainsFunc(shard.Voters, func(v record.NodeID) bool { return s.leftWithout(shard, v) <= n/2 }):
+			return HealthDegraded, "no further node can be lost" + s.causes()
+		case up == 0:
+			return HealthDegraded, "the only node that votes does not work" + s.causes()
+		case n == 1 && len(shard.Unreadable) > 0:
+			return HealthDegraded, "a copy is incomplete" + s.causes()
+		case n == 1, shard.Joint:
+			copying = true
+		}
+	}
+	switch {
+	case copying && slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.State == Diverged }):
+		return HealthDegraded, "a copy is lost" + s.causes()
+	case copying && len(s.Nodes) == 2:
+		return HealthCopying, "the second node is a copy; with a third one either can be lost"
+	case copying:
+		return HealthCopying, "the new nodes vote once they hold all shards"
+	}
+	return HealthOK, ""
+}
+
+// Unavailable reports whether no shard of a cluster has a leader that this node reaches. Health
+// is then HealthDegraded.
+func (s *Status) Unavailable() bool {
+	return len(s.Nodes) > 1 && !slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool {
+		leader := s.node(shard.Leader)
+		return leader != nil && leader.Reachable()
+	})
+}
+
+// SafeToStop returns why a member should not be stopped now, or "" if it is safe: every
+// shard must keep a majority of voters that work.
+func (s *Status) SafeToStop(id record.NodeID) string {
+	for i := range s.Shards {
+		shard := &s.Shards[i]
+		left := s.leftWithout(shard, id)
+		switch n := len(shard.Voters); {
+		case shard.Joint:
+			return fmt.Sprintf("the voters of shard %d are changing", shard.ID)
+		case slices.Contains(shard.Learners, id) && len(shard.Unreadable) > 0 && len(s.working(shard)) == 0:
+			return fmt.Sprintf("it may have the only good copy of shard %d%s", shard.ID, s.causes())
+		case !slices.Contains(shard.Voters, id):
+		case n == 1:
+			return "it alone has a vote"
+		case shard.Leader == 0:
+			return fmt.Sprintf("shard %d has no leader", shard.ID)
+		case left <= n/2:
+			return fmt.Sprintf("of shard %d only %d of %d voters would be left that are in sync and reach each other%s", shard.ID, left, n, s.causes())
+		}
+	}
+	return ""
+}
+
+// retired says that a node is no member any more, and which one has taken its address.
+func (s *Status) retired(old *member.Node) string {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Peers == old.Peers {
+			return fmt.Sprintf("node %d was retired; node %d has its address, so ask about that one", old.ID, n.ID)
+		}
+	}
+	return fmt.Sprintf("node %d was retired; ask about the id that its machine has now", old.ID)
+}
+
+// Lag says in how many shards a node is not in sync with the leader, "" if in none.
+func (s *Status) Lag(id record.NodeID) string {
+	lagging := 0
+	for i := range s.Shards {
+		if slices.Contains(s.Shards[i].Lagging, id) {
+			lagging++
+		}
+	}
+	if lagging == 0 {
+		return ""
+	}
+	return fmt.Sprintf("node %d is behind in %d of %d shards", id, lagging, len(s.Shards))
+}
+
+// working returns the voters of a shard that count toward its majority and have a good copy.
+func (s *Status) working(shard *ShardStatus) []record.NodeID {
+	return slices.DeleteFunc(slices.Clone(shard.Voters), func(v record.NodeID) bool {
+		n := s.node(v)
+		return n == nil || !n.State.counts() || slices.Contains(shard.Lagging, v) || slices.Contains(shard.Unreadable, v)
+	})
+}
+
+// leftWithout returns how many working voters of a shard one leader could reach, itself
+// included, if the given node were stopped.
+func (s *Status) leftWithout(shard *ShardStatus, stopped record.NodeID) (most int) {
+	left := slices.DeleteFunc(s.working(shard), func(v record.NodeID) bool { return v == stopped })
+	for _, leader := range left {
+		reached := 0
+		for _, v := range left {
+			if !slices.Contains(s.node(leader).misses, v) && !slices.Contains(s.node(v).misses, leader) {
+				reached++
+			}
+		}
+		most = max(most, reached)
+	}
+	return most
+}
+
+// causes lists the nodes that do not work, after a colon, and what to do about diverged ones.
+func (s *Status) causes() string {
+	var troubled []string
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if !n.State.counts() {
+			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
+		} else if lag := s.Lag(n.ID); lag != "" {
+			troubled = append(troubled, lag)
+		}
+		if slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Unreadable, n.ID) }) {
+			troubled = append(troubled, fmt.Sprintf("node %d cannot read some of its records", n.ID))
+		}
+		for _, other := range n.misses {
+			troubled = append(troubled, fmt.Sprintf("node %d does not reach node %d", n.ID, other))
+		}
+	}
+	text := ""
+	if troubled != nil {
+		text = ": " + strings.Join(troubled, ", ")
+	}
+	if advice := s.divergenceAdvice(); advice != "" {
+		text += "; " + advice
+	}
+	return text
+}
+
+// leaderless counts the shards without a leader.
+func (s *Status) leaderless() (n int) {
+	for i := range s.Shards {
+		if s.Shards[i].Leader == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// node returns a member's status, nil if there is no such member.
+func (s *Status) node(id record.NodeID) *NodeStatus {
+	if i := slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == id }); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
+}

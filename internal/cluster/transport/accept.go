@@ -1,0 +1,325 @@
+package transport
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// The ALPN protocol names.
+const (
+	protocolPeer  = "polylog-peer"
+	protocolJoin  = "polylog-join"
+	protocolProbe = "polylog-probe"
+)
+
+// remoteProcess is the remote process that identifies as a node, with its inbound connections.
+type remoteProcess struct {
+	nonce uint64
+	conns [lanes]*inboundConn
+}
+
+// inboundConn is an inbound connection from another node.
+type inboundConn struct {
+	*tls.Conn
+	hello *hello
+	alive chan struct{} // signals a pong; closed when the connection ends
+	past  *past
+	guard *stallGuard // of a work connection
+}
+
+// Serve accepts other nodes, and those that want to join, until the listener or the
+// peers are closed.
+func (p *Peers) Serve(l net.Listener) error {
+	stop := context.AfterFunc(p.ctx, func() { _ = l.Close() })
+	defer stop()
+	for {
+		conn, err := l.Accept()
+		switch {
+		case p.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
+			return nil
+		case err != nil:
+			p.o.Logger.Warn("accepting a node", "error", err) // too many files are open
+			if !pause(p.ctx, firstRedial) {
+				return nil
+			}
+		case !p.enter(conn):
+			_ = conn.Close()
+		}
+	}
+}
+
+// enter begins to serve a new connection. It returns false at the limit of unidentified ones,
+// and after Close, which would not wait for it.
+func (p *Peers) enter(conn net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unidentified >= maxUnidentified || p.ctx.Err() != nil {
+		return false
+	}
+	p.unidentified++
+	p.running.Go(func() { p.serveConn(conn) })
+	return true
+}
+
+// serveConn serves an inbound connection until it ends.
+func (p *Peers) serveConn(raw net.Conn) {
+	known := sync.OnceFunc(func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.unidentified--
+	})
+	defer known()
+	stop := context.AfterFunc(p.ctx, func() { _ = raw.Close() })
+	defer stop()
+	defer func() { _ = raw.Close() }()
+	if err := raw.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
+		return
+	}
+	socket := &bufferedSocket{Conn: raw, from: raw}
+	conn := tls.Server(socket, &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolProbe, protocolPeer, protocolJoin}, ClientAuth: tls.RequireAnyClientCert,
+		SessionTicketsDisabled: true,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			if self := p.self.Load(); self != nil {
+				return &self.shown, nil
+			}
+			return nil, reasons[notNow]
+		},
+	})
+	if err := conn.HandshakeContext(p.ctx); err != nil {
+		p.o.Logger.Debug("a connection for peers is refused", "from", raw.RemoteAddr().String(), "error", err)
+		return
+	}
+	switch conn.ConnectionState().NegotiatedProtocol {
+	case protocolJoin:
+		p.admit(conn)
+		return
+	case protocolProbe:
+		p.answerProbe(conn)
+		return
+	}
+	v, err := p.readHello(conn)
+	if err != nil {
+		p.complain("a node is refused", "from", host(raw), err)
+		return
+	}
+	known()
+	socket.from = watched{raw}
+	if v.hello.lane == work {
+		v.guard = &stallGuard{from: socket.from, began: time.Now()}
+		socket.from = v.guard
+		defer p.arrived(v)()
+	}
+	if v.hello.lane != urgent {
+		socket.from = bufio.NewReaderSize(socket.from, maxFrame)
+	}
+	err = v.read(p)
+	close(v.alive)
+	p.left(v)
+	p.o.Logger.Debug("a node's connection has ended", "node", uint64(v.hello.from), "for", v.hello.lane.String(), "reason", err)
+}
+
+// bufferedSocket is the socket below an accepted TLS connection. TLS asks for one record at a
+// time, so once the node is known, from reads ahead to save system calls.
+type bufferedSocket struct {
+	net.Conn
+	from io.Reader
+}
+
+// Read implements net.Conn.
+func (c *bufferedSocket) Read(b []byte) (int, error) { return c.from.Read(b) }
+
+// host returns the remote address without the port, which varies.
+func host(conn net.Conn) string {
+	address, _, err := net.SplitHostPort(conn.RemoteAddr().String())
+	if err != nil {
+		return conn.RemoteAddr().String()
+	}
+	return address
+}
+
+// readHello reads the dialling node's hello, checks it and sends the verdict.
+func (p *Peers) readHello(conn *tls.Conn) (*inboundConn, error) {
+	b, err := readBlock(conn, maxHello)
+	if err != nil {
+		return nil, err
+	}
+	h, err := parseHello(b)
+	if err != nil {
+		return nil, err
+	}
+	v := &inboundConn{Conn: conn, hello: h, alive: make(chan struct{}, 1)}
+	answer := p.judge(v)
+	if answer == welcome {
+		answer = p.take(v)
+	}
+	if err := writeBlock(conn, []byte{byte(answer)}); err != nil {
+		return nil, err
+	}
+	if answer != welcome {
+		return nil, fmt.Errorf("node %d: %w", h.from, reasons[answer])
+	}
+	p.Know(map[record.NodeID]string{h.from: h.address})
+	return v, conn.SetDeadline(time.Time{})
+}
+
+// judge decides whether to accept a node's connection.
+func (p *Peers) judge(v *inboundConn) verdict {
+	self, h, members := p.self.Load(), v.hello, p.o.Members()
+	other, err := vouched(self.Authority, v.ConnectionState().PeerCertificates)
+	if err != nil || other.node != h.from || h.cluster != self.Cluster {
+		return otherCluster
+	}
+	if h.to != self.Node {
+		return otherNode
+	}
+	n := members.Node(other.node) // nil: certified by the authority, but not yet known here
+	sameKey := n != nil && slices.Equal(n.Key, other.key)
+	switch {
+	case sameKey && n.Retired:
+		return retired
+	case other.recovery != self.recovery && other.recovery != "" && (self.recovery != "" || n != nil && !sameKey):
+		return otherCluster // the other side of a split
+	case n != nil && !sameKey:
+		return retired
+	case members.Founded() && h.level < members.Level():
+		return tooOld
+	case n != nil && n.Outdates(h.count, h.nonce), !p.remembers(v):
+		return outdated
+	}
+	return welcome
+}
+
+// take registers a node's connection, replacing the earlier one of its lane. If another
+// process is connected as that node and answers a ping, the new one is refused as a clone.
+func (p *Peers) take(v *inboundConn) verdict {
+	h := v.hello
+	p.mu.Lock()
+	other := p.incoming[h.from]
+	if other != nil && other.nonce != h.nonce {
+		conns := other.conns
+		p.mu.Unlock()
+		if anyAnswers(conns[:], p.pingTimeout) {
+			return cloned
+		}
+		for _, c := range conns {
+			c.close()
+		}
+		p.mu.Lock()
+	}
+	now := p.incoming[h.from]
+	if now == nil || now.nonce != h.nonce {
+		now = &remoteProcess{nonce: h.nonce}
+		p.incoming[h.from] = now
+	}
+	old := now.conns[h.lane]
+	now.conns[h.lane], v.past.nonce = v, h.nonce
+	p.mu.Unlock()
+	old.close()
+	return welcome
+}
+
+// anyAnswers pings a process over all its connections and reports whether it replies in time.
+func anyAnswers(conns []*inboundConn, timeout time.Duration) bool {
+	late := time.NewTimer(timeout)
+	defer late.Stop()
+	answers, asked := make(chan bool, lanes), 0
+	for _, v := range conns {
+		if v != nil {
+			asked++
+			go func() { answers <- v.answers(timeout) }()
+		}
+	}
+	for range asked {
+		select {
+		case yes := <-answers:
+			if yes {
+				return true
+			}
+		case <-late.C:
+			return false
+		}
+	}
+	return false // all connections have ended
+}
+
+// answers pings over one connection; false means that the connection has ended.
+func (v *inboundConn) answers(timeout time.Duration) bool {
+	if v.send(framePong, timeout) != nil {
+		return false
+	}
+	_, lives := <-v.alive
+	return lives
+}
+
+// send writes a frame of one byte.
+func (v *inboundConn) send(kind byte, timeout time.Duration) error {
+	if err := v.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	_, err := v.Write([]byte{kind})
+	return err
+}
+
+// close ends a connection, if there is one.
+func (v *inboundConn) close() {
+	if v != nil {
+		_ = v.NetConn().Close()
+	}
+}
+
+// left forgets a connection that has ended.
+func (p *Peers) left(v *inboundConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now := p.incoming[v.hello.from]; now != nil && now.conns[v.hello.lane] == v {
+		now.conns[v.hello.lane] = nil
+		if now.conns == ([lanes]*inboundConn{}) {
+			delete(p.incoming, v.hello.from)
+		}
+	}
+}
+
+// read dispatches incoming messages until the connection ends.
+func (v *inboundConn) read(p *Peers) error {
+	r := newReader(v.Conn)
+	for {
+		kind, body, err := r.next()
+		if err != nil {
+			return err
+		}
+		if kind == frameBeat {
+			if err := v.send(frameBeat, progressTime); err != nil {
+				return err
+			}
+			continue
+		}
+		if kind == framePong {
+			select {
+			case v.alive <- struct{}{}:
+			default:
+			}
+			continue
+		}
+		if v.hello.lane == work {
+			p.o.Worker.Received(v.hello.from, v.hello.session, body)
+			continue
+		}
+		m, err := decode(body)
+		if err != nil {
+			return err
+		}
+		v.past.Note(&m)
+		p.o.Host.Receive(v.hello.from, m)
+	}
+}

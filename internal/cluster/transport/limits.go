@@ -1,0 +1,62 @@
+package transport
+
+import "time"
+
+const (
+	// protocolVersion is the version of the hello and of all messages after it.
+	protocolVersion = 1
+
+	// maxFrame bounds a frame and, roughly, a single write.
+	maxFrame = 256 << 10
+	// maxMessage bounds a message: the largest entry plus overhead.
+	maxMessage = 136 << 20
+	// maxPartial bounds the bytes of incomplete messages that a connection buffers.
+	maxPartial = 2 * maxMessage
+	// maxHello bounds Hello and its answer, maxJoin a request to join and its answer.
+	maxHello = 1 << 20
+	maxJoin  = 1 << 20
+	// plainBuffer is how much is read from TLS at a time, which is one of its records.
+	plainBuffer = 16 << 10
+
+	// maxUrgent bounds the votes, heartbeats and replies queued for a connection. maxQueued
+	// bounds the queued bytes of entries or snapshots, but a single message may be larger.
+	maxUrgent = 4096
+	maxQueued = 64 << 20
+	// maxWork bounds the bytes that wait for the work connection. Its users have windows of
+	// their own, which keep them far below.
+	maxWork = 512 << 20
+	// beatEvery is how often each connection is probed; it ends after silenceTime without a byte.
+	beatEvery   = 500 * time.Millisecond
+	silenceTime = 5 * time.Second
+	// stallTime is the longest gap in a work connection after which its messages are still
+	// delivered. The broker relies on it (shard.MaxDelay).
+	stallTime = 2 * time.Second
+
+	// dialTime bounds connecting, progressTime the write of one frame, and handshakeTime
+	// how long a dialling node may take to identify itself.
+	dialTime      = time.Second
+	handshakeTime = 5 * time.Second
+	progressTime  = 5 * time.Second
+	// The redial delay starts at firstRedial and doubles after each failure, up to
+	// lastRedial.
+	firstRedial = 50 * time.Millisecond
+	lastRedial  = 2 * time.Second
+	// answerTime is how long a process has to answer a ping when another one claims to
+	// be the same node.
+	answerTime = time.Second
+	// complainEvery is how often the same refusal is logged, maxComplaints how many
+	// there are in that time.
+	complainEvery = time.Minute
+	maxComplaints = 256
+	// startGrace is how long a node that was never reached may take to start before the log warns.
+	startGrace = 15 * time.Second
+	// probeEvery is how often a recovered node looks for outsiders, outsiderTime how long one
+	// counts after it was seen. maxOutsiders bounds their number.
+	probeEvery   = 3 * time.Second
+	outsiderTime = 10 * time.Second
+	maxOutsiders = 16
+	// joinTime bounds one try to join.
+	joinTime = 10 * time.Second
+	// maxUnidentified bounds the connections that have not identified themselves.
+	maxUnidentified = 64
+)

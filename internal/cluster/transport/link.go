@@ -1,0 +1,282 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// link is an outbound connection to a node, dialled on demand and again when it breaks.
+type link struct {
+	p     *Peers
+	to    record.NodeID
+	queue *queue
+	// hurry ends the wait before the next attempt: the node has been heard from.
+	hurry chan struct{}
+	// graceEnds is the time until which failures are no warnings, since the node may still be
+	// starting. The first connection clears it.
+	graceEnds time.Time
+}
+
+// run maintains the connection until ctx is done.
+func (l *link) run(ctx context.Context) {
+	wait := firstRedial
+	for ctx.Err() == nil {
+		if !l.wanted(ctx) {
+			return
+		}
+		l.queue.open(0)
+		conn, session, err := l.dial(ctx)
+		if err == nil {
+			wait, l.graceEnds = firstRedial, time.Time{}
+			l.queue.open(session)
+			l.p.linked(l, session)
+			err = l.carry(ctx, conn)
+			_ = conn.raw.Close() // closing TLS would block on close_notify
+		}
+		l.queue.close()
+		l.p.broken(l, err)
+		select {
+		case <-time.After(wait):
+		case <-l.hurry:
+		case <-ctx.Done():
+		}
+		wait = min(2*wait, lastRedial)
+	}
+}
+
+// wanted waits until there is a message to send. The work lane always connects, because
+// the Worker sends only while a connection exists.
+func (l *link) wanted(ctx context.Context) bool {
+	if l.queue.lane == work {
+		return true
+	}
+	l.queue.missed()
+	select {
+	case <-l.queue.wake:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// dial connects and says hello.
+func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
+	self, address := l.p.self.Load(), l.p.address(l.to)
+	if self == nil || address == "" {
+		return nil, 0, errNoAddress
+	}
+	conn, err := l.connect(ctx, address, self.client(l.p.expect(l.to)))
+	if err != nil {
+		return nil, 0, err
+	}
+	session := l.p.sessions.Add(1)
+	h := hello{
+		cluster: self.Cluster, from: self.Node, to: l.to, lane: l.queue.lane, level: l.p.o.Level,
+		count: self.Count, nonce: self.Nonce, session: session, address: self.Address, recovered: self.Recovered,
+	}
+	if err := greet(conn, &h); err != nil {
+		if other, _ := vouched(self.Authority, conn.ConnectionState().PeerCertificates); errors.Is(err, ErrRetired) && other.recovery != self.recovery {
+			err = fmt.Errorf("%w: node %d at %s belongs to a cluster that was recovered without this node; to keep this node's data instead, stop that cluster", err, l.to, address)
+		}
+		return nil, 0, errors.Join(err, conn.Close())
+	}
+	return conn, session, nil
+}
+
+var errNoAddress = errors.New("its address is not known")
+
+// greet sends the hello and reads the verdict. That may take as long as the peer needs
+// to ping another process with this node's id.
+func greet(conn net.Conn, h *hello) error {
+	if err := conn.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
+		return fmt.Errorf("greeting a node: %w", err)
+	}
+	if err := writeBlock(conn, h.appendTo(nil)); err != nil {
+		return err
+	}
+	answer, err := readBlock(conn, 1)
+	if err != nil {
+		return err
+	}
+	if len(answer) != 1 || verdict(answer[0]) >= verdicts {
+		return reasons[notNow]
+	}
+	if why := reasons[answer[0]]; why != nil {
+		return why
+	}
+	return conn.SetDeadline(time.Time{})
+}
+
+// carry writes queued messages in batches until the connection breaks or ctx is done.
+func (l *link) carry(ctx context.Context, conn *gathered) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	pings := make(chan struct{}, 1)
+	go func() { stop(listen(conn, pings)) }()
+	beat := time.NewTicker(beatEvery)
+	defer beat.Stop()
+	var buffer []byte
+	for ctx.Err() == nil {
+		buffer = l.queue.fill(buffer[:0])
+		select {
+		case <-beat.C:
+			buffer = append(buffer, frameBeat)
+		default:
+		}
+		if l.queue.missed() {
+			if l.queue.lane == work {
+				return errOverrun
+			}
+			l.p.dropped(l)
+		}
+		if len(buffer) > 0 {
+			if err := conn.send(buffer); err != nil {
+				return err
+			}
+			continue
+		}
+		select {
+		case <-l.queue.wake:
+		case <-pings:
+			if err := conn.send([]byte{framePong}); err != nil {
+				return err
+			}
+		case <-beat.C:
+			// Not whenever the queue is empty: a busy link would allocate them for every entry.
+			buffer = nil
+			conn.raw.dropBuffer()
+			if err := conn.send([]byte{frameBeat}); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// errOverrun ends a work connection that has dropped a message: only a new connection
+// makes its users resend.
+var errOverrun = errors.New("too much waits to be sent")
+
+// listen reads the peer's pings, and returns when the peer closes or falls silent.
+// Without it, a frozen or partitioned node would count as connected for as long as the
+// kernel buffers writes.
+func listen(conn net.Conn, pings chan<- struct{}) error {
+	var b [1]byte
+	for {
+		if _, err := (watched{conn}).Read(b[:]); err != nil {
+			return fmt.Errorf("the connection has ended: %w", err)
+		}
+		if b[0] == frameBeat {
+			continue
+		}
+		select {
+		case pings <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// watched is a connection whose reads fail after silenceTime.
+type watched struct{ net.Conn }
+
+// Read implements io.Reader.
+func (w watched) Read(b []byte) (int, error) {
+	if err := w.SetReadDeadline(time.Now().Add(silenceTime)); err != nil {
+		return 0, err
+	}
+	return w.Conn.Read(b)
+}
+
+// gathered is a TLS connection that passes all records of one write to the kernel at
+// once.
+type gathered struct {
+	*tls.Conn
+	raw *gatherer
+}
+
+type gatherer struct {
+	net.Conn
+	mu        sync.Mutex
+	gathering bool
+	buffer    []byte
+}
+
+// Write implements net.Conn. TLS calls it for each record.
+func (g *gatherer) Write(b []byte) (int, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.gathering {
+		return g.Conn.Write(b)
+	}
+	g.buffer = append(g.buffer, b...)
+	return len(b), nil
+}
+
+func (g *gatherer) gather() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.gathering = true
+}
+
+// flush writes what was gathered.
+func (g *gatherer) flush() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, err := g.Conn.Write(g.buffer)
+	g.gathering, g.buffer = false, g.buffer[:0]
+	return err
+}
+
+func (g *gatherer) dropBuffer() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.buffer = nil
+}
+
+// send writes b, and fails if that makes no progress. One goroutine calls it.
+func (g *gathered) send(b []byte) error {
+	err := g.raw.SetWriteDeadline(time.Now().Add(progressTime))
+	if err == nil {
+		g.raw.gather()
+		_, err = g.Conn.Write(b)
+		err = errors.Join(err, g.raw.flush())
+	}
+	if err != nil {
+		return fmt.Errorf("writing to a node: %w", err)
+	}
+	return nil
+}
+
+// dial connects with TLS.
+func dial(ctx context.Context, address string, config *tls.Config) (*gathered, error) {
+	var d net.Dialer
+	raw, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("connecting: %w", err)
+	}
+	g := &gatherer{Conn: raw}
+	conn := tls.Client(g, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return nil, fmt.Errorf("connecting to %s: %w", address, errors.Join(err, raw.Close()))
+	}
+	return &gathered{conn, g}, nil
+}

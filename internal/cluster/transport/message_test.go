@@ -1,0 +1,177 @@
+package transport
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// samples are a message of every kind.
+func samples() []replica.Message {
+	app := &raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), To: new(uint64(2 + 7<<32)), From: new(uint64(1)), Term: new(uint64(3)), LogTerm: new(uint64(2)),
+		Index: new(uint64(9)), Commit: new(uint64(8)), Entries: []*raftpb.Entry{
+			{Type: raftpb.EntryNormal.Enum(), Term: new(uint64(3)), Index: new(uint64(10)), Data: []byte("records")},
+			{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(3)), Index: new(uint64(11))},
+		},
+	}
+	answer := &raftpb.Message{
+		Type: raftpb.MsgAppResp.Enum(), To: new(uint64(1)), From: new(uint64(2)), Term: new(uint64(3)), Reject: new(true),
+		RejectHint: new(uint64(4)), Context: []byte("8 bytes."), Vote: new(uint64(1)),
+	}
+	offer := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), To: new(uint64(1)), From: new(uint64(2)), Snapshot: &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(5)), Term: new(uint64(1)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}},
+	}}
+	return []replica.Message{
+		{Group: 3, Raft: app},
+		{Group: 3, Raft: app, History: []byte("marks")},
+		{Group: 0, Raft: answer},
+		{Group: 1, Raft: offer},
+		{Group: 5, Snapshot: &replica.SnapshotMessage{Kind: replica.WantPages, At: 7, Least: 6, After: []byte("k")}},
+		{Group: 5, Snapshot: &replica.SnapshotMessage{
+			Kind: replica.SendPages, At: 7, Term: 2, Conf: []byte("conf"), Last: true, Sum: 77,
+			Pages: []store.Page{{Key: []byte("a"), Value: []byte("b")}, {Key: []byte("c"), Value: []byte("d")}},
+		}},
+		{Group: 5, Snapshot: &replica.SnapshotMessage{
+			Kind: replica.SendData, From: 3, Range: replica.Range{Partition: 9, From: 3, Next: 8}, Body: []byte("batches"), Sum: 1 << 31,
+			Runs: []store.Run{{Partition: 9, Level: 1, Flags: 2, Epoch: 4, Base: 3, Last: 7, LogTime: 11, MaxTimestamp: -1, FirstID: record.EntryID{Time: 5, Seq: 6}, Pos: 0, Len: 7}},
+		}},
+	}
+}
+
+func encoded(m *replica.Message) []byte {
+	parts, _ := encode(m)
+	return slices.Concat(parts...)
+}
+
+func TestMessagesAreReadBack(t *testing.T) {
+	for i, m := range samples() {
+		parts, size := encode(&m)
+		b := slices.Concat(parts...)
+		if len(b) != size {
+			t.Errorf("message %d: %d bytes are said to be %d", i, len(b), size)
+		}
+		got, err := decode(b)
+		if err != nil {
+			t.Fatalf("message %d: %v", i, err)
+		}
+		if again := encoded(&got); !bytes.Equal(again, b) || got.Group != m.Group || !bytes.Equal(got.History, m.History) {
+			t.Errorf("message %d is read back as another: %x, not %x", i, again, b)
+		}
+		if m.Raft != nil && m.Raft.Snapshot != nil && !proto.Equal(m.Raft.Snapshot, got.Raft.Snapshot) {
+			t.Errorf("message %d: %v, not %v", i, got.Raft.Snapshot, m.Raft.Snapshot)
+		}
+		if m.Raft != nil && (got.Raft.GetTo() != m.Raft.GetTo() || got.Raft.GetTerm() != m.Raft.GetTerm() || len(got.Raft.Entries) != len(m.Raft.Entries)) {
+			t.Errorf("message %d: %v, not %v", i, got.Raft, m.Raft)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	for _, m := range samples() {
+		f.Add(encoded(&m))
+	}
+	f.Add((&hello{from: 1, to: 2, level: 1, address: "a:1"}).appendTo(nil))
+	f.Add([]byte((&Token{Addresses: []string{"a:1"}}).String()))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if m, err := decode(b); err == nil {
+			if again, err := decode(encoded(&m)); err != nil {
+				t.Fatalf("%+v is not read back: %v", again, err)
+			}
+		}
+		if h, err := parseHello(b); err == nil {
+			if again, err := parseHello(h.appendTo(nil)); err != nil || !reflect.DeepEqual(again, h) {
+				t.Fatalf("%+v is read back as %+v: %v", h, again, err)
+			}
+		}
+		if token, err := ParseToken(string(b)); err == nil {
+			if again, err := ParseToken(token.String()); err != nil || again.String() != token.String() {
+				t.Fatalf("%+v is read back as %+v: %v", token, again, err)
+			}
+		}
+		r := newReader(bytes.NewReader(b))
+		for {
+			if _, _, err := r.next(); err != nil {
+				break
+			}
+		}
+	})
+}
+
+// TestStreamsTakeTurns: a large message delays none of another stream, and all arrive
+// whole and in the order of their stream.
+func TestStreamsTakeTurns(t *testing.T) {
+	q := newQueue(work)
+	rng := rand.New(rand.NewPCG(1, 2))
+	large := make([]byte, 5*maxFrame+3)
+	for i := range large {
+		large[i] = byte(rng.Uint32())
+	}
+	sent := map[uint32][][]byte{1: {large, []byte("after it")}, 2: {[]byte("small"), []byte("x")}, 3: {bytes.Repeat([]byte("y"), maxFrame)}}
+	for _, id := range []uint32{1, 2, 3} {
+		for _, body := range sent[id] {
+			if !q.add(id, outgoing{body: body, size: len(body)}) {
+				t.Fatal("there is no room")
+			}
+		}
+	}
+	var written bytes.Buffer
+	for !q.empty() {
+		written.Write(q.fill(nil))
+	}
+	if q.bytes != 0 || q.messages != 0 || len(q.streams) != 0 {
+		t.Errorf("%d messages, %d bytes and %d streams are left", q.messages, q.bytes, len(q.streams))
+	}
+	r := newReader(&written)
+	var order []string
+	for range 5 {
+		_, body, err := r.next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, bodies := range sent {
+			if len(bodies) > 0 && bytes.Equal(bodies[0], body) {
+				sent[id] = bodies[1:]
+			}
+		}
+		order = append(order, string(body[:1]))
+	}
+	if len(sent[1])+len(sent[2])+len(sent[3]) > 0 || r.held != 0 {
+		t.Errorf("not all arrived: %v", sent)
+	}
+	if order[0] != "s" || order[4] != "a" {
+		t.Errorf("the order is %q", order)
+	}
+}
+
+func TestQueuesAreBounded(t *testing.T) {
+	q := newQueue(entries)
+	if !q.add(1, outgoing{body: []byte("x"), size: 2 * maxQueued}) {
+		t.Error("one large message has no room")
+	}
+	if q.add(1, outgoing{body: []byte("x"), size: 1}) || !q.missed() || q.missed() {
+		t.Error("a message beside it has, or nobody is told")
+	}
+	u := newQueue(urgent)
+	for range maxUrgent {
+		if !u.add(1, outgoing{body: []byte("x"), size: maxQueued}) {
+			t.Fatal("an urgent message is dropped for the bytes of others")
+		}
+	}
+	if u.add(1, outgoing{body: []byte("x")}) {
+		t.Error("there is room for any number of messages")
+	}
+	u.close()
+	if u.add(1, outgoing{body: []byte("x")}) || !u.empty() {
+		t.Error("a closed queue takes messages")
+	}
+}

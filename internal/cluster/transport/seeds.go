@@ -1,0 +1,46 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// connect opens a connection to a node. If the node is not at its last known address, it is
+// looked for at the seeds: when all nodes have moved at once, none can tell the others.
+// The certificate says which node has answered. The error is that of the known address.
+func (l *link) connect(ctx context.Context, address string, config *tls.Config) (*gathered, error) {
+	conn, err := dialBriefly(ctx, address, config)
+	if err == nil {
+		return conn, nil
+	}
+	for _, seed := range l.p.o.Seeds {
+		if seed == address || l.p.inUse(seed) {
+			continue
+		}
+		if conn, err := dialBriefly(ctx, seed, config); err == nil {
+			l.p.o.Logger.Info("found a node at a new address", "node", uint64(l.to), "address", seed, "was", address)
+			l.p.Know(map[record.NodeID]string{l.to: seed})
+			return conn, nil
+		}
+	}
+	return nil, err
+}
+
+// dialBriefly is dial within dialTime.
+func dialBriefly(ctx context.Context, address string, config *tls.Config) (*gathered, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	return dial(ctx, address, config)
+}
+
+// inUse reports whether an address is this node's own or that of a connected node.
+func (p *Peers) inUse(address string) bool {
+	for id, n := range *p.known.Load() {
+		if n.contact.up.Load() && p.address(id) == address {
+			return true
+		}
+	}
+	return address == p.self.Load().Address
+}

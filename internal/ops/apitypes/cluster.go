@@ -1,0 +1,80 @@
+package apitypes
+
+// Invite asks for an invitation to the cluster. The first one has the node listen for
+// others, at the address that it names.
+type Invite struct {
+	Listen    string `json:"listen,omitempty"`
+	Advertise string `json:"advertise,omitempty"`
+}
+
+// Invitation lets one node join, within an hour. It is a secret.
+type Invitation struct {
+	Token string `json:"token" yaml:"token"`
+}
+
+// Cluster is the nodes and where they keep the shards, as the node that is asked knows it.
+type Cluster struct {
+	ID string `json:"id" yaml:"id"`
+	// Node is the node that answers, Leader the one that leads the metadata group, 0 if
+	// none is known.
+	Node   uint64 `json:"node" yaml:"node"`
+	Leader uint64 `json:"leader" yaml:"leader"`
+	// Level is the logged feature level, which a program must support to be a member.
+	// HighestLevel is the highest that the answering node supports: an upgrade is not final
+	// while it is above Level.
+	Level        uint32 `json:"level" yaml:"level"`
+	HighestLevel uint32 `json:"highestLevel" yaml:"highestLevel"`
+	// Health is "alone", "copying", "ok", "degraded" or ClusterStarting; Why explains it.
+	Health string `json:"health" yaml:"health"`
+	Why    string `json:"why,omitempty" yaml:"why,omitempty"`
+	// Unavailable is set beside "degraded" if no shard has a leader that the answering node reaches.
+	Unavailable bool `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
+	// Warning describes a mistake in the nodes' settings.
+	Warning string         `json:"warning,omitempty" yaml:"warning,omitempty"`
+	Nodes   []ClusterNode  `json:"nodes" yaml:"nodes"`
+	Shards  []ClusterShard `json:"shards" yaml:"shards"`
+}
+
+// ClusterStarting is Cluster.Health at a node that does not serve yet. Until that node has joined
+// a cluster, only Why is set beside it.
+const ClusterStarting = "starting"
+
+// ClusterNode is a member.
+type ClusterNode struct {
+	ID      uint64 `json:"id" yaml:"id"`
+	Address string `json:"address" yaml:"address"`
+	Rack    string `json:"rack,omitempty" yaml:"rack,omitempty"`
+	// Alive: the node that answers has heard of it within the last seconds. Version is
+	// known of those alone.
+	Alive   bool   `json:"alive" yaml:"alive"`
+	Version string `json:"version,omitempty" yaml:"version,omitempty"`
+	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unreachable"
+	// or "diverged".
+	State string `json:"state" yaml:"state"`
+	// Leads is how many shards it leads, Keeps how many it has a copy of, metadata among
+	// them.
+	Leads int `json:"leads" yaml:"leads"`
+	Keeps int `json:"keeps" yaml:"keeps"`
+	// Replaces is the node whose place it takes.
+	Replaces uint64 `json:"replaces,omitempty" yaml:"replaces,omitempty"`
+	// DiskStalled is for how many milliseconds its disk has not finished a write.
+	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
+}
+
+// ClusterShard is a Raft group; shard 0 holds the metadata.
+type ClusterShard struct {
+	ID       uint32   `json:"id" yaml:"id"`
+	Leader   uint64   `json:"leader" yaml:"leader"`
+	Voters   []uint64 `json:"voters" yaml:"voters"`
+	Learners []uint64 `json:"learners,omitempty" yaml:"learners,omitempty"`
+	// Behind is how many entries the member lacks that is furthest behind.
+	Behind uint64 `json:"behind" yaml:"behind"`
+	// Lagging lists the voters and learners that are not in sync with the leader.
+	Lagging []uint64 `json:"lagging,omitempty" yaml:"lagging,omitempty"`
+}
+
+// SafeToStop says whether a node can be stopped without anybody noticing.
+type SafeToStop struct {
+	Safe bool   `json:"safe" yaml:"safe"`
+	Why  string `json:"why,omitempty" yaml:"why,omitempty"`
+}

@@ -1,0 +1,46 @@
+package apitypes
+
+import (
+	"flag"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/compat"
+)
+
+var rewrite = flag.Bool("rewrite", false, "add what is new to the list of fields")
+
+// TestNoFieldLeaves: what requests and answers hold.
+func TestNoFieldLeaves(t *testing.T) {
+	var has []string
+	for _, body := range []any{
+		Failure{},
+		Setting{},
+		ChangedSetting{},
+		NewQueue{},
+		Queue{},
+		Count{},
+		Redrive{},
+		Scheduled{},
+		Policy{},
+		Message{},
+		Header{},
+		NewExchange{},
+		Exchange{},
+		Binding{},
+		Tenant{},
+		NewUser{},
+		User{},
+		Permission{},
+		NewToken{},
+		Token{},
+	} {
+		kind := reflect.TypeOf(body)
+		for f := range kind.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			has = append(has, kind.Name()+"."+name+" "+strings.TrimPrefix(f.Type.String(), "*"))
+		}
+	}
+	compat.Keep(t, "../../testkit/compat/bodies.txt", has, *rewrite)
+}

@@ -1,0 +1,31 @@
+package apitypes
+
+import "time"
+
+// Health is the answer to GET /v1/health.
+type Health struct {
+	// Healthy is false if a check is critical, or if one that the request has named warns.
+	Healthy bool    `json:"healthy" yaml:"healthy"`
+	Checks  []Check `json:"checks" yaml:"checks"`
+}
+
+// Check is the result of one health check.
+type Check struct {
+	Name   string `json:"name" yaml:"name"`
+	Status string `json:"status" yaml:"status"`
+	// Message is for people; its words may change.
+	Message string `json:"message" yaml:"message"`
+}
+
+// The statuses of a check.
+const (
+	StatusOK       = "ok"
+	StatusWarning  = "warning"  // somebody should look at it
+	StatusCritical = "critical" // clients are refused, or would be after one more failure
+)
+
+// The thresholds of checks, unless a request sets others.
+const (
+	DefaultMaxLag          = 5 * time.Minute
+	DefaultCertificateDays = 30
+)

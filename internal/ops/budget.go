@@ -1,0 +1,30 @@
+package ops
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// longWait is how long a request or an answer waits for the memory budget before health warns.
+const longWait = 5 * time.Second
+
+func checkMemoryAndBudget(s *server.Server) (status, message string) {
+	status, message = checkMemory(s.Broker().Health())
+	if problem := BudgetProblem(s.Budget().Usage()); problem != "" && status == ok {
+		return warning, message + ": " + problem
+	}
+	return status, message
+}
+
+// BudgetProblem says what is wrong with the memory budget, "" if nothing is.
+func BudgetProblem(requests, answers budget.Usage) string {
+	longest := max(requests.LongestWait, answers.LongestWait)
+	if longest < longWait {
+		return ""
+	}
+	return fmt.Sprintf("%d large requests and %d large answers wait for the memory budget of %s, the oldest for %s",
+		requests.Waiting, answers.Waiting, size(uint64(requests.Limit+answers.Limit)), longest.Round(time.Second))
+}

@@ -1,0 +1,118 @@
+package ops
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+)
+
+// DeadLetterQueues returns each queue that dead letters go to, with the queues that they
+// come from.
+func DeadLetterQueues(ctx context.Context, b *broker.Broker) map[*broker.Queue][]*broker.Queue {
+	type way struct {
+		exchange, key string
+		keepKeys      bool
+	}
+	found := map[*broker.Queue][]*broker.Queue{}
+	for tenant := range b.Tenants() {
+		router := b.NewRouter(tenant)
+		router.Inside()
+		known := map[way][]*broker.Queue{}
+		for q := range b.Queues(tenant) {
+			s := q.Settings()
+			if s == nil || !s.DeadLetter {
+				continue
+			}
+			w := way{s.DeadLetterExchange, s.DeadLetterKey, s.KeepKeys}
+			if _, ok := known[w]; !ok {
+				known[w] = deadLetterTargets(ctx, b, router, tenant, s)
+			}
+			for _, to := range known[w] {
+				found[to] = append(found[to], q)
+			}
+		}
+	}
+	return found
+}
+
+// deadLetterTargets returns where the dead letters of a queue with these settings go. If
+// they keep their routing keys, that may be every queue that the exchange leads to.
+func deadLetterTargets(ctx context.Context, b *broker.Broker, r *broker.Router, tenant string, s *broker.QueueSettings) []*broker.Queue {
+	if !s.KeepKeys {
+		routes, err := r.Route([]byte(s.DeadLetterExchange), []byte(s.DeadLetterKey), nil)
+		if err != nil {
+			return nil // the exchange is gone
+		}
+		return slices.Clone(routes.Queues)
+	}
+	if s.DeadLetterExchange == "" {
+		return nil // back to where they came from
+	}
+	bindings, err := Await(ctx, func(done func(iter.Seq[broker.Binding], error)) {
+		b.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[broker.Binding]) { done(all, nil) })
+	})
+	if err != nil {
+		return nil
+	}
+	var all []*broker.Queue
+	seen := map[*broker.Queue]bool{}
+	for x := range bindings {
+		if q := b.Queue(tenant, x.Destination); q != nil && !x.ToExchange && !seen[q] {
+			seen[q], all = true, append(all, q)
+		}
+	}
+	return all
+}
+
+// ParkingQueues returns the queues in which dead letters wait for a person. That leaves
+// out those that dead-letter in turn: they are steps of a retry loop.
+func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*broker.Queue) {
+	for q := range DeadLetterQueues(ctx, b) {
+		if s := q.Settings(); s == nil || !s.DeadLetter {
+			all = append(all, q)
+		}
+	}
+	return all
+}
+
+// A count of dead letters reads at most the newest maxCountedRecords of a queue, and stops after
+// about maxCountedBytes.
+const (
+	maxCountedRecords = 10_000
+	maxCountedBytes   = 16 << 20
+)
+
+// countDeadLetters returns how many of a queue's ready messages were dead-lettered, since clients
+// may also write to a dead-letter target. If it reads only dead letters, it takes the unread
+// messages for dead letters too; otherwise it leaves them out.
+func countDeadLetters(q *broker.Queue) (int64, error) {
+	ready := q.Stats().Ready
+	if ready <= 0 {
+		return 0, nil
+	}
+	r := q.Browse(max(q.Partition().LastStable()-maxCountedRecords, 0))
+	defer r.Close()
+	var letters, records int64
+	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
+		more, err := r.Fill()
+		if err != nil && !q.Deleted() {
+			return 0, err
+		}
+		if !more {
+			break
+		}
+		bytes += r.Buffered()
+		for rec := r.Take(); rec != nil; rec = r.Take() {
+			records++
+			if _, is := rec.Headers.Get(broker.HeaderDeaths); is {
+				letters++
+			}
+		}
+	}
+	if letters == records && letters > 0 {
+		return ready, nil
+	}
+	return min(letters, ready), nil
+}

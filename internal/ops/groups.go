@@ -1,0 +1,140 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// Kind says whose rules a group follows.
+type Kind string
+
+// The kinds of groups.
+const (
+	Kafka Kind = "kafka" // a consumer group, by either rebalance protocol
+	Share Kind = "share" // Kafka's share group
+	Redis Kind = "redis" // a group of one stream
+)
+
+// GroupID names a group.
+type GroupID struct {
+	Tenant, Name string
+	// Stream is the stream that a Redis group belongs to, "" for other kinds.
+	Stream string
+}
+
+// String names the group for people, within its tenant.
+func (id GroupID) String() string {
+	if id.Stream != "" {
+		return id.Name + " on " + id.Stream
+	}
+	return id.Name
+}
+
+// Group is a group of consumers at one moment.
+type Group struct {
+	GroupID
+	Kind Kind
+	// Leader is the node that coordinates it, 0 while there is none.
+	Leader      record.NodeID
+	Rebalancing bool
+	// Type is Kafka's name of its protocol, Cause that of its last rebalance, and
+	// Generation rises with each. They are zero for a Redis group.
+	Type       string
+	Cause      group.Cause
+	Generation int32
+	Members    []Member   // sorted by client
+	Positions  []Position // sorted by topic and number
+	// Lag and Pending are the sums of the positions', Behind is the largest.
+	Lag, Pending int64
+	Behind       time.Duration
+	// Archived is how many records a share group has given up and can get again.
+	Archived int64
+}
+
+// Member is a consumer of a group.
+type Member struct {
+	ID, Client, Host string
+	// Parts are the partitions assigned to it, as topic/number.
+	Parts []string
+	// Pending is how many records it has not acknowledged, and Seen when it was last
+	// heard of. Only Redis groups know them.
+	Pending int
+	Seen    time.Time
+}
+
+// Position is how far a group has read a partition.
+type Position struct {
+	Topic  string
+	Number int32
+	Log    *broker.Partition
+	// Start is the oldest offset kept, At the next one for the group, End the next one written.
+	Start, At, End int64
+	// Lag is the records that wait, and Behind how long the oldest of them has waited.
+	Lag    int64
+	Behind time.Duration
+	// Pending is the records that were delivered and not acknowledged.
+	Pending int64
+	// Member is the client that the partition is assigned to, "" if none.
+	Member string
+}
+
+// Name returns topic/number.
+func (p *Position) Name() string { return partName(p.Topic, p.Number) }
+
+func partName(topic string, number int32) string { return topic + "/" + strconv.Itoa(int(number)) }
+
+// Groups measures all groups of all kinds, sorted by tenant and name.
+func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
+	all, err := m.kafkaGroups(ctx, b, "")
+	if err != nil {
+		return nil, fmt.Errorf("reading consumer groups: %w", err)
+	}
+	for _, p := range b.CursorPartitions() {
+		some, err := m.redisGroups(ctx, b, p)
+		if err != nil {
+			return nil, fmt.Errorf("reading the groups of streams: %w", err)
+		}
+		all = append(all, some...)
+	}
+	slices.SortFunc(all, func(a, b Group) int {
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream))
+	})
+	return all, nil
+}
+
+// Group measures one group; found is false if it does not exist.
+func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID) (g Group, found bool, err error) {
+	var some []Group
+	if id.Stream == "" {
+		some, err = m.kafkaGroups(ctx, b, id.Name)
+	} else if t := b.TopicOf(id.Tenant, id.Stream); t != nil {
+		some, err = m.redisGroups(ctx, b, t.Partitions[0])
+	}
+	if i := slices.IndexFunc(some, func(g Group) bool { return g.GroupID == id }); i >= 0 {
+		return some[i], true, nil
+	}
+	return g, false, err
+}
+
+// complete gives a group's positions their lag in time, sums them up and sorts its lists.
+func (m *Meter) complete(b *broker.Broker, g *Group) {
+	for i := range g.Positions {
+		p := &g.Positions[i]
+		if p.Lag > 0 {
+			p.Behind = m.age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
+		}
+		g.Lag, g.Pending, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, max(g.Behind, p.Behind)
+	}
+	slices.SortFunc(g.Positions, func(a, b Position) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
+	})
+	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
+}

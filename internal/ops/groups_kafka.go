@@ -1,0 +1,105 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+// kafkaGroups measures the group of a name, or all for "".
+func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
+	shares := sync.OnceValues(func() (map[string][]broker.ShareOffset, error) { return sharesByGroup(ctx, b, name) })
+	for _, shard := range b.Shards() {
+		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.SurveyGroups(shard, name, done) })
+		if err != nil {
+			return nil, err
+		}
+		for i := range some {
+			g := kafkaGroup(b, &some[i])
+			if some[i].Type == group.Share {
+				byGroup, err := shares()
+				if err != nil {
+					return nil, err
+				}
+				g.addShares(byGroup[g.Name])
+			}
+			m.complete(b, &g)
+			all = append(all, g)
+		}
+	}
+	return all, nil
+}
+
+func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
+	g := Group{
+		GroupID: GroupID{Tenant: broker.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.CoordinatorOf(s.Group),
+		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
+	}
+	owners := map[string]string{}
+	for _, m := range s.Members {
+		x := Member{ID: m.Member, Client: cmp.Or(m.Instance, m.ClientID, m.Member), Host: strings.TrimPrefix(m.ClientHost, "/"), Parts: assigned(m.Assignment)}
+		for _, part := range x.Parts {
+			owners[part] = x.Client
+		}
+		g.Members = append(g.Members, x)
+	}
+	g.Positions = make([]Position, 0, len(s.Offsets))
+	for _, o := range s.Offsets {
+		t := b.Topic(o.Name)
+		if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
+			continue
+		}
+		log := t.Partitions[o.Partition]
+		p := Position{Topic: o.Name, Number: o.Partition, Log: log, Start: int64(log.Floor()), At: int64(o.Offset), End: int64(log.HighWatermark())}
+		if p.Lag = max(p.End-max(p.At, p.Start), 0); len(owners) > 0 {
+			p.Member = owners[p.Name()]
+		}
+		g.Positions = append(g.Positions, p)
+	}
+	return g
+}
+
+// sharesByGroup reads the progress of one share group, or of all for "". It is kept with the
+// partitions, so asking for each group in turn would visit every shard once per group.
+func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]broker.ShareOffset, error) {
+	all, err := Await(ctx, func(done func([]broker.ShareOffset, error)) { b.SurveyShares(name, done) })
+	byGroup := map[string][]broker.ShareOffset{}
+	for _, s := range all {
+		byGroup[s.Group] = append(byGroup[s.Group], s)
+	}
+	return byGroup, err
+}
+
+// addShares gives a share group its positions.
+func (g *Group) addShares(shares []broker.ShareOffset) {
+	g.Kind = Share
+	for _, s := range shares {
+		log := s.Partition
+		g.Archived += s.Archived
+		g.Positions = append(g.Positions, Position{
+			Topic: s.Topic.Name, Number: log.Number(), Log: log, Start: int64(log.Floor()), At: int64(s.Start), End: int64(log.HighWatermark()),
+			Lag: s.Lag, Pending: s.Locked,
+		})
+	}
+}
+
+// assigned returns the partitions of a consumer's assignment; none if it is of another
+// protocol, such as Kafka Connect's.
+func assigned(assignment []byte) (parts []string) {
+	a := kmsg.NewConsumerMemberAssignment()
+	if a.ReadFrom(assignment) != nil {
+		return nil
+	}
+	for _, t := range a.Topics {
+		for _, n := range t.Partitions {
+			parts = append(parts, partName(t.Topic, n))
+		}
+	}
+	return parts
+}

@@ -1,0 +1,59 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// redisGroups measures the groups of a stream.
+func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *broker.Partition) ([]Group, error) {
+	if log.Topic() == nil {
+		return nil, nil
+	}
+	all, err := Await(ctx, func(done func([]Group, error)) {
+		var found []Group
+		b.LookAtCursors(log, func(groups []*redisstream.Group, ends broker.Ends) {
+			for _, g := range groups {
+				found = append(found, redisGroup(log, g, ends))
+			}
+		}, func(err error) { done(found, err) })
+	})
+	if errors.Is(err, redisstream.ErrUnknown) { // the stream was just deleted
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	entries, err := log.CountEntries()
+	if errors.Is(err, broker.ErrUnknownPartition) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		at := &all[i].Positions[0]
+		at.Lag = entries.From(record.Offset(at.At))
+		m.complete(b, &all[i])
+	}
+	return all, nil
+}
+
+// redisGroup copies a group without its lag, on its shard's loop.
+func redisGroup(log *broker.Partition, from *redisstream.Group, ends broker.Ends) Group {
+	t, next := log.Topic(), max(from.Position().Next, ends.Floor)
+	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}
+	g.Positions = []Position{{
+		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.Floor), At: int64(next), End: int64(ends.High),
+		Pending: int64(from.Pending()),
+	}}
+	for _, c := range from.Consumers() {
+		g.Members = append(g.Members, Member{ID: c.Name(), Client: c.Name(), Pending: c.Pending(), Seen: time.UnixMilli(int64(c.Seen()))})
+	}
+	return g
+}

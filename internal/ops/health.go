@@ -1,0 +1,244 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// Checkup says which health checks to run, and with which thresholds.
+type Checkup struct {
+	// Checks are names; none means all.
+	Checks []string
+	// Name, if not "", limits the checks of lag and dead letters to one group or queue.
+	Name string
+	// MaxLag is how long a record may wait for a group.
+	MaxLag time.Duration
+	// MaxDeadLetters is how many messages a dead-letter queue may hold.
+	MaxDeadLetters int64
+	// CertificateDays is how long certificates must stay valid.
+	CertificateDays int
+}
+
+// checkup is a Checkup under way.
+type checkup struct {
+	Checkup
+	meter  *Meter
+	server *server.Server
+}
+
+// checks are in the order of the report.
+var checks = []struct {
+	name string
+	run  func(context.Context, *checkup) (status, message string)
+}{
+	{"ready", func(_ context.Context, c *checkup) (string, string) {
+		return ok, fmt.Sprintf("%s, up for %s", c.server.Version(), time.Since(c.server.Started()).Round(time.Second))
+	}},
+	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.server.Broker().Health()) }},
+	{"memory", func(_ context.Context, c *checkup) (string, string) {
+		status, message := checkMemoryAndBudget(c.server)
+		if used, limit := c.server.Broker().ItemMemory(); limit > 0 && used >= limit-limit/10 {
+			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
+			if status == ok {
+				status = warning
+			}
+		}
+		return status, message
+	}},
+	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.server.Members().Status()) }},
+	{"certificates", func(_ context.Context, c *checkup) (string, string) {
+		return checkCertificates(c.server.Listening(), time.Now(), c.CertificateDays)
+	}},
+	{"lag", checkLag},
+	{"dead-letters", checkDeadLetters},
+}
+
+const (
+	ok       = apitypes.StatusOK
+	warning  = apitypes.StatusWarning
+	critical = apitypes.StatusCritical
+)
+
+// Health runs checks. The only error is that one of them does not exist. While the server
+// does not serve, every check is critical.
+func (m *Meter) Health(ctx context.Context, s *server.Server, asked Checkup) (apitypes.Health, error) {
+	var names []string
+	for _, c := range checks {
+		names = append(names, c.name)
+	}
+	for _, name := range asked.Checks {
+		if !slices.Contains(names, name) {
+			return apitypes.Health{}, fmt.Errorf("there is no check %q: %s", name, strings.Join(names, ", "))
+		}
+	}
+	report, state := apitypes.Health{Healthy: true}, s.State()
+	for _, c := range checks {
+		named := slices.Contains(asked.Checks, c.name)
+		if !named && len(asked.Checks) > 0 {
+			continue
+		}
+		result := apitypes.Check{Name: c.name, Status: critical, Message: "the server is " + state.String()}
+		if state == server.Serving {
+			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s})
+		}
+		if result.Status == critical || named && result.Status != ok {
+			report.Healthy = false
+		}
+		report.Checks = append(report.Checks, result)
+	}
+	return report, nil
+}
+
+func checkDisk(h broker.Health) (status, message string) {
+	free := size(h.Free) + " free of " + size(h.Total)
+	switch {
+	case h.State == store.Dead:
+		return critical, fmt.Sprintf("the storage has failed: %v", h.Err)
+	case h.State == store.DiskFull:
+		return critical, free + ": messages are refused"
+	case h.Unreadable:
+		return critical, fmt.Sprintf("data in %s is damaged and cannot be read (damaged files: %d); see docs/guide/damage.md", h.FirstDamaged, h.Damaged)
+	case h.Damaged > 0:
+		return warning, fmt.Sprintf("%s is damaged and is being repaired (damaged files: %d); check the disk", h.FirstDamaged, h.Damaged)
+	case h.State == store.DiskWarn:
+		return warning, free + ": messages will be refused below " + size(h.FullBelow)
+	case h.Total == 0:
+		return ok, "the file system does not report its size"
+	}
+	return ok, free
+}
+
+func checkMemory(h broker.Health) (status, message string) {
+	message = size(h.Memory.Used) + " used"
+	if h.Memory.Limit > 0 {
+		message += " of " + size(h.Memory.Limit)
+	}
+	if h.Memory.Low {
+		return critical, message + ": messages are refused"
+	}
+	return ok, message
+}
+
+func size(bytes uint64) string {
+	if bytes < 1<<30 {
+		return fmt.Sprintf("%d MiB", bytes>>20)
+	}
+	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+}
+
+func checkCluster(s membership.Status) (status, message string) {
+	health, why := s.Health()
+	if s.Unavailable() {
+		return critical, "the cluster is unavailable: " + why
+	}
+	if mistake := s.Warning(); mistake != "" && health != membership.HealthDegraded {
+		return warning, mistake
+	}
+	switch health {
+	case membership.HealthAlone:
+		return ok, "a single node"
+	case membership.HealthOK:
+		return ok, fmt.Sprintf("%d nodes, one can be lost", len(s.Nodes))
+	case membership.HealthCopying:
+		return warning, why
+	default:
+		return critical, why
+	}
+}
+
+func checkCertificates(listeners []server.Listener, now time.Time, days int) (status, message string) {
+	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l server.Listener) bool { return l.Expires.IsZero() })
+	if len(listeners) == 0 {
+		return ok, "no listener uses TLS"
+	}
+	first := slices.MinFunc(listeners, func(a, b server.Listener) int { return a.Expires.Compare(b.Expires) })
+	whose, day := "the certificate of "+first.Protocol+" at "+first.Address, first.Expires.UTC().Format(time.DateOnly)
+	switch {
+	case first.Expires.Before(now):
+		return critical, whose + " expired on " + day
+	case first.Expires.Before(now.AddDate(0, 0, days)):
+		return warning, whose + " expires on " + day
+	}
+	return ok, "all are valid until " + day
+}
+
+func checkLag(ctx context.Context, c *checkup) (status, message string) {
+	groups, err := c.meter.Groups(ctx, c.server.Broker())
+	if err != nil {
+		return warning, err.Error()
+	}
+	if c.Name != "" {
+		if groups = slices.DeleteFunc(groups, func(g Group) bool { return g.Name != c.Name }); len(groups) == 0 {
+			return warning, fmt.Sprintf("there is no group %q", c.Name)
+		}
+	}
+	var found []finding
+	for i := range groups {
+		if g := &groups[i]; g.Lag > 0 && g.Behind >= c.MaxLag {
+			found = append(found, finding{int64(g.Behind), fmt.Sprintf("%q is %s behind (lag %d)", g.GroupID, g.Behind.Round(time.Second), g.Lag)})
+		}
+	}
+	return summarize(found, fmt.Sprintf("no group is %s behind", c.MaxLag))
+}
+
+func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {
+	found, err := refusedLetters(ctx, c.server.Broker(), c.Name)
+	if err != nil {
+		return warning, "checking dead letters: " + err.Error()
+	}
+	queues := ParkingQueues(ctx, c.server.Broker())
+	if c.Name != "" {
+		if queues = slices.DeleteFunc(queues, func(q *broker.Queue) bool { return q.Name() != c.Name }); len(queues)+len(found) == 0 {
+			return warning, fmt.Sprintf("there is no dead-letter queue %q", c.Name)
+		}
+	}
+	if err := Recount(ctx, queues); err != nil {
+		return warning, "counting dead letters: " + err.Error()
+	}
+	var total int64
+	for _, q := range queues {
+		n, err := countDeadLetters(q)
+		if err != nil {
+			return warning, "counting dead letters: " + err.Error()
+		}
+		if total += n; n > c.MaxDeadLetters {
+			found = append(found, finding{n, fmt.Sprintf("%q holds %d", q.Name(), n)})
+		}
+	}
+	return summarize(found, fmt.Sprintf("%d waiting", total))
+}
+
+// finding is an object that is over a threshold.
+type finding struct {
+	weight int64
+	text   string
+}
+
+// maxFindings is how many a check's message names.
+const maxFindings = 3
+
+// summarize warns of the worst findings, or says fine if there are none.
+func summarize(found []finding, fine string) (status, message string) {
+	if len(found) == 0 {
+		return ok, fine
+	}
+	slices.SortFunc(found, func(a, b finding) int { return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(a.text, b.text)) })
+	var texts []string
+	for _, f := range found[:min(len(found), maxFindings)] {
+		texts = append(texts, f.text)
+	}
+	if more := len(found) - maxFindings; more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more", more))
+	}
+	return warning, strings.Join(texts, ", ")
+}

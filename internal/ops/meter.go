@@ -1,0 +1,138 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Meter measures lag. It caches when records were appended, so that a consumer that
+// stands still costs one read of the disk, not one per measurement. The zero value is
+// ready, and it may be used from any goroutine.
+type Meter struct {
+	mu sync.Mutex
+	// When recent is full it replaces older: entries that are still used survive that.
+	recent, older map[place]int64
+}
+
+// place is the key of a cached time.
+type place struct {
+	partition record.PartitionID
+	offset    record.Offset
+	// waiting, settled and published are set for the oldest message of a queue, which
+	// stays the same while they do.
+	waiting, settled, published int64
+}
+
+const (
+	// maxCached bounds each generation of a Meter's cache.
+	maxCached = 1 << 15
+	// oldestWindow is among how many offsets above its floor a queue's oldest message is sought.
+	oldestWindow = 1 << 16
+)
+
+// age returns how long ago the first record from an offset on was appended, 0 if there is none.
+func (m *Meter) age(q *broker.Queue, o record.Offset) time.Duration {
+	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
+}
+
+// since returns how long ago a cached time was. If there is none, find gives it, or 0.
+func (m *Meter) since(at place, find func() int64) time.Duration {
+	m.mu.Lock()
+	stamp, recent := m.recent[at]
+	if !recent {
+		stamp = m.older[at]
+	}
+	m.mu.Unlock()
+	if stamp == 0 {
+		if stamp = find(); stamp == 0 {
+			return 0
+		}
+	}
+	if !recent {
+		m.mu.Lock()
+		if m.recent == nil || len(m.recent) >= maxCached {
+			m.recent, m.older = map[place]int64{}, m.recent
+		}
+		m.recent[at] = stamp
+		m.mu.Unlock()
+	}
+	return max(time.Since(time.UnixMilli(stamp)), 0)
+}
+
+// OldestMessage returns how long ago the oldest message of a queue that is ready, or held
+// by a connected consumer, was appended; 0 if there is none or the queue does not answer.
+func (m *Meter) OldestMessage(ctx context.Context, q *broker.Queue) time.Duration {
+	floor, end := q.Partition().Floor(), q.Partition().LastStable()
+	s := q.Stats()
+	if floor >= end || s.Ready+s.Unacked == 0 {
+		return 0
+	}
+	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {
+		spans, err := Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
+		if err != nil || len(spans) == 0 {
+			return 0
+		}
+		return AppendTime(q, spans[0].First)
+	})
+}
+
+// AppendTime returns when the first record from an offset on was appended, in ms since
+// the Unix epoch; 0 if none can be read. It may read the disk.
+func AppendTime(q *broker.Queue, o record.Offset) int64 {
+	r := q.Browse(o)
+	defer r.Close()
+	if more, err := r.Fill(); err != nil || !more {
+		return 0
+	}
+	for rec := r.Take(); rec != nil; rec = r.Take() {
+		if rec.Offset >= o {
+			return r.Appended()
+		}
+	}
+	return 0
+}
+
+// Await starts an operation of the broker and waits for its callback, until ctx is done.
+func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
+	type reply struct {
+		v   T
+		err error
+	}
+	answered := make(chan reply, 1)
+	start(func(v T, err error) { answered <- reply{v, err} })
+	select {
+	case a := <-answered:
+		return a.v, a.err
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
+}
+
+// recountWindow is how many queues are asked at a time.
+const recountWindow = 256
+
+// Recount brings the Stats of queues up to date where another node leads them. The only
+// error is that of ctx.
+func Recount(ctx context.Context, queues []*broker.Queue) error {
+	counted := make(chan struct{}, recountWindow)
+	done := func() { counted <- struct{}{} }
+	for some := range slices.Chunk(queues, recountWindow) {
+		for _, q := range some {
+			q.Count(done)
+		}
+		for range some {
+			select {
+			case <-counted:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+)
+
+// refusedLetters returns a finding for each queue and share group whose dead letters stay
+// where they are because a target refuses them. name, if not "", selects one. The findings
+// outweigh all others: these messages are in no dead-letter queue that someone would look at.
+func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]finding, error) {
+	queues := deadLetterSources(b, name)
+	answers := make(chan []finding, len(queues)+1)
+	refused := func(source string, waiting int64, reason error) finding {
+		return finding{math.MaxInt64, fmt.Sprintf("dead letters stay in %s: %d waiting (%v)", source, waiting, reason)}
+	}
+	for _, q := range queues {
+		q.DeadLetterRefusal(func(waiting int64, reason error) {
+			if reason == nil {
+				answers <- nil
+				return
+			}
+			answers <- []finding{refused(fmt.Sprintf("queue %q", q.Name()), waiting, reason)}
+		})
+	}
+	b.ShareRefusals(func(all []broker.ShareRefusal) {
+		var found []finding
+		for _, r := range all {
+			if name == "" || name == r.Group {
+				found = append(found, refused(fmt.Sprintf("share group %q on %q", r.Group, r.Topic), r.Waiting, r.Reason))
+			}
+		}
+		answers <- found
+	})
+	var found []finding
+	for range cap(answers) {
+		select {
+		case some := <-answers:
+			found = append(found, some...)
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return found, nil
+}
+
+// deadLetterSources returns the queues, and the partitions consumed as queues, that have a
+// dead-letter target. name, if not "", selects those of one name.
+func deadLetterSources(b *broker.Broker, name string) (all []*broker.Queue) {
+	for tenant := range b.Tenants() {
+		for t := range b.TopicsOf(tenant) {
+			if name != "" && name != t.Name {
+				continue
+			}
+			for _, q := range b.QueuesOf(tenant, t.Name) {
+				if s := q.Settings(); s != nil && s.DeadLetter {
+					all = append(all, q)
+				}
+			}
+		}
+	}
+	return all
+}

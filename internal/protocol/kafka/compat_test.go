@@ -1,0 +1,19 @@
+package kafka
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/compat"
+)
+
+// TestNoVersionLeaves: every version of every operation that is answered.
+func TestNoVersionLeaves(t *testing.T) {
+	var has []string
+	for i := range apis {
+		for v := apis[i].served.min; v <= apis[i].served.max; v++ {
+			has = append(has, fmt.Sprintf("%d %s %d", apis[i].key, apis[i].name, v))
+		}
+	}
+	compat.Keep(t, "../../testkit/compat/kafka.txt", has, *rewrite)
+}

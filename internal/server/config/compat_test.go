@@ -1,0 +1,16 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/compat"
+)
+
+// TestNoSettingLeaves: each by all of its names.
+func TestNoSettingLeaves(t *testing.T) {
+	has := []string{"--" + flagFile, envFile}
+	for _, s := range settings {
+		has = append(has, s.key, "--"+flagName(s.key), envName(s.key))
+	}
+	compat.Keep(t, "../../testkit/compat/settings.txt", has, *rewrite)
+}

@@ -1,0 +1,388 @@
+package redisstream
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Command is what a shard's log says of groups. Those that name entries also say at which
+// offsets they lie, since the state sees no records.
+type Command interface {
+	// AppendTo appends the logged form (docs/format/cursor.md).
+	AppendTo(dst []byte) []byte
+	// Of returns the group that it is for.
+	Of() *In
+	apply(s *State, now record.LogTime, log Log) (result any, err error)
+}
+
+// In names the group that a command is for.
+type In struct {
+	Partition record.PartitionID
+	Group     string
+}
+
+// Create makes a group, or moves one that exists. The result is nil. ErrExists,
+// ErrUnknown, ErrTooMany.
+type Create struct {
+	In
+	Exists bool // it is there already, and is moved
+	At     Position
+	// End says that it begins at the end of the log, whatever At says of id and offset.
+	End bool
+}
+
+// Destroy ends a group. The result is 1, as an int. ErrUnknown.
+type Destroy struct{ In }
+
+// Join makes a consumer, or, with Leave, ends one with its loans. The result is, as an
+// int, whether it was made, or how many loans it had. ErrUnknown, ErrTooMany.
+type Join struct {
+	In
+	Consumer string
+	Leave    bool
+}
+
+// Read delivers entries to a consumer: of those that it offers, the first ones after the
+// group's position. Others may have taken some since the proposer looked. With no entries
+// it only notes that the consumer has asked. The result is a Taken. ErrUnknown, ErrMoved,
+// ErrTooMany.
+type Read struct {
+	In
+	Consumer string
+	// Entries are those that follow the id After in the log, without a gap.
+	After   record.EntryID
+	Entries []Run
+	Most    int
+	// Settled says that the entries need not be acknowledged.
+	Settled bool
+}
+
+// Taken says which entries of a Read were delivered: N, after the first Skipped.
+type Taken struct{ Skipped, N int }
+
+// Run is entries whose ids and offsets count up.
+type Run struct {
+	ID     record.EntryID
+	Offset record.Offset
+	N      int
+}
+
+// Ack ends loans. The result is how many, as an int. ErrUnknown.
+type Ack struct {
+	In
+	IDs []record.EntryID
+}
+
+// Claim gives entries to another consumer. The result is the loans that it has got, as
+// []Loan. ErrUnknown, ErrTooMany.
+type Claim struct {
+	In
+	Consumer string
+	Entries  []Run // of one entry each; the offsets count only for Force
+	// MinIdle is how many ms must have passed since the last delivery.
+	MinIdle int64
+	Redelivery
+	// Force lends what nobody has.
+	Force bool
+	// Last raises the group's position, if it is higher.
+	Last Position
+}
+
+// Redelivery says what becomes of a loan that is given to somebody.
+type Redelivery struct {
+	// Idle is for how many ms it counts as delivered.
+	Idle int64
+	// Count is that of its deliveries from now on, or CountUp or CountSame.
+	Count int64
+}
+
+// In the place of a count of deliveries, how it changes. The numbers are logged.
+const (
+	CountUp   = -1
+	CountSame = -2
+	CountDown = -3
+)
+
+// Reclaim gives a consumer the loans that have been idle longest, and for at least MinIdle
+// ms; released ones come first. The result is a Reclaimed. ErrUnknown, ErrTooMany.
+type Reclaim struct {
+	In
+	Consumer string
+	MinIdle  int64
+	Most     int
+}
+
+// Reclaimed is the loans that a Reclaim took at some time, as they were before.
+type Reclaimed struct {
+	At    record.LogTime
+	Loans []Loan
+}
+
+// Release takes loans from their consumers, so that any can claim them at once. The result
+// is how many, as an int. ErrUnknown.
+type Release struct {
+	In
+	// Entries have one entry each. Those with an offset are released even if not lent.
+	Entries []Run
+	// Count is that of their deliveries from now on, or CountSame or CountDown.
+	Count int64
+}
+
+// Sweep is Claim of whatever has been idle for long enough, from an id on. The result is a
+// *Swept. ErrUnknown, ErrTooMany.
+type Sweep struct {
+	In
+	Consumer string
+	From     record.EntryID
+	MinIdle  int64
+	Most     int // entries that are claimed, or found missing
+	Redelivery
+}
+
+// Swept is what a Sweep has done.
+type Swept struct {
+	Claimed []Loan
+	Missing []record.EntryID // are gone from the log, and are not lent any more
+	Next    record.EntryID   // where to go on; zero: that was all
+}
+
+// Repeat delivers to a consumer what it has already, behind an id. The result is those
+// loans, as []Loan. ErrUnknown, ErrTooMany.
+type Repeat struct {
+	In
+	Consumer string
+	After    record.EntryID
+	Most     int
+}
+
+// The kinds of commands. The numbers are logged.
+const (
+	kindCreate = iota + 1
+	kindDestroy
+	kindJoin
+	kindRead
+	kindAck
+	kindClaim
+	kindSweep
+	kindRepeat
+	kindReclaim
+	kindRelease
+	kindDelete
+	kindShorten
+	kindConfigure
+	kindRecord
+	kindExpire
+)
+
+// Of implements Command.
+func (x *In) Of() *In { return x }
+
+// Note adds the next entry that is offered.
+func (x *Read) Note(id record.EntryID, o record.Offset) {
+	if n := len(x.Entries); n > 0 {
+		last := &x.Entries[n-1]
+		if last.Offset+record.Offset(last.N) == o && last.ID.Time == id.Time && last.ID.Seq+uint64(last.N) == id.Seq {
+			last.N++
+			return
+		}
+	}
+	x.Entries = append(x.Entries, Run{ID: id, Offset: o, N: 1})
+}
+
+func (x *In) begin(dst []byte, kind byte) []byte {
+	return codec.AppendBytes(codec.AppendUvarint(append(dst, kind), uint64(x.Partition)), x.Group)
+}
+
+func appendID(dst []byte, id record.EntryID) []byte {
+	return codec.AppendUvarint(codec.AppendUvarint(dst, uint64(id.Time)), id.Seq)
+}
+
+func readID(r *codec.Reader) record.EntryID {
+	return record.EntryID{Time: record.LogTime(r.Uvarint(math.MaxUint64)), Seq: r.Uvarint(math.MaxUint64)}
+}
+
+func appendPosition(dst []byte, p Position) []byte {
+	return codec.AppendVarint(codec.AppendVarint(appendID(dst, p.ID), int64(p.Next)), p.Read)
+}
+
+func readPosition(r *codec.Reader) Position {
+	return Position{ID: readID(r), Next: record.Offset(r.Varint(0, math.MaxInt64)), Read: r.Varint(-1, math.MaxInt64)}
+}
+
+func appendRuns(dst []byte, runs []Run) []byte {
+	dst = codec.AppendUvarint(dst, uint64(len(runs)))
+	for _, r := range runs {
+		dst = codec.AppendVarint(appendID(dst, r.ID), int64(r.Offset))
+		dst = codec.AppendUvarint(dst, uint64(r.N))
+	}
+	return dst
+}
+
+func readRuns(r *codec.Reader) []Run {
+	runs := make([]Run, r.Count(MaxIDs, 4))
+	n := 0
+	for i := range runs {
+		runs[i] = Run{ID: readID(r), Offset: record.Offset(r.Varint(-1, math.MaxInt64)), N: int(r.Uvarint(MaxIDs))}
+		if n += runs[i].N; n > MaxIDs {
+			r.Fail("a command names %d entries", n)
+			return nil
+		}
+	}
+	return runs
+}
+
+func (x *Redelivery) appendTo(dst []byte) []byte {
+	return codec.AppendVarint(codec.AppendVarint(dst, x.Idle), x.Count)
+}
+
+func readRedelivery(r *codec.Reader) Redelivery {
+	return Redelivery{Idle: r.Varint(0, math.MaxInt64), Count: r.Varint(CountSame, math.MaxInt64)}
+}
+
+// AppendTo implements Command.
+func (x *Create) AppendTo(dst []byte) []byte {
+	dst = codec.AppendBool(x.begin(dst, kindCreate), x.Exists)
+	return codec.AppendBool(appendPosition(dst, x.At), x.End)
+}
+
+// AppendTo implements Command.
+func (x *Destroy) AppendTo(dst []byte) []byte { return x.begin(dst, kindDestroy) }
+
+// AppendTo implements Command.
+func (x *Join) AppendTo(dst []byte) []byte {
+	return codec.AppendBool(codec.AppendBytes(x.begin(dst, kindJoin), x.Consumer), x.Leave)
+}
+
+// AppendTo implements Command.
+func (x *Read) AppendTo(dst []byte) []byte {
+	dst = codec.AppendBytes(x.begin(dst, kindRead), x.Consumer)
+	dst = codec.AppendUvarint(appendID(dst, x.After), uint64(x.Most))
+	return codec.AppendBool(appendRuns(dst, x.Entries), x.Settled)
+}
+
+// AppendTo implements Command.
+func (x *Ack) AppendTo(dst []byte) []byte {
+	dst = codec.AppendUvarint(x.begin(dst, kindAck), uint64(len(x.IDs)))
+	for _, id := range x.IDs {
+		dst = appendID(dst, id)
+	}
+	return dst
+}
+
+// AppendTo implements Command.
+func (x *Claim) AppendTo(dst []byte) []byte {
+	dst = appendRuns(codec.AppendBytes(x.begin(dst, kindClaim), x.Consumer), x.Entries)
+	dst = x.Redelivery.appendTo(codec.AppendVarint(dst, x.MinIdle))
+	return appendPosition(codec.AppendBool(dst, x.Force), x.Last)
+}
+
+// AppendTo implements Command.
+func (x *Sweep) AppendTo(dst []byte) []byte {
+	dst = appendID(codec.AppendBytes(x.begin(dst, kindSweep), x.Consumer), x.From)
+	dst = codec.AppendUvarint(codec.AppendVarint(dst, x.MinIdle), uint64(x.Most))
+	return x.Redelivery.appendTo(dst)
+}
+
+// AppendTo implements Command.
+func (x *Repeat) AppendTo(dst []byte) []byte {
+	dst = appendID(codec.AppendBytes(x.begin(dst, kindRepeat), x.Consumer), x.After)
+	return codec.AppendUvarint(dst, uint64(x.Most))
+}
+
+// AppendTo implements Command.
+func (x *Reclaim) AppendTo(dst []byte) []byte {
+	dst = codec.AppendVarint(codec.AppendBytes(x.begin(dst, kindReclaim), x.Consumer), x.MinIdle)
+	return codec.AppendUvarint(dst, uint64(x.Most))
+}
+
+// AppendTo implements Command.
+func (x *Release) AppendTo(dst []byte) []byte {
+	return codec.AppendVarint(appendRuns(x.begin(dst, kindRelease), x.Entries), x.Count)
+}
+
+// Encode returns the logged form of a command, or why it must not be logged: one that
+// cannot be decoded would stop every node that applies it. ErrName, codec.ErrMalformed.
+func Encode(c Command) ([]byte, error) {
+	b := c.AppendTo(make([]byte, 0, 64))
+	_, err := DecodeCommand(b)
+	return b, err
+}
+
+// DecodeCommand reads what AppendTo wrote. It keeps nothing of b.
+func DecodeCommand(b []byte) (Command, error) {
+	r := codec.NewReader(b)
+	longest := 0
+	name := func() string {
+		s := r.String(len(b))
+		longest = max(longest, len(s))
+		return s
+	}
+	kind := r.Byte()
+	in := In{Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Group: name()}
+	var c Command
+	switch kind {
+	case kindCreate:
+		c = &Create{In: in, Exists: r.Bool(), At: readPosition(&r), End: r.Bool()}
+	case kindDestroy:
+		c = &Destroy{In: in}
+	case kindJoin:
+		c = &Join{In: in, Consumer: name(), Leave: r.Bool()}
+	case kindRead:
+		c = &Read{
+			In: in, Consumer: name(), After: readID(&r), Most: int(r.Uvarint(MaxIDs)),
+			Entries: readRuns(&r), Settled: r.Bool(),
+		}
+	case kindAck:
+		x := &Ack{In: in, IDs: make([]record.EntryID, r.Count(MaxIDs, 2))}
+		for i := range x.IDs {
+			x.IDs[i] = readID(&r)
+		}
+		c = x
+	case kindClaim:
+		c = &Claim{
+			In: in, Consumer: name(), Entries: readRuns(&r), MinIdle: r.Varint(0, math.MaxInt64),
+			Redelivery: readRedelivery(&r), Force: r.Bool(), Last: readPosition(&r),
+		}
+	case kindSweep:
+		c = &Sweep{
+			In: in, Consumer: name(), From: readID(&r), MinIdle: r.Varint(0, math.MaxInt64),
+			Most: int(r.Uvarint(MaxIDs)), Redelivery: readRedelivery(&r),
+		}
+	case kindRepeat:
+		c = &Repeat{In: in, Consumer: name(), After: readID(&r), Most: int(r.Uvarint(MaxIDs))}
+	case kindReclaim:
+		c = &Reclaim{In: in, Consumer: name(), MinIdle: r.Varint(0, math.MaxInt64), Most: int(r.Uvarint(MaxIDs))}
+	case kindRelease:
+		c = &Release{In: in, Entries: readRuns(&r), Count: r.Varint(CountDown, math.MaxInt64)}
+	default:
+		c = readStreamCommand(&r, kind, in)
+	}
+	if longest > MaxNameLen {
+		return nil, ErrName
+	}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("decoding a command about groups: %w", err)
+	}
+	return c, nil
+}
+
+// readStreamCommand reads the rest of a command that is about the stream itself.
+func readStreamCommand(r *codec.Reader, kind byte, in In) Command {
+	switch kind {
+	case kindDelete:
+		return &Delete{In: in, Ack: r.Bool(), Refs: readRefs(r), Entries: readRuns(r)}
+	case kindShorten:
+		return &Shorten{In: in, Trim: ReadTrim(r)}
+	case kindConfigure:
+		return &Configure{In: in, Window: readWindow(r)}
+	case kindRecord:
+		return &Record{In: in, Message: ReadMessage(r), ID: readID(r)}
+	case kindExpire:
+		return &Expire{In: in, At: readTime(r), If: Condition(r.Byte())}
+	}
+	r.Fail("a command of kind %d", kind)
+	return nil
+}

@@ -1,0 +1,102 @@
+package redisstream
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Refs says how the removal of an entry treats the groups that refer to it. The numbers
+// are logged.
+type Refs uint8
+
+// The ways to treat them.
+const (
+	// KeepRefs removes the entry and leaves its loans.
+	KeepRefs Refs = iota
+	// DropRefs removes the entry and its loans.
+	DropRefs
+	// OnlyAcked keeps an entry that some group has not read or not acknowledged.
+	OnlyAcked
+)
+
+// Delete removes single entries. The result is an Outcome for each, as []Outcome.
+type Delete struct {
+	In
+	// Ack says that the group acknowledges the entries first; those that it has not lent
+	// are Absent, and the offsets are taken from the loans. Without it no group is named.
+	Ack     bool
+	Refs    Refs
+	Entries []Run // of one entry each; Offset -1: the log does not have it
+}
+
+// Outcome is what Delete did with an entry, as Redis numbers it.
+type Outcome int8
+
+// The outcomes.
+const (
+	Absent     Outcome = -1
+	Deleted    Outcome = 1
+	Referenced Outcome = 2
+)
+
+// AppendTo implements Command.
+func (x *Delete) AppendTo(dst []byte) []byte {
+	return appendRuns(append(codec.AppendBool(x.begin(dst, kindDelete), x.Ack), byte(x.Refs)), x.Entries)
+}
+
+func readRefs(r *codec.Reader) Refs { return Refs(r.Uvarint(uint64(OnlyAcked))) }
+
+func (x *Delete) apply(s *State, _ record.LogTime, log Log) (any, error) {
+	outcomes := slices.Repeat([]Outcome{Absent}, len(x.Entries))
+	g := s.Group(x.Partition, x.Group)
+	if x.Ack && g == nil {
+		return outcomes, nil
+	}
+	groups := s.referring(x.Partition, x.Refs)
+	var highest record.EntryID
+	doomed := map[record.Offset]bool{}
+	for i, e := range x.Entries {
+		if x.Ack {
+			l, ok := g.settle(e.ID)
+			if !ok {
+				continue
+			}
+			e.Offset, outcomes[i] = l.Offset, Deleted
+		}
+		switch {
+		case !unrefer(groups, x.Refs, e.ID):
+			outcomes[i] = Referenced
+		case log.Has(e.Offset) && !doomed[e.Offset]:
+			if doomed[e.Offset], outcomes[i] = true, Deleted; e.ID.Compare(highest) > 0 {
+				highest = e.ID
+			}
+		}
+	}
+	if len(doomed) > 0 {
+		log.Delete(slices.Sorted(maps.Keys(doomed)), highest)
+	}
+	return outcomes, nil
+}
+
+// referring returns the groups of a partition that a removal must look at.
+func (s *State) referring(p record.PartitionID, refs Refs) []*Group {
+	if refs == KeepRefs {
+		return nil
+	}
+	return s.Groups(p)
+}
+
+// unrefer treats the references of groups to an entry, and reports whether it may go.
+func unrefer(groups []*Group, refs Refs, id record.EntryID) bool {
+	for _, g := range groups {
+		if refs == DropRefs {
+			g.settle(id)
+		} else if _, lent := g.loans.get(id); lent || g.position.ID.Compare(id) < 0 {
+			return false
+		}
+	}
+	return true
+}

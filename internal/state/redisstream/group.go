@@ -1,0 +1,170 @@
+package redisstream
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Group is a group of one partition. It belongs to the loop of the shard.
+type Group struct {
+	number    uint64 // within the shard, never reused
+	partition record.PartitionID
+	name      string
+	position  Position
+	consumers []*Consumer // by number
+	byName    map[string]*Consumer
+	last      uint32 // number of the newest consumer
+	loans     loans
+	turns     int64 // see Loan.turn
+	state     *State
+	whole     bool // its own page was restored
+}
+
+// Position is how far a group has read.
+type Position struct {
+	// ID is the last entry id that was delivered, or that the group was set to. Next is
+	// an offset below which there is nothing with a higher one.
+	ID   record.EntryID
+	Next record.Offset
+	// Read is how many entries the group has read in its log's life, -1 if that is not known.
+	Read int64
+}
+
+// Consumer is somebody who reads for a group.
+type Consumer struct {
+	number uint32
+	name   string
+	seen   record.LogTime // when it last asked
+	active record.LogTime // when it last got something, 0: never
+	loans  int
+}
+
+// Name returns the group's name.
+func (g *Group) Name() string { return g.name }
+
+// Position returns how far the group has read.
+func (g *Group) Position() Position { return g.position }
+
+// Pending returns how many entries are lent.
+func (g *Group) Pending() int { return g.loans.n }
+
+// Consumers returns the consumers by name.
+func (g *Group) Consumers() []*Consumer {
+	list := slices.Clone(g.consumers)
+	slices.SortFunc(list, func(a, b *Consumer) int { return cmp.Compare(a.name, b.name) })
+	return list
+}
+
+// Consumer returns the consumer of a name, nil if there is none.
+func (g *Group) Consumer(name string) *Consumer { return g.byName[name] }
+
+// Name returns the consumer's name.
+func (c *Consumer) Name() string { return c.name }
+
+// Seen returns when the consumer was last heard of, Active when it last got entries, 0 if
+// it never has.
+func (c *Consumer) Seen() record.LogTime { return c.seen }
+
+// Active is described at Seen.
+func (c *Consumer) Active() record.LogTime { return c.active }
+
+// Pending returns how many entries the consumer has.
+func (c *Consumer) Pending() int { return c.loans }
+
+// Released returns how many loans no consumer has.
+func (g *Group) Released() int {
+	n := g.loans.n
+	for _, c := range g.consumers {
+		n -= c.loans
+	}
+	return n
+}
+
+// List returns the first n loans that a filter selects, by id.
+func (g *Group) List(f Filter, n int) (list []Loan) {
+	if f.Of != nil {
+		n = min(n, f.Of.loans)
+	}
+	if n <= 0 {
+		return nil
+	}
+	for l := range g.loans.all(f) {
+		if list = append(list, *l); len(list) == n {
+			break
+		}
+	}
+	return list
+}
+
+// Owner returns the name of the consumer that has a loan, "" if it is released.
+func (g *Group) Owner(l *Loan) string {
+	if c := g.numbered(l.Consumer); c != nil {
+		return c.name
+	}
+	return ""
+}
+
+// IdleSince returns when the loan was delivered that Reclaim would take first, and false if
+// there is none.
+func (g *Group) IdleSince(log Log) (record.LogTime, bool) {
+	if list := g.loans.oldest(log, math.MaxInt64, 1); len(list) > 0 {
+		return list[0].Delivered, true
+	}
+	return 0, false
+}
+
+// numbered returns the consumer of a number, nil for 0.
+func (g *Group) numbered(n uint32) *Consumer {
+	i, ok := slices.BinarySearchFunc(g.consumers, n, func(c *Consumer, n uint32) int { return cmp.Compare(c.number, n) })
+	if !ok {
+		return nil
+	}
+	return g.consumers[i]
+}
+
+// lend makes a loan a consumer's, or nobody's for nil, whoever had the entry before, and
+// returns it. The group's own page must have been touched.
+func (g *Group) lend(c *Consumer, l Loan) Loan {
+	g.turns++
+	if l.turn, l.Consumer = g.turns, 0; c != nil {
+		l.Consumer = c.number
+		c.loans++
+	}
+	was, _ := g.loans.put(l)
+	g.disown(was.Consumer)
+	return l
+}
+
+// settle ends the loan of an entry, and returns it; ok is false if there was none.
+func (g *Group) settle(id record.EntryID) (was Loan, ok bool) {
+	was, ok = g.loans.remove(id)
+	g.disown(was.Consumer)
+	return was, ok
+}
+
+// disown counts one loan less for the consumer of a number, unless that is 0.
+func (g *Group) disown(consumer uint32) {
+	if consumer != 0 {
+		g.numbered(consumer).loans--
+	}
+}
+
+// First returns the lowest id that is lent, Last the highest; zero if nothing is.
+func (g *Group) First() record.EntryID {
+	if g.loans.n == 0 {
+		return record.EntryID{}
+	}
+	return g.loans.pages[0].firstID
+}
+
+// Last is described at First.
+func (g *Group) Last() record.EntryID {
+	if g.loans.n == 0 {
+		return record.EntryID{}
+	}
+	list := g.loans.open(len(g.loans.pages) - 1)
+	return list[len(list)-1].ID
+}

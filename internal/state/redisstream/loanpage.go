@@ -1,0 +1,144 @@
+package redisstream
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// loanPage is up to loansPerPage loans with neighbouring ids. Only the pages used last have
+// them as a list. The others keep the form that checkpoints have, in which entries that
+// were appended and delivered together take a few bytes in all.
+type loanPage struct {
+	number uint64
+	n      int
+	// firstID and firstOffset are those of the first loan.
+	firstID     record.EntryID
+	firstOffset record.Offset
+
+	list   []Loan // nil while it is packed
+	packed []byte // nil if list has changed since
+
+	// What lets a search pass over the page unopened; see summarize.
+	summarized bool
+	owners     uint64
+	oldest     age
+	lastOffset record.Offset
+}
+
+// ownerBit is the bit of a consumer in loanPage.owners, which several may share.
+func ownerBit(consumer uint32) uint64 { return 1 << (consumer % 64) }
+
+// set makes list, which is not empty, the page's loans.
+func (p *loanPage) set(list []Loan) {
+	p.list, p.packed, p.summarized = list, nil, false
+	p.n, p.firstID, p.firstOffset = len(list), list[0].ID, list[0].Offset
+}
+
+// summarize brings owners, oldest and lastOffset up to date.
+func (p *loanPage) summarize() {
+	if p.summarized {
+		return
+	}
+	p.summarized, p.owners, p.oldest, p.lastOffset = true, 0, p.list[0].age(), 0
+	for i := range p.list {
+		l := &p.list[i]
+		p.owners |= ownerBit(l.Consumer)
+		p.lastOffset = max(p.lastOffset, l.Offset)
+		if l.age().compare(p.oldest) < 0 {
+			p.oldest = l.age()
+		}
+	}
+}
+
+// pack gives up the list. Slices of it that callers hold stay readable.
+func (p *loanPage) pack() {
+	if p.list == nil {
+		return
+	}
+	if p.summarize(); p.packed == nil {
+		p.packed = bytes.Clone(appendLoans(nil, p.list))
+	}
+	p.list = nil
+}
+
+// unpacked is the pages of a shard that have their lists, first in, first out. Which they
+// are has no effect on what a command does.
+type unpacked struct {
+	ring [maxUnpacked]*loanPage
+	next int
+}
+
+// admit takes in a page that has got its list, and packs the oldest.
+func (u *unpacked) admit(p *loanPage) {
+	if old := u.ring[u.next]; old != nil {
+		old.pack()
+	}
+	u.ring[u.next], u.next = p, (u.next+1)%maxUnpacked
+}
+
+// open returns the loans of a page.
+func (u *unpacked) open(p *loanPage) []Loan {
+	if p.list == nil {
+		u.admit(p)
+		r := codec.NewReader(p.packed)
+		p.list = readLoans(&r)
+	}
+	return p.list
+}
+
+// successor returns the loan of the next entry, if both were appended and delivered
+// together.
+func (l *Loan) successor() Loan {
+	next := *l
+	next.ID.Seq++
+	next.Offset++
+	next.turn++
+	return next
+}
+
+// appendLoans appends loans as runs of successors, each run by what differs from the loan
+// before it.
+func appendLoans(dst []byte, list []Loan) []byte {
+	dst = codec.AppendUvarint(dst, uint64(len(list)))
+	var was Loan
+	for len(list) > 0 {
+		l, n := list[0], 1
+		for n < len(list) && list[n] == list[n-1].successor() {
+			n++
+		}
+		dst = codec.AppendUvarint(codec.AppendVarint(dst, l.ID.Time-was.ID.Time), l.ID.Seq)
+		dst = codec.AppendVarint(dst, l.Offset-was.Offset)
+		dst = codec.AppendVarint(codec.AppendVarint(dst, l.Delivered-was.Delivered), l.turn-was.turn)
+		dst = codec.AppendUvarint(codec.AppendUvarint(dst, l.Consumer), uint64(l.Count))
+		dst = append(dst, byte(n-1))
+		was, list = list[n-1], list[n:]
+	}
+	return dst
+}
+
+func readLoans(r *codec.Reader) []Loan {
+	n := int(r.Uvarint(loansPerPage))
+	list := make([]Loan, 0, n)
+	delta := func() int64 { return r.Varint(math.MinInt64, math.MaxInt64) }
+	var l Loan
+	for len(list) < n && r.Err() == nil {
+		l.ID.Time += record.LogTime(delta())
+		l.ID.Seq = r.Uvarint(math.MaxUint64)
+		l.Offset += record.Offset(delta())
+		l.Delivered += record.LogTime(delta())
+		l.turn += delta()
+		l.Consumer, l.Count = uint32(r.Uvarint(math.MaxUint32)), int64(r.Uvarint(math.MaxInt64))
+		list = append(list, l)
+		for range r.Byte() {
+			l = l.successor()
+			list = append(list, l)
+		}
+	}
+	if len(list) != n || n == 0 {
+		r.Fail("a page of %d loans has %d", n, len(list))
+	}
+	return list
+}

@@ -1,0 +1,164 @@
+package redisstream
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/deadline"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Stream is what is known of a partition beside its groups.
+type Stream struct {
+	Window Window
+	// Producers and Messages count what is remembered now, Added all messages that ever
+	// were, Duplicates those that came again.
+	Producers, Messages int
+	Added, Duplicates   int64
+	// Expires is when the stream is to be deleted, 0 for never. Expired says that this time
+	// has come, and cannot be changed any more.
+	Expires record.LogTime
+	Expired bool
+}
+
+// stream is a Stream in the state. A partition has one from its first use on.
+type stream struct {
+	Stream
+	deadline.Place
+	partition record.PartitionID
+	producers map[Key]*producer
+}
+
+// Before orders streams by when they expire.
+func (x *stream) Before(o *stream) bool {
+	return cmp.Or(cmp.Compare(x.Expires, o.Expires), cmp.Compare(x.partition, o.partition)) < 0
+}
+
+// Stream returns what is known of a partition.
+func (s *State) Stream(p record.PartitionID) Stream {
+	if x := s.streams[p]; x != nil {
+		return x.Stream
+	}
+	return Stream{Window: DefaultWindow()}
+}
+
+// Configured returns the partitions that have a group, or a window other than the default,
+// in no order.
+func (s *State) Configured() (all []record.PartitionID) {
+	for p, groups := range s.byPartition {
+		if len(groups) > 0 {
+			all = append(all, p)
+		}
+	}
+	for p, x := range s.streams {
+		if len(s.byPartition[p]) == 0 && x.Window != DefaultWindow() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// stream returns the stream of a partition, and creates it if need be.
+func (s *State) stream(p record.PartitionID) *stream {
+	if s.streams[p] == nil {
+		s.streams[p] = &stream{Stream: s.Stream(p), partition: p, producers: map[Key]*producer{}}
+	}
+	return s.streams[p]
+}
+
+// changeStream is stream for a caller that changes it.
+func (s *State) changeStream(p record.PartitionID) *stream {
+	s.touch(pageKey{kind: pageStream, group: uint64(p)})
+	return s.stream(p)
+}
+
+// Condition says when a time to live replaces the present one. The bits are logged; all
+// that are set must hold.
+type Condition uint8
+
+// The conditions. Never is later than any time.
+const (
+	IfNone Condition = 1 << iota
+	IfSome
+	IfLater
+	IfSooner
+)
+
+// Holds reports whether the time at replaces was, where 0 is never.
+func (c Condition) Holds(was, at record.LogTime) bool {
+	return (c&IfNone == 0 || was == 0) && (c&IfSome == 0 || was != 0) &&
+		(c&IfLater == 0 || was != 0 && at > was) && (c&IfSooner == 0 || was == 0 || at < was)
+}
+
+// Expire sets when a stream is deleted, 0 for never; it names no group. The result is 1 if
+// that was set and else 0, as an int.
+type Expire struct {
+	In
+	At record.LogTime
+	If Condition
+}
+
+// AppendTo implements Command.
+func (x *Expire) AppendTo(dst []byte) []byte {
+	return append(codec.AppendVarint(x.begin(dst, kindExpire), x.At), byte(x.If))
+}
+
+func (x *Expire) apply(s *State, _ record.LogTime, _ Log) (any, error) {
+	if was := s.Stream(x.Partition); was.Expired || !x.If.Holds(was.Expires, x.At) {
+		return 0, nil
+	}
+	st := s.changeStream(x.Partition)
+	if st.Expires = x.At; x.At == 0 {
+		s.expiring.Remove(st)
+	} else {
+		s.expiring.Set(st)
+	}
+	return 1, nil
+}
+
+// NextDeadline returns when Tick has work to do, and false if it has none.
+func (s *State) NextDeadline() (at record.LogTime, ok bool) {
+	at = math.MaxInt64
+	if s.expiring.Len() > 0 {
+		at = s.expiring.First().Expires
+	}
+	if s.ageing.Len() > 0 {
+		at = min(at, s.ageing.First().due)
+	}
+	return at, at < math.MaxInt64
+}
+
+// Tick forgets the messages whose window has passed, and returns the partitions whose time
+// to live has. The caller has those deleted; until they are dropped they are returned again
+// every second.
+func (s *State) Tick(now record.LogTime) (expired []record.PartitionID) {
+	for n := 0; n < duePerTick && s.ageing.Len() > 0 && s.ageing.First().due <= now; n++ {
+		s.prune(now, s.ageing.First())
+	}
+	for len(expired) < duePerTick && s.expiring.Len() > 0 && s.expiring.First().Expires <= now {
+		st := s.changeStream(s.expiring.First().partition)
+		st.Expired, st.Expires = true, now+second
+		s.expiring.Set(st)
+		expired = append(expired, st.partition)
+	}
+	return expired
+}
+
+// second is one in log time.
+const second = 1000
+
+func (x *stream) appendTo(dst []byte) []byte {
+	dst = codec.AppendVarint(codec.AppendVarint(x.Window.appendTo(dst), x.Added), x.Duplicates)
+	return codec.AppendBool(codec.AppendVarint(dst, x.Expires), x.Expired)
+}
+
+func (s *State) restoreStream(p record.PartitionID, r *codec.Reader) {
+	x := s.stream(p)
+	x.Window, x.Added, x.Duplicates = readWindow(r), r.Varint(0, math.MaxInt64), r.Varint(0, math.MaxInt64)
+	if x.Expires, x.Expired = readTime(r), r.Bool(); x.Expires > 0 {
+		s.expiring.Set(x)
+	}
+}
+
+func readTime(r *codec.Reader) record.LogTime { return record.LogTime(r.Varint(0, math.MaxInt64)) }

@@ -1,0 +1,134 @@
+package guardtest
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// onlyLooks matches the operations that by their name only look.
+var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console) GET |redis \w+ HELP$)`)
+
+// sparesRecords lists the other operations that neither write records nor remove any, by
+// protocol. Spaces within a name are written as +.
+var sparesRecords = map[string]string{
+	"kafka": `Fetch Metadata ApiVersions SaslHandshake SaslAuthenticate FindCoordinator OffsetForLeaderEpoch CreateTopics CreatePartitions
+		JoinGroup Heartbeat LeaveGroup SyncGroup ConsumerGroupHeartbeat ConsumerGroupDescribe DeleteGroups OffsetCommit OffsetFetch OffsetDelete
+		InitProducerId AddPartitionsToTxn AddOffsetsToTxn EndTxn WriteTxnMarkers TxnOffsetCommit
+		ShareGroupHeartbeat ShareGroupDescribe AlterShareGroupOffsets DeleteShareGroupOffsets
+		CreateAcls DeleteAcls AlterClientQuotas AlterUserScramCredentials
+		AlterReplicaLogDirs ElectLeaders AlterPartitionReassignments UpdateFeatures`,
+	"amqp": `access.request basic.cancel basic.cancel-ok basic.qos basic.recover basic.recover-async confirm.select tx.rollback tx.select
+		channel.close channel.close-ok channel.flow channel.flow-ok channel.open
+		connection.close connection.close-ok connection.open connection.start-ok connection.tune-ok connection.update-secret
+		exchange.bind exchange.declare exchange.delete exchange.unbind queue.bind queue.unbind`,
+	"redis": `AUTH HELLO PING ECHO QUIT RESET SELECT READONLY READWRITE WAIT WAITAOF INFO LASTSAVE TIME MULTI DISCARD WATCH UNWATCH
+		CLIENT+GETNAME CLIENT+ID CLIENT+INFO CLIENT+KILL CLIENT+LIST CLIENT+NO-EVICT CLIENT+NO-TOUCH CLIENT+REPLY CLIENT+SETINFO CLIENT+SETNAME
+		CLIENT+UNBLOCK CLUSTER+INFO CLUSTER+NODES CLUSTER+SHARDS CLUSTER+SLOTS COMMAND+COUNT COMMAND+DOCS COMMAND+GETKEYS COMMAND+INFO
+		COMMAND+LIST CONFIG+GET CONFIG+RESETSTAT CONFIG+SET FUNCTION+FLUSH MEMORY+USAGE MODULE+LIST OBJECT+ENCODING
+		EVAL EVALSHA SCRIPT+EXISTS SCRIPT+FLUSH SCRIPT+LOAD DBSIZE EXISTS GET KEYS PERSIST PTTL RANDOMKEY SCAN TTL TYPE
+		XACK XAUTOCLAIM XCFGSET XCLAIM XGROUP+CREATE XGROUP+CREATECONSUMER XGROUP+DELCONSUMER XGROUP+DESTROY XGROUP+SETID XIDMPRECORD
+		XINFO+CONSUMERS XINFO+GROUPS XINFO+STREAM XLEN XNACK XPENDING XRANGE XREAD XREADGROUP XREVRANGE XSETID`,
+	"aws": `sqs:CreateQueue sqs:AddPermission sqs:RemovePermission sqs:TagQueue sqs:UntagQueue sqs:CancelMessageMoveTask
+		sqs:ChangeMessageVisibility sqs:ChangeMessageVisibilityBatch
+		kinesis:CreateStream kinesis:SplitShard kinesis:MergeShards kinesis:UpdateShardCount kinesis:SubscribeToShard
+		kinesis:AddTagsToStream kinesis:RemoveTagsFromStream kinesis:TagResource kinesis:UntagResource kinesis:PutResourcePolicy
+		kinesis:DeleteResourcePolicy kinesis:RegisterStreamConsumer kinesis:DeregisterStreamConsumer kinesis:EnableEnhancedMonitoring
+		kinesis:DisableEnhancedMonitoring kinesis:StartStreamEncryption kinesis:StopStreamEncryption kinesis:UpdateAccountSettings
+		kinesis:UpdateMaxRecordSize kinesis:UpdateStreamMode kinesis:UpdateStreamRecordDistributionStrategy kinesis:UpdateStreamWarmThroughput
+		dynamodb:CreateTable dynamodb:UpdateTable dynamodb:PutItem dynamodb:UpdateItem dynamodb:DeleteItem dynamodb:Query dynamodb:Scan
+		dynamodb:TagResource dynamodb:UntagResource dynamodb:UpdateTimeToLive dynamodb:UpdateContinuousBackups`,
+	"console": `POST+/login POST+/logout POST+/job POST+/schema POST+/seek POST+/redrive-group POST+/delete-group POST+/new-queue
+		POST+/new-topic POST+/grow-topic POST+/new-exchange POST+/delete-exchange POST+/bind POST+/put-user POST+/delete-user
+		POST+/permit POST+/close`,
+}
+
+// sparingRoutes matches the routes that are about something other than queues, topics and
+// streams, or that only create those.
+var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|bindings|cluster|cluster-name|connections|feature-flags|` +
+	`federation-links|global-parameters|groups|permissions|rebalance|rules|settings|shovels|tokens|topic-permissions|user-limits|users|` +
+	`vhost-limits|definitions)(/|$)|(PUT|DELETE) /(v1|api)/exchanges/|PUT /(v1|api)/(queues|tenants|vhosts)/|DELETE /api/parameters/|.*/protection$)`)
+
+// testedElsewhere are operations that write or remove records by way of something that the
+// tables here cover, with the reason.
+var testedElsewhere = map[string]string{
+	"kafka ShareFetch":                                  "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
+	"kafka ShareAcknowledge":                            "as ShareFetch",
+	"http DELETE /v1/tenants/{name}":                    "deletes everything in the tenant, of every kind",
+	"http DELETE /api/vhosts/{vhost}":                   "as /v1/tenants",
+	"http PUT /v1/policies/{name}":                      "limits queues and streams, and of a topic only its queue consumers: package brokertest",
+	"http DELETE /v1/policies/{name}":                   "as PUT",
+	"http PUT /api/policies/{vhost}/{name}":             "as /v1/policies",
+	"http DELETE /api/policies/{vhost}/{name}":          "as /v1/policies",
+	"http PUT /api/operator-policies/{vhost}/{name}":    "as /v1/policies",
+	"http DELETE /api/operator-policies/{vhost}/{name}": "as /v1/policies",
+	"http POST /v1/queues/{name}/schedule/cancel":       "settles a message, as basic.ack does",
+	"http POST /v1/queues/{name}/schedule/now":          "releases a message that was checked when it was scheduled",
+	"console POST /deliver":                             "as /v1/queues/{name}/schedule",
+	"console POST /alter-queue":                         "sets a policy",
+	"console POST /alter-topic":                         "as IncrementalAlterConfigs",
+}
+
+// servedOperations returns every operation of every listener, as "protocol name".
+func servedOperations(n *node) (all []string) {
+	for _, l := range n.Listening() {
+		if l.Protocol != "cluster" && !slices.ContainsFunc(protocols, func(p *protocol) bool { return p.name == l.Protocol }) {
+			n.t.Errorf("the protocol %s is not among those that this package walks", l.Protocol)
+		}
+	}
+	for _, p := range protocols {
+		if p == &httpProtocol {
+			continue // its operations have their wildcards filled in
+		}
+		for _, op := range p.operations(n, root) {
+			all = append(all, p.name+" "+op.name)
+		}
+	}
+	for _, route := range append(n.promised("http"), n.promised("management")...) {
+		all = append(all, "http "+route)
+	}
+	table, err := os.ReadFile("../../web/console/routes.go")
+	pages := regexp.MustCompile(`pattern: "([^"]+)"`).FindAllSubmatch(table, -1)
+	if len(pages) == 0 {
+		n.t.Fatalf("the console's routes were not found: %v", err)
+	}
+	for _, page := range pages {
+		all = append(all, "console "+string(page[1]))
+	}
+	return all
+}
+
+// TestOperationsAreClassified fails for a new protocol or operation until it is a row of
+// writeWays or removals, or is listed here as one that touches no record.
+func TestOperationsAreClassified(t *testing.T) {
+	known := map[string]bool{}
+	for _, way := range writeWays {
+		for _, name := range way.covers {
+			known[name] = true
+		}
+	}
+	for _, r := range removals {
+		for _, name := range r.covers {
+			known[name] = true
+		}
+	}
+	for name := range testedElsewhere {
+		known[name] = true
+	}
+	for protocol, names := range sparesRecords {
+		for name := range strings.FieldsSeq(names) {
+			known[protocol+" "+strings.ReplaceAll(name, "+", " ")] = true
+		}
+	}
+	for _, name := range servedOperations(start(t)) {
+		if !known[name] && !onlyLooks.MatchString(name) && !sparingRoutes.MatchString(name) {
+			t.Errorf("%s: add it to writeWays if it writes records, to removals if it can destroy any, or else to sparesRecords", name)
+		}
+		delete(known, name)
+	}
+	for name := range known {
+		t.Errorf("%s is classified, but not served", name)
+	}
+}

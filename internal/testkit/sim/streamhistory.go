@@ -1,0 +1,125 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// streamHistory is what the clients of streams were told.
+type streamHistory struct {
+	w     *world
+	setUp int // steps that are done
+	jobs  []*streamJob
+	byID  map[record.EntryID]*streamJob
+	last  record.EntryID // the highest that a client has seen
+	// now orders what clients ask and are told.
+	now int
+	// done is how many jobs an audit has found in the second stream.
+	done int64
+}
+
+// streamJob is an entry of the stream.
+type streamJob struct {
+	number int
+	// after is the highest id that was known when it was first sent.
+	after, id record.EntryID
+	counts    []int64 // of the deliveries that consumers were told of
+	acking    bool    // an acknowledgement was sent
+	// The moments at which a consumer first got it, and learned that it is acknowledged.
+	delivered, acked int
+}
+
+// setUpSteps is how many commands prepare the streams.
+const setUpSteps = 3
+
+func (h *streamHistory) ready() bool    { return h.setUp == setUpSteps }
+func (h *streamHistory) complete() bool { return h.ready() && h.done == int64(len(h.jobs)) }
+
+func (h *streamHistory) moment() int {
+	h.now++
+	return h.now
+}
+
+func (h *streamHistory) newJob() *streamJob {
+	j := &streamJob{number: len(h.jobs), after: h.last}
+	h.jobs = append(h.jobs, j)
+	return j
+}
+
+// added takes down the id of a job, as its producer or a reader has learned it.
+func (h *streamHistory) added(j *streamJob, id record.EntryID) {
+	switch other := h.byID[id]; {
+	case id.Compare(j.after) <= 0:
+		h.w.fail("job %d has the id %v, although %v was given before it was sent", j.number, id, j.after)
+	case j.id != record.EntryID{} && j.id != id:
+		h.w.fail("job %d is in the stream as %v and as %v", j.number, j.id, id)
+	case other != nil && other != j:
+		h.w.fail("jobs %d and %d have the id %v", other.number, j.number, id)
+	}
+	if j.id, h.byID[id] = id, j; id.Compare(h.last) > 0 {
+		h.last = id
+	}
+}
+
+// delivered takes down the nth delivery of a job, which was asked for at some moment.
+func (h *streamHistory) delivered(j *streamJob, n int64, asked int) {
+	switch {
+	case slices.Contains(j.counts, n):
+		h.w.fail("delivery %d of job %d has happened twice", n, j.number)
+	case j.acked > 0 && j.acked < asked:
+		h.w.fail("job %d is claimed after it was acknowledged", j.number)
+	case n > 1:
+		h.w.cover.Reclaimed++
+	}
+	j.counts, j.delivered = append(j.counts, n), cmp.Or(j.delivered, h.moment())
+}
+
+func (h *streamHistory) acknowledged(jobs []*streamJob) {
+	for _, j := range jobs {
+		j.acked = cmp.Or(j.acked, h.moment())
+		h.w.cover.Jobs++
+	}
+}
+
+// audit checks the state of a node, after a read barrier, against what clients knew before.
+func (h *streamHistory) audit() streamStep {
+	asked, last := h.moment(), h.last
+	return func(at *streamCall) {
+		at.b.ReadBarrier(at.jobs.Shard(), func(err error) {
+			if err != nil {
+				at.end(err, nil)
+				return
+			}
+			at.b.ViewCursors(at.jobs, func(v broker.CursorView) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
+		})
+	}
+}
+
+func (h *streamHistory) verify(at *streamCall, v broker.CursorView, asked int, last record.EntryID) {
+	g, ends := v.State.Group(at.in.Partition, jobGroup), v.Log.Ends()
+	if g == nil || ends.LastID.Compare(last) < 0 {
+		h.w.fail("the stream ends at %v after %v was acknowledged, or has lost its group", ends.LastID, last)
+		return
+	}
+	pending := map[*streamJob]bool{}
+	for _, l := range g.List(redisstream.Filter{}, redisstream.MaxLoans) {
+		j := h.byID[l.ID]
+		if pending[j] = true; j.acked > 0 && j.acked < asked || !v.Log.Has(l.Offset) {
+			h.w.fail("job %d is pending, and was acknowledged or is gone from the stream", j.number)
+		}
+	}
+	for _, j := range h.jobs {
+		if j.delivered > 0 && j.delivered < asked && !j.acking && !pending[j] {
+			h.w.fail("job %d was delivered, never acknowledged, and is not pending", j.number)
+		}
+	}
+	acked, moved := int64(g.Position().Next)-int64(g.Pending()), int64(at.done.HighWatermark())
+	if acked != moved {
+		h.w.fail("%d jobs are acknowledged and %d are in the second stream", acked, moved)
+	}
+	h.done = max(h.done, moved)
+}

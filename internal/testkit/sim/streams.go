@@ -1,0 +1,269 @@
+package sim
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// This file is the clients of Redis' streams, at any node: idempotent producers add jobs, and
+// the consumers of one group move each to a second stream, atomically with its
+// acknowledgement. streamhistory.go checks what they see.
+
+// The streams share a tag, and so a shard.
+const (
+	jobStream  = "{work}jobs"
+	doneStream = "{work}done"
+	jobGroup   = "workers"
+)
+
+// streamClient does one thing at a time.
+type streamClient struct {
+	w       *world
+	h       *streamHistory
+	name    string
+	choose  func() streamStep // nil: nothing to do now
+	asking  bool
+	ending  bool
+	sending *streamJob   // of a producer, until it is acknowledged
+	held    []*streamJob // of a consumer
+}
+
+// streamStep runs at a node.
+type streamStep func(at *streamCall)
+
+// streamCall is a step under way.
+type streamCall struct {
+	b          *broker.Broker
+	jobs, done *broker.Partition
+	in         redisstream.In
+	// end answers the client, which runs then unless there is an error.
+	end func(err error, then func())
+}
+
+// makeStreamActors makes the clients of streams.
+func (w *world) makeStreamActors() {
+	if !w.o.Streams {
+		return
+	}
+	h := &streamHistory{w: w, byID: map[record.EntryID]*streamJob{}}
+	for i := range 6 {
+		c := &streamClient{w: w, h: h, name: fmt.Sprint("stream-client-", i)}
+		c.choose = [...]func() streamStep{c.keep, c.produce, c.produce, c.consume, c.consume, c.consume}[i]
+		w.actors = append(w.actors, c)
+	}
+}
+
+func (c *streamClient) begin()  { c.tick() }
+func (c *streamClient) finish() { c.ending = true }
+
+func (c *streamClient) busy() string {
+	if !c.h.complete() {
+		return "the jobs of the stream are not all done"
+	}
+	return ""
+}
+
+func (c *streamClient) tick() {
+	pace := c.w.o.Pace
+	if c.ending {
+		if pace /= 8; c.h.complete() {
+			return
+		}
+	}
+	c.w.after(around(c.w.clients, pace), c.tick)
+	if c.asking {
+		return
+	}
+	step := c.choose()
+	if step == nil {
+		return
+	}
+	c.asking = true
+	c.w.ask(c.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
+		at := &streamCall{b: b, end: func(err error, then func()) { reply(func() { c.answered(err, then) }) }}
+		if at.open() {
+			step(at)
+		}
+	}, func() { c.asking = false })
+}
+
+func (c *streamClient) answered(err error, then func()) {
+	switch c.asking = false; {
+	case err == nil:
+		then()
+	case !isTransient(err) && !is(err, redisstream.ErrMoved, redisstream.ErrUnknown, broker.ErrUnknownPartition, broker.ErrUnknownTopic, broker.ErrNoRoom):
+		c.w.fail("%s: %v", c.name, err)
+	}
+}
+
+// open finds the streams. It creates one that is missing, which ends the call.
+func (at *streamCall) open() bool {
+	var parts []*broker.Partition
+	for _, name := range []string{jobStream, doneStream} {
+		t := at.b.TopicOf("", name)
+		if t == nil {
+			at.b.CreateStream("", name, func(_ *broker.Topic, err error) { at.end(err, func() {}) })
+			return false
+		}
+		parts = append(parts, t.Partitions[0])
+	}
+	at.jobs, at.done, at.in = parts[0], parts[1], redisstream.In{Partition: parts[0].ID(), Group: jobGroup}
+	return true
+}
+
+// keep sets the streams up, and then looks at them again and again.
+func (c *streamClient) keep() streamStep {
+	if c.h.ready() {
+		return c.h.audit()
+	}
+	n := c.h.setUp
+	return func(at *streamCall) {
+		all := redisstream.Window{Seconds: redisstream.MaxWindowSeconds, Size: redisstream.MaxWindowSize}
+		cmd := [setUpSteps]redisstream.Command{
+			&redisstream.Configure{In: at.in, Window: all}, &redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all}, &redisstream.Create{In: at.in},
+		}[n]
+		at.b.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) {
+			if is(err, redisstream.ErrExists) {
+				err = nil
+			}
+			at.end(err, func() { c.h.setUp++ })
+		})
+	}
+}
+
+// entry returns the append of a job, which a stream takes once.
+func (j *streamJob) entry(done func(*broker.Append)) *broker.Append {
+	value := binary.LittleEndian.AppendUint64(nil, uint64(j.number))
+	var b record.Builder
+	b.Reset(record.Template(record.None))
+	b.Add(record.Record{Value: value})
+	batch, _ := b.Batch() // nothing is compressed
+	a := &broker.Append{Batch: batch, Done: done}
+	a.Conditions.Message.Producer[0] = 1 + byte(j.number%8)
+	copy(a.Conditions.Message.Key[:], value)
+	return a
+}
+
+// produce sends a job until it is acknowledged. Some also trim what the group is done with.
+func (c *streamClient) produce() streamStep {
+	if c.sending == nil {
+		if !c.h.ready() || c.ending {
+			return nil
+		}
+		if n := len(c.h.jobs); n > 0 && c.w.clients.IntN(8) == 0 {
+			c.sending = c.h.jobs[c.w.clients.IntN(n)] // a late duplicate
+		} else {
+			c.sending = c.h.newJob()
+		}
+	}
+	j := c.sending
+	return func(at *streamCall) {
+		a := j.entry(func(a *broker.Append) {
+			at.end(a.Err, func() {
+				c.h.added(j, a.ID)
+				c.sending = nil
+			})
+		})
+		if j.number%4 == 0 {
+			a.Conditions.Trim = redisstream.Trim{By: redisstream.TrimByCount, Refs: redisstream.OnlyAcked}
+		}
+		at.jobs.AppendAnywhere(a)
+		at.b.Help()
+	}
+}
+
+func (c *streamClient) consume() streamStep {
+	held, dice := c.held, c.w.clients.IntN(8)
+	switch c.held = nil; {
+	case !c.h.ready():
+		return nil
+	case len(held) == 0 && dice < 6:
+		return c.read
+	case len(held) == 0:
+		return c.reclaim()
+	case dice == 0 && !c.ending:
+		return func(at *streamCall) {
+			cmd := &redisstream.Release{In: at.in, Entries: runsOf(held), Count: redisstream.CountSame}
+			at.b.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
+		}
+	}
+	return c.move(held, dice%2 == 0)
+}
+
+func runsOf(jobs []*streamJob) (runs []redisstream.Run) {
+	for _, j := range jobs {
+		runs = append(runs, redisstream.Run{ID: j.id, Offset: -1, N: 1})
+	}
+	return runs
+}
+
+// batchSize returns how many jobs a consumer asks for.
+func (c *streamClient) batchSize() int {
+	if c.ending {
+		return 100
+	}
+	return 1 + c.w.clients.IntN(6)
+}
+
+func (c *streamClient) read(at *streamCall) {
+	g := at.b.CursorGroup(at.jobs, []byte(jobGroup))
+	if g == nil {
+		at.end(redisstream.ErrUnknown, nil)
+		return
+	}
+	var offered []*streamJob
+	g.Deliver(&broker.CursorDelivery{
+		Consumer: c.name, Most: c.batchSize(),
+		Each: func(id record.EntryID, r *record.Record) bool {
+			j := c.h.jobs[binary.LittleEndian.Uint64(r.Value)]
+			c.h.added(j, id)
+			offered = append(offered, j)
+			return true
+		},
+		Done: func(t redisstream.Taken, _ error) { // the disk may be bad; a read that always fails shows in the end
+			at.end(nil, func() {
+				c.held = offered[t.Skipped:][:t.N]
+				for _, j := range c.held {
+					c.h.delivered(j, 1, 0)
+				}
+			})
+		},
+	})
+}
+
+// reclaim takes over what others have lost or given back.
+func (c *streamClient) reclaim() streamStep {
+	asked := c.h.moment()
+	return func(at *streamCall) {
+		at.b.ProposeCursor(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
+			at.end(err, func() {
+				for _, l := range r.(redisstream.Reclaimed).Loans {
+					j := c.h.byID[l.ID]
+					c.h.delivered(j, l.Count+1, asked)
+					c.held = append(c.held, j)
+				}
+			})
+		})
+	}
+}
+
+// move adds jobs to the second stream and acknowledges them, perhaps deleting them too.
+func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
+	return func(at *streamCall) {
+		bundle, ack := at.b.NewBundle(at.jobs.Shard()), &redisstream.Ack{In: at.in}
+		for _, j := range jobs {
+			j.acking, ack.IDs = true, append(ack.IDs, j.id)
+			bundle.Append(at.done, j.entry(func(*broker.Append) {}))
+		}
+		var cmd redisstream.Command = ack
+		if deleting {
+			cmd = &redisstream.Delete{In: at.in, Ack: true, Refs: redisstream.OnlyAcked, Entries: runsOf(jobs)}
+		}
+		at.b.ProposeCursor(at.jobs, bundle, cmd, func(any, error) {})
+		bundle.Commit(func(err error) { at.end(err, func() { c.h.acknowledged(jobs) }) })
+	}
+}

@@ -1,0 +1,204 @@
+package tidy
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// answered are the packages that turn errors of the floors below into the codes
+// of a protocol, and for each the sentinels that it need not know. Every other
+// one of sentinelFolders must be named there: one that is forgotten reaches
+// clients as an internal error, which tells them nothing.
+var answered = []struct {
+	pkg      string
+	excepted []exception
+}{
+	{"internal/protocol/kafka", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
+		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
+		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
+		{"internal/state/topic", "ErrStale", "only the metadata group and the shards hear it"},
+		{"internal/state/access", "ErrTooMany", "wrapped in the broker's ErrPolicy"},
+		{"internal/state/access", "ErrUnknownKey", "access keys are Amazon's"},
+		{"internal/state/access", "ErrUnknownToken", "tokens are for HTTP"},
+		{"internal/state/route", "", "queues, exchanges and vhosts are not Kafka's"},
+		{"internal/state/redisstream", "", "nor are groups that read by a cursor"},
+		{"internal/state/item", "", "nor are values by name"},
+		{"internal/broker/items", "", "only Redis and DynamoDB write values by name"},
+		{"internal/state/parameter", "", "nor are parameters"},
+		{"internal/state/member", "", "nor are nodes"},
+		{"internal/state/lease", "", "nor is taking messages from a queue"},
+		{"internal/broker", "ErrProtected", "vhosts are not deleted through Kafka"},
+		{"internal/broker", "ErrChanged", "nor are the notes of other protocols"},
+		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "nor is taking messages from a queue"},
+	}},
+	{"internal/protocol/amqp", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
+		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
+		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
+		{"internal/record", "ErrCorrupt ErrTimestamp ErrTruncated ErrUnsupportedCodec ErrUnsupportedMagic", "the server makes the batches itself: a bad one is an internal error"},
+		{"internal/state/topic", "ErrStale", "only the metadata group and the shards hear it"},
+		{"internal/state/topic", "ErrInvalidPartitions ErrNotDeletable ErrNotEnlisted ErrStillOpen", "partitions, trimming and producers' transactions are Kafka's"},
+		{"internal/state/group", "", "groups are Kafka's"},
+		{"internal/state/redisstream", "", "groups that read by a cursor are Redis'"},
+		{"internal/state/item", "", "so are values by name"},
+		{"internal/broker/items", "", "only Redis and DynamoDB write values by name"},
+		{"internal/state/txn", "", "producers' transactions are Kafka's"},
+		{"internal/state/dedup", "", "producers' sequences are Kafka's"},
+		{"internal/state/access", "ErrInvalidPattern ErrInvalidQuota ErrInvalidRule ErrInvalidUser ErrTooMany ErrUnknownKey ErrUnknownToken ErrUnknownUser", "users are not changed through AMQP"},
+		{"internal/state/parameter", "", "nor are parameters"},
+		{"internal/state/member", "", "nor are nodes"},
+		{"internal/state/route", "ErrDefaultTenant ErrUnknownPolicy", "nor are vhosts and policies"},
+		{"internal/state/route", "ErrMalformedTable ErrTooMany", "the broker wraps them in its ErrInvalidArgument and ErrPolicy"},
+		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
+		{"internal/broker", "ErrInvalidReplication ErrUnknownTopicID", "topics with replicas and ids are Kafka's"},
+		{"internal/broker", "ErrProtected", "vhosts are not deleted through AMQP"},
+		{"internal/broker", "ErrChanged", "AMQP keeps no notes"},
+		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
+	}},
+	{"internal/web/api", []exception{
+		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
+		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
+		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
+		{"internal/record", "", "requests bring no batches"},
+		{"internal/state/topic", "ErrInvalidPartitions ErrNotDeletable ErrNotEnlisted ErrOffsetOutOfRange ErrStale ErrStillOpen ErrTopicExists ErrUnknownPartition", "topics are changed through Kafka"},
+		{"internal/state/topic", "ErrNotReady", "503 is right, and the default"},
+		{"internal/state/group", "", "groups are Kafka's"},
+		{"internal/state/redisstream", "", "groups that read by a cursor are Redis'"},
+		{"internal/state/item", "", "so are values by name"},
+		{"internal/broker/items", "", "only Redis and DynamoDB write values by name"},
+		{"internal/state/txn", "", "producers' transactions are Kafka's"},
+		{"internal/state/dedup", "", "producers' sequences are Kafka's"},
+		{"internal/state/access", "ErrDenied ErrTooMany", "answered by authorize, and wrapped in the broker's ErrPolicy"},
+		{"internal/state/access", "ErrInvalidQuota", "quotas are changed through Kafka"},
+		{"internal/state/parameter", "", "parameters are changed through the management API"},
+		{"internal/state/member", "", "nodes say themselves what they want"},
+		{"internal/state/route", "ErrInternal ErrMalformedTable ErrTooMany", "of publishing, and wrapped in the broker's ErrInvalidArgument and ErrPolicy"},
+		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
+		{"internal/broker", "ErrDiskFull ErrMemoryLow ErrStorage", "503 is right, and the default"},
+		{"internal/broker", "ErrChanged ErrConsumerTimeout ErrInvalidReplication ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "of consumers and of Kafka's topics"},
+	}},
+}
+
+// exception excuses sentinels of a folder from having a code; without names all
+// of them.
+type exception struct {
+	folder string
+	names  string // separated by blanks
+	reason string
+}
+
+// sentinelFolders declare the errors that the operations of the broker answer.
+var sentinelFolders = []string{"internal/record", "internal/state", "internal/broker"}
+
+// sentinel is an exported error value by the package that made it; the same one
+// often has a second name on a higher floor.
+type sentinel struct{ pkg, name string }
+
+// sentinels returns, for each exported error variable, the sentinel that it
+// stands for.
+func sentinels(pkgs []pkg) map[sentinel]sentinel {
+	stands := map[sentinel]sentinel{}
+	for _, p := range pkgs {
+		for _, f := range p.files {
+			if !f.test {
+				f.sentinels(p.path, stands)
+			}
+		}
+	}
+	for s, is := range stands {
+		for stands[is] != is && stands[is] != (sentinel{}) {
+			is = stands[is]
+		}
+		stands[s] = is
+	}
+	return stands
+}
+
+func (f *file) sentinels(in string, stands map[sentinel]sentinel) {
+	for _, d := range f.ast.Decls {
+		vars, ok := d.(*ast.GenDecl)
+		if !ok || vars.Tok != token.VAR {
+			continue
+		}
+		for _, spec := range vars.Specs {
+			v := spec.(*ast.ValueSpec)
+			for i, name := range v.Names {
+				if !strings.HasPrefix(name.Name, "Err") || i >= len(v.Values) {
+					continue
+				}
+				is := sentinel{in, name.Name}
+				if other, ok := f.selected(v.Values[i]); ok {
+					is = other
+				}
+				stands[sentinel{in, name.Name}] = is
+			}
+		}
+	}
+}
+
+// selected resolves an expression such as topic.ErrTooMany.
+func (f *file) selected(e ast.Expr) (s sentinel, ok bool) {
+	sel, ok := e.(*ast.SelectorExpr)
+	if !ok || !strings.HasPrefix(sel.Sel.Name, "Err") {
+		return s, false
+	}
+	from, ok := sel.X.(*ast.Ident)
+	if !ok {
+		return s, false
+	}
+	f.imports(func(name, target string, _ token.Pos) {
+		if rel, own := strings.CutPrefix(target, module+"/"); own && name == from.Name {
+			s = sentinel{rel, sel.Sel.Name}
+		}
+	})
+	return s, s.pkg != ""
+}
+
+// unanswered returns the sentinels that a package neither names nor is excused
+// from, and the exceptions that excuse nothing.
+func unanswered(pkgs []pkg, in string, excepted []exception) (missing []sentinel, idle []exception) {
+	stands := sentinels(pkgs)
+	named := map[sentinel]bool{}
+	for _, p := range pkgs {
+		if p.path != in {
+			continue
+		}
+		for _, f := range p.files {
+			if f.test {
+				continue
+			}
+			ast.Inspect(f.ast, func(n ast.Node) bool {
+				if e, ok := n.(ast.Expr); ok {
+					if s, ok := f.selected(e); ok {
+						named[stands[s]] = true
+					}
+				}
+				return true
+			})
+		}
+	}
+	used := make([]bool, len(excepted))
+	for s, is := range stands {
+		if s != is || named[s] || !slices.ContainsFunc(sentinelFolders, func(folder string) bool { return under(s.pkg, folder) }) {
+			continue
+		}
+		i := slices.IndexFunc(excepted, func(x exception) bool {
+			return under(s.pkg, x.folder) && (x.names == "" || slices.Contains(strings.Fields(x.names), s.name))
+		})
+		if i < 0 {
+			missing = append(missing, s)
+		} else {
+			used[i] = true
+		}
+	}
+	for i, x := range excepted {
+		if !used[i] {
+			idle = append(idle, x)
+		}
+	}
+	slices.SortFunc(missing, func(a, b sentinel) int { return strings.Compare(a.pkg+"."+a.name, b.pkg+"."+b.name) })
+	return missing, idle
+}

@@ -1,0 +1,281 @@
+// Package upgrade keeps the promise that what users have stored with a release
+// opens, whole, in every later one. testdata has data folders that releases have
+// written, and what is in them; its README says how they are made.
+package upgrade
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/testkit/testlog"
+	"github.com/polylog-mq/polylog/internal/web/api"
+)
+
+var rewrite = flag.String("rewrite", "", "release whose lists of contents are written anew")
+
+// latest is how long after a folder was written it is opened at the latest. After
+// more than an hour a server lets nothing expire at first.
+const latest = 55 * time.Minute
+
+// TestStoredByEarlierReleases opens each folder and holds all that clients find in
+// it against the release's lists: at once, and when all has happened
+// that was to happen then.
+func TestStoredByEarlierReleases(t *testing.T) {
+	t.Parallel()
+	folders, err := filepath.Glob("testdata/*/*.tar.zst")
+	if err != nil || len(folders) == 0 {
+		t.Fatal("there are no folders:", err)
+	}
+	for _, path := range folders {
+		if filepath.Base(path) == clusterArchive {
+			continue
+		}
+		release := filepath.Dir(path)
+		write := *rewrite == filepath.Base(release) && filepath.Base(path) == "stopped.tar.zst"
+		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst"), func(t *testing.T) {
+			t.Parallel()
+			n := open(t, path, time.Second)
+			compare(t, filepath.Join(release, "contents.json"), n.contents(), write)
+		})
+		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst")+"/later", func(t *testing.T) {
+			t.Parallel()
+			n := open(t, path, latest)
+			compare(t, filepath.Join(release, "later.json"), n.afterwards(), write)
+		})
+	}
+}
+
+// folder is an unpacked archive.
+type folder struct {
+	t     *testing.T
+	dir   string
+	ended time.Time // when it was written last
+	// clock starts at a given time after ended, so nothing depends on today's date.
+	clock clock.Clock
+}
+
+func unpacked(t *testing.T, path string, after time.Duration) *folder {
+	t.Helper()
+	dir := t.TempDir()
+	ended, err := unpack(path, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &folder{t, dir, ended, shifted{clock.System(), time.Until(ended) + after}}
+}
+
+// start starts a server on a data folder. It returns nil if that fails, and so does the test.
+func (f *folder) start(dir string) *server.Server {
+	c := config.Default()
+	c.Data.Dir, c.AMQP.Listen = dir, ""
+	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.HTTP.Listen} {
+		*listen = "127.0.0.1:0"
+	}
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
+	defer cancel()
+	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), HTTP: api.New, Clock: f.clock})
+	if err != nil {
+		f.t.Error(err)
+	}
+	return s
+}
+
+// node is a server of this version over a folder of another.
+type node struct {
+	*folder
+	s     *server.Server
+	kafka *kafka
+}
+
+// client connects to a server, unless one has failed to start.
+func (f *folder) client(s *server.Server) *node {
+	f.t.Helper()
+	if f.t.Failed() {
+		f.t.FailNow()
+	}
+	return &node{f, s, dial(f.t, s.KafkaAddress())}
+}
+
+// open starts a single node on an archive, the given time after it was written.
+func open(t *testing.T, path string, after time.Duration) *node {
+	t.Helper()
+	f := unpacked(t, path, after)
+	n := f.client(f.start(f.dir))
+	t.Cleanup(n.s.Stop)
+	return n
+}
+
+// shifted is a clock that is ahead of another.
+type shifted struct {
+	clock.Clock
+	by time.Duration
+}
+
+func (s shifted) Now() time.Time { return s.Clock.Now().Add(s.by) }
+
+// unpack unpacks an archive into a folder, leaving holes where a file has zeros, and
+// returns when the newest file was written.
+func unpack(path, dir string) (newest time.Time, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return newest, err
+	}
+	defer f.Close()
+	z, err := zstd.NewReader(f)
+	if err != nil {
+		return newest, err
+	}
+	defer z.Close()
+	for files := tar.NewReader(z); ; {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return newest, nil
+		}
+		if err != nil {
+			return newest, err
+		}
+		to := filepath.Join(dir, filepath.FromSlash(h.Name))
+		if h.FileInfo().IsDir() {
+			err = os.MkdirAll(to, 0o755)
+		} else {
+			err = unpackFile(files, to, h.Size)
+		}
+		if err != nil {
+			return newest, fmt.Errorf("unpacking %s: %w", h.Name, err)
+		}
+		if h.ModTime.After(newest) {
+			newest = h.ModTime
+		}
+	}
+}
+
+func unpackFile(r io.Reader, to string, size int64) error {
+	f, err := os.Create(to)
+	if err != nil {
+		return err
+	}
+	piece, zeros := make([]byte, 64<<10), make([]byte, 64<<10)
+	for at := int64(0); at < size && err == nil; {
+		var n int
+		n, err = io.ReadFull(r, piece[:min(size-at, int64(len(piece)))])
+		if err == nil && !bytes.Equal(piece[:n], zeros[:n]) {
+			_, err = f.WriteAt(piece[:n], at)
+		}
+		at += int64(n)
+	}
+	return errors.Join(err, f.Truncate(size), f.Close())
+}
+
+// compare holds what was found against a list. A later release may say more of a
+// thing than the list does; what the list says must be so, and no thing be missing
+// or too many. With write, the list is written instead.
+func compare(t *testing.T, path string, found any, write bool) {
+	t.Helper()
+	text, err := json.MarshalIndent(found, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if write {
+		writeList(t, path, text)
+		return
+	}
+	list, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want, got any
+	if err := errors.Join(json.Unmarshal(list, &want), json.Unmarshal(text, &got)); err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range differences("", want, got) {
+		t.Error(d)
+	}
+}
+
+// writeList writes what was found as a list, without what differs between a release's folders.
+func writeList(t *testing.T, path string, found []byte) {
+	t.Helper()
+	var list any
+	if err := json.Unmarshal(found, &list); err != nil {
+		t.Fatal(err)
+	}
+	dropVarying(list)
+	text, err := json.MarshalIndent(list, "", " ")
+	if err == nil {
+		err = os.WriteFile(path, append(text, '\n'), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// dropVarying removes salted hashes, which logins test, and the coordinator's epoch in
+// transaction markers.
+func dropVarying(v any) {
+	switch v := v.(type) {
+	case object:
+		if v["polylog_scram"] != nil {
+			without(v, "polylog_scram", "password_hash")
+		}
+		if v["marker"] == true {
+			delete(v, "value")
+		}
+		for _, child := range v {
+			dropVarying(child)
+		}
+	case []any:
+		for _, child := range v {
+			dropVarying(child)
+		}
+	}
+}
+
+func differences(path string, want, got any) (all []string) {
+	switch w := want.(type) {
+	case map[string]any:
+		g, ok := got.(map[string]any)
+		if !ok {
+			break
+		}
+		for name, value := range w {
+			if found, ok := g[name]; ok {
+				all = append(all, differences(path+"/"+name, value, found)...)
+			} else {
+				all = append(all, fmt.Sprintf("%s/%s is missing", path, name))
+			}
+		}
+		return all
+	case []any:
+		g, ok := got.([]any)
+		if !ok || len(g) != len(w) {
+			break
+		}
+		for i := range w {
+			all = append(all, differences(fmt.Sprintf("%s/%d", path, i), w[i], g[i])...)
+		}
+		return all
+	default:
+		if want == got {
+			return nil
+		}
+	}
+	w, _ := json.Marshal(want)
+	g, _ := json.Marshal(got)
+	return []string{fmt.Sprintf("%s is\n%s, want\n%s", path, g, w)}
+}

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// listAccessKeys lists the access keys, without their secrets.
+func (definitions) listAccessKeys(c *call) (any, error) {
+	list := []apitypes.AccessKey{}
+	for _, k := range c.b.AccessKeys() {
+		tenant := k.Tenant
+		if tenant == "" {
+			tenant = broker.DefaultTenant
+		}
+		list = append(list, apitypes.AccessKey{ID: k.ID, User: k.User, Tenant: tenant, Created: time.UnixMilli(k.Created).UTC()})
+	}
+	return list, nil
+}
+
+// createAccessKey makes an access key and shows its secret, this once.
+func (d definitions) createAccessKey(c *call) (any, error) {
+	n, err := decodeBody[apitypes.NewAccessKey](c)
+	if err != nil {
+		return nil, err
+	}
+	if c.b.AccessKey(n.ID) != nil {
+		return nil, wrong("there is an access key '%s' already: delete it first", n.ID)
+	}
+	c.concerns("access key of user '%s'", n.User)
+	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
+	return ops.Await(c.Context(), func(done func(any, error)) {
+		d.s.AccessKeys().Create(key, n.Secret, func(id, secret string, err error) {
+			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
+		})
+	})
+}
+
+func (definitions) deleteAccessKey(c *call) (any, error) {
+	return nil, wait(c.Context(), func(done func(error)) { c.b.DeleteAccessKey(c.name(), done) })
+}

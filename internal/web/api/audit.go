@@ -1,0 +1,60 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+)
+
+// audited records requests that change definitions or are refused. Bodies and headers, which
+// may hold secrets, are left out.
+func audited(log *audit.Log, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		e := &audit.Request{Entry: audit.Entry{Protocol: "http", Who: listen.Peer(r.RemoteAddr), Operation: r.Method + " " + r.URL.EscapedPath()}}
+		query := r.URL.Query()
+		e.Who.Tenant, e.Target = query.Get("tenant"), query.Get("name")
+		a := &answered{ResponseWriter: w, status: http.StatusOK}
+		h.ServeHTTP(a, r.WithContext(audit.WithRequest(r.Context(), e)))
+		if a.status >= http.StatusBadRequest {
+			e.Error = fmt.Sprint(a.status, " ", http.StatusText(a.status))
+		}
+		switch {
+		case e.Recorded:
+		case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
+			log.Denied(e.Entry)
+		case changes(r) && (e.Error == "" || e.Who.Name != "" || e.Who.Loopback): // not a stranger's 404
+			log.Changed(e.Entry)
+		}
+	})
+}
+
+// harmless matches the paths of POST requests that only move messages or keep a session.
+var harmless = regexp.MustCompile(`^/(produce|login|logout|api/exchanges/.*/publish|api/queues/.*/get|v1/queues/.*/peek)$`)
+
+// changes reports whether a request may change definitions.
+func changes(r *http.Request) bool {
+	return r.Method == http.MethodPut || r.Method == http.MethodDelete || r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
+}
+
+// concerns tells the audit log the target of a call whose path does not name it.
+func (c *call) concerns(format string, args ...any) {
+	audit.RequestOf(c.Context()).Target = fmt.Sprintf(format, args...)
+}
+
+// answered remembers the status of an answer.
+type answered struct {
+	http.ResponseWriter
+	status int
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (a *answered) WriteHeader(status int) {
+	a.status = status
+	a.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap is for http.ResponseController.
+func (a *answered) Unwrap() http.ResponseWriter { return a.ResponseWriter }

@@ -1,0 +1,94 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// current has a node of a cluster pass the metadata barrier before h answers a request about
+// definitions. Without a majority, changes are refused with 503. Reads show the node's own
+// copy, which operators need most then, but do not claim that an object or user is unknown.
+func current(s *server.Server, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.State() != server.Serving || !usesDefinitions(r) {
+			h.ServeHTTP(w, r)
+			return
+		}
+		b := s.Broker()
+		gone := func() bool { return listen.Abandoned(r) }
+		err := b.AdmitRequest(gone)
+		if err == nil {
+			err = b.AdmitChange(record.MetadataShard, gone)
+		}
+		switch {
+		case err == nil:
+			h.ServeHTTP(w, r)
+		case errors.Is(err, broker.ErrUnavailable) && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+			h.ServeHTTP(&unconfirmed{ResponseWriter: w, request: r, why: err}, r)
+		case errors.Is(err, broker.ErrAbandoned):
+			w.WriteHeader(http.StatusServiceUnavailable) // nobody reads a reason
+		default:
+			unavailable(w, r, err)
+		}
+	})
+}
+
+// usesDefinitions reports whether a request waits for the metadata barrier. Those that show how
+// the cluster is must answer at once.
+func usesDefinitions(r *http.Request) bool {
+	path := r.URL.Path
+	for _, prefix := range [...]string{"/v1/cluster", "/v1/node", "/v1/health", "/api/health/", "/api/nodes"} {
+		if strings.HasPrefix(path, prefix) {
+			return false
+		}
+	}
+	return strings.HasPrefix(path, "/v1/") || strings.HasPrefix(path, "/api/") || changes(r)
+}
+
+// unavailable answers 503 in the format of the request's API.
+func unavailable(w http.ResponseWriter, r *http.Request, why error) {
+	switch {
+	case strings.HasPrefix(r.URL.Path, "/api/"):
+		writeJSON(w, http.StatusServiceUnavailable, map[string]string{"error": "service_unavailable", "reason": why.Error()})
+	case strings.HasPrefix(r.URL.Path, "/v1/"):
+		fail(w, statusError{http.StatusServiceUnavailable, why})
+	default:
+		http.Error(w, why.Error(), http.StatusServiceUnavailable)
+	}
+}
+
+// unconfirmed replaces a 404 or 401 that may be due to outdated definitions with 503.
+type unconfirmed struct {
+	http.ResponseWriter
+	request  *http.Request
+	why      error
+	replaced bool
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (u *unconfirmed) WriteHeader(status int) {
+	if u.replaced = status == http.StatusNotFound || status == http.StatusUnauthorized; !u.replaced {
+		u.ResponseWriter.WriteHeader(status)
+		return
+	}
+	u.Header().Del("Content-Length")
+	u.Header().Del("WWW-Authenticate")
+	unavailable(u.ResponseWriter, u.request, u.why)
+}
+
+// Write implements http.ResponseWriter.
+func (u *unconfirmed) Write(b []byte) (int, error) {
+	if u.replaced {
+		return len(b), nil
+	}
+	return u.ResponseWriter.Write(b)
+}
+
+// Unwrap is for http.ResponseController.
+func (u *unconfirmed) Unwrap() http.ResponseWriter { return u.ResponseWriter }

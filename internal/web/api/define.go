@@ -1,0 +1,259 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Limits.
+const (
+	// maxBody bounds the body of a request.
+	maxBody = 1 << 20
+	// maxPeek bounds how many messages a peek shows; with maxPeekBytes of values it
+	// shows none after.
+	maxPeek      = 1000
+	maxPeekBytes = 64 << 20
+	// maxSchedule bounds how many scheduled messages are listed.
+	maxSchedule = 100_000
+)
+
+// definitions answers what is about queues, exchanges, bindings, tenants and
+// users. Paths and bodies are in package adminapi.
+type definitions struct{ s *server.Server }
+
+// routes are the requests that are answered, by pattern.
+func (d definitions) routes() map[string]handler {
+	return map[string]handler{
+		"GET /v1/queues": d.listQueues, "GET /v1/queues/{name}": d.getQueue, "PUT /v1/queues/{name}": d.putQueue,
+		"DELETE /v1/queues/{name}": d.deleteQueue, "POST /v1/queues/{name}/purge": d.purgeQueue,
+		"POST /v1/queues/{name}/peek": d.peekQueue, "POST /v1/queues/{name}/redrive": d.redriveQueue,
+		"GET /v1/queues/{name}/schedule": d.listSchedule, "POST /v1/queues/{name}/schedule/cancel": d.cancelScheduled,
+		"POST /v1/queues/{name}/schedule/now": d.deliverNow,
+		"POST /v1/groups/{name}/redrive":      d.redriveGroup,
+		"GET /v1/policies":                    d.listPolicies, "PUT /v1/policies/{name}": d.putPolicy, "DELETE /v1/policies/{name}": d.deletePolicy,
+		"GET /v1/exchanges": d.listExchanges, "GET /v1/exchanges/{name}": d.getExchange,
+		"PUT /v1/exchanges/{name}": d.putExchange, "DELETE /v1/exchanges/{name}": d.deleteExchange,
+		"GET /v1/bindings": d.listBindings, "POST /v1/bindings": d.bind, "POST /v1/bindings/remove": d.unbind,
+		"GET /v1/tenants": d.listTenants, "PUT /v1/tenants/{name}": d.putTenant, "DELETE /v1/tenants/{name}": d.deleteTenant,
+		"PUT /v1/tenants/{name}/protection": d.protectTenant(true), "DELETE /v1/tenants/{name}/protection": d.protectTenant(false),
+		"GET /v1/users": d.listUsers, "PUT /v1/users/{name}": d.putUser, "DELETE /v1/users/{name}": d.deleteUser,
+		"GET /v1/cluster":                         d.getCluster,
+		"POST /v1/cluster/invitations":            d.invite,
+		"POST /v1/cluster/finish-upgrade":         d.finishUpgrade,
+		"POST /v1/cluster/nodes/{id}/drain":       d.drain,
+		"GET /v1/cluster/nodes/{id}/safe-to-stop": d.safeToStop,
+		"GET /v1/rules":                           d.listRules, "POST /v1/rules": d.putRules, "POST /v1/rules/remove": d.removeRules,
+		"GET /v1/tokens": d.listTokens, "POST /v1/tokens": d.createToken, "DELETE /v1/tokens/{name}": d.deleteToken,
+		"GET /v1/access-keys": d.listAccessKeys, "POST /v1/access-keys": d.createAccessKey, "DELETE /v1/access-keys/{name}": d.deleteAccessKey,
+		"GET /v1/settings":                d.listSettings,
+		"PUT /v1/settings/{name}":         d.putSetting,
+		"PUT /v1/users/{name}/permission": d.setPermission, "DELETE /v1/users/{name}/permission": d.clearPermission,
+	}
+}
+
+// call is one request.
+type call struct {
+	*http.Request
+	b      *broker.Broker
+	tenant string
+	// existed is set when what a PUT declares was there before.
+	existed bool
+}
+
+// handler answers a call: with a body, or nil for none.
+type handler func(c *call) (any, error)
+
+// statusError is an error with the status that it is answered with.
+type statusError struct {
+	status int
+	err    error
+}
+
+func (e statusError) Error() string { return e.err.Error() }
+func (e statusError) Unwrap() error { return e.err }
+
+func wrong(format string, args ...any) error {
+	return statusError{http.StatusBadRequest, fmt.Errorf(format, args...)}
+}
+
+func missing(what, name, tenant string) error {
+	return statusError{http.StatusNotFound, fmt.Errorf("no %s '%s' in vhost '%s'", what, name, tenant)}
+}
+
+// guard lets administrators in: those who give the name and password of one, and
+// who comes from this machine and gives none.
+func (d definitions) guard(h handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := d.s.Await(r.Context()); err != nil {
+			fail(w, statusError{http.StatusServiceUnavailable, err})
+			return
+		}
+		b := d.s.Broker()
+		if err := authorize(d.s, r); err != nil {
+			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
+			fail(w, err)
+			return
+		}
+		c := &call{Request: r, b: b, tenant: r.URL.Query().Get("tenant")}
+		if c.tenant == "" {
+			c.tenant = broker.DefaultTenant
+		}
+		if !b.Tenant(c.tenant) {
+			fail(w, statusError{http.StatusNotFound, fmt.Errorf("no vhost '%s'", c.tenant)})
+			return
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		body, err := h(c)
+		if c.existed {
+			w.Header().Set(apitypes.Existed, "true")
+		}
+		switch {
+		case err != nil:
+			fail(w, err)
+		case body == nil:
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			writeJSON(w, http.StatusOK, body)
+		}
+	})
+}
+
+func authorize(s *server.Server, r *http.Request) error {
+	who, err := s.Identify(r)
+	if err != nil {
+		return statusError{http.StatusUnauthorized, err}
+	}
+	err = s.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
+	switch {
+	case err == nil:
+		return nil
+	case who.Name == "":
+		return statusError{http.StatusUnauthorized, fmt.Errorf("the request needs a name and password, or a token: %s",
+			cmp.Or(who.NotLocal, "it comes from another machine"))}
+	}
+	return statusError{http.StatusForbidden, err}
+}
+
+// statuses say which status the broker's errors are answered with.
+var statuses = []struct {
+	err    error
+	status int
+}{
+	{broker.ErrUnknownQueue, http.StatusNotFound},
+	{broker.ErrUnknownExchange, http.StatusNotFound},
+	{broker.ErrUnknownTenant, http.StatusNotFound},
+	{broker.ErrUnknownUser, http.StatusNotFound},
+	{broker.ErrUnknownToken, http.StatusNotFound},
+	{broker.ErrUnknownKey, http.StatusNotFound},
+	{broker.ErrUnknownTopic, http.StatusNotFound},
+	{broker.ErrUnknownPolicy, http.StatusNotFound},
+	{broker.ErrNotScheduled, http.StatusNotFound},
+	{member.ErrUnknownNode, http.StatusNotFound},
+	{member.ErrTooMany, http.StatusConflict},
+	{membership.ErrNoSuccessor, http.StatusConflict},
+	{membership.ErrNotUpgraded, http.StatusConflict},
+	{broker.ErrUpgradeUnfinished, http.StatusConflict},
+	{broker.ErrReserved, http.StatusForbidden},
+	{broker.ErrDefaultTenant, http.StatusForbidden},
+	{broker.ErrInvalidArgument, http.StatusBadRequest},
+	{broker.ErrUnknownExchangeType, http.StatusBadRequest},
+	{broker.ErrInvalidName, http.StatusBadRequest},
+	{broker.ErrInvalidTopic, http.StatusBadRequest},
+	{broker.ErrInvalidUser, http.StatusBadRequest},
+	{broker.ErrInvalidPattern, http.StatusBadRequest},
+	{broker.ErrInvalidRule, http.StatusBadRequest},
+	{broker.ErrInvalidConfig, http.StatusBadRequest},
+	{broker.ErrPolicy, http.StatusBadRequest},
+	{broker.ErrResting, http.StatusConflict},
+	{broker.ErrProtected, http.StatusConflict},
+	{broker.ErrNotEquivalent, http.StatusConflict},
+	{broker.ErrInUse, http.StatusConflict},
+	{broker.ErrNotEmpty, http.StatusConflict},
+	{broker.ErrNotQueue, http.StatusConflict},
+	{broker.ErrLocked, http.StatusConflict},
+	{broker.ErrExclusive, http.StatusConflict},
+	{broker.ErrRejected, http.StatusConflict},
+	{broker.ErrInvalidRecord, http.StatusConflict},
+	{broker.ErrInvalidTimestamp, http.StatusConflict},
+	{broker.ErrTooLarge, http.StatusConflict},
+	{broker.ErrListTooLarge, http.StatusConflict},
+}
+
+// fail answers with an error.
+func fail(w http.ResponseWriter, err error) {
+	status := http.StatusServiceUnavailable
+	if own, ok := errors.AsType[statusError](err); ok {
+		status = own.status
+	} else {
+		for _, s := range statuses {
+			if errors.Is(err, s.err) {
+				status = s.status
+				break
+			}
+		}
+	}
+	writeJSON(w, status, apitypes.Failure{Error: err.Error()})
+}
+
+// decodeBody decodes the body of a request; an empty one is the zero value.
+func decodeBody[T any](c *call) (T, error) {
+	var v T
+	if err := textfile.NewJSONStream(c.Body).Next(&v); err != nil && !errors.Is(err, io.EOF) {
+		return v, wrong("the body: %w", err)
+	}
+	return v, nil
+}
+
+// flag reads a boolean of the query.
+func (c *call) flag(name string) (bool, error) {
+	text := c.URL.Query().Get(name)
+	if text == "" {
+		return false, nil
+	}
+	v, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, wrong("%s must be true or false", name)
+	}
+	return v, nil
+}
+
+// number reads a number of the query, def if it is missing.
+func (c *call) number(name string, def, low, high int64) (int64, error) {
+	text := c.URL.Query().Get(name)
+	if text == "" {
+		return def, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < low || n > high {
+		return 0, wrong("%s must be %d to %d", name, low, high)
+	}
+	return n, nil
+}
+
+// name returns what the path, or else the query, names.
+func (c *call) name() string {
+	if c.PathValue("name") == "_" && c.URL.Query().Has("name") {
+		return c.URL.Query().Get("name")
+	}
+	return c.PathValue("name")
+}
+
+// wait is monitor.Await for an answer that is an error alone.
+func wait(ctx context.Context, ask func(done func(error))) error {
+	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
+	return err
+}

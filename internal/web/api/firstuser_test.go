@@ -1,0 +1,35 @@
+package api
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+func TestFirstUser(t *testing.T) {
+	s := start(t)
+	for _, bad := range []string{"", "ann", ":pw", "ann:"} {
+		if FirstUser(s, bad) == nil {
+			t.Errorf("%q is taken", bad)
+		}
+	}
+	for _, user := range []string{"ann:p:w", "bob:pw"} { // the second is not the first
+		if err := FirstUser(s, user); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := s.Broker()
+	if u := b.User("ann"); u == nil || !u.HasTag(access.AdministratorTag) || !b.Authenticate("ann", "p:w", false) || !b.MayEnter("ann", "/") || b.User("bob") != nil {
+		t.Errorf("the users are %v", b.Users())
+	}
+	if err := Import(s, strings.NewReader(`{"users":[{"name":"eve","password":"pw","tags":""}],"queues":[{"name":"q","vhost":"/"}]}`)); err != nil {
+		t.Fatal(err)
+	}
+	if b.User("eve") == nil || b.Queue("/", "q") == nil {
+		t.Error("definitions were imported, and something is not there")
+	}
+	if err := Import(s, strings.NewReader(`{"queues":[{"name":"q","vhost":"gone"}]}`)); err == nil || !strings.Contains(err.Error(), "gone") {
+		t.Errorf("a queue that cannot be: %v", err)
+	}
+}

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// health runs the checks that a request asks for. If they fail it answers with the status
+// failed: probes want an error, clients of the API the report.
+func health(s *server.Server, m *ops.Meter, failed int) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asked, err := readCheckup(r.URL.Query())
+		if err != nil {
+			fail(w, wrong("%v", err))
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), checkupTime)
+		defer cancel()
+		switch report, err := m.Health(ctx, s, asked); {
+		case err != nil:
+			fail(w, wrong("%v", err))
+		case report.Healthy:
+			writeJSON(w, http.StatusOK, report)
+		default:
+			writeJSON(w, failed, report)
+		}
+	})
+}
+
+// checkupTime bounds how long checks wait for shards: less than the command line waits for them.
+const checkupTime = 8 * time.Second
+
+func readCheckup(query url.Values) (ops.Checkup, error) {
+	c := ops.Checkup{MaxLag: apitypes.DefaultMaxLag, CertificateDays: apitypes.DefaultCertificateDays}
+	for key, values := range query {
+		var err error
+		switch text := values[0]; key {
+		case "checks":
+			c.Checks = strings.Split(strings.Join(values, ","), ",")
+		case "name":
+			c.Name = text
+		case "max-lag":
+			if c.MaxLag, err = time.ParseDuration(text); err != nil || c.MaxLag < 0 {
+				return c, fmt.Errorf("max-lag is a duration like 90s or 5m, not %q", text)
+			}
+		case "max-messages":
+			if c.MaxDeadLetters, err = strconv.ParseInt(text, 10, 64); err != nil || c.MaxDeadLetters < 0 {
+				return c, fmt.Errorf("max-messages is a number from 0 on, not %q", text)
+			}
+		case "days":
+			days, err := strconv.ParseUint(text, 10, 16)
+			if err != nil {
+				return c, fmt.Errorf("days is a number from 0 to 65535, not %q", text)
+			}
+			c.CertificateDays = int(days)
+		default:
+			return c, fmt.Errorf("there is no parameter %q: checks, name, max-lag, max-messages, days", key)
+		}
+	}
+	return c, nil
+}

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// TestMessagesOverHTTPStayInsideTheBudget, which is 32 MiB here.
+func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
+	s := start(t)
+	s.Budget().SetLimit(32 << 20)
+	c, base := &client{t: t, h: New(s), b: s.Broker()}, ""
+	for _, l := range s.Listening() {
+		if l.Protocol == "http" {
+			base = "http://" + l.Address
+		}
+	}
+	send := func(method, path, body string, want int) string {
+		t.Helper()
+		r, err := http.NewRequestWithContext(t.Context(), method, base+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.SetBasicAuth("guest", "guest")
+		r.Header.Set("Content-Type", "application/json")
+		if len(body) > 8<<20 {
+			r.Header.Set("Expect", "100-continue") // or the refusal may be lost in a reset
+		}
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		got, err := io.ReadAll(answer.Body)
+		if err != nil || answer.StatusCode != want {
+			t.Fatalf("%s %s: %d %.200s, %v; want %d", method, path, answer.StatusCode, got, err, want)
+		}
+		return string(got)
+	}
+	send("PUT", "/api/queues/%2F/many", `{"durable":true}`, 201)
+	send("PUT", "/api/queues/%2F/huge", `{"durable":true}`, 201)
+	for range 20 {
+		c.publish("many", strings.Repeat("x", 300_000))
+	}
+	c.publish("huge", strings.Repeat("\x00", 6<<20)) // six times that in JSON
+
+	const get = `{"count":20,"ackmode":"ack_requeue_false"}`
+	for _, x := range [][2]string{{"/v1/queues/QUEUE/peek?max=20", ""}, {"/api/queues/%2F/QUEUE/get", get}} {
+		var list []struct{}
+		if err := json.Unmarshal([]byte(send("POST", strings.Replace(x[0], "QUEUE", "many", 1), x[1], 200)), &list); err != nil || len(list) != 4 {
+			t.Errorf("%s: %d messages, %v; want the 4 that fit a quarter of the budget", x[0], len(list), err)
+		}
+		if got := send("POST", strings.Replace(x[0], "QUEUE", "huge", 1), x[1], 503); !strings.Contains(got, "too large") {
+			t.Errorf("%s: %s", x[0], got)
+		}
+	}
+
+	// The body reserves more than the half for requests, which the publish needs too.
+	send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", 11<<20)+`"}`, 200)
+	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {
+		t.Errorf("the message that was too large is gone: %+v", stats)
+	}
+}

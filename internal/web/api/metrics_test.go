@@ -1,0 +1,202 @@
+package api
+
+import (
+	"compress/gzip"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/web/dashboards"
+)
+
+// awkward is a name with all that needs escaping.
+const awkward = "a\"b\\c\nd\xff"
+
+// busy starts a server with a stream of five records, a Kafka group at offset 2, a Redis
+// group at the start, and a dead-letter queue with one message.
+func busy(t *testing.T) *server.Server {
+	s := start(t)
+	manage(t, s, "PUT", "/api/queues/%2F/orders", `{"durable":true,"arguments":{"x-queue-type":"stream"}}`)
+	manage(t, s, "PUT", "/api/queues/%2F/failed", "{}")
+	for from, to := range map[string]string{"work": "failed", "retry": "work"} {
+		manage(t, s, "PUT", "/api/queues/%2F/"+from, `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"`+to+`"}}`)
+	}
+	for to := range strings.FieldsSeq("orders orders orders orders orders work work") {
+		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
+	}
+	b := s.Broker()
+	var letter record.Record
+	letter.Headers.Add(broker.HeaderDeaths, []byte(`[{"queue":"work","reason":"rejected","count":1}]`))
+	var builder record.Builder
+	builder.Add(letter)
+	batch, _ := builder.Batch()
+	if err := wait(t.Context(), func(done func(error)) {
+		b.Topic("failed").Partitions[0].Append(&broker.Append{Batch: batch, Done: func(a *broker.Append) { done(a.Err) }})
+	}); err != nil {
+		t.Fatal(err)
+	}
+	orders := b.Topic("orders")
+	commit := &group.Commit{Group: "billing", Generation: -1, Retention: -1, Topics: []group.CommitTopic{
+		{Topic: orders.ID, Name: orders.Name, Partitions: []group.CommitPartition{{Offset: 2, Epoch: -1}}},
+	}}
+	if err := wait(t.Context(), func(done func(error)) { b.CommitOffsets(commit, done) }); err != nil {
+		t.Fatal(err)
+	}
+	create := &redisstream.Create{In: redisstream.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
+	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(orders.Partitions[0], nil, create, done) }); err != nil {
+		t.Fatal(err)
+	}
+	for q := range b.Queues(broker.DefaultTenant) {
+		if err := wait(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+// TestMetricPages checks values, and has the linter of promtool judge each page.
+func TestMetricPages(t *testing.T) {
+	s := busy(t)
+	for path, lines := range map[string][]string{
+		"/metrics": {"polylog_groups 2", "polylog_lag_records 8", "polylog_dead_letters 1", "polylog_queues 3", `polylog_queued_messages{state="ready"} 3`},
+		"/metrics/per-object": {
+			`polylog_group_lag_records{group="billing",kind="kafka",partition="0",topic="orders",vhost="/"} 3`,
+			`polylog_group_lag_records{group="\"a\\\"b\\\\c\\nd\\xff\"",kind="redis",partition="0",topic="orders",vhost="/"} 5`,
+			`polylog_queue_ready_messages{queue="work",vhost="/"} 2`, `polylog_queue_dead_letters{queue="failed",vhost="/"} 1`,
+			`polylog_partition_end_offset{partition="0",topic="orders",vhost="/"} 5`,
+		},
+		"/metrics/kafka": {
+			"kafka_brokers 1", `kafka_consumergroup_lag_sum{consumergroup="billing",topic="orders"} 3`,
+			`kafka_consumergroup_current_offset{consumergroup="billing",partition="0",topic="orders"} 2`,
+			`kafka_topic_partition_in_sync_replica{partition="0",topic="orders"} 1`,
+		},
+		"/metrics/redpanda": {
+			"redpanda_cluster_topics 1", `redpanda_kafka_max_offset{redpanda_namespace="kafka",redpanda_partition="0",redpanda_topic="orders"} 5`,
+			`redpanda_kafka_consumer_group_committed_offset{redpanda_group="billing",redpanda_partition="0",redpanda_topic="orders"} 2`,
+		},
+		"/metrics/detailed?family=queue_metrics&family=queue_consumer_count&family=node_metrics": nil,
+	} {
+		page := scrape(t, s, path)
+		for _, line := range lines {
+			if !strings.Contains(page, "\n"+line+"\n") {
+				t.Errorf("%s lacks %s", path, line)
+			}
+		}
+		if problems, err := promlint.New(strings.NewReader(page)).Lint(); err != nil || len(problems) > 0 {
+			t.Errorf("%s: %v %v", path, err, problems)
+		}
+	}
+}
+
+// TestOpenMetrics asks as Prometheus does.
+func TestOpenMetrics(t *testing.T) {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
+	r.RemoteAddr, r.Host = "127.0.0.1:5", "127.0.0.1"
+	r.Header = http.Header{"Accept": {"application/openmetrics-text;version=1.0.0,text/plain;q=0.5"}, "Accept-Encoding": {"gzip"}}
+	New(start(t)).ServeHTTP(w, r)
+	unzipped, err := gzip.NewReader(w.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := io.ReadAll(unzipped)
+	want := regexp.MustCompile(`(?s)^# HELP polylog_.*# TYPE polylog_checkpoints counter\npolylog_checkpoints_total .*\{le="100\.0"\}.*\n# EOF\n$`)
+	if err != nil || !want.Match(page) || !strings.HasPrefix(w.Header().Get("Content-Type"), "application/openmetrics-text") {
+		t.Errorf("%v %v\n%s", err, w.Header(), page)
+	}
+}
+
+func TestDashboardsNameRealMetrics(t *testing.T) {
+	s := start(t)
+	served, used := scrape(t, s, "/metrics")+scrape(t, s, "/metrics/per-object"), []byte(dashboards.Alerts)
+	for _, name := range dashboards.Names() {
+		text, err := dashboards.JSON(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		used = append(used, text...)
+	}
+	for _, name := range regexp.MustCompile(`polylog_\w+`).FindAllString(string(used), -1) {
+		if !strings.Contains(served, "# TYPE "+strings.TrimSuffix(name, "_bucket")+" ") {
+			t.Errorf("%s is not served", name)
+		}
+	}
+}
+
+// TestMetricsDocumented holds docs/guide/metrics.md against what is served.
+func TestMetricsDocumented(t *testing.T) {
+	s := busy(t)
+	var want strings.Builder
+	want.WriteString("# Metrics\n\nThe families of each page; [Monitoring](monitoring.md) says how to use them. " +
+		"Those with RabbitMQ's names are [listed with its API](../protocol/management.md#metrics).\n")
+	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/kafka", "/metrics/redpanda"} {
+		page, parser := scrape(t, s, path), expfmt.NewTextParser(model.LegacyValidation)
+		families, err := parser.TextToMetricFamilies(strings.NewReader(page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(&want, "\n## %s\n\n| family | labels | meaning |\n|---|---|---|\n", path)
+		for _, m := range regexp.MustCompile(`# HELP ((?:polylog|kafka|redpanda)_\w+) (.*)`).FindAllStringSubmatch(page, -1) {
+			labels := map[string]bool{}
+			for _, series := range families[m[1]].GetMetric() {
+				for _, l := range series.GetLabel() {
+					labels[l.GetName()] = true
+				}
+			}
+			fmt.Fprintf(&want, "| `%s` | %s | %s |\n", m[1], strings.Join(slices.Sorted(maps.Keys(labels)), ", "), m[2])
+		}
+	}
+	const path = "../../../docs/guide/metrics.md"
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(want.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != want.String() {
+		t.Errorf("%s is out of date (%v): go test ./internal/web/api -run MetricsDocumented -rewrite", path, err)
+	}
+}
+
+func TestHealthChecks(t *testing.T) {
+	h := New(busy(t))
+	for _, c := range []struct {
+		path   string
+		status int
+		want   string
+	}{
+		{"/healthz", 200, `"warning"`}, // which counts only for a check that is named
+		{"/healthz?checks=disk,dead-letters", 503, `"\"failed\" holds 1"`},
+		{"/v1/health?checks=dead-letters", 200, `"healthy": false`},
+		{"/healthz?checks=dead-letters&max-messages=1", 200, "1 waiting"},
+		{"/healthz?checks=dead-letters&name=work", 503, "there is no dead-letter queue"},
+		{"/healthz?checks=lag&max-lag=24h", 200, "no group is 24h"},
+		{"/healthz?checks=lag&max-lag=0s&name=billing", 503, `behind (lag 3)"`},
+		{"/healthz?checks=lag&name=biling", 503, "there is no group"},
+		{"/healthz?checks=disc", 400, "there is no check"},
+		{"/healthz?max-lag=5", 400, "a duration like"},
+		{"/healthz?maxlag=5s", 400, "there is no parameter"},
+	} {
+		if status, body := get(t, h, c.path); status != c.status || !strings.Contains(body, c.want) {
+			t.Errorf("%s: %d %s", c.path, status, body)
+		}
+	}
+	if status, body := get(t, New(&server.Server{}), "/healthz"); status != 503 || !strings.Contains(body, "the server is starting") {
+		t.Errorf("during recovery: %d %s", status, body)
+	}
+}

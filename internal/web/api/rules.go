@@ -1,0 +1,69 @@
+package api
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
+)
+
+// loginOf says how a user can log in by password.
+func loginOf(u *broker.User) string {
+	switch {
+	case len(u.Verifiers) > 0:
+		return apitypes.LoginAny
+	case len(u.Hash) > 0:
+		return apitypes.LoginNoScram
+	}
+	return apitypes.LoginNone
+}
+
+// listRules lists the rules that no permission stands for, or all.
+func (definitions) listRules(c *call) (any, error) {
+	all, err := c.flag("all")
+	if err != nil {
+		return nil, err
+	}
+	rules := c.b.OwnRules()
+	if all {
+		rules = c.b.Rules()
+	}
+	list := []apitypes.Rule{}
+	for _, r := range rules {
+		list = append(list, rabbitapi.DescribeRule(r))
+	}
+	return list, nil
+}
+
+// putRules refuses a rule that would have no effect. Only imports store those.
+func (definitions) putRules(c *call) (any, error) {
+	return nil, c.changeRules(func(rules []access.Rule, done func(error)) {
+		for _, r := range rules {
+			if err := r.CheckEffective(); err != nil {
+				done(err)
+				return
+			}
+		}
+		c.b.PutRules(rules, done)
+	})
+}
+
+func (definitions) removeRules(c *call) (any, error) { return nil, c.changeRules(c.b.DeleteRules) }
+
+// changeRules has rules of the body added, or deleted.
+func (c *call) changeRules(change func([]access.Rule, func(error))) error {
+	list, err := decodeBody[[]apitypes.Rule](c)
+	if err != nil {
+		return err
+	}
+	var rules []access.Rule
+	for _, x := range list {
+		r, err := rabbitapi.ReadRule(x)
+		if err != nil {
+			return err
+		}
+		rules = append(rules, r)
+	}
+	c.concerns("%q", rules)
+	return wait(c.Context(), func(done func(error)) { change(rules, done) })
+}

@@ -1,0 +1,46 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+const (
+	// clusterRoute is the one route of the API that answers while the server starts.
+	clusterRoute = "GET /v1/cluster"
+	// startingTime is how long it first waits for a start that is merely under way.
+	startingTime = 2 * time.Second
+)
+
+// whileStarting answers clusterRoute for a server that waits for other nodes, and otherwise
+// calls next. Users cannot be checked before the metadata is current, so only trusted clients
+// get the details.
+func (d definitions) whileStarting(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), startingTime)
+		defer cancel()
+		if d.s.Await(ctx) == nil || d.s.State() != server.Starting {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if !d.s.Trusts(listen.Caller(r)) {
+			fail(w, statusError{http.StatusServiceUnavailable, errors.New("the server is starting; its log says what it waits for")})
+			return
+		}
+		answer := apitypes.Cluster{Why: d.s.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
+		if b := d.s.Broker(); b != nil {
+			answer = d.describeCluster(b)
+			if answer.Why == "" {
+				answer.Why = "this node is catching up"
+			}
+		}
+		answer.Health, answer.Unavailable = apitypes.ClusterStarting, false
+		writeJSON(w, http.StatusOK, answer)
+	})
+}

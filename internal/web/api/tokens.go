@@ -1,0 +1,50 @@
+package api
+
+import (
+	"crypto/rand"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// tokenIDLength is in characters of base32: 60 random bits.
+const tokenIDLength = 12
+
+func shownToken(t *access.Token) apitypes.Token {
+	shown := apitypes.Token{ID: t.ID, User: t.User, Note: t.Note, Created: time.UnixMilli(t.Created).UTC()}
+	if t.Expires != 0 {
+		shown.Expires = time.UnixMilli(t.Expires).UTC()
+	}
+	return shown
+}
+
+func (definitions) listTokens(c *call) (any, error) {
+	list := []apitypes.Token{}
+	for _, t := range c.b.UserSnapshot().Tokens() {
+		list = append(list, shownToken(t))
+	}
+	return list, nil
+}
+
+// createToken makes a token. Its answer is the only place where the secret ever appears.
+func (definitions) createToken(c *call) (any, error) {
+	n, err := decodeBody[apitypes.NewToken](c)
+	if err != nil {
+		return nil, err
+	}
+	t := access.Token{ID: rand.Text()[:tokenIDLength], User: n.User, Note: n.Note, Created: time.Now().UnixMilli()}
+	if !n.Expires.IsZero() {
+		if t.Expires = n.Expires.UnixMilli(); t.Expires <= t.Created {
+			return nil, wrong("expires must be in the future")
+		}
+	}
+	c.concerns("token '%s' of user '%s'", t.ID, t.User)
+	shown := shownToken(&t)
+	shown.Secret = t.SetSecret(rand.Text())
+	return shown, wait(c.Context(), func(done func(error)) { c.b.PutToken(t, done) })
+}
+
+func (definitions) deleteToken(c *call) (any, error) {
+	return nil, wait(c.Context(), func(done func(error)) { c.b.DeleteToken(c.name(), done) })
+}

@@ -1,0 +1,133 @@
+package console
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Node is the server that is shown.
+type Node interface {
+	// Broker and AMQP may be nil until the node serves, Kafka and Redis always.
+	Broker() *broker.Broker
+	AMQP() *amqp.Server
+	Kafka() *kafka.Server
+	Redis() *redis.Server
+	Members() *membership.Manager
+	Listening() []server.Listener
+	Budget() *budget.Budget
+	State() server.State
+	Version() string
+	Started() time.Time
+	Logger() *slog.Logger
+	// Caller returns where a request comes from.
+	Caller(*http.Request) access.Principal
+	// Identify returns who sends a request; see server.Server.
+	Identify(*http.Request) (access.Principal, error)
+	CheckPassword(r *http.Request, name, password string) error
+	// Await waits until the node serves, and says why it does not.
+	Await(context.Context) error
+}
+
+// console is the handler of all pages.
+type console struct {
+	node     Node
+	mux      *http.ServeMux
+	sessions sessions
+	notes    notes
+	history  *history
+	jobs     jobs
+	scans    scans
+	schemas  schemas
+}
+
+//go:embed assets pages
+var files embed.FS
+
+// New returns the handler of the console. It takes numbers for its graphs until the node
+// stops.
+func New(n Node) http.Handler {
+	c := newConsole(n)
+	c.history.begin()
+	return c.handler()
+}
+
+func newConsole(n Node) *console {
+	c := &console{node: n, mux: http.NewServeMux(), history: newHistory(n)}
+	c.sessions.open, c.notes.waiting = map[string]*session{}, map[string]note{}
+	for i := range routes {
+		r := &routes[i]
+		c.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { c.serve(r, w, req) })
+	}
+	c.mux.Handle("GET /assets/", http.HandlerFunc(asset))
+	c.mux.HandleFunc("/", func(w http.ResponseWriter, req *http.Request) {
+		(&request{Request: req, c: c, w: w}).fail(statusError{http.StatusNotFound, errors.New("there is no such page")})
+	})
+	return c
+}
+
+func (c *console) handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Security-Policy", policy)
+		w.Header().Set("Referrer-Policy", "same-origin")
+		c.mux.ServeHTTP(w, r)
+	})
+}
+
+// policy keeps browsers from running or loading anything that is not the server's own.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// asset serves a file, which browsers keep and ask about.
+func asset(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-cache")
+	w.Header().Set("ETag", assetTag())
+	http.ServeFileFS(w, r, files, r.URL.Path) //nolint:gosec // of the embedded files
+}
+
+// serve lets in who may make a request, and answers it.
+func (c *console) serve(route *route, w http.ResponseWriter, r *http.Request) {
+	q := &request{Request: r, c: c, w: w, route: route}
+	if err := c.node.Await(r.Context()); err != nil {
+		q.fail(statusError{http.StatusServiceUnavailable, err})
+		return
+	}
+	q.b = c.node.Broker()
+	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+	if err := r.ParseForm(); err != nil {
+		q.fail(statusError{http.StatusBadRequest, err})
+		return
+	}
+	if route.need != nobody && !q.identify() {
+		q.toLogin()
+		return
+	}
+	q.audit()
+	if err := q.enter(); err != nil {
+		q.fail(err)
+		return
+	}
+	if wantsStream(r) {
+		c.stream(q)
+		return
+	}
+	v, err := route.handle(q)
+	switch {
+	case err != nil:
+		q.fail(err)
+	case v != nil:
+		q.show(http.StatusOK, v)
+	}
+}

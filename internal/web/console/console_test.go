@@ -1,0 +1,419 @@
+package console
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/testkit/testlog"
+)
+
+// world is a server that keeps its data in memory, and a browser without scripts.
+type world struct {
+	t    *testing.T
+	s    *server.Server
+	c    *console
+	http http.Client
+	base string
+	// host is what the browser asks for; another name than this machine's needs a login.
+	host string
+}
+
+func start(t *testing.T) *world {
+	t.Helper()
+	o := config.Default()
+	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
+	o.Redis.Listen = ""
+	w := &world{t: t}
+	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem(), HTTP: func(s *server.Server) http.Handler {
+		w.c = newConsole(s)
+		return w.c.handler()
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.s, w.base, w.http.Jar = s, "http://"+s.HTTPAddress()+"/", jar
+	return w
+}
+
+// ask makes a request and follows it to its page.
+func (w *world) ask(method, path string, form url.Values) (status int, page string) {
+	w.t.Helper()
+	r, err := http.NewRequestWithContext(w.t.Context(), method, w.base+path, strings.NewReader(form.Encode()))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if r.Host = w.host; form != nil {
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	client := w.http
+	client.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
+		r.Host = w.host
+		return nil
+	}
+	a, err := client.Do(r)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer a.Body.Close()
+	body, err := io.ReadAll(a.Body)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if policy := a.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+		w.t.Errorf("%s: the policy is %q", path, policy)
+	}
+	return a.StatusCode, string(body)
+}
+
+// see asks for a page that must have some texts.
+func (w *world) see(path string, texts ...string) string {
+	w.t.Helper()
+	status, page := w.ask(http.MethodGet, path, nil)
+	w.holds(path, status, page, texts)
+	return page
+}
+
+// do posts a form, whose last page must have some texts.
+func (w *world) do(path string, form url.Values, texts ...string) string {
+	w.t.Helper()
+	status, page := w.ask(http.MethodPost, path, form)
+	w.holds(path, status, page, texts)
+	return page
+}
+
+func (w *world) holds(path string, status int, page string, texts []string) {
+	w.t.Helper()
+	if status != http.StatusOK {
+		w.t.Errorf("%s: status %d", path, status)
+	}
+	for _, text := range texts {
+		if !strings.Contains(page, text) {
+			w.t.Errorf("%s has no %q:\n%.6000s", path, text, page)
+		}
+	}
+}
+
+// refused makes a request that must be answered with a status.
+func (w *world) refused(method, path string, form url.Values, want int, text string) {
+	w.t.Helper()
+	if status, page := w.ask(method, path, form); status != want || !strings.Contains(page, text) {
+		w.t.Errorf("%s %s: status %d, want %d with %q\n%.3000s", method, path, status, want, text, page)
+	}
+}
+
+// queue declares a queue whose dead letters go to another, "" for none.
+func (w *world) queue(name, dead string) *broker.Queue {
+	w.t.Helper()
+	s := broker.DefaultQueueSettings()
+	s.DeadLetter, s.DeadLetterKey = dead != "", dead
+	q, err := ops.Await(w.t.Context(), func(done func(*broker.Queue, error)) {
+		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *broker.Queue, _ bool, err error) { done(q, err) })
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return q
+}
+
+// send publishes a message with headers, given as names and values.
+func (w *world) send(q *broker.Queue, value string, headers ...string) {
+	w.t.Helper()
+	rec := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}
+	for i := 0; i < len(headers); i += 2 {
+		rec.Headers.Add(headers[i], []byte(headers[i+1]))
+	}
+	err := await1(w.t.Context(), func(done func(error)) {
+		if err := publish(w.s.Broker(), q, &rec, done); err != nil {
+			done(err)
+		}
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func await1(ctx context.Context, ask func(func(error))) error {
+	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
+	return err
+}
+
+// kill takes the next n messages of a queue and rejects them, and waits until they are dead
+// letters.
+func (w *world) kill(q *broker.Queue, n int) {
+	w.t.Helper()
+	b := w.s.Broker()
+	session := b.OpenSession()
+	defer session.Close(nil)
+	for range n {
+		lease, err := ops.Await(w.t.Context(), func(done func(broker.LeaseID, error)) {
+			q.Get(session, false, func(d *broker.Delivery, _ int64, ok bool, err error) {
+				if !ok {
+					done(broker.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
+					return
+				}
+				done(d.Lease, err)
+			})
+		})
+		if err == nil {
+			err = await1(w.t.Context(), func(done func(error)) { b.Settle(session, broker.Reject, []broker.LeaseID{lease}, done) })
+		}
+		if err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	for again := true; again; again = q.Stats().Dying > 0 {
+		moved := make(chan struct{})
+		b.DeadLettersMoved([]record.PartitionID{q.ID()}, func() { close(moved) })
+		<-moved
+	}
+}
+
+// work has the console work on dead letters, and waits for the end.
+func (w *world) work(path string, form url.Values, texts ...string) {
+	w.t.Helper()
+	w.do(path, form)
+	w.c.jobs.mu.Lock()
+	last := w.c.jobs.all[len(w.c.jobs.all)-1]
+	w.c.jobs.mu.Unlock()
+	<-last.ended
+	w.see("dead-letters", texts...)
+}
+
+func TestEmptyServer(t *testing.T) {
+	w := start(t)
+	for path, text := range map[string]string{
+		"": "Ready, and empty", "dead-letters": "No message is dead", "groups": "No group yet", "queues": "No queue yet",
+	} {
+		w.see(path, text)
+	}
+	w.refused(http.MethodGet, "nothing", nil, http.StatusNotFound, "There is no such page")
+	w.refused(http.MethodGet, "queues?vhost=none", nil, http.StatusNotFound, "There is no vhost")
+	w.refused(http.MethodPut, "queues", nil, http.StatusNotFound, "")
+	if page := w.see("queues?find=%3Cscript%3E"); strings.Contains(page, "<script>") {
+		t.Error("text of the address became HTML")
+	}
+}
+
+// TestLogin: who does not come from this machine logs in, and may do what its permissions say.
+func TestLogin(t *testing.T) {
+	w := start(t)
+	w.queue("app.in", "")
+	w.queue("other", "")
+	w.host = "broker.example"
+	b := w.s.Broker()
+	for _, u := range []broker.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
+		if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.PutUser(&u, done) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := await1(t.Context(), func(done func(error)) { b.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
+		t.Fatal(err)
+	}
+	login := func(user, password string) url.Values {
+		return url.Values{"user": {user}, "password": {password}, "to": {"queues?find=o"}}
+	}
+	w.see("queues", "Log in")
+	w.refused(http.MethodPost, "login", login("ann", "two"), 401, "There is no such user")
+	w.refused(http.MethodPost, "login", login("bob", "two"), 401, "none of the tags")
+	w.refused(http.MethodPost, "login", login("guest", "guest"), 401, "own machine only")
+	w.refused(http.MethodPost, "purge", url.Values{"name": {"other"}}, 401, "log in first")
+	w.refused(http.MethodPost, "redrive", url.Values{"name": {"other"}}, 401, "log in first")
+	page := w.do("login", login("ann", "one"), "Log out", `value="o"`)
+	if strings.Contains(page, ">other<") {
+		t.Error("a queue is shown that ann has nothing to do with")
+	}
+	w.see("queues", "app.in")
+	w.refused(http.MethodPost, "redrive", url.Values{"name": {"other"}, "to": {"app.in"}}, 403, "Read access to queue &#39;other&#39;")
+	w.refused(http.MethodPost, "redrive", url.Values{"name": {"app.in"}, "to": {"other"}}, 403, "Write access to queue &#39;other&#39;")
+	if err := await1(t.Context(), func(done func(error)) { b.DeleteUser("ann", done) }); err != nil {
+		t.Fatal(err)
+	}
+	w.see("queues", "Password")
+	w.do("login", login("root", "three"), "other")
+	w.do("logout", url.Values{}, "Password")
+	w.see("", "Password")
+}
+
+// TestRedrive finds dead letters by their reason, mends and sends them back, and deletes others.
+func TestRedrive(t *testing.T) {
+	w := start(t)
+	dead, work := w.queue("work.failed", ""), w.queue("work", "work.failed")
+	for i := range 30 {
+		w.send(work, fmt.Sprintf(`{"id":%d,"currency":"eur"}`, 9007199254740993+i), "x-exception-message", fmt.Sprintf("currency eur is unknown, request %d", i))
+	}
+	w.send(work, "<b>odd</b>", "x-exception-message", "<script>alert(1)</script>")
+	w.kill(work, 31)
+	w.c.history.look()
+	page := w.see("dead-letters", "31 messages died, 30 of them for one reason", "currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
+	if strings.Contains(page, "<script>alert") || strings.Contains(page, "<b>odd") {
+		t.Error("text of a message became HTML")
+	}
+	w.see("", "work: 31 messages died", "they wait in work.failed")
+	w.see("dead-letters?find=$.id=9007199254740995", `eur&#34;}</code>`, "9007199254740995")
+	_, cause, _ := strings.Cut(page, `name="cause" value="`)
+	cause, _, _ = strings.Cut(cause, `"`)
+
+	// One, with a new value: everything else stays as it was written.
+	form := func(pairs ...string) url.Values {
+		v := url.Values{"name": {"work.failed"}, "to": {"work"}, "cause": {cause}}
+		for i := 0; i < len(pairs); i += 2 {
+			v.Set(pairs[i], pairs[i+1])
+		}
+		return v
+	}
+	mend := `[{"path":["currency"],"to":"\"EUR\""}]`
+	w.work("redrive", form("offsets", "3", "changes", mend), "1 message sent back to work. None died again.")
+	if got := w.first(work); got != `{"id":9007199254740996,"currency":"EUR"}` {
+		t.Errorf("sent back: %s", got)
+	}
+	w.work("redrive", form("changes", mend, "total", "29"), "29 messages sent back to work")
+	if n, left := work.Stats().Ready, dead.Stats().Ready; n != 30 || left != 1 {
+		t.Errorf("%d messages are back, %d are left", n, left)
+	}
+
+	// They die again, which the next job says.
+	w.kill(work, 30)
+	w.see("dead-letters", "30 died again")
+	w.work("discard", form("offsets", "30"), "1 message deleted from work.failed")
+	w.refused(http.MethodPost, "redrive", form("to", "nowhere"), 404, "nowhere")
+	w.refused(http.MethodPost, "redrive", form("to", "work.failed"), 400, "already")
+	w.refused(http.MethodPost, "redrive", form("offsets", "x"), 400, "not an offset")
+	w.work("discard", url.Values{"name": {"work.failed"}}, "30 messages deleted", "No message is dead")
+	if n := dead.Stats().Ready; n != 0 {
+		t.Errorf("%d are left", n)
+	}
+}
+
+// first returns the first message of a queue, which stays there.
+func (w *world) first(q *broker.Queue) (value string) {
+	w.t.Helper()
+	err := forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
+		value = string(r.Value)
+		return false
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return value
+}
+
+// topic makes a topic of some partitions.
+func (w *world) topic(name string, partitions int32) []*broker.Queue {
+	w.t.Helper()
+	done := make(chan []broker.TopicResult, 1)
+	w.s.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done <- r })
+	if r := <-done; r[0].Err != nil {
+		w.t.Fatal(r[0].Err)
+	}
+	return w.s.Broker().QueuesOf("/", name)
+}
+
+func TestMessages(t *testing.T) {
+	w := start(t)
+	parts := w.topic("orders", 3)
+	for i := range 250 {
+		w.send(parts[0], fmt.Sprintf(`{"n":%d}`, i), "x-app", fmt.Sprint("app-", i%2)) // without a key: spread
+	}
+	w.see("messages", "orders", ">250<")
+	page := w.see("messages?name=orders", "3 partitions, 250 records", "100 messages.", "Older ones")
+	if n := strings.Count(page, `class="row code"`); n != pageRows {
+		t.Errorf("%d rows", n)
+	}
+	seen := map[string]bool{}
+	for next := "messages?name=orders"; next != ""; {
+		page := w.see(next)
+		for _, row := range strings.Split(page, `class="row code"`)[1:] {
+			_, id, _ := strings.Cut(row, ">")
+			id, _, _ = strings.Cut(id, "<")
+			if seen[id] {
+				t.Fatalf("%s comes again in %s", id, next)
+			}
+			seen[id] = true
+		}
+		if _, next, _ = strings.Cut(page, `<p class="more">`); !strings.Contains(next, "Older ones") {
+			break
+		}
+		_, next, _ = strings.Cut(next, `href="`)
+		next, _, _ = strings.Cut(next, `"`)
+		next = strings.ReplaceAll(next, "&amp;", "&")
+	}
+	if len(seen) != 250 {
+		t.Errorf("%d messages were shown", len(seen))
+	}
+	w.see("messages?name=orders&find=$.n=7", "1 message.", `{&#34;n&#34;:7}`, "x-app</dt><dd>app-1")
+	w.see("messages?name=orders&from=start&find=header.x-app:app-1+$.n%3C20", "10 messages.")
+	w.see("messages?name=orders&from=offset&at=1000", "Nothing there")
+	w.see("messages?name=orders&from=time&at=2020-01-01", "100 messages.", "Newer ones")
+	w.refused(http.MethodGet, "messages?name=orders&from=time&at=soon", nil, 400, "is not a time")
+	w.refused(http.MethodGet, "messages?name=orders&partition=3", nil, 400, "no partition 3")
+	w.refused(http.MethodGet, "messages?name=none", nil, 404, "none")
+
+	w.do("produce", url.Values{"name": {"orders"}, "key": {"k"}, "value": {"two\r\nlines"}, "headers": {"a: 1\r\nb:2\r\n"}}, "1 message was written", "two lines")
+	w.refused(http.MethodPost, "produce", url.Values{"name": {"orders"}, "as": {"hex"}, "value": {"xyz"}}, 400, "not hexadecimal")
+	if status, lines := w.ask(http.MethodGet, "download?name=orders&find=key:k", nil); status != 200 || !strings.Contains(lines, `"key":"k","value":"two\nlines","headers":[{"name":"a","value":"1"},{"name":"b","value":"2"}]}`) {
+		t.Errorf("%d %s", status, lines)
+	}
+
+	// Of a queue, what was acknowledged is not shown.
+	q := w.queue("jobs", "")
+	for i := range 3 {
+		w.send(q, fmt.Sprint("job ", i))
+	}
+	if _, err := ops.Await(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
+		t.Fatal(err)
+	}
+	if page := w.see("messages?name=jobs", "job 0", "job 2", "2 messages."); strings.Contains(page, "job 1") {
+		t.Error("a message that is gone is shown")
+	}
+}
+
+// TestFollow: who follows a topic is sent its messages.
+func TestFollow(t *testing.T) {
+	w := start(t)
+	parts := w.topic("orders", 2)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, w.base+"messages?name=orders&follow=yes&find=new", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Accept", "text/event-stream")
+	a, err := w.http.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Body.Close()
+	lines := bufio.NewScanner(a.Body)
+	until := func(text string) {
+		t.Helper()
+		for lines.Scan() {
+			if strings.Contains(lines.Text(), text) {
+				return
+			}
+		}
+		t.Fatalf("the stream ends without %q: %v", text, lines.Err())
+	}
+	until("event: newest")
+	w.send(parts[0], "an old one")
+	w.send(parts[0], "a new one")
+	until("event: rows")
+	until("a new one")
+}

@@ -1,0 +1,166 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// deadTarget is a queue that dead letters go to.
+type deadTarget struct {
+	queue *broker.Queue
+	// from are the queues whose dead letters come here.
+	from []queueName
+	// next is the offset from which on its dead letters are not counted yet.
+	next record.Offset
+}
+
+// deathTrack is what died in a queue.
+type deathTrack struct {
+	fresh int64 // since the last look
+	trace *trace
+	now   float32 // a minute
+	// Why is the reason of the latest, Last when it died, and First when the first did
+	// after ten quiet minutes.
+	Why         string
+	First, Last time.Time
+	Count       int64 // since First
+	Target      string
+}
+
+// take ends a look, and returns how many died in a minute.
+func (d *deathTrack) take(seconds float32) float32 {
+	d.now = float32(d.fresh) * 60 / seconds
+	d.fresh = 0
+	if d.trace == nil {
+		d.trace = &trace{}
+	}
+	d.trace.add(d.now)
+	return d.now
+}
+
+// quiet is after which time deaths are no longer news.
+const quiet = 10 * time.Minute
+
+// findTargets finds the queues that dead letters go to, if queues, policies or bindings have
+// changed.
+func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
+	select {
+	case <-h.routes:
+	default:
+		if h.routes != nil {
+			return
+		}
+	}
+	h.routes = b.WatchRoutes()
+	found := map[record.PartitionID]*deadTarget{}
+	for to, sources := range ops.DeadLetterQueues(ctx, b) {
+		t := &deadTarget{queue: to, next: -1}
+		for _, q := range sources {
+			t.from = append(t.from, queueName{q.Tenant(), q.Name()})
+		}
+		found[to.ID()] = t
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, t := range found {
+		if old := h.dead[id]; old != nil {
+			t.next = old.next
+		}
+	}
+	h.dead = found
+}
+
+// followDeaths reads the dead letters that have come since the last time.
+func (h *history) followDeaths() {
+	h.mu.Lock()
+	targets := make([]*deadTarget, 0, len(h.dead))
+	for _, t := range h.dead {
+		targets = append(targets, t)
+	}
+	h.mu.Unlock()
+	for _, t := range targets {
+		end := t.queue.Partition().LastStable()
+		if t.next < 0 {
+			t.next = max(end-deathsAtOnce, 0) // the server has just started
+		}
+		if t.next >= end {
+			continue
+		}
+		if end-t.next > deathsAtOnce {
+			t.next = end - deathsAtOnce
+		}
+		r := t.queue.Browse(t.next)
+		for more, err := r.Fill(); more && err == nil; more, err = r.Fill() {
+			for rec := r.Take(); rec != nil; rec = r.Take() {
+				h.noteDeath(t, rec)
+			}
+		}
+		r.Close()
+		t.next = end
+	}
+}
+
+// deathsAtOnce bounds how many dead letters of a queue are read at a look.
+const deathsAtOnce = 2000
+
+// noteDeath counts a dead letter for the queue that it died in.
+func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
+	history, err := broker.Deaths(rec)
+	if err != nil || len(history) == 0 {
+		return
+	}
+	died := diedAt(rec, history)
+	if time.Since(died) > quiet {
+		return
+	}
+	why, _ := reasonOf(rec, history)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	name := queueName{t.queue.Tenant(), history[0].Queue}
+	d := h.deaths[name]
+	if d == nil {
+		if len(h.deaths) >= maxTraced {
+			return
+		}
+		d = &deathTrack{}
+		h.deaths[name] = d
+	}
+	if time.Since(d.Last) > quiet {
+		d.First, d.Count = died, 0
+		h.noteLocked(event{Text: name.Name + " had a message die: " + why, Bad: true, vhost: name.Vhost})
+	}
+	d.Last, d.Why, d.Target = time.Now(), why, t.queue.Name()
+	d.fresh++
+	d.Count++
+}
+
+// diesNow returns what dies in a queue at present, nil if nothing does.
+func (h *history) diesNow(name queueName) *deathTrack {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if d := h.deaths[name]; d != nil && time.Since(d.Last) < quiet {
+		c := *d
+		return &c
+	}
+	return nil
+}
+
+// targets returns the queues that dead letters go to, of those that may be seen, sorted by
+// name.
+func (h *history) targets(q *request) []*deadTarget {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var all []*deadTarget
+	for _, t := range h.dead {
+		if !t.queue.Deleted() && t.queue.Tenant() == q.vhost && q.mayLook(t.queue.Name()) == nil {
+			all = append(all, t)
+		}
+	}
+	slices.SortFunc(all, func(a, b *deadTarget) int { return compareNames(a.queue.Name(), b.queue.Name()) })
+	return all
+}

@@ -1,0 +1,416 @@
+package console
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// view is a page: its template, and what that shows.
+type view struct {
+	page  string
+	Title string
+	// Scripts are the modules of this page alone, by name.
+	Scripts []string
+	Data    any
+}
+
+// frame is what all pages have around a view.
+type frame struct {
+	*view
+	Theme  string
+	Nav    []link
+	Alarms []string
+	Note   *note
+	Clock  string
+	User   string
+	// Out says that there is a login to end.
+	Out    bool
+	Vhost  string
+	Vhosts []string
+	// Bare says that nobody is logged in: there is no navigation.
+	Bare bool
+	q    *request
+}
+
+// link is a line of the navigation.
+type link struct {
+	Href, Name string
+	Here, Rare bool
+	Count      string
+}
+
+// Link and With are address and with for templates.
+func (f *frame) Link(page string, pairs ...string) string { return f.q.link(page, pairs...) }
+
+// With returns the address of this page with other values of some parameters.
+func (f *frame) With(pairs ...string) string { return f.q.with(pairs...) }
+
+// Value returns a parameter of the request.
+func (f *frame) Value(name string) string { return f.q.FormValue(name) }
+
+// All reports whether who asks is an administrator.
+func (f *frame) All() bool { return f.q.all }
+
+// titled is what a template hands to another: the frame, a title, and what that is about.
+type titled struct {
+	*frame
+	Title string
+	X     any
+}
+
+// heading is a column's head, which sorts the list.
+type heading struct{ Href, Words, Class, Way string }
+
+// newHeading describes one: numbers begin with the largest.
+func newHeading(f *frame, sort, column, words, class string, numeric bool) heading {
+	h := heading{Words: words, Class: class}
+	next := column
+	if numeric {
+		next = "-" + column
+	}
+	switch sort {
+	case column:
+		h.Way, next = "ascending", "-"+column
+	case "-" + column:
+		h.Way, next = "descending", column
+	}
+	h.Href = f.With("sort", next)
+	return h
+}
+
+var functions = template.FuncMap{
+	"count":    func(n any, word ...string) string { return countAny(n, word...) },
+	"size":     func(n any) string { return size(whole(n)) },
+	"span":     span,
+	"millis":   millis,
+	"rate":     rate,
+	"when":     when,
+	"moment":   moment,
+	"json":     toJSON,
+	"join":     strings.Join,
+	"list":     list,
+	"capital":  capital,
+	"protocol": protocolName,
+	"column":   newHeading,
+	"blank": func() map[string]string {
+		return map[string]string{"key": "", "value": "", "headers": "", "as": "text"}
+	},
+	"again":      (*message).again,
+	"permission": permissionFields,
+	"person":     personFields,
+	"middle":     middle,
+	"plus":       func(a, b int) int { return a + b },
+	"minus":      func(a, b int64) int64 { return a - b },
+	"closing":    (*connectionRow).closing,
+	"selected": func(m *message) string {
+		if m == nil {
+			return ""
+		}
+		return m.ID()
+	},
+	"titled": func(f *frame, title string, x any) titled { return titled{f, title, x} },
+	"head":   func(name string) string { return name[:headOf(name)] },
+	"tail":   func(name string) string { return name[headOf(name):] },
+}
+
+// headOf returns where the end of a name begins that is always shown, however little room
+// there is.
+func headOf(name string) int {
+	const kept = 14
+	if len(name) <= 2*kept {
+		return len(name)
+	}
+	at := len(name) - kept
+	for at > 0 && !utf8.RuneStart(name[at]) {
+		at--
+	}
+	return at
+}
+
+func protocolName(p string) string {
+	if name, ok := map[string]string{"kafka": "Kafka", "amqp": "AMQP", "aws": "SQS, Kinesis", "http": "HTTP", "redis": "Redis"}[p]; ok {
+		return name
+	}
+	return strings.ToUpper(p)
+}
+
+func whole(n any) int64 {
+	switch n := n.(type) {
+	case int:
+		return int64(n)
+	case int32:
+		return int64(n)
+	case int64:
+		return n
+	case uint64:
+		return int64(n)
+	}
+	return 0
+}
+
+func countAny(n any, word ...string) string { return count(whole(n), word...) }
+
+// templates are the pages, each within the frame. They are parsed when the first is shown: the
+// same binary is the command line.
+var templates = sync.OnceValue(parse)
+
+func parse() map[string]*template.Template {
+	base := template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/frame.html", "pages/parts.html"))
+	all := map[string]*template.Template{}
+	names, _ := fs.Glob(files, "pages/*.html") // the pattern is well formed
+	for _, name := range names {
+		page := strings.TrimSuffix(strings.TrimPrefix(name, "pages/"), ".html")
+		if page != "frame" && page != "parts" {
+			all[page] = template.Must(template.Must(base.Clone()).ParseFS(files, name))
+		}
+	}
+	return all
+}
+
+// assetTag names the version of all assets together.
+var assetTag = sync.OnceValue(func() string { return tagOf(files) })
+
+func tagOf(from fs.FS) string {
+	sum := sha256.New()
+	_ = fs.WalkDir(from, "assets", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := fs.ReadFile(from, path)
+		sum.Write(b)
+		return err
+	}) // what is embedded can be read
+	return `"` + hex.EncodeToString(sum.Sum(nil)[:12]) + `"`
+}
+
+// render draws a view in its frame.
+func (q *request) render(v *view) ([]byte, error) {
+	f := &frame{view: v, Clock: time.Now().UTC().Format("15:04"), q: q, Bare: q.b == nil || !q.sees && q.who.Name == ""}
+	if c, err := q.Cookie("theme"); err == nil && (c.Value == "dark" || c.Value == "light") {
+		f.Theme = c.Value
+	}
+	if !f.Bare {
+		f.User, f.Out, f.Vhost = q.who.Name, q.who.Name != "", q.vhost
+		if f.User == "" {
+			f.User = "you, at this machine"
+		}
+		for name := range q.b.Tenants() {
+			if q.maySee(name) {
+				f.Vhosts = append(f.Vhosts, name)
+			}
+		}
+		f.Nav, f.Alarms = q.navigation(v.page), q.alarms()
+		f.Note = q.c.notes.get(q.URL.Query().Get("note"))
+	}
+	t := templates()[v.page]
+	if t == nil {
+		return nil, fmt.Errorf("there is no template %q", v.page)
+	}
+	var b bytes.Buffer
+	if err := t.ExecuteTemplate(&b, "frame", f); err != nil {
+		return nil, fmt.Errorf("drawing %s: %w", v.page, err)
+	}
+	return b.Bytes(), nil
+}
+
+// show answers with a page.
+func (q *request) show(status int, v *view) {
+	page, err := q.render(v)
+	if err != nil {
+		q.c.node.Logger().Error("the console cannot draw a page", "error", err)
+		http.Error(q.w, "this page cannot be drawn; the server's log says why", http.StatusInternalServerError)
+		return
+	}
+	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	q.w.Header().Set("Cache-Control", "no-store")
+	q.w.WriteHeader(status)
+	_, _ = q.w.Write(page) // the browser has gone
+}
+
+// problem is a page that says what went wrong.
+type problem struct{ What, Back string }
+
+// fail answers with an error: as a page, or as text to scripts.
+func (q *request) fail(err error) {
+	status := statusOf(err)
+	if q.Header.Get("Accept") == "application/json" || wantsStream(q.Request) {
+		http.Error(q.w, err.Error(), status)
+		return
+	}
+	back := "./"
+	if q.Method == http.MethodPost && q.Referer() != "" {
+		if _, page, ok := strings.Cut(q.Referer(), q.Host+"/"); ok {
+			back = local(page)
+		}
+	}
+	q.show(status, &view{page: "problem", Title: "Not possible", Data: problem{capital(err.Error()) + ".", back}})
+}
+
+// navigation lists the pages. Those that want somebody's attention say how much of it.
+func (q *request) navigation(page string) []link {
+	dead, behind := q.c.history.needing(q)
+	all := []link{
+		{Href: "", Name: "Overview"},
+		{Href: "dead-letters", Name: "Dead letters", Count: dead},
+		{Href: "messages", Name: "Messages"},
+		{Href: "groups", Name: "Groups", Count: behind},
+		{Href: "queues", Name: "Queues"},
+		{Href: "topics", Name: "Topics", Rare: true},
+		{Href: "exchanges", Name: "Exchanges", Rare: true},
+		{Href: "connections", Name: "Connections", Rare: true},
+		{Href: "users", Name: "Users", Rare: true},
+		{Href: "node", Name: "This node", Rare: true},
+	}
+	under := map[string]string{"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "places": "messages", "exchange": "exchanges"}
+	if over, ok := under[page]; ok {
+		page = over
+	}
+	for i := range all {
+		all[i].Here = all[i].Href == page
+		all[i].Href = q.link(all[i].Href)
+	}
+	if !q.all {
+		all = slices.DeleteFunc(all, func(l link) bool { return l.Name == "Users" })
+	}
+	return all
+}
+
+// alarms say what keeps the server from taking messages.
+func (q *request) alarms() (all []string) {
+	h := q.b.Health()
+	switch h.State {
+	case store.Healthy:
+	case store.Dead:
+		all = append(all, "The disk has failed. Nothing is taken any more; restart the server once the disk works. Its log says what went wrong.")
+	case store.DiskFull:
+		all = append(all, fmt.Sprintf("The disk is full: %s are free. Messages are refused until there is room; reading and deleting go on.", size(h.Free)))
+	case store.DiskWarn:
+		all = append(all, fmt.Sprintf("The disk fills up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
+	}
+	if h.Unreadable {
+		all = append(all, "Stored data is damaged and cannot be read on this node. A cluster repairs it from the other nodes; a single node needs a backup. The log names the file.")
+	} else if h.Damaged > 0 {
+		all = append(all, "A stored file is damaged and is being repaired. Check this node's disk; the log names the file.")
+	}
+	if h.Memory.Low {
+		all = append(all, fmt.Sprintf("The server has %s of memory, more than the %s that it may: messages are refused until it has less.", size(h.Memory.Used), size(h.Memory.Limit)))
+	}
+	if problem := ops.BudgetProblem(q.c.node.Budget().Usage()); problem != "" {
+		all = append(all, "The server is short of memory: "+problem+".")
+	}
+	cluster := q.c.node.Members().Status()
+	if health, why := cluster.Health(); cluster.Unavailable() {
+		all = append(all, "The cluster is unavailable: "+why+".")
+	} else if health == membership.HealthDegraded {
+		all = append(all, "The cluster is degraded: "+why+".")
+	}
+	if q.c.node.State() == server.Stopping {
+		all = append(all, "The server is stopping.")
+	}
+	return all
+}
+
+// wantsStream reports whether a script asks to be sent a page whenever it changes.
+func wantsStream(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }
+
+// stream sends a page, and what else it has to say, until the browser goes.
+func (c *console) stream(q *request) {
+	switch {
+	case q.route.stream != nil:
+		q.route.stream(q)
+	case q.route.live:
+		c.repeat(q)
+	default:
+		q.fail(wrong("this page does not change by itself"))
+	}
+}
+
+// repeat sends the page again whenever it has changed.
+func (c *console) repeat(q *request) {
+	q.live = true
+	e := newEvents(q)
+	var last [sha256.Size]byte
+	for {
+		v, err := q.route.handle(q)
+		if err != nil {
+			e.send("gone", []byte(err.Error()))
+			return
+		}
+		page, err := q.render(v)
+		if err != nil {
+			return
+		}
+		if sum := sha256.Sum256(page); sum != last {
+			last = sum
+			if !e.send("page", page) {
+				return
+			}
+		}
+		if !q.pause(tick) || !q.identify() || q.enter() != nil {
+			return
+		}
+	}
+}
+
+// pause waits, and reports whether the browser is still there and the server serves: one that
+// stops waits for nobody's stream.
+func (q *request) pause(d time.Duration) bool {
+	often := time.NewTicker(tailPause)
+	defer often.Stop()
+	for end := time.Now().Add(d); q.c.node.State() == server.Serving; {
+		select {
+		case <-q.Context().Done():
+			return false
+		case now := <-often.C:
+			if !now.Before(end) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// events writes server-sent events.
+type events struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+}
+
+func newEvents(q *request) events {
+	q.w.Header().Set("Content-Type", "text/event-stream")
+	q.w.Header().Set("Cache-Control", "no-store")
+	q.w.Header().Set("X-Accel-Buffering", "no") // proxies are not to hold it back
+	return events{q.w, http.NewResponseController(q.w)}
+}
+
+// send reports whether the browser still listens.
+func (e events) send(name string, data []byte) bool {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "event: %s\n", name)
+	data = bytes.ReplaceAll(data, []byte("\r"), []byte("&#13;")) // it would end a line of the stream
+	for line := range bytes.Lines(data) {
+		b.WriteString("data: ")
+		b.Write(bytes.TrimSuffix(line, []byte("\n")))
+		b.WriteByte('\n')
+	}
+	b.WriteByte('\n')
+	if _, err := e.w.Write(b.Bytes()); err != nil {
+		return false
+	}
+	return e.control.Flush() == nil
+}

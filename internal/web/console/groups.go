@@ -1,0 +1,269 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// groupRow is a line of the list of groups.
+type groupRow struct {
+	Name, Href string
+	Kind       ops.Kind
+	Verdict    verdict
+	Behind     time.Duration
+	Lag        int64
+	Members    int
+	Reads      string
+	Spark      string
+}
+
+// groupsPage is the list of groups.
+type groupsPage struct {
+	Headline, Rest string
+	table[*groupRow]
+}
+
+func groups(q *request) (*view, error) {
+	p := &groupsPage{}
+	var all []*groupRow
+	for _, g := range q.c.history.groupsOf(q) {
+		all = append(all, q.c.history.row(g))
+	}
+	p.say(all)
+	p.table = arrange(q, all, columns[*groupRow]{
+		"group": func(a, b *groupRow) int { return compareNames(a.Name, b.Name) },
+		"verdict": func(a, b *groupRow) int {
+			return cmp.Or(cmp.Compare(a.Verdict.rank, b.Verdict.rank), cmp.Compare(b.Behind, a.Behind), compareNames(a.Name, b.Name))
+		},
+		"behind":  func(a, b *groupRow) int { return cmp.Compare(a.Behind, b.Behind) },
+		"lag":     func(a, b *groupRow) int { return cmp.Compare(a.Lag, b.Lag) },
+		"members": func(a, b *groupRow) int { return cmp.Compare(a.Members, b.Members) },
+	}, "verdict", func(r *groupRow) string { return r.Name + " " + string(r.Kind) + " " + r.Verdict.Word + " " + r.Reads })
+	return &view{page: "groups", Title: "Groups", Data: p}, nil
+}
+
+// row describes a group on one line.
+func (h *history) row(g *groupTrack) *groupRow {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	topics := g.topics()
+	reads := strings.Join(topics, ", ")
+	if len(topics) > 2 {
+		reads = count(len(topics), "topic")
+	}
+	return &groupRow{
+		Name: g.Name, Href: g.Href(), Kind: g.Kind,
+		Verdict: g.verdict(), Behind: g.Behind, Lag: g.Lag, Members: len(g.Members), Reads: reads, Spark: g.trace.spark(0),
+	}
+}
+
+// say writes the headline: the names of those that want somebody, or that all is well.
+func (p *groupsPage) say(all []*groupRow) {
+	var stalled, behind, idle []string
+	reading := 0
+	for _, r := range all {
+		if r.Members > 0 {
+			reading++
+		}
+		switch {
+		case r.Verdict.Mark == "bad":
+			stalled = append(stalled, r.Name)
+		case r.Verdict.Mark == "warn":
+			behind = append(behind, r.Name)
+		case r.Verdict.Mark == "off" && r.Lag > 0:
+			idle = append(idle, r.Name)
+		}
+	}
+	verb := func(names []string, one, many string) string {
+		slices.SortFunc(names, compareNames)
+		if len(names) == 1 {
+			return names[0] + " " + one
+		}
+		return list(names) + " " + many
+	}
+	var said []string
+	if stalled != nil {
+		said = append(said, verb(stalled, "has stalled", "have stalled"))
+	}
+	if behind != nil {
+		said = append(said, verb(behind, "falls behind", "fall behind"))
+	}
+	p.Headline = strings.Join(said, ", ") + "."
+	if said == nil && reading == 0 {
+		p.Headline = "Nobody reads at present."
+	} else if said == nil {
+		p.Headline = map[bool]string{true: "The group keeps up.", false: "All groups keep up."}[len(all) == 1]
+	}
+	if idle != nil {
+		p.Rest = verb(idle, "has records to read and no member; if nobody needs it, delete it.", "have records to read and no members; delete those that nobody needs.")
+	}
+}
+
+// groupPage is one group.
+type groupPage struct {
+	*groupTrack
+	Verdict       verdict
+	Headline, Why string
+	Behind, Speed *chart
+	Changes       []event
+	Parts         []partRow
+	Stuck         *partTrack
+	Seek          *seekPlan
+	Topics        []string
+}
+
+// partRow is a partition of a group.
+type partRow struct {
+	*partTrack
+	Verdict verdict
+}
+
+func groupView(q *request) (*view, error) {
+	g, err := q.group()
+	if err != nil {
+		return nil, err
+	}
+	h := q.c.history
+	p := &groupPage{groupTrack: g}
+	h.mu.Lock()
+	p.Verdict = g.verdict()
+	p.Headline, p.Why = g.explain(p.Verdict)
+	p.Stuck = g.stalled()
+	p.Behind = g.behindChart()
+	p.Speed = g.trace.chart("/s", "", "", "written", "handled")
+	for _, part := range g.Parts {
+		p.Parts = append(p.Parts, partRow{part, g.judge(part)})
+	}
+	h.mu.Unlock()
+	if p.Topics = g.topics(); len(p.Parts) > maxParts {
+		slices.SortStableFunc(p.Parts, func(a, b partRow) int { return cmp.Compare(b.Behind, a.Behind) })
+		p.Parts = p.Parts[:maxParts]
+	}
+	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
+	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // from before the start, or since the last look
+		p.Changes = slices.Insert(p.Changes, 0, last)
+	}
+	if q.FormValue("to") != "" && !q.live {
+		p.Seek, err = q.plan(g)
+	}
+	return &view{page: "group", Title: g.Name, Scripts: []string{"group.js"}, Data: p}, err
+}
+
+// judge says how a group reads a partition.
+func (g *groupTrack) judge(p *partTrack) verdict {
+	switch {
+	case p.Lag == 0 || p.Behind < behindTime:
+		return verdict{Word: "Keeps up"}
+	case len(g.Members) == 0:
+		return verdict{Mark: "off", Word: "Nobody reads"}
+	case g.At.Sub(p.Moved) >= stallTime:
+		return verdict{Mark: "bad", Word: "Stalled"}
+	}
+	return verdict{Mark: "warn", Word: "Behind"}
+}
+
+// explain says in words how a group is, and why. The headline is a sentence.
+func (g *groupTrack) explain(v verdict) (headline, why string) {
+	switch v.Word {
+	case "Stalled":
+		p := g.stalled()
+		headline = fmt.Sprintf("Stalled at one record for %s.", span(time.Since(p.Moved)))
+		why = fmt.Sprintf("Partition %d of %s, offset %s. %s wait behind it.", p.Number, p.Topic, count(p.At), capital(count(p.Lag, "record")))
+		switch {
+		case g.Kind == ops.Share:
+			why += " No member has finished this record; later ones can pass it."
+		case g.Kind == ops.Redis:
+			why += " Its consumers take no new records."
+		case p.Member != "":
+			why += fmt.Sprintf(" %s is there but commits nothing: it probably fails on this record and tries again, or works on it for very long.", p.Member)
+		default:
+			why += " No member has this partition."
+		}
+	case "Falling behind":
+		headline = fmt.Sprintf("%s behind, and more every minute.", capital(span(g.Behind)))
+		why = fmt.Sprintf("It handles %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
+		if most := len(g.Parts); g.Kind != ops.Kafka {
+			why += " More consumers can share the work."
+		} else if len(g.Members) < most {
+			why += fmt.Sprintf(" It has %s; %d can share the work.", count(len(g.Members), "member"), most)
+		} else {
+			why += " There is a member for every partition: more help only with more partitions."
+		}
+	case "Behind":
+		headline, why = fmt.Sprintf("%s behind, and not catching up.", capital(span(g.Behind))), "It handles as much as is written, and no more."
+	case "Catching up":
+		headline = fmt.Sprintf("%s behind, and catching up: %s.", capital(span(g.Behind)), v.Why)
+	case "Nobody reads":
+		headline = "Nobody reads."
+		if !g.Left.IsZero() {
+			headline = fmt.Sprintf("The last member left %s ago.", span(time.Since(g.Left)))
+		}
+		if g.Lag > 0 {
+			why = capital(count(g.Lag, "record")) + " wait. They are read when a member comes; if nobody needs the group, delete it."
+		}
+	default:
+		headline = "Keeps up."
+	}
+	return headline, why
+}
+
+// behindChart draws the worst partition beside the others.
+func (g *groupTrack) behindChart() *chart {
+	all := g.trace.chart("s", "behind")
+	if all == nil {
+		return nil
+	}
+	if len(g.Parts) < 2 {
+		return all
+	}
+	worst := slices.MaxFunc(g.Parts, func(a, b *partTrack) int { return cmp.Compare(a.Behind, b.Behind) })
+	one := worst.trace.values(0)
+	if worst.Behind < behindTime || len(one) != len(all.Series[0].Values) {
+		return all
+	}
+	others := make([]float32, len(one))
+	for _, p := range g.Parts {
+		if v := p.trace.values(0); p != worst && len(v) == len(others) {
+			for i := range others {
+				others[i] = max(others[i], v[i])
+			}
+		}
+	}
+	all.Series = []line{{fmt.Sprintf("%s, partition %d", worst.Topic, worst.Number), one}, {"all others", others}}
+	return all
+}
+
+// Numbers are those of the partitions, each once.
+func (p *groupPage) Numbers() (all []int32) {
+	for _, part := range p.Parts {
+		all = append(all, part.Number)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Places are those that a group can be moved to.
+func (p *groupPage) Places() [][2]string {
+	all := [][2]string{{"start", "the oldest record"}, {"end", "the newest record"}, {"time", "a time"}, {"shift", "so many records on or back"}}
+	if p.Stuck != nil {
+		all = append([][2]string{{"skip", "after the stuck record"}}, all...)
+	}
+	return all
+}
+
+// topics returns those that the group reads, sorted.
+func (g *groupTrack) topics() (names []string) {
+	for _, p := range g.Parts {
+		names = append(names, p.Topic)
+	}
+	return slices.Compact(names)
+}
+
+// InUse reports whether members keep the group from being moved or deleted. Those of a Redis
+// group never do: they hold no position of their own, and stay listed when they have gone.
+func (g *groupTrack) InUse() bool { return g.Kind != ops.Redis && len(g.Members) > 0 }

@@ -1,0 +1,178 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// commit has a group without members commit offsets of a topic's partitions.
+func (w *world) commit(name string, t *broker.Topic, offsets ...record.Offset) {
+	w.t.Helper()
+	c := &group.Commit{Group: name, Generation: -1, Retention: -1, Topics: []group.CommitTopic{{Topic: t.ID, Name: t.Name}}}
+	for i, o := range offsets {
+		c.Topics[0].Partitions = append(c.Topics[0].Partitions, group.CommitPartition{Partition: int32(i), Offset: o, Epoch: -1})
+	}
+	if err := await1(w.t.Context(), func(done func(error)) { w.s.Broker().CommitOffsets(c, done) }); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// TestSeek moves a group, after having said what that skips and repeats.
+func TestSeek(t *testing.T) {
+	w := start(t)
+	parts := w.topic("orders", 1)
+	for range 50 {
+		w.send(parts[0], "x")
+	}
+	w.commit("billing", parts[0].Topic(), 20)
+	w.c.history.look()
+	w.see("groups", "billing", "Nobody reads", ">30<")
+	w.see("group?name=billing", "Nobody reads.", "30 records wait", "orders/0")
+	w.see("group?name=billing&to=end", "30 records will never be handled", "Move, skip 30 records")
+	w.see("group?name=billing&to=shift&shift=-5", "5 records will be handled a second time", "--shift=-5")
+	w.see("group?name=billing&to=time&time=2020-01-01", "20 records will be handled a second time")
+	w.refused(http.MethodGet, "group?name=billing&to=time&time=noon", nil, 400, "is not a time")
+	w.refused(http.MethodGet, "group?name=none", nil, 404, "none")
+	w.do("seek", url.Values{"name": {"billing"}, "to": {"shift"}, "shift": {"-5"}}, "billing was moved", ">35<")
+	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "Keeps up")
+	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No group yet")
+}
+
+// TestGroupVerdicts judges groups by their numbers.
+func TestGroupVerdicts(t *testing.T) {
+	now := time.Now()
+	members := []ops.Member{{ID: "m", Client: "worker-1"}}
+	trend := func(behind ...float32) *trace {
+		x := &trace{slow: true}
+		for _, b := range behind {
+			x.add(b, 0, 0, 0)
+		}
+		return x
+	}
+	part := func(lag int64, behind, still time.Duration) *partTrack {
+		return &partTrack{Position: &ops.Position{Topic: "t", Lag: lag, Behind: behind, Member: "worker-1"}, Moved: now.Add(-still)}
+	}
+	for _, c := range []struct {
+		want, said string
+		g          groupTrack
+	}{
+		{"Keeps up", "Keeps up.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Second, 0)}}},
+		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}}},
+		{"Falling behind", "1 min behind, and more", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
+		{"Catching up", "done in 10 s", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(100, time.Minute, 0)}, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
+		{"Nobody reads", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
+	} {
+		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, ops.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind
+		if c.g.trace == nil {
+			c.g.trace = trend()
+		}
+		v := c.g.verdict()
+		headline, _ := c.g.explain(v)
+		if v.Word != c.want || !strings.Contains(headline, c.said) {
+			t.Errorf("%s: %+v, %s", c.want, v, headline)
+		}
+	}
+}
+
+// TestQueuePages makes a queue, changes and empties it, and deletes it.
+func TestQueuePages(t *testing.T) {
+	w := start(t)
+	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails is there", "Keeps up: nothing waits", "mails.failed")
+	q := w.s.Broker().Queue("/", "mails")
+	if s := q.Settings(); s.DeliveryLimit != 5 || !s.DeadLetter || s.DeadLetterKey != "mails.failed" {
+		t.Errorf("%+v", s)
+	}
+	w.do("produce", url.Values{"name": {"mails"}, "value": {"hi"}, "back": {"queue"}}, "1 message was written to mails", "The oldest message has waited")
+	alter := func(name, value string) url.Values {
+		return url.Values{"name": {"mails"}, "setting": {name}, "value": {value}}
+	}
+	w.do("alter-queue", alter("ttl", "15m"), "“Waits at most” was changed", "<dd>15m")
+	w.do("alter-queue", alter("limit", ""), "was changed", "never <span")
+	if s := q.Settings(); s.MessageTTL != 900_000 || s.DeliveryLimit != -1 || s.DeadLetterKey != "mails.failed" {
+		t.Errorf("%+v", s)
+	}
+	w.refused(http.MethodPost, "alter-queue", alter("ttl", "soon"), 400, "cannot be the value")
+	w.refused(http.MethodPost, "alter-queue", alter("dead", "nowhere"), 404, "nowhere")
+	w.refused(http.MethodPost, "alter-queue", alter("colour", "red"), 400, "colour")
+	w.see("queues", "mails.failed", "Dead letters")
+	w.do("purge", url.Values{"name": {"mails"}}, "1 message deleted")
+	w.do("delete-queue", url.Values{"name": {"mails"}}, "The queue mails is gone")
+	w.refused(http.MethodGet, "queue?name=mails", nil, 404, "mails")
+}
+
+// TestRedisGroup shows, moves and deletes a group that has the name of one of Kafka's.
+func TestRedisGroup(t *testing.T) {
+	w := start(t)
+	q := w.topic("orders", 1)[0]
+	for i := range 5 {
+		w.send(q, strconv.Itoa(i))
+	}
+	w.commit("billing", q.Topic(), 4)
+	b, create := w.s.Broker(), &redisstream.Create{In: redisstream.In{Partition: q.ID(), Group: "billing"}}
+	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(q.Partition(), nil, create, done) }); err != nil {
+		t.Fatal(err)
+	}
+	next := func(want string) {
+		t.Helper()
+		var got string
+		_, err := ops.Await(t.Context(), func(done func(redisstream.Taken, error)) {
+			b.CursorGroup(q.Partition(), []byte("billing")).Deliver(&broker.CursorDelivery{
+				Consumer: "worker", Most: 1, Done: done, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return false },
+			})
+		})
+		if err != nil || got != want {
+			t.Fatalf("the group goes on with %q, want %q (%v)", got, want, err)
+		}
+	}
+	form := func(to string) url.Values {
+		return url.Values{"name": {"billing"}, "stream": {"orders"}, "to": {to}, "shift": {"2"}}
+	}
+	next("0")
+	w.c.history.look()
+	w.see("groups", "stream=orders", ">redis<", ">kafka<")
+	w.see("group?name=billing&stream=orders", "worker", "holds 1 record", `data-l="records">4<`)
+	for _, c := range [][2]string{{"shift", "3"}, {"start", "0"}, {"end", ""}} {
+		w.do("seek", form(c[0]), "billing was moved")
+		next(c[1])
+	}
+	w.do("delete-group", form(""), "The group billing was deleted")
+	w.refused(http.MethodGet, "group?name=billing&stream=orders", nil, 404, "billing on orders")
+	w.see("group?name=billing", `data-l="records">1<`)
+}
+
+// TestQueueHistory: each point of a graph keeps the value of its own time.
+func TestQueueHistory(t *testing.T) {
+	w := start(t)
+	q := w.queue("mails", "")
+	for range 3 {
+		w.send(q, "x")
+		if err := await1(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
+			t.Fatal(err)
+		}
+		w.c.history.look()
+	}
+	w.see("queues", `data-spark="1,2,3"`)
+}
+
+// TestSkipMovesOnePartition: the others keep their next record.
+func TestSkipMovesOnePartition(t *testing.T) {
+	now := time.Now()
+	g := &groupTrack{At: now, Group: ops.Group{Kind: ops.Kafka}, Parts: []*partTrack{
+		{Position: &ops.Position{Topic: "t", Number: 0, At: 5, End: 9, Lag: 4}, Moved: now},
+		{Position: &ops.Position{Topic: "t", Number: 1, At: 5, End: 9, Lag: 4, Behind: time.Hour}, Moved: now.Add(-time.Hour)},
+	}}
+	p, err := (&request{Request: &http.Request{Form: url.Values{"to": {"skip"}}}, all: true}).plan(g)
+	if err != nil || p.Skipped != 1 || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
+		t.Errorf("%+v, %v", p, err)
+	}
+}

@@ -1,0 +1,327 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// history is what the graphs show: the numbers of queues, topics and groups over the last
+// hours, and what changed. It looks every tick, whether somebody is there or not, and reads
+// counters that are kept anyway.
+type history struct {
+	node  Node
+	meter ops.Meter
+	count int // of ticks
+
+	mu     sync.Mutex
+	last   time.Time
+	all    trace // written/s, handled/s, died/min
+	queues map[record.PartitionID]*queueTrack
+	topics map[record.TopicID]*topicTrack
+	groups map[ops.GroupID]*groupTrack
+	events []event
+	// dead are the queues that dead letters go to, and where those come from.
+	dead map[record.PartitionID]*deadTarget
+	// deaths are by the queue that they happened in.
+	deaths map[queueName]*deathTrack
+	routes <-chan struct{} // closed when dead may be otherwise
+	alarm  string
+}
+
+// queueName names a queue in its vhost.
+type queueName struct{ Vhost, Name string }
+
+// event is something that changed.
+type event struct {
+	At   time.Time
+	Text string
+	Bad  bool
+	// Group and vhost say who may see it.
+	vhost string
+	group ops.GroupID
+}
+
+// The numbers of a queue's trace.
+const (
+	queueIn = iota
+	queueAcked
+	queueAgain
+	queueUnacked
+	queueReady
+	queueNumbers
+)
+
+// recentTicks is how far back a verdict looks: a minute.
+const recentTicks = 12
+
+// queueTrack is a queue's past.
+type queueTrack struct {
+	before broker.QueueStats
+	now    [queueNumbers]float32
+	trace  *trace // nil while nothing has ever happened
+	ready  [recentTicks]int64
+	seen   int // the tick of the latest look
+	first  int // that of the first
+	// settled is when a message was last acknowledged, empty when nothing was ready.
+	settled, empty time.Time
+}
+
+// topicTrack is a topic's past.
+type topicTrack struct {
+	end   int64 // all offsets together
+	now   float32
+	trace *trace
+	seen  int
+}
+
+func newHistory(n Node) *history {
+	return &history{
+		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
+		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deathTrack{},
+	}
+}
+
+// begin looks from now on, until the node stops.
+func (h *history) begin() { time.AfterFunc(tick, h.tick) }
+
+func (h *history) tick() {
+	switch h.node.State() {
+	case server.Stopping, server.Failed:
+		return
+	case server.Serving:
+		h.look()
+	case server.Starting:
+	}
+	h.begin()
+}
+
+func (h *history) look() {
+	b := h.node.Broker()
+	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
+	defer cancel()
+	h.findTargets(ctx, b)
+	h.followDeaths()
+	if h.count%groupTicks == 0 {
+		h.lookAtGroups(ctx, b)
+	}
+	var queues []*broker.Queue
+	for vhost := range b.Tenants() {
+		queues = slices.AppendSeq(queues, b.Queues(vhost))
+	}
+	_ = ops.Recount(ctx, queues) // without a leader's answer this replica's numbers are shown
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.count++
+	now := time.Now()
+	seconds := float32(now.Sub(h.last).Seconds())
+	first := h.last.IsZero()
+	h.last = now
+	var written, handled float32
+	for _, q := range queues {
+		if t := h.lookAtQueue(q, now, seconds); t != nil {
+			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
+		}
+	}
+	for t := range b.Topics() {
+		if t.Definition == nil {
+			written += h.lookAtTopic(t, seconds)
+		}
+	}
+	var died float32
+	for _, d := range h.deaths {
+		died += d.take(seconds)
+	}
+	for _, g := range h.groups {
+		handled += g.handled
+	}
+	h.forget()
+	if !first {
+		h.all.add(written, handled, died)
+	}
+	h.noteAlarm(b)
+}
+
+// lookAtQueue takes the numbers of a queue; nil if there are too many.
+func (h *history) lookAtQueue(q *broker.Queue, now time.Time, seconds float32) *queueTrack {
+	s := q.Stats()
+	t := h.queues[q.ID()]
+	if t == nil {
+		if len(h.queues) >= maxTraced {
+			return nil
+		}
+		t = &queueTrack{before: s, first: h.count, settled: now, empty: now}
+		h.queues[q.ID()] = t
+	}
+	per := func(now, before int64) float32 { return float32(max(now-before, 0)) / seconds }
+	t.now = [queueNumbers]float32{
+		queueIn: per(s.Published, t.before.Published), queueAcked: per(s.Settled, t.before.Settled),
+		queueAgain: per(s.Redelivered, t.before.Redelivered), queueReady: float32(s.Ready), queueUnacked: float32(s.Unacked),
+	}
+	if s.Settled != t.before.Settled || s.Unacked == 0 {
+		t.settled = now
+	}
+	if s.Ready == 0 || s.Delivered != t.before.Delivered {
+		t.empty = now
+	}
+	t.before, t.seen = s, h.count
+	t.ready[h.count%recentTicks] = s.Ready
+	if t.trace == nil && t.now != [queueNumbers]float32{} {
+		t.trace = &trace{}
+	}
+	if t.trace != nil {
+		t.trace.add(t.now[:]...)
+	}
+	return t
+}
+
+// lookAtTopic returns how fast a topic is written, in records/s.
+func (h *history) lookAtTopic(x *broker.Topic, seconds float32) float32 {
+	var end int64
+	for _, p := range x.Partitions {
+		end += int64(p.HighWatermark())
+	}
+	t := h.topics[x.ID]
+	if t == nil {
+		if len(h.topics) >= maxTraced {
+			return 0
+		}
+		t = &topicTrack{end: end}
+		if h.count > 1 {
+			t.end = 0 // it is new, and all in it too
+		}
+		h.topics[x.ID] = t
+	}
+	t.now, t.end, t.seen = float32(max(end-t.end, 0))/seconds, end, h.count
+	if t.trace == nil && t.now > 0 {
+		t.trace = &trace{}
+	}
+	if t.trace != nil {
+		t.trace.add(t.now)
+	}
+	return t.now
+}
+
+// forget lets go of what was not there this time.
+func (h *history) forget() {
+	for id, t := range h.queues {
+		if t.seen != h.count {
+			delete(h.queues, id)
+		}
+	}
+	for id, t := range h.topics {
+		if t.seen != h.count {
+			delete(h.topics, id)
+		}
+	}
+}
+
+// noteAlarm notes the beginning and the end of an alarm.
+func (h *history) noteAlarm(b *broker.Broker) {
+	health := b.Health()
+	now := list(health.Low())
+	switch now {
+	case h.alarm:
+	case "":
+		h.noteLocked(event{Text: "There is enough " + h.alarm + " again: messages are taken"})
+	default:
+		h.noteLocked(event{Text: "Low on " + now + ": messages are refused", Bad: true})
+	}
+	h.alarm = now
+}
+
+func (h *history) noteLocked(e event) {
+	if e.At.IsZero() {
+		e.At = time.Now()
+	}
+	if len(h.events) == maxEvents {
+		h.events = h.events[:copy(h.events, h.events[1:])]
+	}
+	h.events = append(h.events, e)
+}
+
+func (e *event) visibleTo(q *request) bool {
+	if e.group.Name != "" && !q.sees {
+		return e.vhost == q.vhost && q.mayUseGroup(e.group.Name, e.group.Stream) == nil
+	}
+	return e.vhost == "" || q.maySee(e.vhost)
+}
+
+// changes returns what changed lately that somebody may see, the latest first.
+func (h *history) changes(q *request, most int, about func(event) bool) (out []event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := len(h.events) - 1; i >= 0 && len(out) < most; i-- {
+		if e := h.events[i]; e.visibleTo(q) && (about == nil || about(e)) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// queue returns a copy of a queue's past, without its graph.
+func (h *history) queue(id record.PartitionID) queueTrack {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t := h.queues[id]; t != nil {
+		c := *t
+		c.trace = nil
+		return c
+	}
+	return queueTrack{}
+}
+
+// growth returns by how much what is ready has grown within the last minute, and over how
+// many seconds that was.
+func (t *queueTrack) growth() (n int64, seconds float64) {
+	ticks := min(t.seen-t.first, recentTicks-1)
+	if ticks < 3 {
+		return 0, 0
+	}
+	return t.ready[t.seen%recentTicks] - t.ready[(t.seen-ticks)%recentTicks], float64(ticks) * tick.Seconds()
+}
+
+// draw calls fn with a queue's trace, which may be nil, while nothing changes it.
+func (h *history) draw(id record.PartitionID, fn func(*trace)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t := h.queues[id]; t != nil {
+		fn(t.trace)
+		return
+	}
+	fn(nil)
+}
+
+// drawTopic is draw for a topic.
+func (h *history) drawTopic(id record.TopicID, fn func(now float32, t *trace)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t := h.topics[id]; t != nil {
+		fn(t.now, t.trace)
+		return
+	}
+	fn(0, nil)
+}
+
+// spark writes one of the numbers for a small graph.
+func (t *trace) spark(i int) string {
+	if t == nil || len(t.points) < 2 {
+		return ""
+	}
+	var out strings.Builder
+	for n, v := range t.values(i) {
+		if n > 0 {
+			out.WriteByte(',')
+		}
+		fmt.Fprintf(&out, "%.4g", v)
+	}
+	return out.String()
+}

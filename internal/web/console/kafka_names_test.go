@@ -1,0 +1,33 @@
+package console
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// TestTopicWithAnAlias: pages go by a topic's own name, also if that is the Kafka name of another.
+func TestTopicWithAnAlias(t *testing.T) {
+	w := start(t)
+	b := w.s.Broker()
+	for _, name := range []string{"a:b", "a+b"} {
+		if _, err := ops.Await(t.Context(), func(done func(*broker.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := await1(t.Context(), func(done func(error)) {
+		topics := []broker.NewTopic{{Name: "a.b", Partitions: 1, Replication: -1, AnyKafkaName: true}}
+		b.CreateTopics(topics, false, func(r []broker.TopicResult) { done(r[0].Err) })
+	}); err != nil {
+		t.Fatal(err)
+	}
+	w.see("queue?name=a%2Bb", "Kafka name", b.TopicOf("", "a+b").Spelled.Name)
+	w.see("topics", "name=a.b")
+	w.do("grow-topic", url.Values{"name": {"a.b"}, "partitions": {"3"}}, "a.b has 3 partitions", "Its Kafka name is a.b-")
+	w.do("delete-topic", url.Values{"name": {"a.b"}}, "The topic a.b is gone")
+	if b.TopicOf("", "a.b") != nil || b.TopicOf("", "a:b") == nil {
+		t.Error("the wrong object was deleted")
+	}
+}

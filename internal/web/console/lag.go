@@ -1,0 +1,237 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// groupTrack is a group as it was at the latest look, with its past. Once published it
+// never changes, but for the traces, which history.mu guards.
+type groupTrack struct {
+	ops.Group
+	Parts   []*partTrack // one for each of Positions
+	At      time.Time
+	Left    time.Time // when the last member went; zero if that was not seen
+	handled float32   // records/s
+	written float32
+	trace   *trace // behind (s), lag, written/s, handled/s
+}
+
+// partTrack is a partition as a group reads it.
+type partTrack struct {
+	*ops.Position
+	// Moved is when the group was last seen to advance, or to have nothing to read.
+	Moved time.Time
+	trace *trace // behind (s); nil beyond the first maxParts of a group
+}
+
+// Href is the address of the group's page.
+func (g *groupTrack) Href() string {
+	return address(g.Tenant, "group", "name", g.Name, "stream", g.Stream)
+}
+
+// lookAtGroups measures all groups and adds a point to their graphs.
+func (h *history) lookAtGroups(ctx context.Context, b *broker.Broker) {
+	groups, err := h.meter.Groups(ctx, b)
+	if err != nil {
+		return // at the next look
+	}
+	if len(groups) > maxGroups { // those that are furthest behind matter most
+		slices.SortStableFunc(groups, func(a, b ops.Group) int { return cmp.Compare(b.Behind, a.Behind) })
+		groups = groups[:maxGroups]
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	tracks := make(map[ops.GroupID]*groupTrack, len(groups))
+	for i := range groups {
+		old := h.groups[groups[i].GroupID]
+		g := newGroupTrack(&groups[i], old)
+		g.speeds(old)
+		h.noteMembers(old, g)
+		g.trace.add(float32(g.Behind.Seconds()), float32(g.Lag), g.written, g.handled)
+		for _, p := range g.Parts[:min(len(g.Parts), maxParts)] {
+			if p.trace == nil {
+				p.trace = &trace{slow: true}
+			}
+			p.trace.add(float32(p.Behind.Seconds()))
+		}
+		tracks[g.GroupID] = g
+	}
+	h.groups = tracks
+}
+
+// group measures the group that a request names.
+func (q *request) group() (*groupTrack, error) {
+	h, id := q.c.history, ops.GroupID{Tenant: q.vhost, Name: q.FormValue("name"), Stream: q.FormValue("stream")}
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	now, found, err := h.meter.Group(ctx, q.b, id)
+	if !found {
+		return nil, cmp.Or(err, missing("group", id.String()))
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return newGroupTrack(&now, h.groups[id]), nil
+}
+
+// newGroupTrack joins a measurement to the group's past, which may be nil.
+func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
+	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}}
+	var past map[*broker.Partition]*partTrack
+	if old != nil {
+		g.Left, g.trace, g.written, g.handled, past = old.Left, old.trace, old.written, old.handled, old.byLog()
+	}
+	for i := range g.Positions {
+		p := &partTrack{Position: &g.Positions[i], Moved: g.At}
+		if was := past[p.Log]; was != nil {
+			if p.trace = was.trace; was.At == p.At && was.Lag > 0 {
+				p.Moved = was.Moved
+			}
+		}
+		g.Parts = append(g.Parts, p)
+	}
+	return g
+}
+
+func (g *groupTrack) byLog() map[*broker.Partition]*partTrack {
+	parts := make(map[*broker.Partition]*partTrack, len(g.Parts))
+	for _, p := range g.Parts {
+		parts[p.Log] = p
+	}
+	return parts
+}
+
+// speeds computes how fast the group's partitions are written and read, in records/s.
+func (g *groupTrack) speeds(old *groupTrack) {
+	if old == nil {
+		return
+	}
+	g.written, g.handled = 0, 0
+	seconds, past := float32(g.At.Sub(old.At).Seconds()), old.byLog()
+	for _, p := range g.Parts {
+		if was := past[p.Log]; was != nil {
+			g.written += float32(max(p.End-was.End, 0)) / seconds
+			g.handled += float32(max(p.At-was.At, 0)) / seconds
+		}
+	}
+}
+
+// noteMembers notes a rebalance, and when the last member went.
+func (h *history) noteMembers(old, g *groupTrack) {
+	if old == nil {
+		return
+	}
+	if len(g.Members) == 0 && len(old.Members) > 0 {
+		g.Left = g.At
+	}
+	if g.Cause != old.Cause && g.Cause.At != 0 {
+		h.noteLocked(g.rebalance())
+	}
+}
+
+// rebalance describes the group's last one.
+func (g *groupTrack) rebalance() event {
+	return event{At: time.UnixMilli(int64(g.Cause.At)), Text: g.Name + " rebalanced: " + g.Cause.String(), vhost: g.Tenant, group: g.GroupID}
+}
+
+// verdict is how something is: a mark, its word, and why.
+type verdict struct {
+	Mark string // bad, warn, off or none
+	Word string
+	Why  string
+	rank int
+}
+
+// Bounds of the verdicts on groups.
+const (
+	stallTime  = 90 * time.Second // without a commit while records wait
+	behindTime = 20 * time.Second
+)
+
+// stalled returns the partition that has stood still for longest, nil if none has.
+func (g *groupTrack) stalled() (worst *partTrack) {
+	for _, p := range g.Parts {
+		if p.Lag > 0 && g.At.Sub(p.Moved) >= stallTime && p.Behind >= stallTime && (worst == nil || p.Moved.Before(worst.Moved)) {
+			worst = p
+		}
+	}
+	return worst
+}
+
+// verdict judges a group, with its trace in hand.
+func (g *groupTrack) verdict() verdict {
+	if len(g.Members) == 0 && !g.Rebalancing {
+		why := "no member"
+		if !g.Left.IsZero() {
+			why = "left " + span(time.Since(g.Left)) + " ago"
+		}
+		return verdict{"off", "Nobody reads", why, 3}
+	}
+	if p := g.stalled(); p != nil {
+		return verdict{"bad", "Stalled", "one record for " + span(time.Since(p.Moved)), 0}
+	}
+	if g.Behind < behindTime {
+		return verdict{"", "Keeps up", "", 4}
+	}
+	change := g.trend()
+	switch {
+	case change > 0.05:
+		return verdict{"warn", "Falling behind", fmt.Sprintf("+%.0f s every minute", max(change*60, 1)), 1}
+	case g.handled > g.written:
+		return verdict{"", "Catching up", "done in " + span(time.Duration(float32(g.Lag)/(g.handled-g.written))*time.Second), 2}
+	}
+	return verdict{"warn", "Behind", "and not catching up", 1}
+}
+
+// trend returns by how many seconds the group falls behind in a second.
+func (g *groupTrack) trend() float32 {
+	v := g.trace.values(0)
+	if len(v) < 3 {
+		return 0
+	}
+	n := min(len(v)-1, 4)
+	return (v[len(v)-1] - v[len(v)-1-n]) / float32(float64(n)*g.trace.every().Seconds())
+}
+
+// groupsOf returns the groups of the request's vhost that its user may see, in no order.
+func (h *history) groupsOf(q *request) []*groupTrack {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var all []*groupTrack
+	for _, g := range h.groups {
+		if g.Tenant == q.vhost && (q.sees || q.mayUseGroup(g.Name, g.Stream) == nil) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// needing returns what the navigation says of dead letters and of groups.
+func (h *history) needing(q *request) (dead, groups string) {
+	var n int64
+	for _, t := range h.targets(q) {
+		n += t.queue.Stats().Ready
+	}
+	bad := 0
+	for _, g := range h.groupsOf(q) {
+		h.mu.Lock()
+		v := g.verdict()
+		h.mu.Unlock()
+		if v.Mark == "bad" || v.Mark == "warn" {
+			bad++
+		}
+	}
+	if n > 0 {
+		dead = count(n)
+	}
+	if bad > 0 {
+		groups = count(bad)
+	}
+	return dead, groups
+}

@@ -1,0 +1,280 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+)
+
+// logRow is a topic, a queue or a stream as the list of those has it.
+type logRow struct {
+	Name, Kind string
+	Parts      int
+	Records    int64
+	Size       int64
+	In         float64 // a second
+	queue      *broker.Queue
+	history    *history
+}
+
+// Spark draws how fast it was written. Only the rows that are shown pay for that.
+func (r *logRow) Spark() (values string) {
+	if r.queue.Definition() == nil {
+		r.history.drawTopic(r.queue.Topic().ID, func(_ float32, t *trace) { values = t.spark(0) })
+	} else {
+		r.history.draw(r.queue.ID(), func(t *trace) { values = t.spark(queueIn) })
+	}
+	return values
+}
+
+// placesPage lists what has messages.
+type placesPage struct{ table[*logRow] }
+
+// messagesPage shows the messages of one of them.
+type messagesPage struct {
+	logRow
+	Headline, Rest         string
+	From, At, Part         string
+	Find                   string
+	Numbers                []int32
+	Rows                   []*message
+	One                    *message
+	Readers                []*groupTrack
+	Groups                 []string
+	Written                *chart
+	Older                  string // the cursor of the next page
+	Looked                 int
+	Follow                 bool
+	Shell                  string
+	MayWrite, MaySetSchema bool
+	Schema                 schema.Definition
+}
+
+func messages(q *request) (*view, error) {
+	name := q.FormValue("name")
+	if name == "" {
+		return places(q)
+	}
+	parts := q.b.QueuesOf(q.vhost, name)
+	if len(parts) == 0 {
+		return nil, missing("topic or queue", name)
+	}
+	if err := q.mayRead(name); err != nil {
+		return nil, err
+	}
+	p := &messagesPage{
+		logRow: *q.logRow(parts), From: q.FormValue("from"), At: q.FormValue("at"), Part: q.FormValue("partition"), Find: strings.TrimSpace(q.FormValue("find")),
+		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
+		MaySetSchema: q.all,
+	}
+	if s := q.c.schemaOf(q.vhost, name); s != nil {
+		p.Schema = s.Definition
+	}
+	p.describe(q, parts)
+	if q.live {
+		return &view{page: "messages", Title: name, Data: p}, nil
+	}
+	b, err := q.browsing(parts)
+	if err != nil {
+		return nil, err
+	}
+	if p.Rows, err = b.rows(q.Context()); err != nil {
+		return nil, err
+	}
+	if b.more {
+		p.Older, p.Looked = b.next.String(), b.looked
+	}
+	if err := p.choose(q, parts); err != nil {
+		return nil, err
+	}
+	return &view{page: "messages", Title: name, Scripts: []string{"messages.js"}, Data: p}, nil
+}
+
+// logRow describes a topic, given its partitions, or a queue.
+func (q *request) logRow(parts []*broker.Queue) *logRow {
+	x := parts[0]
+	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
+	for _, part := range parts {
+		p := part.Partition()
+		r.Size += p.Size()
+		r.Records += int64(p.HighWatermark() - p.Floor())
+	}
+	if x.Definition() == nil {
+		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })
+		return r
+	}
+	if r.Kind = "queue"; x.IsStream() {
+		r.Kind = "stream"
+	} else {
+		s := x.Stats()
+		r.Records = s.Ready + s.Unacked
+	}
+	r.In = float64(q.c.history.queue(x.ID()).now[queueIn])
+	return r
+}
+
+// places lists the topics, queues and streams of the vhost.
+func places(q *request) (*view, error) {
+	var all []*logRow
+	for x := range q.b.Queues(q.vhost) {
+		if q.mayLook(x.Name()) == nil {
+			all = append(all, q.logRow([]*broker.Queue{x}))
+		}
+	}
+	if q.vhost == broker.DefaultTenant {
+		for t := range q.b.TopicsOf(q.vhost) {
+			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && !strings.HasPrefix(t.Name, "__") && q.mayLook(t.Name) == nil {
+				all = append(all, q.logRow(parts))
+			}
+		}
+	}
+	p := &placesPage{arrange(q, all, columns[*logRow]{
+		"name":    func(a, b *logRow) int { return compareNames(a.Name, b.Name) },
+		"kind":    func(a, b *logRow) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), compareNames(a.Name, b.Name)) },
+		"records": func(a, b *logRow) int { return cmp.Compare(a.Records, b.Records) },
+		"size":    func(a, b *logRow) int { return cmp.Compare(a.Size, b.Size) },
+		"in":      func(a, b *logRow) int { return cmp.Compare(a.In, b.In) },
+	}, "name", func(r *logRow) string { return r.Name + " " + r.Kind })}
+	return &view{page: "places", Title: "Messages", Data: p}, nil
+}
+
+// describe says how the topic or queue is.
+func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
+	for _, x := range parts {
+		p.Numbers = append(p.Numbers, x.Partition().Number())
+	}
+	newest, word := newestOf(parts), "record"
+	if p.Kind == "queue" {
+		word = "message"
+	}
+	switch {
+	case newest == 0:
+		p.Headline = "Nothing was ever written here."
+	case p.In >= 1:
+		p.Headline = fmt.Sprintf("Takes %s %ss a second.", rate(p.In), word)
+	case p.In*60 >= 1:
+		p.Headline = fmt.Sprintf("Takes %s %ss a minute.", rate(p.In*60), word)
+	default:
+		p.Headline = fmt.Sprintf("The newest %s came %s ago.", word, span(time.Since(time.UnixMilli(newest))))
+	}
+	var facts []string
+	if p.Kind != "queue" {
+		facts = append(facts, count(p.Parts, "partition"))
+	}
+	facts = append(facts, count(p.Records, word), size(p.Size))
+	p.Rest = strings.Join(facts, ", ") + "."
+	for _, g := range q.c.history.groupsOf(q) {
+		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.Topic().ID }) {
+			p.Readers = append(p.Readers, g)
+		}
+	}
+	slices.SortFunc(p.Readers, func(a, b *groupTrack) int { return compareNames(a.String(), b.String()) })
+	for _, g := range p.Readers {
+		p.Groups = append(p.Groups, g.Name)
+	}
+	draw := func(t *trace, names ...string) {
+		if p.Written = t.chart("/s", names...); p.Written != nil {
+			p.Written.bars(96)
+		}
+	}
+	if p.queue.Definition() == nil {
+		q.c.history.drawTopic(p.queue.Topic().ID, func(_ float32, t *trace) { draw(t, "written") })
+	} else {
+		q.c.history.draw(p.queue.ID(), func(t *trace) { draw(t, "written") })
+	}
+}
+
+// newestOf returns when the newest record was written, in ms; 0 if there is none.
+func newestOf(parts []*broker.Queue) (newest int64) {
+	for _, x := range parts {
+		if o, err := x.Last(); err == nil && o < x.Partition().HighWatermark() {
+			newest = max(newest, ops.AppendTime(x, o))
+		}
+	}
+	return newest
+}
+
+// browsing reads where to look, and for what.
+func (q *request) browsing(parts []*broker.Queue) (*browsing, error) {
+	d := q.c.decoder(parts[0])
+	match, err := d.parseFilter(q.FormValue("find"))
+	if err != nil {
+		return nil, wrong("%w", err)
+	}
+	b := &browsing{parts: parts, match: match, decoder: d, from: cursor{}}
+	if text := q.FormValue("partition"); text != "" {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 0 || n >= len(parts) {
+			return nil, wrong("there is no partition %s", text)
+		}
+		b.parts = parts[n : n+1]
+	}
+	switch where := q.FormValue("from"); where {
+	case "":
+		b.back = true
+	case "start":
+	case "offset":
+		o, err := q.number("at", 0, 0, math.MaxInt64)
+		if err != nil {
+			return nil, err
+		}
+		for _, x := range b.parts {
+			b.from[x.Partition().Number()] = record.Offset(o)
+		}
+	case "time":
+		at, err := parseTime(q.FormValue("at"))
+		if err != nil {
+			return nil, err
+		}
+		for _, x := range b.parts {
+			p := x.Partition()
+			found, err := p.OffsetForTime(at.UnixMilli(), p.HighWatermark())
+			if err != nil {
+				return nil, fmt.Errorf("looking for the time: %w", err)
+			}
+			if b.from[p.Number()] = found.Offset; found.Offset < 0 {
+				b.from[p.Number()] = p.HighWatermark()
+			}
+		}
+	default:
+		return nil, wrong("messages are not read from %q", where)
+	}
+	if text := q.FormValue("next"); text != "" {
+		b.from, err = parseCursor(text)
+	}
+	return b, err
+}
+
+// choose shows one message: the one that the address names, else the first.
+func (p *messagesPage) choose(q *request, parts []*broker.Queue) error {
+	id := q.FormValue("one")
+	if id == "" && len(p.Rows) > 0 {
+		id = p.Rows[0].ID()
+	}
+	n, o, _ := strings.Cut(id, "/")
+	number, errN := strconv.Atoi(n)
+	offset, errO := strconv.ParseInt(o, 10, 64)
+	if errN != nil || errO != nil || number < 0 || number >= len(parts) {
+		return nil //nolint:nilerr // there is none
+	}
+	rec, _, err := one(q.Context(), parts[number], record.Offset(offset))
+	if err != nil || rec == nil {
+		return err
+	}
+	p.One = q.c.decoder(parts[number]).apply(newMessage(parts[number], rec, true), rec)
+	if p.Kind == "queue" {
+		p.Shell = "polylog queue peek " + quoted(p.Name)
+	} else {
+		p.Shell = fmt.Sprintf("polylog consume %s -p %d -o %d -n 1", quoted(p.Name), number, offset)
+	}
+	return nil
+}

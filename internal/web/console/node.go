@@ -1,0 +1,74 @@
+package console
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// nodePage is how this node is.
+type nodePage struct {
+	overviewPage
+	Headline, Why string
+	Listeners     []listenerRow
+	Free          string
+	FullBelow     string
+	Cluster, Name string
+	Node          uint64
+	Nodes         []nodeRow
+	Started       time.Time
+}
+
+// listenerRow is an address that clients connect to.
+type listenerRow struct {
+	server.Listener
+	Ends string // when its certificate does
+	Soon bool
+}
+
+type nodeRow struct {
+	ID                     uint64
+	Here                   bool
+	Rack, Address, Version string
+	Role, Mark             string
+}
+
+func nodeView(q *request) (*view, error) {
+	p := &nodePage{overviewPage: overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}, Started: q.c.node.Started()}
+	q.describeNode(&p.overviewPage)
+	h := q.b.Health()
+	p.Free, p.FullBelow = size(h.Free), size(h.FullBelow)
+	p.Headline = "This node is well."
+	if len(q.alarms()) > 0 {
+		p.Headline = "This node needs attention."
+	}
+	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.ClusterName(), uint64(q.b.NodeID())
+	for _, n := range q.c.node.Members().Status().Nodes {
+		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
+		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.State == membership.Diverged {
+			r.Role, r.Mark = "has diverged and must be replaced", "bad"
+		} else if !n.Reachable() {
+			r.Role, r.Mark = "cannot be reached", "bad"
+		} else if n.State == membership.Behind {
+			r.Role += ", and is behind"
+		}
+		p.Nodes = append(p.Nodes, r)
+	}
+	for _, l := range q.c.node.Listening() {
+		r := listenerRow{Listener: l}
+		if !l.Expires.IsZero() {
+			left := time.Until(l.Expires)
+			r.Ends, r.Soon = "certificate ends in "+span(left), left < 30*24*time.Hour
+			if r.Soon && p.Why == "" {
+				p.Headline, p.Why = "A certificate ends soon.", fmt.Sprintf("That of %s ends on %s.", l.Address, l.Expires.UTC().Format("2 Jan 2006"))
+			}
+		}
+		p.Listeners = append(p.Listeners, r)
+	}
+	return &view{page: "node", Title: "Node " + strconv.FormatUint(p.Node, 10), Data: p}, nil
+}

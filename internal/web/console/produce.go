@@ -1,0 +1,95 @@
+package console
+
+import (
+	"encoding/hex"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/recordfmt"
+)
+
+// produce writes a message to a topic or a queue.
+func produce(q *request) (*view, error) {
+	name := q.FormValue("name")
+	parts := q.b.QueuesOf(q.vhost, name)
+	if len(parts) == 0 {
+		return nil, missing("topic or queue", name)
+	}
+	rec := record.Record{Timestamp: time.Now().UnixMilli()}
+	if key := q.FormValue("key"); key != "" {
+		rec.Key = []byte(key)
+	}
+	value := strings.ReplaceAll(q.FormValue("value"), "\r\n", "\n")
+	switch q.FormValue("as") {
+	case "null":
+	case "hex":
+		b, err := hex.DecodeString(strings.Join(strings.Fields(value), ""))
+		if err != nil {
+			return nil, wrong("the value is not hexadecimal: %w", err)
+		}
+		rec.Value = b
+	default:
+		rec.Value = []byte(value)
+	}
+	for line := range strings.Lines(q.FormValue("headers")) {
+		if line = strings.TrimRight(line, "\r\n"); strings.TrimSpace(line) == "" {
+			continue
+		}
+		header, text, ok := strings.Cut(line, ":")
+		if !ok {
+			return nil, wrong("the header %q has no colon between name and value", line)
+		}
+		rec.Headers.Add(strings.TrimSpace(header), []byte(strings.TrimPrefix(text, " ")))
+	}
+	err := wait(q, func(done func(error)) {
+		if err := publish(q.b, parts[0], &rec, done); err != nil {
+			done(err)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	back := "messages"
+	if q.FormValue("back") == "queue" {
+		back = "queue"
+	}
+	return q.done(back, []string{"name", name}, "1 message was written to %s.", name)
+}
+
+// download sends all messages that match as lines of JSON, which 'polylog produce --format json'
+// takes again.
+func download(q *request) (*view, error) {
+	name := q.FormValue("name")
+	parts := q.b.QueuesOf(q.vhost, name)
+	if len(parts) == 0 {
+		return nil, missing("topic or queue", name)
+	}
+	b, err := q.browsing(parts)
+	if err != nil {
+		return nil, err
+	}
+	why := q.FormValue("cause")
+	q.w.Header().Set("Content-Type", "application/x-ndjson")
+	q.w.Header().Set("Content-Disposition", `attachment; filename="messages.jsonl"`)
+	var line []byte
+	for _, x := range b.parts {
+		p := x.Partition()
+		var failed error
+		err := forward(q.Context(), x, b.from[p.Number()], p.LastStable(), func(rec *record.Record, at int64) bool {
+			if !b.match(rec) || why != "" && newDead(x, rec, at, false).Cause != why {
+				return true
+			}
+			line, failed = recordfmt.AppendJSON(line[:0], &recordfmt.Record{Record: *rec, Topic: name, Partition: p.Number()})
+			if failed == nil {
+				_, failed = q.w.Write(line)
+			}
+			return failed == nil
+		})
+		if err != nil || failed != nil {
+			panic(http.ErrAbortHandler) // the browser must not take half of it for all
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,271 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// request is one request of somebody who may make it.
+type request struct {
+	*http.Request
+	c     *console
+	w     http.ResponseWriter
+	route *route
+	b     *broker.Broker // nil while the node starts
+
+	who access.Principal
+	// all says that who asks is an administrator, and may do everything, as under /v1/;
+	// sees that all vhosts are shown.
+	all, sees bool
+	vhost     string
+	// live says that the page is drawn again for somebody who looks at it.
+	live bool
+}
+
+// statusError is an error with the status that it is answered with.
+type statusError struct {
+	status int
+	err    error
+}
+
+func (e statusError) Error() string { return e.err.Error() }
+func (e statusError) Unwrap() error { return e.err }
+
+func wrong(format string, args ...any) error {
+	return statusError{http.StatusBadRequest, fmt.Errorf(format, args...)}
+}
+
+func missing(what, name string) error {
+	return statusError{http.StatusNotFound, fmt.Errorf("there is no %s called %q", what, name)}
+}
+
+// tags are RabbitMQ's tags of users who may use its management, and this.
+var tags = []string{access.AdministratorTag, "monitoring", "policymaker", "management"}
+
+// identify finds out who asks: by a login, by name and password as for the API, or because
+// who comes from this machine is trusted. It reports whether that is anybody.
+func (q *request) identify() bool {
+	if name, ok := q.c.sessions.user(q); ok {
+		return q.be(name)
+	}
+	who, err := q.c.node.Identify(q.Request)
+	if err != nil || who.Name != "" {
+		return err == nil && q.be(who.Name)
+	}
+	q.who = who
+	q.all = q.b.Authorize(q.who, access.Admin, access.Resource{Type: access.Cluster}) == nil
+	q.sees = q.all
+	return q.all
+}
+
+// audit tells the audit log who asks and what the form names.
+func (q *request) audit() {
+	e := audit.RequestOf(q.Context())
+	e.Who.Name, e.Who.Tenant, e.Target = q.who.Name, q.FormValue("vhost"), q.FormValue("name")
+}
+
+// be makes a user the one who asks, if the user may use the console.
+func (q *request) be(name string) bool {
+	u := q.b.User(name)
+	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
+		return false
+	}
+	q.who = q.b.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name)
+	q.all = u.HasTag(access.AdministratorTag)
+	q.sees = q.all || u.HasTag("monitoring")
+	return true
+}
+
+// enter finds the vhost of the request, and holds the request against its row's need.
+func (q *request) enter() error {
+	q.vhost = q.FormValue("vhost")
+	if q.route.need == nobody {
+		return nil
+	}
+	stream := q.FormValue("stream")
+	if q.route.kafka || q.route.need == readGroup && stream == "" {
+		q.vhost = broker.DefaultTenant
+	}
+	if q.vhost == "" {
+		if q.vhost = broker.DefaultTenant; !q.maySee(q.vhost) {
+			for name := range q.b.Tenants() {
+				if q.maySee(name) {
+					q.vhost = name
+					break
+				}
+			}
+		}
+	}
+	if !q.b.Tenant(q.vhost) || !q.maySee(q.vhost) {
+		return missing("vhost", q.vhost)
+	}
+	if q.route.need == administrator && !q.all {
+		return statusError{http.StatusForbidden, fmt.Errorf("only administrators may do this; %s is none", q.who)}
+	}
+	if q.route.need.action == 0 {
+		return nil
+	}
+	if q.route.need == readGroup {
+		return q.mayUseGroup(q.FormValue("name"), stream)
+	}
+	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
+}
+
+// mayUseGroup returns nil if the user may read as a member of a group. A group of Redis,
+// which names its stream, is open to all who may read that stream.
+func (q *request) mayUseGroup(name, stream string) error {
+	if stream != "" {
+		return q.mayRead(stream)
+	}
+	return q.may(readGroup.action, readGroup.on, name)
+}
+
+// maySee reports whether who asks is shown what is in a vhost.
+func (q *request) maySee(vhost string) bool { return q.sees || q.b.MayEnter(q.who.Name, vhost) }
+
+// may returns nil if who asks may do something in the request's vhost.
+func (q *request) may(a access.Action, on access.Type, name string) error {
+	if q.all || a == access.Describe && q.sees {
+		return nil
+	}
+	r := access.Resource{Tenant: q.vhost, Type: on, Name: name}
+	if q.vhost == broker.DefaultTenant {
+		r.Tenant = ""
+	}
+	who := q.who
+	who.Tenant = r.Tenant
+	// Pages look a topic up by its own name or by its Kafka name, which may be two objects.
+	byKafka := r.Tenant == "" && on == access.Topic && q.b.Topic(name) != nil
+	var err error
+	if !byKafka || q.b.TopicOf(q.vhost, name) != nil {
+		err = q.b.Authorize(who, a, r)
+	}
+	if r.Naming = access.KafkaName; byKafka && err == nil {
+		err = q.b.Authorize(who, a, r)
+	}
+	if err != nil {
+		return statusError{http.StatusForbidden, err}
+	}
+	return nil
+}
+
+// number reads a whole number of the request, def if it is missing.
+func (q *request) number(name string, def, low, high int64) (int64, error) {
+	text := strings.TrimSpace(q.FormValue(name))
+	if text == "" {
+		return def, nil
+	}
+	n, err := strconv.ParseInt(strings.ReplaceAll(text, ",", ""), 10, 64)
+	switch {
+	case err != nil:
+		return 0, wrong("%s is not a whole number: %q", name, text)
+	case n < low || n > high:
+		if high == math.MaxInt64 {
+			return 0, wrong("%s must be %d or more", name, low)
+		}
+		return 0, wrong("%s must be %d to %d", name, low, high)
+	}
+	return n, nil
+}
+
+// link returns the relative address of a page about things in the request's vhost.
+func (q *request) link(page string, pairs ...string) string { return address(q.vhost, page, pairs...) }
+
+// address writes the relative address of a page; empty values are left out.
+func address(vhost, page string, pairs ...string) string {
+	values := url.Values{}
+	if vhost != "" && vhost != broker.DefaultTenant {
+		values.Set("vhost", vhost)
+	}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			values.Set(pairs[i], pairs[i+1])
+		}
+	}
+	if page == "" {
+		page = "./"
+	}
+	if len(values) == 0 {
+		return page
+	}
+	return page + "?" + values.Encode()
+}
+
+// with returns the address of this page with other values of some parameters.
+func (q *request) with(pairs ...string) string {
+	values := url.Values{}
+	maps.Copy(values, q.URL.Query())
+	for _, gone := range []string{"note", "skip"} {
+		values.Del(gone)
+	}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if values.Del(pairs[i]); pairs[i+1] != "" {
+			values.Set(pairs[i], pairs[i+1])
+		}
+	}
+	page := strings.TrimPrefix(q.URL.Path, "/")
+	if page == "" {
+		page = "./"
+	}
+	if len(values) == 0 {
+		return page
+	}
+	return page + "?" + values.Encode()
+}
+
+// statuses say which status the broker's errors are answered with; others mean that it
+// cannot be done now.
+var statuses = []struct {
+	err    error
+	status int
+}{
+	{access.ErrDenied, http.StatusForbidden},
+	{broker.ErrUnknownQueue, http.StatusNotFound},
+	{broker.ErrUnknownTopic, http.StatusNotFound},
+	{broker.ErrUnknownExchange, http.StatusNotFound},
+	{broker.ErrUnknownUser, http.StatusNotFound},
+	{broker.ErrNotLeader, http.StatusServiceUnavailable},
+	{broker.ErrClosed, http.StatusServiceUnavailable},
+	{broker.ErrBusy, http.StatusServiceUnavailable},
+	{broker.ErrUnknownFate, http.StatusServiceUnavailable},
+	{broker.ErrStorage, http.StatusServiceUnavailable},
+	{context.DeadlineExceeded, http.StatusServiceUnavailable},
+}
+
+func statusOf(err error) int {
+	if own, ok := errors.AsType[statusError](err); ok {
+		return own.status
+	}
+	for _, s := range statuses {
+		if errors.Is(err, s.err) {
+			return s.status
+		}
+	}
+	return http.StatusConflict
+}
+
+// await waits for an answer of the broker, for actionTime at most.
+func await[T any](q *request, ask func(done func(T, error))) (T, error) {
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	return ops.Await(ctx, ask)
+}
+
+// wait is await for an answer that is an error alone.
+func wait(q *request, ask func(done func(error))) error {
+	_, err := await(q, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
+	return err
+}

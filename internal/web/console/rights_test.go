@@ -1,0 +1,46 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// TestEveryRouteIsGuarded walks the table without a login, and then as a user who may use the
+// console and enter the vhost but has no right to anything in it.
+func TestEveryRouteIsGuarded(t *testing.T) {
+	w := start(t)
+	w.queue("jobs", "")
+	_, err := ops.Await(t.Context(), func(done func(bool, error)) {
+		w.s.Broker().PutUser(&broker.UserSpec{Name: "ann", Password: "pw", Tags: []string{"management"}}, done)
+	})
+	if err == nil {
+		_, err = ops.Await(t.Context(), func(done func(bool, error)) {
+			w.s.Broker().SetPermission("ann", "/", "^$", "^$", "^$", func(err error) { done(true, err) })
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.host = "mq.example"
+	for _, loggedIn := range []bool{false, true} {
+		if loggedIn {
+			w.base = strings.Replace(w.base, "://", "://ann:pw@", 1)
+		}
+		for i := range routes {
+			r := &routes[i]
+			if r.need == nobody || loggedIn && r.need == user {
+				continue
+			}
+			method, path, _ := strings.Cut(strings.TrimSuffix(r.pattern, "{$}"), " /")
+			status, page := w.ask(method, path+"?name=jobs", url.Values{})
+			if loggedIn && status != http.StatusForbidden || !loggedIn && status != http.StatusUnauthorized && !strings.Contains(page, `action="login"`) {
+				t.Errorf("%s, logged in %t: status %d", r.pattern, loggedIn, status)
+			}
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package console
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+	"sync"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+)
+
+// schemas caches compiled schemas by their stored text, so that a change needs no notice.
+type schemas struct {
+	mu       sync.Mutex
+	compiled map[string]*schema.Schema
+}
+
+func schemaKey(vhost, name string) broker.ParameterKey {
+	return broker.ParameterKey{Component: schema.Component, Tenant: vhost, Name: name}
+}
+
+// schemaOf returns the schema of a topic or queue, nil if it has none.
+func (c *console) schemaOf(vhost, name string) *schema.Schema {
+	value := c.node.Broker().Parameter(schemaKey(vhost, name))
+	if value == nil {
+		return nil
+	}
+	c.schemas.mu.Lock()
+	defer c.schemas.mu.Unlock()
+	s, known := c.schemas.compiled[string(value)]
+	if !known {
+		if c.schemas.compiled == nil || len(c.schemas.compiled) >= maxSchemas {
+			c.schemas.compiled = map[string]*schema.Schema{}
+		}
+		s, _ = schema.Parse(value, parameter.MaxValueLen) // it was checked when it was stored
+		c.schemas.compiled[string(value)] = s
+	}
+	return s
+}
+
+// decoder applies schemas to the records of one topic or queue.
+type decoder struct {
+	c           *console
+	vhost, name string
+}
+
+func (c *console) decoder(q *broker.Queue) decoder { return decoder{c, q.Tenant(), q.Name()} }
+
+// schemaFor returns the schema of a record's value, nil if there is none. A dead letter
+// has that of the queue that it first died in, unless its present queue has one.
+func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
+	if rec.Value == nil {
+		return nil
+	}
+	if s := d.c.schemaOf(d.vhost, d.name); s != nil {
+		return s
+	}
+	if history, err := broker.Deaths(rec); err == nil && len(history) > 0 {
+		return d.c.schemaOf(d.vhost, history[len(history)-1].Queue)
+	}
+	return nil
+}
+
+// parseFilter returns a filter that sees decoded values.
+func (d decoder) parseFilter(text string) (filter, error) {
+	match, err := parseFilter(text)
+	if err != nil || strings.TrimSpace(text) == "" {
+		return match, err
+	}
+	return func(rec *record.Record) bool {
+		decoded := *rec
+		if s := d.schemaFor(rec); s != nil {
+			if value, err := s.JSON(rec.Value); err == nil {
+				decoded.Value = value
+			}
+		}
+		return match(&decoded)
+	}, nil
+}
+
+// apply shows a message's value decoded, or says why it cannot be. It returns m.
+func (d decoder) apply(m *message, rec *record.Record) *message {
+	s := d.schemaFor(rec)
+	if s == nil {
+		return m
+	}
+	text, err := s.JSON(rec.Value)
+	if err != nil {
+		m.Misfit = "It does not fit the " + s.Format + " schema: " + shown([]byte(err.Error()), maxPreview)
+		return m
+	}
+	if m.Preview = preview(text); m.As != "" { // the whole value is shown
+		m.decode(text)
+		m.As, m.hex = s.Format, hex.EncodeToString(rec.Value)
+	}
+	return m
+}
+
+// putSchema gives a topic or queue a schema; an empty one takes it away.
+func putSchema(q *request) (*view, error) {
+	name := q.FormValue("name")
+	if q.b.TopicOf(q.vhost, name) == nil {
+		return nil, missing("topic or queue", name)
+	}
+	key, back := schemaKey(q.vhost, name), []string{"name", name}
+	d := schema.Definition{Type: q.FormValue("type"), Text: q.FormValue("schema"), Message: strings.TrimSpace(q.FormValue("message"))}
+	if strings.TrimSpace(d.Text) == "" {
+		if q.b.Parameter(key) != nil {
+			if err := wait(q, func(done func(error)) { q.b.DeleteParameter(key, done) }); err != nil {
+				return nil, err
+			}
+		}
+		return q.done("messages", back, "%s has no schema now.", name)
+	}
+	value, _ := json.Marshal(d) // of strings alone
+	s, err := schema.Parse(value, parameter.MaxValueLen)
+	if err != nil {
+		return nil, wrong("%w", err)
+	}
+	if _, err := await(q, func(done func(bool, error)) { q.b.PutParameter(&broker.Parameter{Key: key, Value: value}, done) }); err != nil {
+		return nil, err
+	}
+	return q.done("messages", back, "The values of %s are read as %s.", name, s.Format)
+}

@@ -1,0 +1,148 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// window is how many offsets are looked at at a time when records are read backwards.
+const window = 1000
+
+// waiting returns which records in [from, to) are still wanted: all of a stream or a topic
+// that nobody uses as a queue.
+func waiting(ctx context.Context, q *broker.Queue, from, to record.Offset) ([]broker.Span, error) {
+	if q.IsStream() || q.Definition() == nil {
+		return []broker.Span{{First: from, Last: to - 1}}, nil
+	}
+	return ops.Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(from, to, done) })
+}
+
+// forward calls fn with the wanted records in [from, to), in order, until it returns false. The
+// bytes are lent.
+func forward(ctx context.Context, q *broker.Queue, from, to record.Offset, fn func(rec *record.Record, appended int64) bool) error {
+	for from = max(from, q.Partition().Floor()); from < to; {
+		end := min(to, from+1<<16)
+		spans, err := waiting(ctx, q, from, end)
+		if err != nil {
+			return err
+		}
+		if on, err := among(ctx, q, spans, fn); err != nil || !on {
+			return err
+		}
+		from = end
+	}
+	return nil
+}
+
+// among is forward for the records of some spans. It reads what lies between them, too, and
+// reports whether fn wants more.
+func among(ctx context.Context, q *broker.Queue, spans []broker.Span, fn func(*record.Record, int64) bool) (on bool, err error) {
+	if len(spans) == 0 {
+		return true, nil
+	}
+	r := q.Browse(spans[0].First)
+	defer r.Close()
+	memory, room := listen.AnswerMemoryOf(ctx), 0
+	defer func() { memory.Give(room) }()
+	for need := scanStep; ; {
+		if need > room {
+			if err := memory.Take(need - room); err != nil {
+				return false, err
+			}
+			room = need
+		}
+		more, oversize, err := r.FillWithin(room)
+		if need = oversize; oversize > 0 {
+			continue
+		}
+		if err != nil || !more {
+			return true, err
+		}
+		for rec := r.Take(); rec != nil; rec = r.Take() {
+			for spans[0].Last < rec.Offset {
+				if spans = spans[1:]; len(spans) == 0 {
+					return true, nil
+				}
+			}
+			if rec.Offset >= spans[0].First && !fn(rec, r.Appended()) {
+				return false, nil
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+	}
+}
+
+// newestFirst calls fn with the wanted records below end, the newest first, until it returns
+// false, most records or maxScanBytes of values were read. It returns how far it came: there is
+// nothing below the floor.
+func newestFirst(
+	ctx context.Context, q *broker.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
+) (left record.Offset, err error) {
+	type found struct {
+		rec      record.Record
+		appended int64
+	}
+	floor, bytes := q.Partition().Floor(), 0
+	memory, held := listen.AnswerMemoryOf(ctx), 0
+	defer func() { memory.Give(held) }()
+	for end > floor && most > 0 && bytes < maxScanBytes {
+		begin := max(end-window, floor)
+		var some []found
+		var noMemory error
+		memory.Give(held)
+		held = 0
+		err := forward(ctx, q, begin, end, func(rec *record.Record, appended int64) bool {
+			if noMemory = memory.Take(len(rec.Value)); noMemory != nil {
+				return false
+			}
+			bytes, held = bytes+len(rec.Value), held+len(rec.Value)
+			some = append(some, found{rec.Clone(), appended})
+			return bytes < 2*maxScanBytes
+		})
+		if err = cmp.Or(err, noMemory); err != nil {
+			return end, err
+		}
+		for _, x := range slices.Backward(some) {
+			most--
+			if !fn(&x.rec, x.appended) || most == 0 {
+				return x.rec.Offset, nil
+			}
+		}
+		end = begin
+	}
+	return end, nil
+}
+
+// one returns the record at an offset, nil if it is gone.
+func one(ctx context.Context, q *broker.Queue, o record.Offset) (rec *record.Record, appended int64, err error) {
+	_, err = among(ctx, q, []broker.Span{{First: o, Last: o}}, func(r *record.Record, at int64) bool {
+		c := r.Clone()
+		rec, appended = &c, at
+		return false
+	})
+	return rec, appended, err
+}
+
+func hashOf(s string) uint32 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(s)) // never fails
+	return h.Sum32()
+}
+
+// compareNames sorts as people do, whatever the case.
+func compareNames(a, b string) int {
+	if c := strings.Compare(strings.ToLower(a), strings.ToLower(b)); c != 0 {
+		return c
+	}
+	return strings.Compare(a, b)
+}

@@ -1,0 +1,44 @@
+package metrics
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// writeKafkaExporter writes /metrics/kafka. Like kafka_exporter, and unlike the other
+// pages, it describes the whole cluster: its dashboard shows one instance at a time.
+func writeKafkaExporter(s *scrape) {
+	shards, nodes := s.replication()
+	s.one(gauge, "kafka_brokers", "Nodes that can be reached.", float64(nodes))
+	topics := s.kafkaTopics()
+	newTable(s, topics, func(t *broker.Topic) labels { return label("topic", t.Name) }).
+		ints(gauge, "kafka_topic_partitions", "Partitions of a topic.", func(t *broker.Topic) int64 { return int64(len(t.Partitions)) })
+
+	parts := newTable(s, partitionsOf(topics), func(p partition) labels { return label("partition", number(p.Number()), "topic", p.topic.Name) })
+	parts.ints(gauge, "kafka_topic_partition_current_offset", "Offset that the next record gets.", partition.end)
+	parts.ints(gauge, "kafka_topic_partition_oldest_offset", "Offset of the oldest record.", partition.start)
+	parts.ints(gauge, "kafka_topic_partition_leader", "Node that leads, -1 for none.", func(p partition) int64 {
+		if id := p.Leader(); id != 0 {
+			return int64(id)
+		}
+		return -1
+	})
+	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while there is a leader: none is preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
+	parts.ints(gauge, "kafka_topic_partition_replicas", "Replicas that vote.", func(p partition) int64 { return shards[p.Shard()].all })
+	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Those of them that can be reached.", func(p partition) int64 { return shards[p.Shard()].alive })
+	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica cannot be reached.", func(p partition) float64 {
+		return truth(shards[p.Shard()].alive < shards[p.Shard()].all)
+	})
+
+	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka })
+	newTable(s, groups, func(g *ops.Group) labels { return label("consumergroup", g.Name) }).
+		ints(gauge, "kafka_consumergroup_members", "Members of a group.", members)
+	each := newTable(s, positionsOf(groups), func(p position) labels {
+		return label("consumergroup", p.group.Name, "partition", number(p.Number), "topic", p.Topic)
+	})
+	each.ints(gauge, "kafka_consumergroup_current_offset", "Committed offset.", position.offset)
+	each.ints(gauge, "kafka_consumergroup_lag", "Records that wait for a group.", position.lag)
+	sums := newTable(s, sumByTopic(groups...), func(p position) labels { return label("consumergroup", p.group.Name, "topic", p.Topic) })
+	sums.ints(untyped, "kafka_consumergroup_current_offset_sum", "Committed offsets of a topic, added up.", position.offset)
+	sums.ints(untyped, "kafka_consumergroup_lag_sum", "Records of a topic that wait for a group.", position.lag)
+}

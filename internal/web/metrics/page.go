@@ -1,0 +1,110 @@
+package metrics
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// scrapeTime bounds how long a scrape waits for shards: less than Prometheus waits for it.
+const scrapeTime = 8 * time.Second
+
+// Pages returns the handlers by pattern. They check no permission, and answer also while
+// the server recovers.
+func Pages(s *server.Server, m *ops.Meter) map[string]http.Handler {
+	process, rabbitProcess := prometheus.NewRegistry(), prometheus.NewRegistry()
+	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	rabbitProcess.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{Namespace: "rabbitmq"}))
+	return map[string]http.Handler{
+		"GET /metrics":            &page{server: s, meter: m, always: writeServer, serving: writeNode, rest: prometheus.Gatherers{process, rabbitProcess}},
+		"GET /metrics/per-object": &page{server: s, meter: m, serving: writeObjects, rest: rabbitProcess},
+		"GET /metrics/detailed":   &page{server: s, meter: m, serving: writeDetailed},
+		"GET /metrics/kafka":      &page{server: s, meter: m, serving: writeKafkaExporter},
+		"GET /metrics/redpanda":   &page{server: s, meter: m, serving: writeRedpanda},
+	}
+}
+
+// page is the handler of one path. Its parts are written in this order; always and rest may be nil.
+type page struct {
+	server  *server.Server
+	meter   *ops.Meter
+	always  func(*scrape)
+	serving func(*scrape) // once the data folder is open
+	rest    prometheus.Gatherer
+}
+
+// scrape is one request for a page.
+type scrape struct {
+	writer
+	request *http.Request
+	server  *server.Server
+	broker  *broker.Broker
+	meter   *ops.Meter
+}
+
+// ServeHTTP answers in Prometheus' text format, or in OpenMetrics if that is preferred.
+func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
+	defer cancel()
+	s := &scrape{request: r.WithContext(ctx), server: p.server, broker: p.server.Broker(), meter: p.meter}
+	format := expfmt.NewFormat(expfmt.TypeTextPlain)
+	if s.openMetrics = prefersOpenMetrics(r.Header); s.openMetrics {
+		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)
+	}
+	w.Header().Set("Content-Type", string(format))
+	out := io.Writer(w)
+	if acceptsGzip(r.Header) {
+		w.Header().Set("Content-Encoding", "gzip")
+		zipped, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+		defer zipped.Close()                                //nolint:errcheck // the client has gone
+		out = zipped
+	}
+	s.out = bufio.NewWriterSize(out, 64<<10)
+	if p.always != nil {
+		p.always(s)
+	}
+	if s.broker != nil {
+		p.serving(s)
+	}
+	if p.rest != nil {
+		families, _ := p.rest.Gather() // what could be read of the process is better than nothing
+		encoder := expfmt.NewEncoder(s.out, format)
+		if s.openMetrics {
+			untypeClashes(families)
+		}
+		for _, f := range families {
+			_ = encoder.Encode(f) // the client has gone
+		}
+	}
+	s.end()
+}
+
+// untypeClashes removes the type of counters whose name without _total is that of another
+// family, such as go_memstats_alloc_bytes_total. OpenMetrics names a counter's family so, and
+// its parsers reject a page that has a name twice. The series keep their names.
+func untypeClashes(families []*dto.MetricFamily) {
+	for _, f := range families {
+		short, cut := strings.CutSuffix(f.GetName(), "_total")
+		if !cut || f.GetType() != dto.MetricType_COUNTER || !slices.ContainsFunc(families, func(o *dto.MetricFamily) bool { return o.GetName() == short }) {
+			continue
+		}
+		f.Type = dto.MetricType_UNTYPED.Enum()
+		for _, m := range f.GetMetric() {
+			m.Untyped, m.Counter = &dto.Untyped{Value: new(m.GetCounter().GetValue())}, nil
+		}
+	}
+}

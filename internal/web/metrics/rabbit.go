@@ -1,0 +1,213 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// The metrics under the names and with the meaning of RabbitMQ's own
+// (rabbitmq_prometheus), for dashboards and alerts that exist: those of its
+// RabbitMQ-Overview dashboard, as sums over everything (/metrics), and those of
+// queues for each (/metrics/per-object). docs/protocol/management.md lists them.
+
+// rabbitFamily is one family that is a number of the AMQP server or the broker.
+type rabbitFamily struct {
+	name, help string
+	kind       kind
+	value      func(*rabbitNumbers) float64
+}
+
+// rabbitNumbers are what the families are made of, at one moment.
+type rabbitNumbers struct {
+	amqp   amqp.Counts
+	queues queueSums
+	broker *broker.Broker
+	health broker.Health
+	uptime time.Duration // of the server
+}
+
+// queueSums are sums over all queues.
+type queueSums struct{ count, consumers int64 }
+
+// global is a counter of messages of AMQP.
+func global(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
+	return rabbitFamily{"global_" + name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
+}
+
+// churn is a counter of connections, channels or queues.
+func churn(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
+	return rabbitFamily{name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
+}
+
+func gaugeOf(name, help string, value func(*rabbitNumbers) float64) rabbitFamily {
+	return rabbitFamily{name, help, gauge, value}
+}
+
+var rabbitFamilies = []rabbitFamily{
+	global("messages_received", "Messages that were published.", func(c *amqp.Counts) int64 { return c.Received }),
+	global("messages_received_confirm", "Messages that were published on channels in confirm mode.", func(c *amqp.Counts) int64 { return c.ReceivedConfirm }),
+	global("messages_routed", "Messages times the queues that they were routed to.", func(c *amqp.Counts) int64 { return c.Routed }),
+	global("messages_confirmed", "Publishes that were confirmed.", func(c *amqp.Counts) int64 { return c.Confirmed }),
+	global("messages_unroutable_returned", "Mandatory messages that no queue wanted.", func(c *amqp.Counts) int64 { return c.Returned }),
+	global("messages_unroutable_dropped", "Other messages that no queue wanted.", func(c *amqp.Counts) int64 { return c.Dropped }),
+	global("messages_delivered_consume_manual_ack", "Messages sent to consumers that acknowledge.", func(c *amqp.Counts) int64 { return c.DeliveredManual }),
+	global("messages_delivered_consume_auto_ack", "Messages sent to consumers that do not.", func(c *amqp.Counts) int64 { return c.DeliveredAuto }),
+	global("messages_delivered_get_manual_ack", "Messages fetched with basic.get, to be acknowledged.", func(c *amqp.Counts) int64 { return c.GotManual }),
+	global("messages_delivered_get_auto_ack", "Messages fetched with basic.get, not to be.", func(c *amqp.Counts) int64 { return c.GotAuto }),
+	global("messages_delivered", "Messages sent and fetched, all together.", func(c *amqp.Counts) int64 {
+		return c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto
+	}),
+	global("messages_get_empty", "basic.get of an empty queue.", func(c *amqp.Counts) int64 { return c.GotNothing }),
+	global("messages_redelivered", "Messages sent or fetched again.", func(c *amqp.Counts) int64 { return c.Redelivered }),
+	global("messages_acknowledged", "Messages that clients have acknowledged.", func(c *amqp.Counts) int64 { return c.Acknowledged }),
+	churn("channel_messages_unroutable_returned", "As global_messages_unroutable_returned_total.", func(c *amqp.Counts) int64 { return c.Returned }),
+	churn("channel_messages_unroutable_dropped", "As global_messages_unroutable_dropped_total.", func(c *amqp.Counts) int64 { return c.Dropped }),
+	gaugeOf("global_publishers", "Open channels that have published.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Publishers) }),
+	gaugeOf("global_consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
+
+	gaugeOf("connections", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
+	churn("connections_opened", "AMQP connections that were opened.", func(c *amqp.Counts) int64 { return c.ConnectionsOpened }),
+	churn("connections_closed", "AMQP connections that were closed.", func(c *amqp.Counts) int64 { return c.ConnectionsClosed }),
+	churn("auth_attempts", "Logins over AMQP.", func(c *amqp.Counts) int64 { return c.Logins }),
+	churn("auth_attempts_succeeded", "Those that were let in.", func(c *amqp.Counts) int64 { return c.Logins - c.LoginsFailed }),
+	churn("auth_attempts_failed", "Those that were refused.", func(c *amqp.Counts) int64 { return c.LoginsFailed }),
+	gaugeOf("channels", "Open channels.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Channels) }),
+	churn("channels_opened", "Channels that were opened.", func(c *amqp.Counts) int64 { return c.ChannelsOpened }),
+	churn("channels_closed", "Channels that were closed.", func(c *amqp.Counts) int64 { return c.ChannelsClosed }),
+	gaugeOf("consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
+	gaugeOf("queues", "Queues.", func(n *rabbitNumbers) float64 { return float64(n.queues.count) }),
+	churn("queues_declared", "Declarations of queues by AMQP, of those that exist too.", func(c *amqp.Counts) int64 { return c.Declared }),
+	{"queues_created_total", "Queues that were created.", counter, func(n *rabbitNumbers) float64 {
+		created, _ := n.broker.QueueChurn()
+		return float64(created)
+	}},
+	{"queues_deleted_total", "Queues that were deleted.", counter, func(n *rabbitNumbers) float64 {
+		_, deleted := n.broker.QueueChurn()
+		return float64(deleted)
+	}},
+
+	gaugeOf("disk_space_available_bytes", "Free space of the disk that holds the data folder.", func(n *rabbitNumbers) float64 { return float64(n.health.Free) }),
+	gaugeOf("disk_space_available_limit_bytes", "Free space below which publishers are blocked.", func(n *rabbitNumbers) float64 { return float64(n.health.FullBelow) }),
+	gaugeOf("alarms_free_disk_space_watermark", "1 while publishers are blocked because the disk is full.", func(n *rabbitNumbers) float64 { return truth(n.health.State >= store.DiskFull) }),
+	gaugeOf("resident_memory_limit_bytes", "Publishers are blocked while the process has more memory.", func(n *rabbitNumbers) float64 { return float64(n.health.Memory.Limit) }),
+	gaugeOf("alarms_memory_used_watermark", "1 while they are.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
+	gaugeOf("alarms_file_descriptor_limit", "Always 0: connections are refused before files run out.", func(*rabbitNumbers) float64 { return 0 }),
+	gaugeOf("erlang_uptime_seconds", "Time since the server was started.", func(n *rabbitNumbers) float64 { return n.uptime.Seconds() }),
+	gaugeOf("process_open_tcp_sockets", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
+	gaugeOf("process_max_tcp_sockets", "How many connections of clients there may be, of all protocols.", func(*rabbitNumbers) float64 { return float64(listen.Clients().Limit()) }),
+}
+
+// queueFamilies are those that a queue has.
+var queueFamilies = []struct {
+	name, help string
+	value      func(broker.QueueStats) int64
+}{
+	{"queue_messages_ready", "Messages that can be delivered.", func(s broker.QueueStats) int64 { return s.Ready }},
+	{"queue_messages_unacked", "Messages that were delivered and not acknowledged.", func(s broker.QueueStats) int64 { return s.Unacked }},
+	{"queue_messages", "Both together.", func(s broker.QueueStats) int64 { return s.Ready + s.Unacked }},
+	{"queue_messages_bytes", "Size of their bodies.", func(s broker.QueueStats) int64 { return s.Bytes }},
+	{"queue_consumers", "Consumers of a queue.", func(s broker.QueueStats) int64 { return s.Consumers }},
+}
+
+// linkFamilies count the links to other servers by what they do, in RabbitMQ's words.
+var linkFamilies = []struct {
+	name, help string
+	states     func(*server.Server) []link.State
+	words      map[link.State]string
+}{
+	{"shovel_dynamic", "Shovels, by `status`.", func(s *server.Server) (all []link.State) {
+		if shovels := s.Shovels(); shovels != nil {
+			for _, x := range shovels.Status() {
+				all = append(all, x.State)
+			}
+		}
+		return all
+	}, map[link.State]string{link.Starting: "starting", link.Running: "running", link.Blocked: "running", link.Terminated: "terminated"}},
+	{"federation_links", "Links of federation, by `status`.", func(s *server.Server) (all []link.State) {
+		if links := s.Federation(); links != nil {
+			for _, x := range links.Status() {
+				all = append(all, x.State)
+			}
+		}
+		return all
+	}, map[link.State]string{link.Starting: "starting", link.Running: "running", link.Blocked: "running", link.Terminated: "error"}},
+}
+
+// The family of sizes.
+const (
+	sizesName = "message_size_bytes"
+	sizesHelp = "Bodies of published messages, as a histogram."
+)
+
+// writeRabbit writes the families; those of queues for each, or as sums.
+func writeRabbit(s *scrape, queues []*queue, perObject bool) {
+	var sums broker.QueueStats
+	for _, q := range queues {
+		sums.Ready += q.Ready
+		sums.Unacked += q.Unacked
+		sums.Bytes += q.Bytes
+		sums.Consumers += q.Consumers
+	}
+	if perObject {
+		writeIdentity(s, "per-object")
+		t := newTable(s, queues, (*queue).labels)
+		for _, f := range queueFamilies {
+			t.ints(gauge, "rabbitmq_"+f.name, f.help, func(q *queue) int64 { return f.value(q.QueueStats) })
+		}
+	} else {
+		writeIdentity(s, "aggregated")
+		for _, f := range queueFamilies {
+			s.one(gauge, "rabbitmq_"+f.name, f.help, float64(f.value(sums)))
+		}
+	}
+	n := numbersOf(s)
+	n.queues = queueSums{count: int64(len(queues)), consumers: sums.Consumers}
+	for _, f := range rabbitFamilies {
+		s.one(f.kind, "rabbitmq_"+f.name, f.help, f.value(n))
+	}
+	for _, f := range linkFamilies {
+		count := map[string]float64{}
+		for _, state := range f.states(s.server) {
+			count[f.words[state]]++
+		}
+		s.by(gauge, "rabbitmq_"+f.name, f.help, "status", count)
+	}
+	writeSizes(s, &n.amqp)
+}
+
+// writeIdentity writes which node answers at which of RabbitMQ's endpoints; its dashboards select by that.
+func writeIdentity(s *scrape, endpoint string) {
+	b := s.broker
+	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.ClusterName(),
+		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
+	s.one(gauge, "rabbitmq_build_info", "What runs; always 1.", 1,
+		"erlang_version", "", "product_name", "Polylog", "product_version", s.server.Version(), "rabbitmq_version", amqp.DefaultVersion)
+}
+
+// numbersOf returns the numbers of now, without those of queues.
+func numbersOf(s *scrape) *rabbitNumbers {
+	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.server.Started())}
+	if x := s.server.AMQP(); x != nil {
+		n.amqp = x.Counts()
+	}
+	return n
+}
+
+// writeSizes writes the histogram of the bodies of published messages.
+func writeSizes(s *scrape, c *amqp.Counts) {
+	below, sum := map[float64]uint64{}, uint64(0)
+	for i, most := range amqp.SizeClasses {
+		sum += uint64(c.Sizes[i])
+		below[float64(most)] = sum
+	}
+	s.family(histogram, "rabbitmq_"+sizesName, sizesHelp)
+	s.buckets("rabbitmq_"+sizesName, max(uint64(c.Received), sum), float64(c.ReceivedBytes), below)
+}

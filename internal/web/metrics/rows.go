@@ -1,0 +1,157 @@
+package metrics
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// This file gathers the objects that pages have series for.
+
+// leads reports whether this node is the one that reports a partition.
+func (s *scrape) leads(p *broker.Partition) bool { return p.Leader() == s.broker.NodeID() }
+
+// queue is a queue or a stream with its numbers of one moment.
+type queue struct {
+	*broker.Queue
+	broker.QueueStats
+}
+
+func (q *queue) labels() labels { return label("queue", q.Name(), "vhost", q.Tenant()) }
+
+// queues returns the queues and streams that this node leads.
+func (s *scrape) queues() (all []*queue) {
+	for tenant := range s.broker.Tenants() {
+		for q := range s.broker.Queues(tenant) {
+			if s.leads(q.Partition()) {
+				all = append(all, &queue{q, q.Stats()})
+			}
+		}
+	}
+	return all
+}
+
+// parked returns the queues led here in which dead letters wait.
+func (s *scrape) parked() (all []*queue) {
+	for _, q := range ops.ParkingQueues(s.request.Context(), s.broker) {
+		if s.leads(q.Partition()) {
+			all = append(all, &queue{q, q.Stats()})
+		}
+	}
+	return all
+}
+
+// isLog reports whether t is a topic or a stream, and not a queue.
+func (s *scrape) isLog(t *broker.Topic) bool {
+	return t.Definition == nil || s.broker.QueueOf(t.Partitions[0]).IsStream()
+}
+
+// kafkaTopics returns the topics and streams, by the names that Kafka's clients use.
+func (s *scrape) kafkaTopics() []*broker.Topic {
+	return slices.DeleteFunc(slices.Collect(s.broker.Topics()), func(t *broker.Topic) bool { return !s.isLog(t) })
+}
+
+// partition is a partition under one of its topic's names.
+type partition struct {
+	*broker.Partition
+	topic *broker.Topic
+}
+
+func (p partition) start() int64 { return int64(p.Floor()) }
+func (p partition) end() int64   { return int64(p.HighWatermark()) }
+
+func number(n int32) string { return strconv.Itoa(int(n)) }
+
+func partitionsOf(topics []*broker.Topic) (all []partition) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			all = append(all, partition{p, t})
+		}
+	}
+	return all
+}
+
+// ledPartitions returns the partitions of some topics that this node leads.
+func (s *scrape) ledPartitions(topics []*broker.Topic) []partition {
+	return slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) })
+}
+
+// groups returns the groups that keep accepts. ok is false if they could not be read.
+func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool) {
+	if s.server.State() != server.Serving {
+		return nil, false
+	}
+	all, err := s.meter.Groups(s.request.Context(), s.broker)
+	if err != nil {
+		s.server.Logger().Warn("a page of metrics lacks the consumer groups", "error", err)
+	}
+	for i := range all {
+		if keep(&all[i]) {
+			kept = append(kept, &all[i])
+		}
+	}
+	return kept, err == nil
+}
+
+func (s *scrape) coordinates(g *ops.Group) bool { return g.Leader == s.broker.NodeID() }
+
+func members(g *ops.Group) int64 { return int64(len(g.Members)) }
+
+// position is how far a group has read a partition.
+type position struct {
+	*ops.Position
+	group *ops.Group
+}
+
+func (p position) offset() int64 { return p.At }
+func (p position) lag() int64    { return p.Lag }
+
+func positionsOf(groups []*ops.Group) (all []position) {
+	for _, g := range groups {
+		for i := range g.Positions {
+			all = append(all, position{&g.Positions[i], g})
+		}
+	}
+	return all
+}
+
+// sumByTopic returns one position for each group and topic, with the sums of offset and lag.
+func sumByTopic(groups ...*ops.Group) (sums []position) {
+	for _, p := range positionsOf(groups) {
+		if n := len(sums); n == 0 || sums[n-1].group != p.group || sums[n-1].Topic != p.Topic {
+			sums = append(sums, position{&ops.Position{Topic: p.Topic}, p.group})
+		}
+		sum := sums[len(sums)-1]
+		sum.At, sum.Lag = sum.At+p.At, sum.Lag+p.Lag
+	}
+	return sums
+}
+
+// replicas counts the voters of a shard, and those of them that can be reached.
+type replicas struct{ all, alive int64 }
+
+// replication returns the replicas of each shard, and how many nodes can be reached.
+func (s *scrape) replication() (shards map[record.ShardID]replicas, nodes int) {
+	status := s.server.Members().Status()
+	alive := map[record.NodeID]bool{s.broker.NodeID(): true}
+	for _, n := range status.Nodes {
+		if n.Reachable() {
+			alive[n.ID] = true
+		}
+	}
+	shards = map[record.ShardID]replicas{}
+	for _, shard := range status.Shards {
+		r := replicas{all: int64(len(shard.Voters))}
+		for _, id := range shard.Voters {
+			if alive[id] {
+				r.alive++
+			}
+		}
+		shards[shard.ID] = r
+	}
+	return shards, len(alive)
+}

@@ -1,0 +1,217 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+)
+
+// bindingInfo is a binding, in answers and in definitions.
+type bindingInfo struct {
+	Source      string    `json:"source"`
+	Vhost       string    `json:"vhost,omitempty"`
+	Destination string    `json:"destination"`
+	Kind        string    `json:"destination_type"` // queue or exchange
+	Key         string    `json:"routing_key"`
+	Arguments   arguments `json:"arguments"`
+	// Properties names the binding in paths.
+	Properties string `json:"properties_key,omitempty"`
+
+	table wire.Table
+}
+
+func describeBinding(vhost string, x *broker.Binding) bindingInfo {
+	t := wire.Table(x.Arguments)
+	info := bindingInfo{
+		Source: x.Source, Vhost: vhost, Destination: x.Destination, Kind: "queue", Key: x.Key, Arguments: object(t),
+		Properties: propertiesKey(x.Key, t), table: t,
+	}
+	if x.ToExchange {
+		info.Kind = "exchange"
+	}
+	return info
+}
+
+// propertiesKey names a binding among those of the same source and destination.
+func propertiesKey(key string, args wire.Table) string {
+	if len(args) == 0 {
+		if key == "" {
+			return "~"
+		}
+		return url.QueryEscape(key)
+	}
+	sum := md5.Sum(args)
+	return url.QueryEscape(key) + "~" + base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+// implicit is the binding of a queue to the default exchange.
+func implicit(queue *broker.Queue) bindingInfo {
+	return bindingInfo{
+		Vhost: queue.Tenant(), Destination: queue.Name(), Kind: "queue", Key: queue.Name(), Arguments: arguments{},
+		Properties: propertiesKey(queue.Name(), nil),
+	}
+}
+
+// found waits for bindings that a broker finds, and describes them.
+func found(vhost string, find func(done func(iter.Seq[broker.Binding]))) (all []bindingInfo) {
+	answered := make(chan iter.Seq[broker.Binding], 1)
+	find(func(list iter.Seq[broker.Binding]) { answered <- list })
+	for x := range <-answered {
+		all = append(all, describeBinding(vhost, &x))
+	}
+	return all
+}
+
+// allBindings returns the bindings of vhosts, those of the default exchange too.
+func allBindings(b *broker.Broker, vhosts []string) []bindingInfo {
+	all := []bindingInfo{}
+	for _, vhost := range vhosts {
+		all = append(all, bindingsFrom(b, vhost, "")...)
+		all = append(all, found(vhost, func(done func(iter.Seq[broker.Binding])) { b.Bindings(vhost, done) })...)
+	}
+	return ordered(all)
+}
+
+// bindingsFrom returns the bindings of an exchange.
+func bindingsFrom(b *broker.Broker, vhost, source string) (all []bindingInfo) {
+	if source != "" {
+		return found(vhost, func(done func(iter.Seq[broker.Binding])) { b.BindingsFrom(vhost, source, done) })
+	}
+	for queue := range b.Queues(vhost) {
+		all = append(all, implicit(queue))
+	}
+	return all
+}
+
+// bindingsTo returns the bindings to a queue, or to an exchange.
+func bindingsTo(b *broker.Broker, vhost, destination string, toExchange bool) (all []bindingInfo) {
+	if queue := b.Queue(vhost, destination); !toExchange && queue != nil && queue.Definition() != nil {
+		all = append(all, implicit(queue))
+	}
+	return append(all, found(vhost, func(done func(iter.Seq[broker.Binding])) { b.BindingsTo(vhost, destination, toExchange, done) })...)
+}
+
+func ordered(all []bindingInfo) []bindingInfo {
+	slices.SortStableFunc(all, func(x, y bindingInfo) int {
+		return cmp.Or(strings.Compare(x.Vhost, y.Vhost), strings.Compare(x.Source, y.Source), strings.Compare(x.Destination, y.Destination),
+			strings.Compare(x.Key, y.Key), strings.Compare(x.Properties, y.Properties))
+	})
+	return all
+}
+
+// showBindings answers with what a function finds in the vhost of the path.
+func (q *request) showBindings(find func(vhost string) []bindingInfo) {
+	if vhosts, ok := q.tenants(); ok {
+		rows(q, ordered(find(vhosts[0])))
+	}
+}
+
+func (a *api) bindings(q *request) {
+	if vhosts, ok := q.tenants(); ok {
+		rows(q, allBindings(q.broker, vhosts))
+	}
+}
+
+func (a *api) queueBindings(q *request) {
+	if q.named() != nil {
+		q.showBindings(func(vhost string) []bindingInfo { return bindingsTo(q.broker, vhost, q.r.PathValue("name"), false) })
+	}
+}
+
+func (a *api) exchangeSources(q *request) {
+	q.showBindings(func(vhost string) []bindingInfo {
+		return bindingsFrom(q.broker, vhost, exchangeName(q.r.PathValue("name")))
+	})
+}
+
+func (a *api) exchangeDestinations(q *request) {
+	q.showBindings(func(vhost string) []bindingInfo { return bindingsTo(q.broker, vhost, q.r.PathValue("name"), true) })
+}
+
+// between returns the bindings that have the ends that the path names.
+func (q *request) between(vhost string) []bindingInfo {
+	kind := q.r.PathValue("kind")
+	if kind != "q" && kind != "e" {
+		return nil
+	}
+	all := bindingsTo(q.broker, vhost, q.r.PathValue("destination"), kind == "e")
+	source := exchangeName(q.r.PathValue("source"))
+	return slices.DeleteFunc(all, func(x bindingInfo) bool { return x.Source != source })
+}
+
+func (a *api) bindingsBetween(q *request) { q.showBindings(q.between) }
+
+// theBinding returns the binding of the path; without one it has answered.
+func (q *request) theBinding() *bindingInfo {
+	vhosts, ok := q.tenants()
+	if !ok {
+		return nil
+	}
+	for _, x := range q.between(vhosts[0]) {
+		// The path is unescaped already, the key is escaped in both.
+		if x.Properties == q.r.PathValue("key") || x.Properties == url.QueryEscape(q.r.PathValue("key")) {
+			return &x
+		}
+	}
+	q.notFound()
+	return nil
+}
+
+func (a *api) binding(q *request) {
+	if x := q.theBinding(); x != nil {
+		q.answer(x)
+	}
+}
+
+func (a *api) bind(q *request) {
+	var x bindingInfo
+	if !q.read(&x) {
+		return
+	}
+	args, err := wire.FromJSON(x.Arguments)
+	if err = errors.Join(err, short("routing_key", x.Key)); err != nil {
+		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
+		return
+	}
+	source, destination := []byte(exchangeName(q.r.PathValue("source"))), []byte(q.r.PathValue("destination"))
+	var m, answer wire.Method = &wire.QueueBind{Exchange: source, Queue: destination, RoutingKey: []byte(x.Key), Arguments: args}, &wire.QueueBindOk{}
+	switch q.r.PathValue("kind") {
+	case "q":
+	case "e":
+		m, answer = &wire.ExchangeBind{Source: source, Destination: destination, RoutingKey: []byte(x.Key), Arguments: args}, &wire.ExchangeBindOk{}
+	default:
+		q.notFound()
+		return
+	}
+	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, answer) }) {
+		q.w.Header().Set("Location", url.PathEscape(q.r.PathValue("destination"))+"/"+url.QueryEscape(propertiesKey(x.Key, args)))
+		q.done(true)
+	}
+}
+
+func (a *api) unbind(q *request) {
+	x := q.theBinding()
+	if x == nil {
+		return
+	}
+	var m, answer wire.Method = &wire.QueueUnbind{
+		Exchange: []byte(x.Source), Queue: []byte(x.Destination), RoutingKey: []byte(x.Key), Arguments: x.table,
+	}, &wire.QueueUnbindOk{}
+	if x.Kind == "exchange" {
+		m, answer = &wire.ExchangeUnbind{
+			Source: []byte(x.Source), Destination: []byte(x.Destination), RoutingKey: []byte(x.Key), Arguments: x.table,
+		}, &wire.ExchangeUnbindOk{}
+	}
+	if a.as(q, x.Vhost, func(c own) error { return c.Call(m, answer) }) {
+		q.done(false)
+	}
+}

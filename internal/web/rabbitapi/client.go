@@ -1,0 +1,81 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+)
+
+// own is an AMQP client of this server, with the credentials of a request.
+type own struct{ *client.Conn }
+
+// as runs fn as an AMQP client with the request's credentials, and answers when
+// that fails.
+func (a *api) as(q *request, vhost string, fn func(own) error) bool {
+	if !q.broker.Tenant(vhost) {
+		fail(q.w, http.StatusNotFound, "not_found", "vhost_not_found")
+		return false
+	}
+	if !q.mayEnter(vhost) { // an administrator, who sees it
+		fail(q.w, http.StatusUnauthorized, "not_authorised", "Access refused.")
+		return false
+	}
+	c, err := a.dial(q.r.Context(), q, vhost)
+	if err == nil {
+		err = fn(c)
+		c.Abort()
+	}
+	refusal, is := errors.AsType[*client.ClosedError](err)
+	switch {
+	case err == nil:
+		return true
+	case !is:
+		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", err.Error())
+	case refusal.Code == 404:
+		fail(q.w, http.StatusNotFound, "not_found", refusal.Explanation())
+	case refusal.Code == 403:
+		fail(q.w, http.StatusUnauthorized, "not_authorised", refusal.Explanation())
+	default:
+		fail(q.w, http.StatusBadRequest, "bad_request", refusal.Explanation())
+	}
+	return false
+}
+
+func (a *api) dial(ctx context.Context, q *request, vhost string) (own, error) {
+	s := a.node.AMQP()
+	if s == nil {
+		return own{}, errors.New("the server is starting")
+	}
+	ctx, cancel := context.WithTimeout(ctx, clientTime)
+	defer cancel()
+	c, err := s.ConnectFor(ctx, q.host, &client.Login{Vhost: vhost, User: q.user, Mechanisms: []string{client.Inside}, Name: "management API"})
+	if err != nil {
+		return own{}, fmt.Errorf("connecting to AMQP: %w", err)
+	}
+	c.Within(clientTime)
+	return own{c}, nil
+}
+
+// message is a content. Its body is valid until the client reads again.
+type message struct {
+	properties wire.Properties
+	body       []byte
+}
+
+// message reads what follows a method with a content.
+func (c own) message() (m message, err error) {
+	content, err := c.Content()
+	if err != nil {
+		return m, err
+	}
+	if err := m.properties.Parse(bytes.Clone(content.Properties)); err != nil {
+		return m, fmt.Errorf("reading properties: %w", err)
+	}
+	m.body = content.Body
+	return m, nil
+}

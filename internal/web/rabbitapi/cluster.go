@@ -1,0 +1,135 @@
+package rabbitapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Some requests are about what one process alone knows: a node's memory, or shovels and
+// federation links, which run where the metadata group is led. The node that was asked
+// checks the login and the tags, and passes such requests on.
+
+// service names this API between nodes.
+const service = "management"
+
+// forwarded is a request that another node has let in.
+type forwarded struct {
+	Pattern, URL, User string
+	Values             map[string]string // of the path
+	Admin, Sees        bool
+}
+
+// recorded is the answer to one. It implements http.ResponseWriter.
+type recorded struct {
+	Status int
+	Body   []byte
+}
+
+func (*recorded) Header() http.Header      { return http.Header{} }
+func (r *recorded) WriteHeader(status int) { r.Status = status }
+
+func (r *recorded) Write(b []byte) (int, error) {
+	r.Body = append(r.Body, b...)
+	return len(b), nil
+}
+
+// answeredBy returns the node that has to answer a request.
+func answeredBy(route *route, q *request) record.NodeID {
+	switch p := route.pattern; {
+	case strings.Contains(p, "/api/shovels"), strings.Contains(p, "/api/federation-links"):
+		return q.broker.Controller()
+	case strings.Contains(p, "/api/nodes/"), strings.Contains(p, "/api/auth/attempts/"), strings.Contains(p, "/api/healthchecks/node/"):
+		for _, n := range q.broker.Nodes() {
+			if amqp.NameOfNode(n.ID) == q.r.PathValue("name") {
+				return n.ID
+			}
+		}
+	}
+	return q.broker.NodeID()
+}
+
+// handle has a request that was let in answered, here or by another node.
+func (a *api) handle(route *route, q *request) {
+	node := answeredBy(route, q)
+	if node == q.broker.NodeID() {
+		route.handle(a, q)
+		return
+	}
+	values := map[string]string{}
+	for _, name := range []string{"vhost", "name", "id", "node"} {
+		values[name] = q.r.PathValue(name)
+	}
+	switch answer := a.forward(q, node, route.pattern, values); {
+	case answer == nil:
+		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", "the node that knows this does not answer")
+	case len(answer.Body) == 0:
+		q.w.WriteHeader(answer.Status)
+	default:
+		write(q.w, answer.Status, json.RawMessage(answer.Body))
+	}
+}
+
+// forward returns another node's answer to a route, nil if there is none.
+func (a *api) forward(q *request, node record.NodeID, pattern string, values map[string]string) (answer *recorded) {
+	text, err := json.Marshal(forwarded{pattern, q.r.URL.RequestURI(), q.user, values, q.admin, q.sees})
+	if err != nil || json.Unmarshal(a.node.Calls().Ask(q.r.Context(), node, service, text), &answer) != nil {
+		return nil
+	}
+	return answer
+}
+
+// serveForwarded answers what forward has sent.
+func (a *api) serveForwarded(text []byte) []byte {
+	var f forwarded
+	if json.Unmarshal(text, &f) != nil || a.node.AMQP() == nil {
+		return nil
+	}
+	method, _, _ := strings.Cut(f.Pattern, " ")
+	r, err := http.NewRequestWithContext(context.Background(), method, f.URL, http.NoBody)
+	i := slices.IndexFunc(routes, func(x route) bool { return x.pattern == f.Pattern })
+	if err != nil || i < 0 {
+		return nil
+	}
+	for name, value := range f.Values {
+		r.SetPathValue(name, value)
+	}
+	answer := &recorded{}
+	routes[i].handle(a, &request{w: answer, r: r, broker: a.node.Broker(), user: f.User, admin: f.Admin, sees: f.Sees})
+	if text, err = json.Marshal(answer); err != nil {
+		return nil
+	}
+	return text
+}
+
+// nodes describes all nodes; of one that does not answer, that it does not run.
+func (a *api) nodes(q *request) {
+	var all []any
+	for _, n := range q.broker.Nodes() {
+		name := amqp.NameOfNode(n.ID)
+		var row any = map[string]any{"name": name, "type": "disc", "running": false}
+		if n.ID == q.broker.NodeID() {
+			row = a.describeNode(q)
+		} else if answer := a.forward(q, n.ID, "GET /api/nodes/{name}", map[string]string{"name": name}); answer != nil {
+			row = json.RawMessage(answer.Body)
+		}
+		all = append(all, row)
+	}
+	rows(q, all)
+}
+
+// checkCritical answers whether some shard would lose its majority with this node.
+func (a *api) checkCritical(q *request) {
+	if len(q.broker.Nodes()) == 1 {
+		q.healthy(map[string]any{"reason": "single node cluster"})
+	} else if why := a.node.Members().SafeToStop(q.broker.NodeID()); why != "" {
+		q.unhealthy(why, nil)
+	} else {
+		q.healthy(nil)
+	}
+}

@@ -1,0 +1,133 @@
+package rabbitapi
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+)
+
+// definitions are all that was declared, in the form of RabbitMQ's
+// definitions.json.
+type definitions struct {
+	RabbitVersion    string                `json:"rabbit_version"`
+	RabbitMQVersion  string                `json:"rabbitmq_version"`
+	ProductName      string                `json:"product_name"`
+	ProductVersion   string                `json:"product_version"`
+	Users            []userInfo            `json:"users,omitempty"`
+	Vhosts           []vhostInfo           `json:"vhosts,omitempty"`
+	Permissions      []permissionInfo      `json:"permissions,omitempty"`
+	TopicPermissions []topicPermissionInfo `json:"topic_permissions,omitempty"`
+	AccessRules      []ruleInfo            `json:"access_rules,omitempty"` // Polylog's own
+	Parameters       []parameterInfo       `json:"parameters"`
+	GlobalParameters []globalInfo          `json:"global_parameters,omitempty"`
+	Policies         []policyInfo          `json:"policies"`
+	Queues           []queueInfo           `json:"queues"`
+	Exchanges        []exchangeInfo        `json:"exchanges"`
+	Bindings         []bindingInfo         `json:"bindings"`
+	objects
+}
+
+func (a *api) exportDefinitions(q *request) {
+	vhosts, ok := q.tenants()
+	if !ok {
+		return
+	}
+	d := definitions{
+		RabbitVersion: amqp.DefaultVersion, RabbitMQVersion: amqp.DefaultVersion, ProductName: "Polylog", ProductVersion: a.node.Version(),
+		Queues: []queueInfo{}, Exchanges: []exchangeInfo{}, Bindings: []bindingInfo{},
+	}
+	redis, err := surveyRedis(q.broker)
+	if err != nil {
+		q.refused(err)
+		return
+	}
+	whole := q.r.PathValue("vhost") == ""
+	if whole {
+		d.addGlobal(q.broker)
+	}
+	d.Parameters = append(allParameters(q.broker, vhosts), operatorParameters(q.broker, vhosts)...)
+	d.Policies = allPolicies(q.broker, vhosts, false)
+	private := map[[2]string]bool{} // exclusive queues
+	for _, vhost := range vhosts {
+		for x := range q.broker.Exchanges(vhost) {
+			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
+				d.Exchanges = append(d.Exchanges, describeExchange(vhost, x))
+			}
+		}
+		said := vhost
+		if !whole {
+			said = ""
+		}
+		for t := range q.broker.TopicsOf(vhost) {
+			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
+			case exclusive:
+				private[[2]string{vhost, t.Name}] = true
+				continue
+			case !d.add(q.broker, t, said):
+				d.Queues = append(d.Queues, info)
+			}
+			d.addRedis(redis, t, said)
+			d.addKafka(q.broker, t, said)
+		}
+	}
+	for _, x := range allBindings(q.broker, vhosts) {
+		if x.Source != "" && (x.Kind != "queue" || !private[[2]string{x.Vhost, x.Destination}]) {
+			x.Properties = ""
+			d.Bindings = append(d.Bindings, x)
+		}
+	}
+	if !whole {
+		d.forget()
+	}
+	q.answer(d)
+}
+
+// addGlobal exports what is in no vhost.
+func (d *definitions) addGlobal(b *broker.Broker) {
+	for _, u := range b.Users() {
+		info := describeUser(b, u)
+		for _, v := range u.Verifiers {
+			info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})
+		}
+		d.Users = append(d.Users, info)
+	}
+	for _, v := range describeVhosts(b) {
+		d.Vhosts = append(d.Vhosts, v)
+	}
+	slices.SortFunc(d.Vhosts, func(x, y vhostInfo) int { return strings.Compare(x.Name, y.Name) })
+	d.Permissions, d.TopicPermissions = allPermissions(b), allTopicPermissions(b)
+	d.GlobalParameters, d.AccessRules = globals(b), allRules(b)
+}
+
+// forget drops the vhost of everything but parameters, as RabbitMQ does: the
+// definitions of one vhost can be imported into another.
+func (d *definitions) forget() {
+	for i := range d.Policies {
+		d.Policies[i].Vhost = ""
+	}
+	for i := range d.Exchanges {
+		d.Exchanges[i].Vhost = ""
+	}
+	for i := range d.Queues {
+		d.Queues[i].Vhost = ""
+	}
+	for i := range d.Bindings {
+		d.Bindings[i].Vhost = ""
+	}
+}
+
+// operatorParameters are the policies of operators, which definitions have as
+// parameters.
+func operatorParameters(b *broker.Broker, vhosts []string) []parameterInfo {
+	var list []parameterInfo
+	for _, p := range allPolicies(b, vhosts, true) {
+		value, _ := json.Marshal(map[string]any{ // it came as JSON
+			"pattern": p.Pattern, "apply-to": p.ApplyTo, "definition": p.Definition, "priority": p.Priority,
+		})
+		list = append(list, parameterInfo{p.Vhost, componentOperatorPolicy, p.Name, value})
+	}
+	return list
+}

@@ -1,0 +1,174 @@
+package rabbitapi_test
+
+import (
+	"net/url"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/server"
+)
+
+// upstreamed returns a server with a vhost up, whose exchanges and queues those of the
+// default vhost can federate.
+func upstreamed(t *testing.T, fields string) *managed {
+	t.Helper()
+	m := start(t)
+	m.ok(201, "PUT", "/api/vhosts/up", `{}`)
+	m.ok(201, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"uri":"amqp:///up"`+fields+`}}`)
+	return m
+}
+
+// publish publishes to an exchange of a vhost, and reports whether that led anywhere.
+func publish(m *managed, vhost, exchange, key, body string) bool {
+	m.t.Helper()
+	return strings.Contains(m.ok(200, "POST", "/api/exchanges/"+vhost+"/"+exchange+"/publish",
+		`{"properties":{},"routing_key":"`+key+`","payload":"`+body+`","payload_encoding":"string"}`), "true")
+}
+
+func linked(status string) func([]object) bool {
+	return func(all []object) bool { return len(all) == 1 && all[0]["status"] == status }
+}
+
+func none(all []object) bool { return len(all) == 0 }
+
+// What an exchange is bound to here comes to it from the upstream, for as long.
+func TestFederatedExchange(t *testing.T) {
+	m := upstreamed(t, "")
+	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
+	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^x$","definition":{"federation-upstream-set":"all"}}`)
+	l := eventually(m, "/api/federation-links/%2F", linked("running"))[0]
+	for field, want := range map[string]any{
+		"exchange": "x", "upstream_exchange": "x", "type": "exchange", "vhost": "/", "upstream": "u", "uri": "amqp:///up",
+	} {
+		if l[field] != want {
+			t.Errorf("%s is %v, want %v", field, l[field], want)
+		}
+	}
+	if c := get[object](m, "/api/connections/"+url.PathEscape(l["local_connection"].(string))); c["user_provided_name"] != "Federation link (upstream: u, policy: p)" {
+		t.Errorf("the connection: %v", c)
+	}
+	if c := l["local_channel"].(object); c["confirm"] != true {
+		t.Errorf("the channel: %v", c)
+	}
+	if publish(m, "up", "x", "a.b", "0") {
+		t.Error("what nobody here wants leaves the upstream")
+	}
+	here := consumer(m, "q")
+	bind := func(key string) {
+		m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"`+key+`"}`)
+		for !publish(m, "up", "x", key, key) { // the binding is on its way
+		}
+		if got := delivered(m, here, 1); got != key {
+			t.Errorf("bound by %s: %s", key, got)
+		}
+	}
+	bind("a")
+	bind("b")
+	m.ok(204, "DELETE", "/api/federation-links/vhost/%2F/"+l["id"].(string)+"/node/restart", "")
+	m.ok(404, "DELETE", "/api/federation-links/vhost/%2F/0/node/restart", "")
+	if !publish(m, "up", "x", "a", "during the restart") || delivered(m, here, 1) != "during the restart" {
+		t.Error("a restart loses bindings, or messages")
+	}
+	m.ok(204, "DELETE", "/api/bindings/%2F/e/x/q/q/a", "")
+	for publish(m, "up", "x", "a", "a") {
+	}
+	if !publish(m, "up", "x", "b", "b") {
+		t.Error("with one binding went another")
+	}
+	m.ok(204, "DELETE", "/api/policies/%2F/p", "")
+	eventually(m, "/api/federation-links", none)
+	eventually(m, "/api/queues/up", none)
+	eventually(m, "/api/exchanges/up", func(all []object) bool { return len(all) == 8 }) // x and those that every vhost has
+}
+
+// A cluster that is renamed leaves nothing of its old name at the upstream.
+func TestFederationOfRenamedCluster(t *testing.T) {
+	m := upstreamed(t, "")
+	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
+	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^x$","definition":{"federation-upstream":"u"}}`)
+	for _, name := range []string{"one", "two"} {
+		m.ok(204, "PUT", "/api/cluster-name", `{"name":"`+name+`"}`)
+		eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 1 && all[0]["name"] == "federation: x -> "+name+":/:x" })
+	}
+}
+
+// A queue that consumers find empty is filled from the upstream's, after its own
+// consumers.
+func TestFederatedQueue(t *testing.T) {
+	m := upstreamed(t, `,"queue":"there","consumer-tag":"tag","prefetch-count":1`)
+	m.ok(201, "PUT", "/api/queues/%2F/here", `{"durable":true,"arguments":{"x-max-length":9}}`)
+	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^here","apply-to":"queues","definition":{"federation-upstream":"u"}}`)
+	if l := eventually(m, "/api/federation-links", linked("running"))[0]; l["queue"] != "here" || l["upstream_queue"] != "there" || l["consumer_tag"] != "tag" {
+		t.Errorf("the link: %v", l)
+	}
+	if q := get[object](m, "/api/queues/up/there"); q["durable"] != true || q["arguments"].(object)["x-max-length"] != 9.0 || q["consumers"] != 0.0 {
+		t.Errorf("made at the upstream: %v", q)
+	}
+	publish(m, "up", "amq.default", "there", "1")
+	publish(m, "up", "amq.default", "there", "2")
+	if q := get[object](m, "/api/queues/up/there"); q["messages"] != 2.0 {
+		t.Errorf("without consumers here there are %v messages left", q["messages"])
+	}
+	m.ok(204, "DELETE", "/api/queues/%2F/here", "")
+	eventually(m, "/api/federation-links", none)
+	here := consumer(m, "here")
+	if got := delivered(m, here, 2); got != "1 2" {
+		t.Errorf("fetched: %s", got)
+	}
+	here.Abort()
+	eventually(m, "/api/queues/up", func(all []object) bool { return all[0]["consumers"] == 0.0 && all[0]["messages"] == 0.0 })
+}
+
+// In every mode messages come, and the upstream forgets them.
+func TestFederationAckModes(t *testing.T) {
+	m := upstreamed(t, "")
+	here := consumer(m, "q")
+	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
+	m.ok(201, "POST", "/api/bindings/%2F/e/x/q/q", `{"routing_key":"k"}`)
+	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^[xq]$","definition":{"federation-upstream":"u"}}`)
+	eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 2 }) // q, and that of x
+	for _, mode := range []string{"on-confirm", "on-publish", "no-ack"} {
+		m.ok(204, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"uri":"amqp:///up","ack-mode":"`+mode+`"}}`)
+		for from, key := range map[string]string{"amq.default": "q", "x": "k"} {
+			for !publish(m, "up", from, key, mode+" from "+from) { // the binding is on its way
+			}
+			if got := delivered(m, here, 1); got != mode+" from "+from {
+				t.Errorf("with %s from %s: %s", mode, from, got)
+			}
+		}
+		eventually(m, "/api/queues/up", func(all []object) bool { return all[0]["messages"] == 0.0 && all[1]["messages"] == 0.0 })
+	}
+}
+
+// Links end, and leave nothing that runs, with their upstream, their vhost and the server.
+func TestFederationEnds(t *testing.T) {
+	m := start(t)
+	m.ok(201, "PUT", "/api/vhosts/up", `{}`)
+	for _, end := range []func(){
+		func() { m.ok(204, "DELETE", "/api/parameters/federation-upstream/here/u", "") },
+		func() { m.ok(204, "DELETE", "/api/vhosts/here", "") },
+		m.node.(*server.Server).Stop,
+	} {
+		m.do("PUT", "/api/vhosts/here", `{}`)
+		m.do("PUT", "/api/exchanges/here/x", `{"type":"topic"}`)
+		m.do("PUT", "/api/queues/here/q", `{"durable":true}`)
+		m.do("PUT", "/api/policies/here/p", `{"pattern":"^[xq]$","definition":{"federation-upstream":"u"}}`)
+		m.ok(201, "PUT", "/api/parameters/federation-upstream/here/u", `{"value":{"uri":"amqp:///up"}}`)
+		eventually(m, "/api/federation-links", func(all []object) bool {
+			return len(all) == 2 && all[0]["status"] == "running" && all[1]["status"] == "running"
+		})
+		end()
+		stacks := make([]byte, 1<<22)
+		for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
+			all := string(stacks[:runtime.Stack(stacks, true)])
+			if !strings.Contains(all, "/internal/bridge/link.") && !strings.Contains(all, "/internal/bridge/federation.(*queueEnd)") {
+				break
+			}
+			if time.Since(began) > time.Minute {
+				t.Fatal(all)
+			}
+		}
+	}
+}

@@ -1,0 +1,378 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// importing is one import of definitions. It adds what is missing and keeps what
+// exists. What cannot be made does not stop it: that is reported, and the rest is made.
+type importing struct {
+	broker *broker.Broker
+	user   string // who imports, and may do everything in new vhosts
+	vhost  string // where everything goes; "" for where the definitions say
+	skip   bool   // links to other servers that cannot be are no failures
+
+	// What there was before, of kinds that are made one by one; nil until it is needed.
+	vhosts   map[string]vhostInfo
+	policies map[policyID]policyInfo
+
+	// created has the objectID of each topic, queue and stream that the import has created.
+	created sync.Map
+	// displaced are the objects of kafka_names. The map does not change once it has been read.
+	displaced map[objectID]*displacedObject
+
+	kind        atomic.Pointer[kind] // what is being made
+	done, total atomic.Int64         // of that kind
+
+	mu       sync.Mutex // guards what follows
+	report   apitypes.ImportReport
+	unread   map[string]int // counts the fields that nothing reads
+	homeless int            // counts the definitions without a vhost
+	later    []definition   // see afterwards
+	fatal    error          // why nothing more can be made
+}
+
+// definition is one thing to make.
+type definition struct {
+	what string // kind, name and vhost, for people
+	make func() error
+}
+
+// passed is why something is left out, or made in another way, without being a
+// failure: RabbitMQ takes the definition too, and does the same or has what it is about.
+type passed struct{ error }
+
+func (p passed) Unwrap() error { return p.error }
+
+// pass returns err as passed if it is for one of these reasons.
+func pass(err error, reasons ...error) error {
+	for _, reason := range reasons {
+		if errors.Is(err, reason) {
+			return passed{err}
+		}
+	}
+	return err
+}
+
+func (a *api) importDefinitions(q *request) {
+	if strings.HasPrefix(q.r.Header.Get("Content-Type"), "multipart/") {
+		file, _, err := q.r.FormFile("file")
+		if err != nil {
+			fail(q.w, http.StatusBadRequest, "bad_request", "the form has no file: "+err.Error())
+			return
+		}
+		q.r.Body = file
+	}
+	if _, ok := q.tenants(); !ok {
+		return
+	}
+	parts, err := definedParts(q.r.Body)
+	if err != nil {
+		fail(q.w, http.StatusBadRequest, "bad_request", "failed_to_parse_json: "+err.Error())
+		return
+	}
+	im := &importing{
+		broker: q.broker, user: q.user, vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
+		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
+	}
+	if q.r.FormValue("report") == "true" {
+		im.tell(q.w, parts)
+		return
+	}
+	im.run(parts)
+	im.log(a.node.Logger())
+	switch {
+	case im.fatal != nil:
+		q.refused(im.fatal)
+	case im.report.Failed > 0:
+		fail(q.w, http.StatusBadRequest, "bad_request", im.failures())
+	default:
+		q.w.WriteHeader(http.StatusNoContent)
+	}
+}
+
+// Import makes what definitions say, and returns what cannot be here.
+func Import(b *broker.Broker, log *slog.Logger, definitions io.Reader) error {
+	parts, err := definedParts(definitions)
+	if err != nil {
+		return fmt.Errorf("reading definitions: %w", err)
+	}
+	im := &importing{broker: b, user: access.GuestName, report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{}}
+	im.run(parts)
+	im.log(log)
+	switch {
+	case im.fatal != nil:
+		return im.fatal
+	case im.report.Failed > 0:
+		return errors.New(im.failures())
+	}
+	return nil
+}
+
+// definedParts reads definitions. An empty text has none.
+func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) {
+	text, err := textfile.Read(body)
+	if err != nil || len(bytes.TrimSpace(text)) == 0 {
+		return nil, err
+	}
+	if err := checkValues(text, maxValues+len(text)/minValueBytes); err != nil {
+		return nil, err
+	}
+	err = textfile.UnmarshalJSON(text, &parts)
+	return parts, err
+}
+
+// log writes down what a client that has asked for no report is not told.
+func (im *importing) log(l *slog.Logger) {
+	for i, x := range im.report.LeftOut {
+		if i == maxLogged {
+			l.Warn("more of the imported definitions are not here as they say", "count", int64(len(im.report.LeftOut)-i)+im.report.More)
+			return
+		}
+		l.Warn("an imported definition is not here as it says", "definition", x.What, "reason", x.Why)
+	}
+}
+
+// tell runs the import and answers with lines of JSON, each an adminapi.ImportLine. A
+// client that goes leaves the import running.
+func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessage) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		im.run(parts)
+	}()
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
+	_ = flusher.Flush() // the client sees that somebody is at it
+	ticker := time.NewTicker(progressTime)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if k := im.kind.Load(); k != nil {
+				_ = lines.Encode(apitypes.ImportLine{Kind: k.part, Done: im.done.Load(), Total: im.total.Load()})
+				_ = flusher.Flush()
+			}
+		case <-ended:
+			_ = lines.Encode(apitypes.ImportLine{Report: &im.report})
+			return
+		}
+	}
+}
+
+// failures says what could not be made.
+func (im *importing) failures() string {
+	lines := []string{fmt.Sprintf("%d of the definitions cannot be here; the others were imported", im.report.Failed)}
+	for _, x := range im.report.LeftOut {
+		if x.Failed {
+			lines = append(lines, x.What+": "+x.Why)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// run makes what the parts of definitions say, one kind after the other, in the order
+// in which they need each other.
+func (im *importing) run(parts map[string]json.RawMessage) {
+	for _, part := range slices.Sorted(maps.Keys(parts)) {
+		im.judgePart(part, parts[part])
+	}
+	im.readKafkaNames(parts[partKafkaNames])
+	for i := range kinds {
+		k := &kinds[i]
+		if k.part == partKafkaNames { // the lists that create objects are done
+			im.makeDisplaced()
+			im.makeLater()
+			im.reportDisplaced()
+		}
+		text, there := parts[k.part]
+		var items []json.RawMessage
+		switch {
+		case there && json.Unmarshal(text, &items) != nil:
+			im.note(k.field(), errors.New("it is not a list"))
+		case len(items) == 0:
+		case k.global && im.vhost != "":
+			im.note(k.field(), passed{errors.New("it is about the whole server, not about one vhost")})
+		default:
+			im.makeAll(k, items)
+		}
+	}
+	for _, field := range slices.Sorted(maps.Keys(im.unread)) {
+		im.note(field, passed{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
+	}
+	if im.homeless > 0 {
+		im.note("definitions without a vhost", passed{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.homeless, broker.DefaultTenant)})
+	}
+	if im.fatal != nil {
+		im.report.Error = im.fatal.Error()
+	}
+}
+
+// judgePart names a part that definitions do not have. One with a list in it is a
+// failure: somebody wants to have those things.
+func (im *importing) judgePart(part string, text json.RawMessage) {
+	if slices.Contains(remarks, part) || slices.ContainsFunc(kinds, func(k kind) bool { return k.part == part }) {
+		return
+	}
+	var list []json.RawMessage
+	if json.Unmarshal(text, &list) != nil || len(list) == 0 {
+		im.note("field '"+part+"'", passed{errors.New("definitions have no such field")})
+		return
+	}
+	var names []string
+	for i := range kinds {
+		names = append(names, kinds[i].part)
+	}
+	im.note("field '"+part+"'", errors.New("definitions have no such field"+suggestion(part, names)))
+}
+
+// suggestion returns the end of a message about a mistyped name, "" if no known name is near.
+func suggestion(name string, known []string) string {
+	if near := textfile.Nearest(name, known); near != "" {
+		return "; did you mean '" + near + "'?"
+	}
+	return ""
+}
+
+// makeAll makes the definitions of a kind, several at once.
+func (im *importing) makeAll(k *kind, items []json.RawMessage) {
+	im.done.Store(0)
+	im.total.Store(int64(len(items)))
+	im.kind.Store(k)
+	var next atomic.Int64
+	var makers sync.WaitGroup
+	for range min(k.together, len(items)) {
+		makers.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(items)) && !im.over(); i = next.Add(1) - 1 {
+				im.makeOne(k, items[i])
+				im.done.Add(1)
+			}
+		})
+	}
+	makers.Wait()
+}
+
+// makeLater makes what afterwards has postponed.
+func (im *importing) makeLater() {
+	for _, d := range im.later {
+		if im.over() {
+			break
+		}
+		if err := d.make(); err != nil {
+			im.note(d.what, err)
+		}
+	}
+	im.later = nil
+}
+
+// afterwards postpones a part of a definition until all topics, queues and streams exist.
+func (im *importing) afterwards(d definition) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.later = append(im.later, d)
+}
+
+// over reports whether nothing more can be made.
+func (im *importing) over() bool {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	return im.fatal != nil
+}
+
+func (im *importing) makeOne(k *kind, text json.RawMessage) {
+	if err := checkValues(text, maxValues); err != nil {
+		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
+		return
+	}
+	d, err := k.read(im, text)
+	if err != nil {
+		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
+		return
+	}
+	if err := im.readFields(k, text); err != nil {
+		im.note(d.what, err)
+	} else if !im.postpone(k, text, d) {
+		im.makeCounted(d)
+	}
+}
+
+// makeCounted makes a definition, and adds the outcome to the report.
+func (im *importing) makeCounted(d definition) {
+	if err := d.make(); err != nil {
+		im.note(d.what, err)
+		return
+	}
+	im.mu.Lock()
+	im.report.Definitions++
+	im.mu.Unlock()
+}
+
+// readFields notes the fields of a definition that nothing reads. In strictParts, such a field
+// is an error.
+func (im *importing) readFields(k *kind, text json.RawMessage) error {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(text, &fields) // it was read as an object before
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		switch {
+		case slices.Contains(k.fields, name):
+		case slices.Contains(strictParts, k.part):
+			return fmt.Errorf("there is no such field as '%s'%s", name, suggestion(name, k.fields))
+		default:
+			im.mu.Lock()
+			im.unread[fmt.Sprintf("'%s' of %s", name, k.part)]++
+			im.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+// note reports why something is left out, or made in another way. An error of the
+// server itself ends the import.
+func (im *importing) note(what string, err error) {
+	_, harmless := errors.AsType[passed](err)
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	if status, _ := statusOf(err); status == http.StatusServiceUnavailable {
+		im.fatal = err
+		return
+	}
+	if !harmless {
+		im.report.Failed++
+	}
+	if len(im.report.LeftOut) >= maxLeftOut {
+		im.report.More++
+		return
+	}
+	im.report.LeftOut = append(im.report.LeftOut, apitypes.LeftOut{What: what, Why: err.Error(), Failed: !harmless})
+}
+
+// home returns the vhost that a definition goes to.
+func (im *importing) home(vhost string) string {
+	switch {
+	case im.vhost != "":
+		return im.vhost
+	case vhost != "":
+		return vhost
+	}
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.homeless++
+	return broker.DefaultTenant
+}

@@ -1,0 +1,347 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+)
+
+// kind is a kind of definitions.
+type kind struct {
+	part     string // their field of definitions
+	noun     string // what one is called
+	together int    // how many may be made at once
+	global   bool   // they are in no vhost
+	// fields are those that RabbitMQ's versions write; not all of them have to be read.
+	fields []string
+	read   func(*importing, json.RawMessage) (definition, error)
+}
+
+func (k *kind) field() string { return "field '" + k.part + "'" }
+
+// kinds are in the order in which they are made. Policies come before what they apply
+// to, which then begins with them. Limits and links, which are parameters, come last:
+// limits would keep out what is to be there, and links would declare it themselves.
+var kinds = []kind{
+	{
+		"users", "user", importsAtOnce, true,
+		[]string{"name", "password_hash", "hashing_algorithm", "tags", "limits", "password", "polylog_scram"},
+		reader(userInfo{}),
+	}, {
+		"vhosts", "vhost", 1, true,
+		[]string{"name", "description", "tags", "default_queue_type", "metadata", "limits", "tracing", "protected_from_deletion"},
+		reader(vhostInfo{}),
+	}, {
+		"permissions", "permission", importsAtOnce, true,
+		[]string{"user", "vhost", "configure", "write", "read"},
+		reader(permissionInfo{}),
+	}, {
+		"topic_permissions", "topic permission", importsAtOnce, true,
+		[]string{"user", "vhost", "exchange", "write", "read"},
+		reader(topicPermissionInfo{}),
+	}, {
+		"access_rules", "access rule", importsAtOnce, true,
+		[]string{"principal", "principal_type", "permission", "operation", "resource", "pattern", "name", "host"},
+		reader(ruleInfo{}),
+	}, {
+		"policies", "policy", 1, false,
+		[]string{"vhost", "name", "pattern", "apply-to", "definition", "priority"},
+		reader(policyInfo{}),
+	}, {
+		"exchanges", "exchange", importsAtOnce, false,
+		[]string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy"},
+		reader(exchangeInfo{Type: "direct", Durable: true}),
+	}, {
+		"topics", "topic", importsAtOnce, false,
+		[]string{"name", "vhost", "partitions", "config"},
+		reader(topicInfo{}),
+	}, {
+		"queues", "queue", importsAtOnce, false,
+		[]string{"name", "vhost", "durable", "auto_delete", "arguments", "type", "exclusive"},
+		reader(queueInfo{Durable: true}),
+	}, {
+		"kinesis_streams", "Kinesis stream", importsAtOnce, false,
+		[]string{
+			"name", "vhost", "shards", "mode", "retention_hours", "max_record_kib", "distribution", "warm_throughput_mibps", "key_id",
+			"shard_level_metrics", "tags", "policy", "consumers", "closed_shards",
+		},
+		reader(kinesisInfo{}),
+	}, {
+		"sqs_queues", "SQS queue", importsAtOnce, false,
+		[]string{"name", "vhost", "attributes", "tags"},
+		reader(sqsInfo{}),
+	}, {
+		"redis_streams", "Redis stream", importsAtOnce, false,
+		[]string{"name", "vhost", "partition", "groups", "groups_base64", "idmp_duration", "idmp_maxsize"},
+		reader(redisInfo{}),
+	}, {
+		partKafkaNames, "Kafka name", 1, false,
+		[]string{"name", "kafka_name"},
+		reader(kafkaNameInfo{}),
+	}, {
+		"topic_configs", "topic settings", importsAtOnce, false,
+		[]string{"name", "vhost", "config"},
+		reader(topicConfigInfo{}),
+	}, {
+		"bindings", "binding", importsAtOnce, false,
+		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
+		reader(bindingInfo{Kind: "queue"}),
+	}, {
+		"parameters", "parameter", 1, false,
+		[]string{"vhost", "component", "name", "value"},
+		reader(parameterInfo{}),
+	}, {
+		"global_parameters", "global parameter", 1, true,
+		[]string{"name", "value"},
+		reader(globalInfo{}),
+	},
+}
+
+// strictParts are the lists in which an unknown field fails its entry. RabbitMQ does not write
+// them, so the field is a mistake, and an object created without it would keep its defaults.
+var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs"}
+
+// remarks are the fields that say something about the definitions themselves.
+var remarks = []string{
+	"rabbit_version", "rabbitmq_version", "product_name", "product_version", "rabbitmq_definition_format", "explanation",
+	"original_cluster_name", "original_vhost_name", "metadata", "description", "limits", "default_queue_type",
+}
+
+// reader reads definitions of a type; what they do not say is as in fresh.
+func reader[T any, P interface {
+	*T
+	definition(*importing) definition
+}](fresh T) func(*importing, json.RawMessage) (definition, error) {
+	return func(im *importing, text json.RawMessage) (definition, error) {
+		x := fresh
+		if err := textfile.UnmarshalJSON(text, &x); err != nil {
+			return definition{}, err
+		}
+		return P(&x).definition(im), nil
+	}
+}
+
+// called names a definition for people.
+func called(noun, name, vhost string) string {
+	return fmt.Sprintf("%s '%s' in vhost '%s'", noun, name, vhost)
+}
+
+func (u *userInfo) definition(im *importing) definition {
+	what := "user '" + u.Name + "'"
+	return definition{what, func() error {
+		err := u.load(im.broker)
+		if !errors.Is(err, broker.ErrInvalidUser) || u.Hash == "" {
+			return err
+		}
+		// A hash that no password has here: who has the user's rights must stay the same.
+		spec := &broker.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.User(u.Name) != nil}
+		if _, failed := putUser(im.broker, spec); failed != nil {
+			return failed
+		}
+		im.note(what, passed{fmt.Errorf("nobody can log in with its password, set another one: %w", err)})
+		return nil
+	}}
+}
+
+func (v *vhostInfo) definition(im *importing) definition {
+	return definition{"vhost '" + v.Name + "'", func() error {
+		if err := im.putVhost(v); err != nil {
+			return err
+		}
+		protected, said := v.Metadata[parameter.Protected].(bool)
+		if !said || protected == im.broker.TenantProtected(v.Name) {
+			return nil
+		}
+		return wait(func(done func(error)) { im.broker.ProtectTenant(v.Name, protected, done) })
+	}}
+}
+
+// putVhost makes a vhost, or changes what is said of one.
+func (im *importing) putVhost(v *vhostInfo) error {
+	info := v.info()
+	if im.vhosts == nil {
+		im.vhosts = describeVhosts(im.broker)
+	}
+	if old, ok := im.vhosts[v.Name]; ok { // what is not said stays
+		was := old.info()
+		info = broker.TenantInfo{
+			Description: cmp.Or(info.Description, was.Description), Tags: cmp.Or(info.Tags, was.Tags), QueueType: cmp.Or(info.QueueType, was.QueueType),
+		}
+		if info == was {
+			return nil
+		}
+	}
+	_, err := createVhost(im.broker, im.user, v.Name, info)
+	return err
+}
+
+func (p *permissionInfo) definition(im *importing) definition {
+	return definition{called("permission of user", p.User, p.Vhost), func() error {
+		return wait(func(done func(error)) { im.broker.SetPermission(p.User, p.Vhost, p.Configure, p.Write, p.Read, done) })
+	}}
+}
+
+func (p *topicPermissionInfo) definition(im *importing) definition {
+	return definition{called("topic permission of user", p.User, p.Vhost), func() error {
+		return wait(func(done func(error)) {
+			im.broker.SetTopicPermission(p.User, p.Vhost, p.Exchange, p.Write, p.Read, done)
+		})
+	}}
+}
+
+func (p *policyInfo) definition(im *importing) definition {
+	p.Vhost = im.home(p.Vhost)
+	return im.policy(p, false)
+}
+
+// policy makes a policy without the settings that mean nothing here.
+func (im *importing) policy(p *policyInfo, operator bool) definition {
+	what := called("policy", p.Name, p.Vhost)
+	if operator {
+		what = "operator " + what
+	}
+	return definition{what, func() error {
+		if im.hasPolicy(p, operator) {
+			return nil
+		}
+		_, err := p.put(im.broker, operator)
+		unknown, ok := errors.AsType[*broker.UnknownSettingsError](err)
+		if !ok {
+			return err
+		}
+		for _, name := range unknown.Names {
+			delete(p.Definition, name)
+		}
+		if len(p.Definition) == 0 {
+			return passed{err}
+		}
+		im.note(what, passed{err})
+		_, err = p.put(im.broker, operator)
+		return err
+	}}
+}
+
+// policyID names a policy.
+type policyID struct {
+	vhost, name string
+	operator    bool
+}
+
+// hasPolicy reports whether there was such a policy before the import.
+func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
+	if im.policies == nil {
+		im.policies = map[policyID]policyInfo{}
+		vhosts := slices.Collect(im.broker.Tenants())
+		for _, operator := range []bool{false, true} {
+			for _, old := range allPolicies(im.broker, vhosts, operator) {
+				im.policies[policyID{old.Vhost, old.Name, operator}] = old
+			}
+		}
+	}
+	old, ok := im.policies[policyID{p.Vhost, p.Name, operator}]
+	return ok && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && text(old.Definition) == text(p.Definition)
+}
+
+// kept says that something exists in another way, which stays.
+func kept(err error) error {
+	if errors.Is(err, broker.ErrNotEquivalent) {
+		return passed{fmt.Errorf("it exists and stays as it is: %w", err)}
+	}
+	return err
+}
+
+func (x *exchangeInfo) definition(im *importing) definition {
+	x.Vhost = im.home(x.Vhost)
+	return definition{called("exchange", x.Name, x.Vhost), func() error {
+		args, err := wire.FromJSON(x.Arguments)
+		if err != nil {
+			return err
+		}
+		spec := &broker.ExchangeSpec{
+			Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
+			Arguments: broker.Table(args),
+		}
+		err = wait(func(done func(error)) { im.broker.DeclareExchange(spec, func(_ bool, err error) { done(err) }) })
+		return pass(kept(err), broker.ErrReserved)
+	}}
+}
+
+func (x *queueInfo) definition(im *importing) definition {
+	x.Vhost = im.home(x.Vhost)
+	return definition{called("queue", x.Name, x.Vhost), func() error {
+		if strings.HasPrefix(x.Name, "amq.") {
+			return passed{errors.New("the server gave it its name, and nobody would ask for it again")}
+		}
+		err := im.creating(x.Vhost, x.Name, func() error { return x.declare(im.broker) })
+		if err == nil {
+			im.warnOfFIFOName(x)
+		}
+		return pass(err, broker.ErrLocked)
+	}}
+}
+
+func (x *bindingInfo) definition(im *importing) definition {
+	x.Vhost = im.home(x.Vhost)
+	what := fmt.Sprintf("binding of %s '%s' to exchange '%s' in vhost '%s'", x.Kind, x.Destination, x.Source, x.Vhost)
+	return definition{what, func() error {
+		args, err := wire.FromJSON(x.Arguments)
+		switch {
+		case err != nil:
+			return err
+		case x.Kind != "queue" && x.Kind != "exchange":
+			return fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
+		}
+		binding := &broker.Binding{
+			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: broker.Table(args),
+		}
+		err = wait(func(done func(error)) { im.broker.Bind(binding, nil, done) })
+		// Those of clients that were connected to RabbitMQ are exported too.
+		return pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
+	}}
+}
+
+func (p *parameterInfo) definition(im *importing) definition {
+	p.Vhost = im.home(p.Vhost)
+	if operators := p.Component == componentOperatorPolicy; operators || p.Component == componentPolicy {
+		policy := policyInfo{}
+		if err := textfile.UnmarshalJSON(p.Value, &policy); err != nil {
+			return definition{called(p.Component, p.Name, p.Vhost), func() error { return err }}
+		}
+		policy.Vhost, policy.Name = p.Vhost, p.Name
+		return im.policy(&policy, operators)
+	}
+	return definition{called(p.Component, p.Name, p.Vhost), func() error {
+		if slices.Contains(bookkeeping, p.Component) {
+			return nil
+		}
+		if _, err := p.judge(); err != nil {
+			if im.skip {
+				err = passed{err}
+			}
+			return err
+		}
+		_, err := p.put(im.broker)
+		return err
+	}}
+}
+
+// bookkeeping are components of parameters in which RabbitMQ notes what it is doing.
+var bookkeeping = []string{"exchange-delete-in-progress", "imported_definition_hash_value"}
+
+func (g *globalInfo) definition(im *importing) definition {
+	return definition{"global parameter '" + g.Name + "'", func() error {
+		if g.Name == clusterIDParameter { // that cluster's, which is not this one
+			return nil
+		}
+		_, err := g.put(im.broker)
+		return err
+	}}
+}

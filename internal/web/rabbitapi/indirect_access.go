@@ -1,0 +1,232 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	routing "github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// Shovels, federation links and policies act with the server's rights. This file checks, when one
+// is defined, that its user could do the same directly. Administrators are exempt, since they can
+// give themselves any right.
+
+// forbidden answers with err, unless it is nil, and reports whether it has.
+func (q *request) forbidden(err error) bool {
+	if err != nil {
+		fail(q.w, http.StatusUnauthorized, "not_authorised", err.Error())
+	}
+	return err != nil
+}
+
+func (q *request) principal() access.Principal { return access.Principal{Name: q.user, Host: q.host} }
+
+func (q *request) authorize(a access.Action, vhost string, t access.Type, name string) error {
+	return q.broker.Authorize(q.principal(), a, access.Resource{Tenant: vhost, Type: t, Name: name})
+}
+
+func (q *request) denies(a access.Action, vhost, queue string) bool {
+	return q.broker.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
+}
+
+// withoutLogin returns the vhosts of this server that URIs may enter with rights that the server
+// lends them: without a password, or as guest, which is let in because the link connects from
+// this machine.
+func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
+	for _, u := range uris {
+		if u.Local() && u.Password == "" || u.User == access.GuestName && q.mayAdmitGuest(u) {
+			vhosts = append(vhosts, u.Vhost)
+		}
+	}
+	return vhosts
+}
+
+// mayAdmitGuest reports whether a URI may lead to this server over loopback. A host name is not
+// resolved, because it may resolve to another address when the link connects. The port is ignored,
+// because other nodes of the cluster may run on this machine.
+func (q *request) mayAdmitGuest(u *client.URI) bool {
+	if ip, err := netip.ParseAddr(u.Host); err == nil {
+		ip = ip.WithZone("").Unmap()
+		return ip.IsLoopback() || ip.IsUnspecified()
+	}
+	return u.Local() || strings.EqualFold(u.Host, "localhost") || q.broker.User(access.GuestName) != nil
+}
+
+// authorizeParameter returns why the user may not set a valid parameter.
+func (q *request) authorizeParameter(p *parameterInfo) error {
+	switch {
+	case q.admin:
+	case p.Component == shovel.Component:
+		return q.authorizeShovel(p)
+	case p.Component == federation.Upstream:
+		return q.authorizeUpstream(p)
+	case p.Component == federation.UpstreamSet:
+		return q.authorizeUpstreams(p.Vhost, "")
+	}
+	return nil
+}
+
+func (q *request) authorizeShovel(p *parameterInfo) error {
+	c, err := shovel.Parse(p.Name, p.Value)
+	if err != nil {
+		return err
+	}
+	for _, vhost := range q.withoutLogin(c.Source.URIs) {
+		err = cmp.Or(err, q.authorizeSource(vhost, &c.Source))
+	}
+	for _, vhost := range q.withoutLogin(c.Destination.URIs) {
+		err = cmp.Or(err, q.authorizeDestination(vhost, &c.Destination))
+	}
+	if err != nil {
+		return fmt.Errorf("%w (a URI needs your own rights on this server, unless it has the password of a user other than guest)", err)
+	}
+	return nil
+}
+
+func (q *request) authorizeSource(vhost string, from *shovel.Source) error {
+	if from.Exchange != "" {
+		return q.authorizeExchange(access.Consume, vhost, from.Exchange, &from.Key)
+	}
+	return cmp.Or(q.authorize(access.Consume, vhost, access.Topic, from.Queue), q.authorizeDeclare(vhost, from.Queue, from.Arguments, from.Predeclared))
+}
+
+func (q *request) authorizeDestination(vhost string, to *shovel.Destination) error {
+	switch {
+	case to.Queue != nil:
+		err := q.authorize(access.Produce, vhost, access.Topic, *to.Queue)
+		if err != nil && !q.denies(access.Produce, vhost, *to.Queue) { // an AMQP client needs only the default exchange
+			err = q.authorize(access.Produce, vhost, access.Exchange, "")
+		}
+		return cmp.Or(err, q.authorizeDeclare(vhost, *to.Queue, to.Arguments, to.Predeclared))
+	case to.Exchange != nil:
+		return q.authorizeExchange(access.Produce, vhost, *to.Exchange, to.Key)
+	case !q.broker.AccessSnapshot().PermitsAll(q.user, access.Produce, shard.TenantKey(vhost)):
+		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", q.user, vhost)
+	}
+	return nil
+}
+
+// authorizeExchange authorizes publishing or binding with a routing key; nil stands for any key.
+func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key *string) error {
+	if err := q.authorize(a, vhost, access.Exchange, exchange); err != nil {
+		return err
+	}
+	if key != nil {
+		return q.broker.AuthorizeKey(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}, *key)
+	}
+	limits := func(t access.TopicPermission) bool {
+		return t.Tenant == shard.TenantKey(vhost) && t.Exchange == exchange
+	}
+	if u := q.broker.User(q.user); u == nil || slices.ContainsFunc(u.Topics, limits) {
+		return fmt.Errorf("user '%s' may use only some routing keys at exchange '%s': give the shovel a dest-exchange-key", q.user, exchange)
+	}
+	return nil
+}
+
+// authorizeDeclare authorizes the declaration that a shovel makes if its queue is missing.
+func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, predeclared bool) (err error) {
+	if predeclared {
+		return nil
+	}
+	if q.broker.TopicOf(vhost, queue) == nil {
+		err = q.authorize(access.Create, vhost, access.Topic, queue)
+	}
+	if v, ok := arguments.Get("x-dead-letter-exchange"); ok {
+		err = cmp.Or(err, q.authorize(access.Consume, vhost, access.Topic, queue), q.authorize(access.Produce, vhost, access.Exchange, string(v.Raw)))
+	}
+	return err
+}
+
+// authorizeUpstream requires every right in the vhosts that an upstream enters withoutLogin.
+// Policies and upstream sets choose later what it reads and declares there.
+func (q *request) authorizeUpstream(p *parameterInfo) error {
+	fields, err := link.ReadFields(p.Value)
+	if err != nil {
+		return err
+	}
+	var uris []*client.URI
+	if err := link.URIs(&uris, fields["uri"], p.Vhost); err != nil {
+		return err
+	}
+	rights := q.broker.AccessSnapshot()
+	for _, vhost := range q.withoutLogin(uris) {
+		tenant := shard.TenantKey(vhost)
+		lacks := func(a access.Action) bool { return !rights.PermitsAll(q.user, a, tenant) }
+		if lacks(access.Create) || lacks(access.Produce) || lacks(access.Consume) || len(rights.TopicDenials(q.principal(), tenant)) > 0 {
+			return fmt.Errorf("upstream '%s' can read everything in vhost '%s', and user '%s' may not: put a user other than guest and its password into the URI",
+				p.Name, vhost, q.user)
+		}
+	}
+	return nil
+}
+
+// authorizeUpstreams authorizes the use of a vhost's stored upstream of this name, or of all for "".
+func (q *request) authorizeUpstreams(vhost, name string) (err error) {
+	for _, p := range allParameters(q.broker, []string{vhost}) {
+		if p.Component == federation.Upstream && (name == "" || p.Name == name) {
+			err = cmp.Or(err, q.authorizeUpstream(&p))
+		}
+	}
+	return err
+}
+
+// authorizePolicy returns why the user may not set a policy. The policy that it replaces counts too.
+func (q *request) authorizePolicy(p *policyInfo) error {
+	if q.admin {
+		return nil
+	}
+	err := q.authorizeScope(p)
+	for _, old := range allPolicies(q.broker, []string{p.Vhost}, false) {
+		if old.Name == p.Name {
+			err = cmp.Or(err, q.authorizeScope(&old))
+		}
+	}
+	if name, _ := p.Definition["federation-upstream"].(string); name != "" ||
+		p.Definition["federation-upstream-set"] != nil || p.Definition["federation-upstream-pattern"] != nil {
+		err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, name))
+	}
+	exchange, _ := p.Definition["dead-letter-exchange"].(string)
+	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
+		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))
+	}
+	return err
+}
+
+// authorizeScope refuses a policy whose pattern covers a name on which the user has a denial,
+// whether or not an object has that name yet.
+func (q *request) authorizeScope(p *policyInfo) error {
+	denials := q.broker.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
+	if q.admin || len(denials) == 0 || p.ApplyTo == routing.ToExchanges {
+		return nil
+	}
+	pattern, err := access.NewPattern(p.Pattern)
+	if err != nil {
+		return err
+	}
+	refusal := func(what string) error {
+		return fmt.Errorf("policy '%s' can apply to %s: use a narrower pattern, such as ^name$ or ^prefix, or ask an administrator", p.Name, what)
+	}
+	for _, r := range denials {
+		if r.MayOverlap(pattern) {
+			return refusal("names of the rule \"" + r.String() + "\"")
+		}
+	}
+	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
+	for t := range q.broker.TopicsOf(p.Vhost) { // a denial may be on another of its names
+		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
+			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,216 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+)
+
+// This file has the definitions of the objects that RabbitMQ does not know.
+//
+// An object is created by the first list that has it: topics, queues, and then those of Kinesis,
+// SQS and Redis. A later list that has it too adds the settings of its protocol, such as
+// the SQS attributes of a queue that was declared over AMQP.
+
+// objects are the lists of those objects. RabbitMQ ignores them in an import.
+type objects struct {
+	Topics         []topicInfo   `json:"topics,omitempty"`
+	SQSQueues      []sqsInfo     `json:"sqs_queues,omitempty"`
+	KinesisStreams []kinesisInfo `json:"kinesis_streams,omitempty"`
+	RedisStreams   []redisInfo   `json:"redis_streams,omitempty"`
+
+	KafkaNames   []kafkaNameInfo   `json:"kafka_names,omitempty"`
+	TopicConfigs []topicConfigInfo `json:"topic_configs,omitempty"`
+}
+
+// texts are settings by name. In a file a value may also be a number, a boolean or an object,
+// which stands for its JSON.
+type texts map[string]string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *texts) UnmarshalJSON(b []byte) error {
+	var raw map[string]json.RawMessage
+	if err := json.Unmarshal(b, &raw); err != nil {
+		return err
+	}
+	*t = texts{}
+	for name, value := range raw {
+		var text string
+		if json.Unmarshal(value, &text) != nil {
+			var compact bytes.Buffer
+			_ = json.Compact(&compact, value) // it was parsed above
+			text = compact.String()
+		}
+		(*t)[name] = text
+	}
+	return nil
+}
+
+type topicInfo struct {
+	Name  string `json:"name"`
+	Vhost string `json:"vhost,omitempty"`
+	// Partitions is nil or -1 for the server's default.
+	Partitions *int32 `json:"partitions"`
+	Config     texts  `json:"config,omitempty"`
+}
+
+type sqsInfo struct {
+	Name       string `json:"name"`
+	Vhost      string `json:"vhost,omitempty"`
+	Attributes texts  `json:"attributes,omitempty"`
+	Tags       texts  `json:"tags,omitempty"`
+}
+
+type kinesisInfo struct{ kinesis.Definition }
+
+// kafkaOffsets is the topic that the server creates for Kafka's tools.
+const kafkaOffsets = "__consumer_offsets"
+
+// add exports a topic, queue or stream, and reports whether these lists are enough to create
+// it. vhost is what they are to say of its vhost.
+func (o *objects) add(b *broker.Broker, t *broker.Topic, vhost string) (whole bool) {
+	if d, own := sqs.DefinitionOf(b.QueueOf(t.Partitions[0])); d != nil && len(t.Partitions) == 1 {
+		o.SQSQueues, whole = append(o.SQSQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
+	}
+	if d, own := kinesis.DefinitionOf(t); d != nil {
+		d.Tenant = vhost
+		o.KinesisStreams, whole = append(o.KinesisStreams, kinesisInfo{*d}), own
+	}
+	if whole || t.Definition != nil {
+		return whole
+	}
+	if t.Name != kafkaOffsets {
+		o.Topics = append(o.Topics, topicInfo{t.Name, vhost, new(int32(len(t.Partitions))), textsOf(t.Config)})
+	}
+	return true
+}
+
+// objectID names a topic, queue or stream.
+type objectID struct{ vhost, name string }
+
+// creating runs create, and notes if that has created the object.
+func (im *importing) creating(vhost, name string, create func() error) error {
+	if !im.broker.Tenant(vhost) {
+		return fmt.Errorf("there is no vhost '%s'; list it under 'vhosts', or create it with 'polylog vhost create'", vhost)
+	}
+	existed := im.broker.TopicOf(vhost, name) != nil
+	err := create()
+	if err == nil && !existed {
+		im.created.Store(objectID{vhost, name}, true)
+	}
+	return kept(err)
+}
+
+// hasCreated reports whether this import has created an object.
+func (im *importing) hasCreated(id objectID) bool {
+	_, created := im.created.Load(id)
+	return created
+}
+
+// protocolDefinition is an object as one protocol defines it.
+type protocolDefinition interface {
+	// Create creates the object, or compares it with the existing one.
+	Create(*broker.Broker) error
+	// Apply gives the settings to an object that an earlier list has created.
+	Apply(*broker.Broker) error
+}
+
+func (im *importing) define(vhost, name string, d protocolDefinition) error {
+	if im.hasCreated(objectID{vhost, name}) {
+		return d.Apply(im.broker)
+	}
+	return im.creating(vhost, name, func() error { return d.Create(im.broker) })
+}
+
+// vhostOf is home for the objects of protocols that know no vhosts: leaving it out is usual.
+func (im *importing) vhostOf(vhost string) string {
+	return cmp.Or(im.vhost, vhost, broker.DefaultTenant)
+}
+
+func (x *topicInfo) definition(im *importing) definition {
+	x.Vhost = im.vhostOf(x.Vhost)
+	return definition{called("topic", x.Name, x.Vhost), func() error {
+		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.broker, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
+	}}
+}
+
+// create creates the topic. displaced allows it a Kafka name other than its own name.
+func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
+	t := broker.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
+	if x.Partitions != nil {
+		t.Partitions = *x.Partitions
+	}
+	if t.Partitions == 0 {
+		return errors.New("partitions is 0; give at least 1, or leave it out for the server's default")
+	}
+	if displaced {
+		if err := wait(func(done func(error)) { b.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
+			return err
+		}
+	}
+	err := wait(func(done func(error)) {
+		b.CreateTopics([]broker.NewTopic{t}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+	})
+	has := b.TopicOf(x.Vhost, x.Name)
+	switch {
+	case !errors.Is(err, broker.ErrTopicExists) || has == nil:
+		return err
+	case has.Definition != nil:
+		return errors.New("a queue or a stream has that name")
+	case t.Partitions > 0 && int(t.Partitions) != len(has.Partitions):
+		return fmt.Errorf("%w: it has %d partitions", broker.ErrNotEquivalent, len(has.Partitions))
+	}
+	return compareConfig(has.Config, t.Config)
+}
+
+func (x *sqsInfo) definition(im *importing) definition {
+	d := &sqs.Definition{Tenant: im.vhostOf(x.Vhost), Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
+	what := called("SQS queue", d.Name, d.Tenant)
+	return definition{what, func() error {
+		moved := im.vhost != "" && d.MoveRedriveSources()
+		if err := wait(func(done func(error)) { im.broker.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
+			return fmt.Errorf("its Kafka name is taken: %w", err)
+		}
+		if err := im.define(d.Tenant, d.Name, d); err != nil {
+			return err
+		}
+		created := func(name string) bool { return im.hasCreated(objectID{d.Tenant, name}) }
+		if moved && created(d.Name) {
+			im.note(what, passed{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
+		}
+		im.afterwards(definition{"redrive policy of " + what, func() error {
+			return pass(kept(d.SetRedrivePolicy(im.broker, created)), sqs.ErrNoDeadLetterQueue)
+		}})
+		return nil
+	}}
+}
+
+func (x *kinesisInfo) definition(im *importing) definition {
+	x.Tenant = im.vhostOf(x.Tenant)
+	what := called("Kinesis stream", x.Name, x.Tenant)
+	return definition{what, func() error {
+		err := im.define(x.Tenant, x.Name, &x.Definition)
+		if t := im.broker.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
+			im.note(what, passed{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
+				"its shards are all open and end with number %d", len(t.Partitions)-1)})
+		}
+		return err
+	}}
+}
+
+// warnOfFIFOName reports a queue that SQS clients will take for a FIFO queue, which it is not.
+// It is not made one: to RabbitMQ's clients, whose definitions these may be, the name means
+// nothing, and they would get one message at a time.
+func (im *importing) warnOfFIFOName(x *queueInfo) {
+	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && q != nil && !q.OwnSettings().Grouped {
+		im.note(called("queue", x.Name, x.Vhost), passed{errors.New(
+			"it is a standard queue despite its name; for an SQS FIFO queue, delete it and list it under 'sqs_queues' instead of 'queues'")})
+	}
+}

@@ -1,0 +1,193 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
+)
+
+// This file has the definitions of what only Kafka knows of other protocols' objects: their
+// Kafka names and topic settings.
+//
+// Of two objects with the same usual Kafka name, the one that is created first gets it. So an
+// export lists the objects that have another name, and an import creates those last.
+
+const partKafkaNames = "kafka_names"
+
+// creatingParts are the lists whose entries can create a topic, queue or stream.
+var creatingParts = []string{"topics", "queues", "kinesis_streams", "sqs_queues", "redis_streams"}
+
+// kafkaNameInfo is an object of the default vhost whose usual Kafka name was taken.
+type kafkaNameInfo struct {
+	Name string `json:"name"`
+	// KafkaName is "" if Kafka clients do not see the object.
+	KafkaName string `json:"kafka_name"`
+}
+
+// topicConfigInfo has the topic settings that a Kafka client has changed on a queue or stream.
+type topicConfigInfo struct {
+	Name   string `json:"name"`
+	Vhost  string `json:"vhost,omitempty"`
+	Config texts  `json:"config"`
+}
+
+// kafkaNameOf returns an object's Kafka name, "" if it has none. displaced means that it would
+// have another if no other object had taken that.
+func kafkaNameOf(b *broker.Broker, t *broker.Topic) (name string, displaced bool) {
+	if t.Hidden && t.Spelled == nil {
+		return "", false
+	}
+	if seen := b.TopicByID(t.UUID); seen != nil {
+		name = seen.Name
+	}
+	return name, name != topic.Spelling(t.Name)
+}
+
+// addKafka exports an object's Kafka name and topic settings, unless creating it yields them.
+func (o *objects) addKafka(b *broker.Broker, t *broker.Topic, vhost string) {
+	if name, displaced := kafkaNameOf(b, t); displaced {
+		o.KafkaNames = append(o.KafkaNames, kafkaNameInfo{t.Name, name})
+	}
+	if altered := b.AlteredConfig(t); len(altered) > 0 {
+		o.TopicConfigs = append(o.TopicConfigs, topicConfigInfo{t.Name, vhost, textsOf(altered)})
+	}
+}
+
+// displacedObject is an entry of kafka_names with the definitions that wait for its turn.
+type displacedObject struct {
+	kafkaNameInfo
+	definitions []definition
+}
+
+// readKafkaNames notes which objects are to be created last. A malformed list is reported
+// when its turn comes.
+func (im *importing) readKafkaNames(text json.RawMessage) {
+	var list []kafkaNameInfo
+	if textfile.UnmarshalJSON(text, &list) != nil {
+		return
+	}
+	im.displaced = map[objectID]*displacedObject{}
+	for _, x := range list {
+		im.displaced[objectID{broker.DefaultTenant, x.Name}] = &displacedObject{kafkaNameInfo: x}
+	}
+}
+
+// postpone keeps d, which was read from text, for makeDisplaced if it defines an object of
+// kafka_names, and reports whether it does.
+func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool {
+	var id struct{ Name, Vhost string }
+	if len(im.displaced) == 0 || !slices.Contains(creatingParts, k.part) || json.Unmarshal(text, &id) != nil {
+		return false
+	}
+	x := im.displaced[objectID{im.vhostOf(id.Vhost), id.Name}]
+	if x == nil {
+		return false
+	}
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	x.definitions = append(x.definitions, d)
+	return true
+}
+
+// makeDisplaced creates the objects of kafka_names one by one. A distinct name is longer than
+// the name that was taken, which may itself be a distinct one, so the shortest comes first.
+func (im *importing) makeDisplaced() {
+	for _, x := range slices.SortedFunc(maps.Values(im.displaced), func(a, b *displacedObject) int {
+		return cmp.Or(cmp.Compare(len(a.KafkaName), len(b.KafkaName)), cmp.Compare(a.KafkaName, b.KafkaName), cmp.Compare(a.Name, b.Name))
+	}) {
+		for _, d := range x.definitions {
+			if !im.over() {
+				im.makeCounted(d)
+			}
+		}
+	}
+}
+
+// reportDisplaced names the new objects that did not get their usual Kafka names although
+// kafka_names does not list them.
+func (im *importing) reportDisplaced() {
+	for t := range im.broker.TopicsOf(broker.DefaultTenant) {
+		id := objectID{broker.DefaultTenant, t.Name}
+		name, displaced := kafkaNameOf(im.broker, t)
+		if !displaced || !im.hasCreated(id) || im.displaced[id] != nil {
+			continue
+		}
+		why := fmt.Errorf("it is '%s', because another object has '%s'", name, topic.Spelling(t.Name))
+		if name == "" {
+			why = fmt.Errorf("it has none, because another object has '%s'; to give it one, finish the cluster's upgrade, delete it and import again", topic.Spelling(t.Name))
+		}
+		im.note(called("Kafka name of", t.Name, id.vhost), passed{why})
+	}
+}
+
+func (x *kafkaNameInfo) definition(im *importing) definition {
+	vhost := im.vhostOf("")
+	return definition{called("Kafka name of", x.Name, vhost), func() error {
+		t := im.broker.TopicOf(vhost, x.Name)
+		switch {
+		case t == nil:
+			return errNoSuchObject
+		case vhost != broker.DefaultTenant: // no object has a Kafka name there
+			return nil
+		}
+		if name, _ := kafkaNameOf(im.broker, t); name != x.KafkaName {
+			return passed{fmt.Errorf("it is '%s' here, not '%s'; update the Kafka clients and access rules that use either name", name, x.KafkaName)}
+		}
+		return nil
+	}}
+}
+
+var errNoSuchObject = errors.New("there is no such topic, queue or stream")
+
+func (x *topicConfigInfo) definition(im *importing) definition {
+	x.Vhost = im.vhostOf(x.Vhost)
+	return definition{called("topic settings of", x.Name, x.Vhost), func() error {
+		t := im.broker.TopicOf(x.Vhost, x.Name)
+		switch {
+		case t == nil:
+			return errNoSuchObject
+		case !im.hasCreated(objectID{x.Vhost, x.Name}):
+			return kept(compareConfig(slices.Concat(t.Config, im.broker.AlteredConfig(t)), x.Config.config()))
+		}
+		alter := broker.AlterTopic{UUID: t.UUID}
+		for _, c := range x.Config.config() {
+			alter.Changes = append(alter.Changes, broker.ConfigChange{Name: c.Name, Op: broker.ConfigSet, Value: c.Value})
+		}
+		return wait(func(done func(error)) {
+			im.broker.AlterTopics([]broker.AlterTopic{alter}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+		})
+	}}
+}
+
+func textsOf(config []broker.Config) texts {
+	t := texts{}
+	for _, c := range config {
+		t[c.Name] = c.Value
+	}
+	return t
+}
+
+// config returns the texts as topic settings, sorted by name.
+func (t texts) config() (config []broker.Config) {
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		config = append(config, broker.Config{Name: name, Value: t[name]})
+	}
+	return config
+}
+
+// compareConfig returns an error that wraps broker.ErrNotEquivalent if a wanted setting is missing.
+func compareConfig(has, wanted []broker.Config) error {
+	for _, c := range wanted {
+		if !slices.Contains(has, c) {
+			return fmt.Errorf("%w: its %s is not set to %s", broker.ErrNotEquivalent, c.Name, c.Value)
+		}
+	}
+	return nil
+}

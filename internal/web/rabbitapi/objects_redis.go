@@ -1,0 +1,131 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
+)
+
+// redisInfo is a stream with what only Redis knows of it. Its retention is in its entry
+// under queues or topics.
+type redisInfo struct {
+	Name  string `json:"name"`
+	Vhost string `json:"vhost,omitempty"`
+	// Partition is the number in a key such as orders:{2}.
+	Partition int32 `json:"partition,omitempty"`
+	// Groups are created at the beginning of the stream.
+	Groups []string `json:"groups,omitempty"`
+	// BinaryGroups are the groups whose names are not UTF-8, which JSON cannot spell.
+	BinaryGroups [][]byte `json:"groups_base64,omitempty"`
+	// IdmpDuration, in seconds, and IdmpMaxSize are XCFGSET's; 0 leaves the default.
+	IdmpDuration int64 `json:"idmp_duration,omitempty"`
+	IdmpMaxSize  int64 `json:"idmp_maxsize,omitempty"`
+}
+
+// addRedis exports the partitions of a topic or stream that have groups or settings of Redis.
+func (o *objects) addRedis(surveyed map[*broker.Partition]broker.CursorStream, t *broker.Topic, vhost string) {
+	for _, p := range t.Partitions {
+		s, ok := surveyed[p]
+		if !ok {
+			continue
+		}
+		info := redisInfo{Name: t.Name, Vhost: vhost, Partition: p.Number()}
+		if s.Window != redisstream.DefaultWindow() {
+			info.IdmpDuration, info.IdmpMaxSize = s.Window.Seconds, s.Window.Size
+		}
+		for _, name := range s.Groups {
+			if utf8.ValidString(name) {
+				info.Groups = append(info.Groups, name)
+			} else {
+				info.BinaryGroups = append(info.BinaryGroups, []byte(name))
+			}
+		}
+		o.RedisStreams = append(o.RedisStreams, info)
+	}
+}
+
+// surveyRedis returns the groups and settings of all streams that have any.
+func surveyRedis(b *broker.Broker) (all map[*broker.Partition]broker.CursorStream, err error) {
+	err = wait(func(done func(error)) {
+		b.SurveyStreams(func(found map[*broker.Partition]broker.CursorStream, err error) { all = found; done(err) })
+	})
+	return all, err
+}
+
+func (x *redisInfo) definition(im *importing) definition {
+	x.Vhost = im.vhostOf(x.Vhost)
+	return definition{called("Redis stream", x.Name, x.Vhost), func() error {
+		if x.IdmpDuration < 0 || x.IdmpDuration > redisstream.MaxWindowSeconds || x.IdmpMaxSize < 0 || x.IdmpMaxSize > redisstream.MaxWindowSize {
+			return fmt.Errorf("idmp_duration is at most %d, and idmp_maxsize at most %d", redisstream.MaxWindowSeconds, redisstream.MaxWindowSize)
+		}
+		var p *broker.Partition
+		err := im.creating(x.Vhost, x.Name, func() (err error) {
+			p, err = x.partition(im.broker)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for _, name := range x.BinaryGroups {
+			x.Groups = append(x.Groups, string(name))
+		}
+		for _, name := range x.Groups {
+			create := &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: name}, At: redisstream.Position{Read: -1}}
+			if err := proposeCursor(im.broker, p, create); err != nil && !errors.Is(err, redisstream.ErrExists) {
+				return fmt.Errorf("its group '%s': %w", name, err)
+			}
+		}
+		return kept(x.configure(im.broker, p))
+	}}
+}
+
+// partition returns the partition that the definition is about, and creates the stream if
+// there is none.
+func (x *redisInfo) partition(b *broker.Broker) (*broker.Partition, error) {
+	t := b.TopicOf(x.Vhost, x.Name)
+	if t == nil && x.Partition == 0 {
+		err := wait(func(done func(error)) {
+			b.CreateStream(x.Vhost, x.Name, func(created *broker.Topic, err error) { t = created; done(err) })
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case t == nil || x.Partition < 0 || int(x.Partition) >= len(t.Partitions):
+		return nil, fmt.Errorf("there is no such topic with a partition %d", x.Partition)
+	case t.Definition != nil && !t.Definition.IsStream():
+		return nil, errors.New("a queue has that name")
+	}
+	return t.Partitions[x.Partition], nil
+}
+
+// configure sets the window of idempotent producers, unless the stream has been given one.
+func (x *redisInfo) configure(b *broker.Broker, p *broker.Partition) error {
+	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 {
+		return nil
+	}
+	var has redisstream.Window
+	err := wait(func(done func(error)) {
+		b.ViewCursors(p, func(v broker.CursorView) { has = v.State.Stream(p.ID()).Window }, done)
+	})
+	if errors.Is(err, redisstream.ErrUnknown) { // this node's replica has yet to create the stream
+		has, err = redisstream.DefaultWindow(), nil
+	}
+	switch want := (redisstream.Window{Seconds: cmp.Or(x.IdmpDuration, has.Seconds), Size: cmp.Or(x.IdmpMaxSize, has.Size)}); {
+	case err != nil || want == has:
+		return err
+	case has != redisstream.DefaultWindow():
+		return fmt.Errorf("%w: its idmp_duration is %d and its idmp_maxsize %d", broker.ErrNotEquivalent, has.Seconds, has.Size)
+	default:
+		return proposeCursor(b, p, &redisstream.Configure{In: redisstream.In{Partition: p.ID()}, Window: want})
+	}
+}
+
+func proposeCursor(b *broker.Broker, p *broker.Partition, c redisstream.Command) error {
+	return wait(func(done func(error)) { b.ProposeCursor(p, nil, c, func(_ any, err error) { done(err) }) })
+}

@@ -1,0 +1,204 @@
+package rabbitapi
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/lib/regex"
+)
+
+// page is a part of a list, as RabbitMQ answers when a page is asked for.
+type page struct {
+	Filtered int `json:"filtered_count"`
+	Count    int `json:"item_count"`
+	Items    any `json:"items"`
+	Page     int `json:"page"`
+	Pages    int `json:"page_count"`
+	Size     int `json:"page_size"`
+	Total    int `json:"total_count"`
+}
+
+const (
+	defaultPage = 100
+	maxPage     = 500
+)
+
+// pageRequest is which part of a list is asked for.
+type pageRequest struct {
+	number, size int // from 1 on
+	fits         func(name string) bool
+}
+
+// pageRequest reads page, page_size, name and use_regex: nil if no page is asked
+// for. Without an answer to give it has answered. Names fit whatever their case,
+// as in RabbitMQ.
+func (q *request) pageRequest() (p *pageRequest, ok bool) {
+	form := q.r.URL.Query()
+	invalid := func(what, reason string) (*pageRequest, bool) {
+		fail(q.w, http.StatusBadRequest, what, reason)
+		return nil, false
+	}
+	p = &pageRequest{size: defaultPage}
+	size := "undefined"
+	for _, field := range []struct {
+		name string
+		to   *int
+	}{{"page", &p.number}, {"page_size", &p.size}} {
+		if !form.Has(field.name) {
+			continue
+		}
+		n, err := strconv.Atoi(form.Get(field.name))
+		if err != nil {
+			return invalid("bad_request", "Pagination parameters are invalid")
+		}
+		if *field.to = n; field.name == "page_size" {
+			size = strconv.Itoa(n)
+		}
+	}
+	if !form.Has("page") {
+		return nil, true
+	}
+	if p.number < 1 || p.size < 1 || p.size > maxPage {
+		return invalid("invalid_pagination_parameters", "Invalid pagination parameters: page number "+strconv.Itoa(p.number)+", page size "+size)
+	}
+	name := form.Get("name")
+	if form.Get("use_regex") == "true" {
+		re, err := regex.Compile("(?i)" + name)
+		if err != nil {
+			return invalid("bad_request", "Pagination parameters are invalid")
+		}
+		p.fits = re.Match
+	} else {
+		name = strings.ToLower(name)
+		p.fits = func(s string) bool { return strings.Contains(strings.ToLower(s), name) }
+	}
+	return p, true
+}
+
+// listing is a list whose items are made when they are shown: of 100,000 queues a page
+// shows 100. K is what an item is made of.
+type listing[K, T any] struct {
+	all  []K
+	name func(K) string // that a page may choose by
+	// column returns what a field would be in each item, ok if that takes no items. nil:
+	// it always does.
+	column func(path string, all []K) (values []any, ok bool)
+	make   func([]K) []T // some of them, in their order
+}
+
+// answer answers with the list: whole, or, if the request names a page, that part of
+// what fits.
+func (l *listing[K, T]) answer(q *request) {
+	want, ok := q.pageRequest()
+	if !ok {
+		return
+	}
+	total := len(l.all)
+	if want != nil {
+		l.all = slices.DeleteFunc(l.all, func(k K) bool { return !want.fits(l.name(k)) })
+	}
+	if err := l.arrange(q); err != nil {
+		fail(q.w, http.StatusInternalServerError, "internal_server_error", err.Error())
+		return
+	}
+	if want == nil {
+		q.answer(l.make(l.all))
+		return
+	}
+	found := len(l.all)
+	p := page{Total: total, Filtered: found, Page: want.number, Size: want.size, Pages: (found + want.size - 1) / want.size}
+	// The page after the last whole one is empty, and there; RabbitMQ counts so.
+	if want.number-1 > found/want.size {
+		fail(q.w, http.StatusBadRequest, "page_out_of_range", "Page out of range, page: "+strconv.Itoa(p.Page)+" page size: "+strconv.Itoa(p.Size)+", len: "+strconv.Itoa(found))
+		return
+	}
+	items := l.make(l.all[(p.Page-1)*p.Size : min(p.Page*p.Size, found)])
+	p.Items, p.Count = items, len(items)
+	q.answer(&p)
+}
+
+// arrange puts the list in the order that a request asks for: of items that are alike,
+// the order stays.
+func (l *listing[K, T]) arrange(q *request) error {
+	form := q.r.URL.Query()
+	if path := form.Get("sort"); path != "" {
+		type keyed struct {
+			k   K
+			key sortKey
+		}
+		keys := make([]keyed, len(l.all))
+		var values []any
+		light := false
+		if l.column != nil {
+			values, light = l.column(path, l.all)
+		}
+		for i, k := range l.all {
+			keys[i].k = k
+			if light {
+				keys[i].key = keyOf(values[i])
+				continue
+			}
+			var err error
+			if keys[i].key, err = l.key(k, path); err != nil {
+				return err
+			}
+		}
+		slices.SortStableFunc(keys, func(a, b keyed) int { return a.key.compare(b.key) })
+		for i := range keys {
+			l.all[i] = keys[i].k
+		}
+	}
+	if form.Get("sort_reverse") == "true" {
+		slices.Reverse(l.all)
+	}
+	return nil
+}
+
+// key makes an item to see what it is sorted by.
+func (l *listing[K, T]) key(k K, path string) (sortKey, error) {
+	items := l.make([]K{k})
+	if len(items) == 0 { // it has gone since
+		return sortKey{}, nil
+	}
+	return fieldKey(items[0], path)
+}
+
+// column returns a field of each of some things, ok if all have it.
+func column[K any](all []K, field func(K) (v any, ok bool)) (values []any, ok bool) {
+	values = make([]any, len(all))
+	for i, k := range all {
+		if values[i], ok = field(k); !ok {
+			return nil, false
+		}
+	}
+	return values, true
+}
+
+// list answers with a list of items that are there already, as a listing does.
+func list[T any](q *request, items []T, name func(*T) string) {
+	l := listing[*T, *T]{all: pointers(items), name: name, make: func(some []*T) []*T { return some }}
+	l.answer(q)
+}
+
+// rows answers with a list in the order that the request asks for.
+func rows[T any](q *request, items []T) {
+	l := listing[*T, *T]{all: pointers(items), make: func(some []*T) []*T { return some }}
+	if err := l.arrange(q); err != nil {
+		fail(q.w, http.StatusInternalServerError, "internal_server_error", err.Error())
+		return
+	}
+	q.answer(l.all)
+}
+
+func pointers[T any](items []T) []*T {
+	all := make([]*T, len(items))
+	for i := range items {
+		all[i] = &items[i]
+	}
+	return all
+}
+
+// none answers a list of what there is none of here.
+func (a *api) none(q *request) { q.answer([]any{}) }

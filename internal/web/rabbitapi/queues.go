@@ -1,0 +1,357 @@
+package rabbitapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+)
+
+// queueInfo is what a queue was declared as, in answers and in definitions.
+type queueInfo struct {
+	Name       string    `json:"name"`
+	Vhost      string    `json:"vhost,omitempty"`
+	Durable    flag      `json:"durable"`
+	AutoDelete flag      `json:"auto_delete"`
+	Arguments  arguments `json:"arguments"`
+}
+
+// queueState is a queue with how it stands.
+type queueState struct {
+	queueInfo
+	Exclusive bool   `json:"exclusive"`
+	Type      string `json:"type"`
+	Node      string `json:"node"`
+	State     string `json:"state"`
+	Policy    any    `json:"policy"`
+	Operator  any    `json:"operator_policy"`
+	// Effective is what both say together.
+	Effective map[string]any `json:"effective_policy_definition"`
+	queueTotals
+	queueRates
+	placed
+	Bytes     int64 `json:"message_bytes"`
+	Consumers int64 `json:"consumers"`
+	// Capacity is that of series.capacity; RabbitMQ tells it by an older name too.
+	Capacity  float64        `json:"consumer_capacity"`
+	Utilised  float64        `json:"consumer_utilisation"`
+	Memory    int64          `json:"memory"`
+	Scheduled int64          `json:"messages_scheduled"`
+	Stats     map[string]any `json:"message_stats"`
+	*queueDetails
+	*replicas
+}
+
+// placed says where messages are: all of them on the disk, and what is in memory
+// beside is nobody's.
+type placed struct {
+	Persistent      int64 `json:"messages_persistent"`
+	PersistentBytes int64 `json:"message_bytes_persistent"`
+	PagedOut        int64 `json:"messages_paged_out"`
+	PagedOutBytes   int64 `json:"message_bytes_paged_out"`
+	RAM             int64 `json:"messages_ram"`
+	RAMBytes        int64 `json:"message_bytes_ram"`
+	ReadyRAM        int64 `json:"messages_ready_ram"`
+	UnackedRAM      int64 `json:"messages_unacknowledged_ram"`
+}
+
+// queueDetails are told of one queue alone. By which exchanges and channels
+// messages came and went is not counted.
+type queueDetails struct {
+	ConsumerDetails []consumerInfo `json:"consumer_details"`
+	Incoming        []any          `json:"incoming"`
+	Deliveries      []any          `json:"deliveries"`
+}
+
+// replicas are told of queues that say that they are replicated: quorum queues
+// and streams.
+type replicas struct {
+	Leader  string   `json:"leader"`
+	Members []string `json:"members"`
+	Online  []string `json:"online"`
+	Dying   int64    `json:"messages_dlx"`
+}
+
+func describeQueue(queue *broker.Queue) (info queueInfo, exclusive, declared bool) {
+	d := queue.Definition()
+	if d == nil {
+		return info, false, false
+	}
+	return queueInfo{
+		Name: queue.Name(), Vhost: queue.Tenant(), Durable: flag(d.Durable), AutoDelete: flag(d.AutoDelete),
+		Arguments: object(wire.Table(d.Arguments)),
+	}, d.Exclusive, true
+}
+
+// declare makes the queue, whoever may. It is refused rather than left without its Kafka name.
+func (x *queueInfo) declare(b *broker.Broker) error {
+	args, err := wire.FromJSON(x.Arguments)
+	if err != nil {
+		return err
+	}
+	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: broker.Table(args)}
+	spec.NeedsKafkaName = true
+	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
+		return err
+	}
+	return wait(func(done func(error)) { b.DeclareQueue(spec, func(_ *broker.Queue, _ bool, err error) { done(err) }) })
+}
+
+func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *broker.Queue) (queueState, bool) {
+	info, exclusive, ok := describeQueue(queue)
+	if !ok {
+		return queueState{}, false
+	}
+	s := queue.Stats()
+	state := queueState{
+		queueInfo: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
+		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
+	}
+	if state.Type != "classic" {
+		state.replicas = &replicas{state.Node, []string{state.Node}, []string{state.Node}, s.Dying}
+	}
+	state.add(s)
+	state.placed = placed{Persistent: s.Ready + s.Unacked, PersistentBytes: s.Bytes, PagedOut: s.Ready + s.Unacked, PagedOutBytes: s.Bytes}
+	now := queueNumbers(s)
+	past := a.rates.of(seriesName(info.Vhost, info.Name), now)
+	state.queueRates, state.Stats = past.totals(ageOf(r, lengths)), past.stats(len(totalNames), queueNames, now, ageOf(r, messageRates))
+	if s.Consumers > 0 {
+		state.Capacity = past.capacity()
+		state.Utilised = state.Capacity
+	}
+	return state, true
+}
+
+// governed notes which policies apply to queues.
+func governed(b *broker.Broker, queues []*broker.Queue, states []queueState) {
+	answered := make(chan struct{})
+	b.PoliciesOf(queues, func(user, operator []*broker.Policy) {
+		for i := range states {
+			s := &states[i]
+			s.Effective = map[string]any{}
+			if p := user[i]; p != nil {
+				s.Policy, s.Effective = p.Name, object(wire.Table(p.Definition))
+			}
+			if p := operator[i]; p != nil {
+				s.Operator = p.Name
+				s.limit(object(wire.Table(p.Definition)))
+			}
+		}
+		close(answered)
+	})
+	<-answered
+}
+
+// limit merges an operator's policy into the effective one: the lower number
+// counts, and what else it says.
+func (s *queueState) limit(operator map[string]any) {
+	for name, v := range operator {
+		old, both := s.Effective[name].(int64)
+		if n, ok := v.(int64); both && ok {
+			v = min(n, old)
+		}
+		s.Effective[name] = v
+	}
+}
+
+func (a *api) queues(q *request) {
+	vhosts, ok := q.tenants()
+	if !ok {
+		return
+	}
+	l := listing[*broker.Queue, queueState]{
+		name:   (*broker.Queue).Name,
+		column: func(path string, all []*broker.Queue) ([]any, bool) { return a.queueColumn(q.broker, path, all) },
+		make:   func(some []*broker.Queue) []queueState { return a.showQueues(q, some) },
+	}
+	for _, vhost := range vhosts {
+		l.all = slices.AppendSeq(l.all, q.broker.Queues(vhost))
+	}
+	l.answer(q)
+}
+
+// showQueues describes queues, without those that are gone. The policies are looked up a
+// few at a time: others wait for that.
+func (a *api) showQueues(q *request, queues []*broker.Queue) []queueState {
+	states := make([]queueState, 0, len(queues))
+	for some := range slices.Chunk(queues, governedAtOnce) {
+		first, shown := len(states), make([]*broker.Queue, 0, len(some))
+		for _, queue := range some {
+			if s, ok := a.showQueue(q.r, q.broker, queue); ok {
+				states, shown = append(states, s), append(shown, queue)
+			}
+		}
+		governed(q.broker, shown, states[first:])
+	}
+	return states
+}
+
+// queueColumn returns a field of queues, if it is one that tools sort by.
+func (a *api) queueColumn(b *broker.Broker, path string, all []*broker.Queue) (values []any, ok bool) {
+	if path != "policy" && path != "operator_policy" {
+		return column(all, func(queue *broker.Queue) (any, bool) { return a.queueField(queue, path) })
+	}
+	for some := range slices.Chunk(all, governedAtOnce) {
+		states := make([]queueState, len(some))
+		governed(b, some, states)
+		for i := range states {
+			values = append(values, map[string]any{"policy": states[i].Policy, "operator_policy": states[i].Operator}[path])
+		}
+	}
+	return values, true
+}
+
+func (a *api) queueField(queue *broker.Queue, path string) (v any, ok bool) {
+	if v, ok = declaredField(queue, path); ok {
+		return v, true
+	}
+	s := queue.Stats()
+	now := queueNumbers(s)
+	var name string
+	isRate := false
+	switch path {
+	case "consumers":
+		return s.Consumers, true
+	case "message_bytes", "message_bytes_persistent", "message_bytes_paged_out":
+		return s.Bytes, true
+	case "messages_persistent", "messages_paged_out":
+		name = totalNames[0]
+	default:
+		name, isRate = strings.CutSuffix(path, "_details.rate")
+	}
+	i := slices.Index(totalNames, name)
+	if counted, is := strings.CutPrefix(name, "message_stats."); is {
+		if i = slices.Index(queueNames, counted); i >= 0 {
+			i += len(totalNames)
+		}
+	}
+	switch {
+	case i < 0:
+		return nil, false
+	case !isRate:
+		return now[i], true
+	}
+	rate := a.rates.of(seriesName(queue.Tenant(), queue.Name()), now).rate(i)
+	if i >= len(totalNames) {
+		rate = max(rate, 0) // as in series.stats
+	}
+	return rate, true
+}
+
+// declaredField returns a field that says what a queue was declared as.
+func declaredField(queue *broker.Queue, path string) (v any, ok bool) {
+	switch path {
+	case "name":
+		return queue.Name(), true
+	case "vhost":
+		return queue.Tenant(), true
+	case "state", "node": // all have the same
+		return "", true
+	}
+	d := queue.Definition()
+	if d == nil {
+		return nil, false
+	}
+	switch path {
+	case "durable":
+		return d.Durable, true
+	case "auto_delete":
+		return d.AutoDelete, true
+	case "exclusive":
+		return d.Exclusive, true
+	case "type":
+		return typeOf(d), true
+	}
+	return nil, false
+}
+
+// typeOf returns the type of a queue.
+func typeOf(d *broker.QueueDefinition) string {
+	if v, ok := d.Arguments.Lookup("x-queue-type"); ok {
+		if t, ok := v.Text(); ok {
+			return t
+		}
+	}
+	return "classic"
+}
+
+// named returns the queue of the path; without one it has answered.
+func (q *request) named() *broker.Queue {
+	queue := q.broker.Queue(q.r.PathValue("vhost"), q.r.PathValue("name"))
+	if queue == nil {
+		q.notFound()
+	}
+	return queue
+}
+
+func (a *api) queue(q *request) {
+	queue := q.named()
+	if queue == nil {
+		return
+	}
+	s, ok := a.showQueue(q.r, q.broker, queue)
+	if !ok {
+		q.notFound()
+		return
+	}
+	one := []queueState{s}
+	governed(q.broker, []*broker.Queue{queue}, one)
+	s = one[0]
+	details := []consumerInfo{}
+	if s.Consumers > 0 { // else no connection has to be asked
+		for _, c := range a.allConsumers(q, []string{s.Vhost}) {
+			if c.Queue.Name == s.Name {
+				details = append(details, c)
+			}
+		}
+	}
+	s.queueDetails = &queueDetails{details, []any{}, []any{}}
+	q.answer(s)
+}
+
+func (a *api) putQueue(q *request) {
+	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
+	old := q.broker.Queue(vhost, name)
+	x := queueInfo{}
+	if old != nil { // who does not say whether it is durable means the queue that there is
+		x.Durable = flag(old.Definition() == nil || old.Definition().Durable)
+	}
+	if !q.read(&x) {
+		return
+	}
+	args, err := wire.FromJSON(x.Arguments)
+	if err != nil {
+		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
+		return
+	}
+	declare := &wire.QueueDeclare{Queue: []byte(name), Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: args}
+	if a.as(q, vhost, func(c own) error { return c.Call(declare, &wire.QueueDeclareOk{}) }) {
+		q.done(old == nil)
+	}
+}
+
+func (a *api) deleteQueue(q *request) {
+	if q.named() == nil {
+		return
+	}
+	m := &wire.QueueDelete{
+		Queue: []byte(q.r.PathValue("name")), IfUnused: q.r.FormValue("if-unused") == "true", IfEmpty: q.r.FormValue("if-empty") == "true",
+	}
+	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, &wire.QueueDeleteOk{}) }) {
+		q.done(false)
+	}
+}
+
+func (a *api) purgeQueue(q *request) {
+	if q.named() == nil {
+		return
+	}
+	m := &wire.QueuePurge{Queue: []byte(q.r.PathValue("name"))}
+	if a.as(q, q.r.PathValue("vhost"), func(c own) error { return c.Call(m, &wire.QueuePurgeOk{}) }) {
+		q.done(false)
+	}
+}

@@ -1,0 +1,131 @@
+package rabbitapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// What a request asks of the form of its answer: `columns` chooses fields of
+// objects, `sort` and `sort_reverse` order lists. Both name fields by paths with
+// dots.
+
+// sortKey is what a value is compared by. The order of values of several kinds is
+// RabbitMQ's: numbers, then true, false and null by their names, objects, lists, texts; a
+// field that is not there counts as 0.
+type sortKey struct {
+	kind   int8
+	number float64
+	text   string
+}
+
+func (k sortKey) compare(o sortKey) int {
+	return cmp.Or(cmp.Compare(k.kind, o.kind), cmp.Compare(k.number, o.number), strings.Compare(k.text, o.text))
+}
+
+// keyOf returns the key of a value, as Go or encoding/json have it.
+func keyOf(v any) sortKey {
+	switch v := v.(type) {
+	case int64:
+		return sortKey{number: float64(v)}
+	case float64:
+		return sortKey{number: v}
+	case json.Number:
+		n, _ := v.Float64()
+		return sortKey{number: n}
+	case bool, flag, nil:
+		return sortKey{kind: 1, text: text(v)}
+	case map[string]any:
+		return sortKey{kind: 2, text: text(v)}
+	case []any:
+		return sortKey{kind: 3, text: text(v)}
+	case string:
+		return sortKey{kind: 4, text: v}
+	}
+	return sortKey{kind: 4, text: text(v)}
+}
+
+// fieldKey returns the key of a field of an object that may be of any type.
+func fieldKey(item any, path string) (sortKey, error) {
+	v, err := generic(item)
+	if err != nil {
+		return sortKey{}, err
+	}
+	return keyOf(fieldOf(v, strings.Split(path, "."))), nil
+}
+
+// generic is a value as JSON has it: numbers keep their digits.
+func generic(v any) (any, error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return nil, fmt.Errorf("encoding an answer: %w", err)
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	var g any
+	if err := d.Decode(&g); err != nil {
+		return nil, fmt.Errorf("reading an answer: %w", err)
+	}
+	return g, nil
+}
+
+func fieldOf(v any, path []string) any {
+	for _, name := range path {
+		o, _ := v.(map[string]any)
+		field, there := o[name]
+		if !there {
+			return json.Number("0")
+		}
+		v = field
+	}
+	return v
+}
+
+// text writes a value; of those that are compared by it, as they are sorted.
+func text(v any) string {
+	b, _ := json.Marshal(v) // it was read from JSON
+	return string(b)
+}
+
+// columns returns the paths that a request names, nil if it wants everything.
+func (q *request) columns() (paths [][]string) {
+	for name := range strings.SplitSeq(q.r.URL.Query().Get("columns"), ",") {
+		if name != "" {
+			paths = append(paths, strings.Split(name, "."))
+		}
+	}
+	return paths
+}
+
+// pick returns of an object, or of each object of a list, the fields that paths
+// name.
+func pick(v any, paths [][]string) any {
+	switch v := v.(type) {
+	case []any:
+		for i := range v {
+			v[i] = pick(v[i], paths)
+		}
+		return v
+	case map[string]any:
+		picked := map[string]any{}
+		for name, field := range v {
+			var rest [][]string
+			whole := false
+			for _, p := range paths {
+				if p[0] == name {
+					rest, whole = append(rest, p[1:]), whole || len(p) == 1
+				}
+			}
+			switch {
+			case whole:
+				picked[name] = field
+			case rest != nil:
+				picked[name] = pick(field, rest)
+			}
+		}
+		return picked
+	}
+	return v
+}

@@ -1,0 +1,25 @@
+package rabbitapi
+
+import "fmt"
+
+// checkValues refuses JSON text with more than about limit values, before it is decoded: a
+// value such as {} takes two bytes in the text, and a hundred in memory.
+func checkValues(text []byte, limit int) error {
+	if len(text) <= limit {
+		return nil
+	}
+	values, inString := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			inString = !inString
+		case inString && c == '\\':
+			i++
+		case !inString && (c == ',' || c == '[' || c == '{'):
+			if values++; values > limit {
+				return fmt.Errorf("it has more than %d JSON values; send fewer at a time", limit)
+			}
+		}
+	}
+	return nil
+}
