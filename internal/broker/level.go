@@ -6,9 +6,9 @@ import "github.com/polylog-mq/polylog/internal/broker/shard"
 // cluster has; nothing happened.
 var ErrUpgradeUnfinished = shard.ErrUpgradeUnfinished
 
-// Level returns the logged feature level, which may be lower than the program's. It takes
+// FeatureLevel returns the logged feature level, which may be lower than the program's. It takes
 // no lock.
-func (b *Broker) Level() uint32 { return b.node.Level() }
+func (b *Broker) FeatureLevel() uint32 { return b.node.FeatureLevel() }
 
 // RequireLevel calls done(nil) once the feature level is at least level. A node on its own
 // logs the level first; a cluster whose upgrade is not final answers ErrUpgradeUnfinished.

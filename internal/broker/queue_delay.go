@@ -15,7 +15,7 @@ func (b *Broker) alterDelay(q *Queue, c *QueueChange, done func(error)) {
 		change.Settings, settings.RetroactiveDelay = &settings, retroactive
 		b.definitions.AlterQueue(q.Topic(), &change, done)
 	}
-	if b.Level() >= member.Level2 {
+	if b.FeatureLevel() >= member.Level2 {
 		alter(true)
 		return
 	}

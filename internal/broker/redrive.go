@@ -77,7 +77,7 @@ func (r *redrive) move(d *Delivery) {
 	}
 	lease := d.Lease
 	r.b.Publish(&Publish{
-		Batch: bytes, Targets: []*Queue{r.b.TargetOf(r.to, &d.Record)}, Info: BatchInfo{Level: deadletter.LevelOf(&d.Record, d.Level), Bytes: int64(len(d.Record.Value))},
+		Batch: bytes, Targets: []*Queue{r.b.TargetOf(r.to, &d.Record)}, Info: BatchInfo{Priority: deadletter.PriorityOf(&d.Record, d.Priority), Bytes: int64(len(d.Record.Value))},
 		Done: func(p *Publish) {
 			if p.Err != nil {
 				r.requeue(lease, p.Err)

@@ -21,6 +21,6 @@ func (b *Broker) repairOptions() replica.RepairOptions {
 			return 0, false
 		},
 		Describe: b.node.Describe,
-		MayFetch: func() bool { return b.Level() >= member.Level2 },
+		MayFetch: func() bool { return b.FeatureLevel() >= member.Level2 },
 	}
 }

@@ -46,10 +46,10 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *broker.P
 
 // redisGroup copies a group without its lag, on its shard's loop.
 func redisGroup(log *broker.Partition, from *redisstream.Group, ends broker.Ends) Group {
-	t, next := log.Topic(), max(from.Position().Next, ends.Floor)
+	t, next := log.Topic(), max(from.Position().Next, ends.LogStartOffset)
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}
 	g.Positions = []Position{{
-		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.Floor), At: int64(next), End: int64(ends.High),
+		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.LogStartOffset), At: int64(next), End: int64(ends.High),
 		Pending: int64(from.Pending()),
 	}}
 	for _, c := range from.Consumers() {

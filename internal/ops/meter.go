@@ -67,7 +67,7 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 // OldestMessage returns how long ago the oldest message of a queue that is ready, or held
 // by a connected consumer, was appended; 0 if there is none or the queue does not answer.
 func (m *Meter) OldestMessage(ctx context.Context, q *broker.Queue) time.Duration {
-	floor, end := q.Partition().Floor(), q.Partition().LastStable()
+	floor, end := q.Partition().LogStartOffset(), q.Partition().LastStable()
 	s := q.Stats()
 	if floor >= end || s.Ready+s.Unacked == 0 {
 		return 0

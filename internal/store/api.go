@@ -23,8 +23,8 @@ const (
 	ExplicitIDs   = segment.ExplicitIDs
 )
 
-// AllLevels as a level means every priority level of a partition.
-const AllLevels uint8 = 0xff
+// AllPriorities as a level means every priority level of a partition.
+const AllPriorities uint8 = 0xff
 
 // Entry is an entry of a group's Raft log. Data is immutable once passed to Append or
 // returned by Entries, and readers may retain it.

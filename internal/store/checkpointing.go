@@ -272,7 +272,7 @@ func (p *partition) runsIn(level uint8, f *file) (found [][][]memRun) {
 func (p *partition) indexed(f *file, s *segment.Span) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := p.chain(s.Level)
+	c := p.chain(s.Priority)
 	for i := range c.spans {
 		if c.spans[i].file == f && c.spans[i].first == s.First {
 			c.spans[i].block, c.spans[i].records = s.Block, uint32(s.Records)
@@ -284,7 +284,7 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })
-		if rec.Dropped || len(rec.Floors) > 0 || rec.Cleaned > 0 {
+		if rec.Dropped || len(rec.LogStarts) > 0 || rec.Cleaned > 0 {
 			s.pending.partitions[p.id] = rec
 		}
 		if more {

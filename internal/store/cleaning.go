@@ -248,7 +248,7 @@ func (j *job) chunk() {
 	if ch == nil {
 		return
 	}
-	j.low = max(p.floor.durable, ch.floor.durable)
+	j.low = max(p.logStart.durable, ch.logStart.durable)
 	for i := ch.find(c.next); i < len(ch.spans) && ch.spans[i].first < c.upto; i++ {
 		s := ch.spans[i]
 		if len(j.spans) > 0 && j.bytes+int64(s.bytes) > j.s.o.Rewriting.CompactChunk {
@@ -397,9 +397,9 @@ func (s *Store) moved(k chainKey, g *gap) {
 	defer f.mu.Unlock()
 	// Copy, because a checkpoint in progress may hold the old list.
 	list := slices.DeleteFunc(slices.Clone(f.info.Moved), func(m checkpoint.Moved) bool {
-		return m.Partition == k.p.id && m.Level == k.level && m.From >= g.from && m.Below <= g.below
+		return m.Partition == k.p.id && m.Priority == k.level && m.From >= g.from && m.Below <= g.below
 	})
-	f.info.Moved = append(list, checkpoint.Moved{Partition: k.p.id, Level: k.level, From: g.from, Below: g.below})
+	f.info.Moved = append(list, checkpoint.Moved{Partition: k.p.id, Priority: k.level, From: g.from, Below: g.below})
 	if f.info.Gen > 0 { // otherwise no checkpoint lists the file
 		s.pending.files[f.id()] = f.info
 	}

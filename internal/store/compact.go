@@ -169,7 +169,7 @@ func (p *partition) dirt(c *Compaction) dirt {
 	if level0 == nil {
 		return d
 	}
-	low := max(p.floor.now, level0.floor.now)
+	low := max(p.logStart.now, level0.logStart.now)
 	d.from, d.upto = max(p.compaction.cleaned, low), c.Below
 	if fault.On(fault.CompactIgnoresDirtyPoint) {
 		d.upto = p.next
@@ -313,7 +313,7 @@ func (p *partition) exchange(level uint8, lo, hi record.Offset, spans []span) (g
 		return nil
 	}
 	c := p.makeChain(level)
-	low := max(p.floor.durable, c.floor.durable)
+	low := max(p.logStart.durable, c.logStart.durable)
 	kept := c.spans[:0:0]
 	ends := map[*file]record.Offset{} // per file, the end of the last span kept
 	for _, s := range c.spans {

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // keyed is a store with compacted partitions and a model that remembers every
@@ -48,7 +48,7 @@ type keyedEntry struct {
 type keyedOp struct {
 	p         record.PartitionID
 	pos, end  int           // batches appended
-	floor     record.Offset // if above 0
+	logStart  record.Offset // if above 0
 	below     record.Offset // compaction is allowed so far, if above 0
 	marks     bool          // the batch is a marker
 	level     uint8
@@ -63,14 +63,14 @@ type keyedState struct {
 }
 
 type keyedPart struct {
-	next, floor, below record.Offset
-	at                 record.LogTime
-	recs               []keyedRec
-	batches            map[record.Offset]record.Offset // base to last
-	ids                map[record.Offset]record.EntryID
-	open               map[int64]record.Offset
-	aborted            []keyedTxn
-	settled            map[record.Offset]bool
+	next, logStart, below record.Offset
+	at                    record.LogTime
+	recs                  []keyedRec
+	batches               map[record.Offset]record.Offset // base to last
+	ids                   map[record.Offset]record.EntryID
+	open                  map[int64]record.Offset
+	aborted               []keyedTxn
+	settled               map[record.Offset]bool
 }
 
 type keyedTxn struct {
@@ -234,7 +234,7 @@ func (w *keyed) op(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 		b.Add(record.Record{Timestamp: int64(now), Key: key, Value: make([]byte, 6)})
 		e.data = append(e.data, w.built(&b)...)
 	case n == 16 && w.rng.IntN(3) == 0 && p.next > 0:
-		op.floor = p.floor + record.Offset(w.rng.Int64N(int64(p.next-p.floor)/3+1))
+		op.logStart = p.logStart + record.Offset(w.rng.Int64N(int64(p.next-p.logStart)/3+1))
 	default:
 		// Anywhere between batches, but not behind the last one.
 		o := p.below + record.Offset(w.rng.Int64N(int64(max(p.stable()-p.below, 0))+1))
@@ -248,7 +248,7 @@ func (w *keyed) op(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 		}
 		op.below = o
 	}
-	if op.end = len(e.data); op.end > op.pos || op.floor > 0 || op.below > 0 {
+	if op.end = len(e.data); op.end > op.pos || op.logStart > 0 || op.below > 0 {
 		e.ops = append(e.ops, op)
 	}
 }
@@ -262,7 +262,7 @@ func (st *keyedState) apply(e *keyedEntry) (runs []Run) {
 		if op.end > op.pos {
 			runs = append(runs, p.add(&op, e.data[op.pos:op.end], now))
 		}
-		p.floor = max(p.floor, op.floor)
+		p.logStart = max(p.logStart, op.logStart)
 		for _, x := range op.settled {
 			for o := x.first; o <= x.last; o++ {
 				p.settled[o] = true
@@ -282,7 +282,7 @@ func (st *keyedState) apply(e *keyedEntry) (runs []Run) {
 
 func (p *keyedPart) add(op *keyedOp, body []byte, now record.LogTime) Run {
 	run := Run{
-		Partition: op.p, Level: op.level, Epoch: 3, Base: p.next, LogTime: now, FirstID: record.EntryID{Time: now, Seq: 7},
+		Partition: op.p, Priority: op.level, Epoch: 3, Base: p.next, LogTime: now, FirstID: record.EntryID{Time: now, Seq: 7},
 		Pos: uint32(op.pos), Len: uint32(len(body)), MaxTimestamp: -1,
 	}
 	for len(body) > 0 {
@@ -362,8 +362,8 @@ func (w *keyed) apply(n int) {
 		w.s.AddRuns(0, w.applied, w.now.apply(e))
 		w.clock.Advance(time.UnixMilli(int64(timeOf(w.applied))).Sub(w.clock.Now()))
 		for _, op := range e.ops {
-			if op.floor > 0 {
-				w.s.SetFloor(0, w.applied, op.p, AllLevels, w.now.part(op.p).floor)
+			if op.logStart > 0 {
+				w.s.SetLogStart(0, w.applied, op.p, AllPriorities, w.now.part(op.p).logStart)
 			}
 			if op.below > 0 || queued(op.p) {
 				w.tell(w.applied, op.p, w.now.part(op.p))
@@ -483,7 +483,7 @@ func (w *keyed) read(id record.PartitionID, p *keyedPart) map[record.Offset]stri
 	w.tb.Helper()
 	got := map[record.Offset]string{}
 	res := Result{Lasting: true}
-	from, last := p.floor, p.floor-1
+	from, last := p.logStart, p.logStart-1
 	for from < p.next {
 		if err := w.s.Read(&res, id, from, p.next, 1+w.rng.IntN(3000), true); err != nil {
 			w.tb.Fatalf("reading partition %d at %d: %v", id, from, err)
@@ -493,7 +493,7 @@ func (w *keyed) read(id record.PartitionID, p *keyedPart) map[record.Offset]stri
 		}
 		res.Batches(func(run *Run, batch []byte) bool {
 			h, _ := record.ParseHeader(batch)
-			if p.batches[h.BaseOffset] != h.LastOffset() || h.BaseOffset <= last && last >= p.floor {
+			if p.batches[h.BaseOffset] != h.LastOffset() || h.BaseOffset <= last && last >= p.logStart {
 				w.tb.Fatalf("partition %d has a batch %v behind offset %d", id, h, last)
 			}
 			first := record.EntryID{Time: run.FirstID.Time, Seq: run.FirstID.Seq + uint64(h.BaseOffset-run.Base)}
@@ -502,7 +502,7 @@ func (w *keyed) read(id record.PartitionID, p *keyedPart) map[record.Offset]stri
 			}
 			last = h.LastOffset()
 			if err := record.Records(batch, func(r record.Record) error {
-				if r.Offset >= p.floor {
+				if r.Offset >= p.logStart {
 					got[r.Offset] = showKeyed(&r)
 				}
 				return nil
@@ -529,7 +529,7 @@ func (p *keyedPart) compare(tb testing.TB, id record.PartitionID, got map[record
 	data := map[int64]bool{} // is left of the producer's transaction
 	for i := range p.recs {
 		r := &p.recs[i]
-		if r.Offset < p.floor {
+		if r.Offset < p.logStart {
 			continue
 		}
 		shown, there := got[r.Offset]
@@ -580,14 +580,14 @@ func (w *keyed) checkTimes(id record.PartitionID, p *keyedPart, got map[record.O
 			top = r
 		}
 	}
-	if p.floor == p.next {
+	if p.logStart == p.next {
 		return
 	}
-	f, ok, err := w.s.FindTime(id, p.floor, p.next, ts)
+	f, ok, err := w.s.FindTime(id, p.logStart, p.next, ts)
 	if err != nil || ok != (first >= 0) || ok && f.Offset != first {
 		w.tb.Fatalf("partition %d: the first record at %d or later is %d, want %d (%v %v)", id, ts, f.Offset, first, ok, err)
 	}
-	f, ok, err = w.s.FindMaxTime(id, p.floor, p.next)
+	f, ok, err = w.s.FindMaxTime(id, p.logStart, p.next)
 	if err != nil || ok != (top.Timestamp >= 0) || ok && (f.Offset != top.Offset || f.Timestamp != top.Timestamp) {
 		w.tb.Fatalf("partition %d: the newest record is %d, want %d (%v %v)", id, f.Offset, top.Offset, ok, err)
 	}

@@ -21,7 +21,7 @@ func TestReadersBesideEverythingElse(t *testing.T) {
 	const partitions = 3
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 32 << 10, TailBytes: 40 << 10, Rewriting: Rewriting{MinFiles: 2, MaxFiles: 3, OwnFile: 8 << 10}})
 	defer x.s.Close()
-	var ends, floors [partitions + 1]atomic.Int64
+	var ends, logStarts [partitions + 1]atomic.Int64
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	enough := func() bool {
@@ -43,8 +43,8 @@ func TestReadersBesideEverythingElse(t *testing.T) {
 			}
 			if i%37 == 0 {
 				o := max(0, x.next[p]-200)
-				floors[p].Store(int64(o))
-				x.s.SetFloor(0, x.last, p, AllLevels, o)
+				logStarts[p].Store(int64(o))
+				x.s.SetLogStart(0, x.last, p, AllPriorities, o)
 			}
 			if i%20 == 0 {
 				x.checkpoint()
@@ -65,11 +65,11 @@ func TestReadersBesideEverythingElse(t *testing.T) {
 			var r Result
 			for !stop.Load() && !t.Failed() {
 				p := 1 + rng.IntN(partitions)
-				from, end := floors[p].Load(), ends[p].Load()
+				from, end := logStarts[p].Load(), ends[p].Load()
 				if end > from {
 					from += rng.Int64N(end - from)
 				}
-				readSome(t, x.s, &r, record.PartitionID(p), record.Offset(from), record.Offset(end), &floors[p])
+				readSome(t, x.s, &r, record.PartitionID(p), record.Offset(from), record.Offset(end), &logStarts[p])
 			}
 		})
 	}
@@ -79,12 +79,12 @@ func TestReadersBesideEverythingElse(t *testing.T) {
 	}
 }
 
-func readSome(t *testing.T, s *Store, r *Result, p record.PartitionID, from, end record.Offset, floor *atomic.Int64) {
+func readSome(t *testing.T, s *Store, r *Result, p record.PartitionID, from, end record.Offset, logStart *atomic.Int64) {
 	t.Helper()
 	r.Lasting = true
 	defer r.Release()
 	err := s.Read(r, p, from, end, 8000, true)
-	if errors.Is(err, ErrOffsetOutOfRange) && floor.Load() > int64(from) || errors.Is(err, ErrNoPartition) && end == 0 {
+	if errors.Is(err, ErrOffsetOutOfRange) && logStart.Load() > int64(from) || errors.Is(err, ErrNoPartition) && end == 0 {
 		return
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ type Damage struct {
 // some of its records cannot be read. It is comparable.
 type DamagedRange struct {
 	Partition   record.PartitionID
-	Level       uint8
+	Priority    uint8
 	First, Last record.Offset // inclusive
 	file        *file
 }
@@ -102,7 +102,7 @@ func (s *Store) spanOf(r DamagedRange) (span, bool) {
 	p := s.partitions.get(r.Partition)
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	c := p.chain(r.Level)
+	c := p.chain(r.Priority)
 	if i := c.find(r.Last); i < len(c.spans) && c.spans[i].file == r.file && c.spans[i].first <= r.Last {
 		return c.spans[i], true
 	}

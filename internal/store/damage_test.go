@@ -303,11 +303,11 @@ func TestFullDiskHeals(t *testing.T) {
 	if h := x.s.Health(); h.State != DiskFull || h.Free != 1<<20 {
 		t.Fatalf("health %+v", h)
 	}
-	x.s.SetFloor(0, x.last, 1, AllLevels, 3)
+	x.s.SetLogStart(0, x.last, 1, AllPriorities, 3)
 	if x.s.NeedsCheckpoint() {
 		t.Fatal("a checkpoint that frees nothing")
 	}
-	x.s.SetFloor(0, x.last, 1, AllLevels, 10)
+	x.s.SetLogStart(0, x.last, 1, AllPriorities, 10)
 	if !x.s.NeedsCheckpoint() {
 		t.Fatal("no checkpoint, though it would free files")
 	}

@@ -28,7 +28,7 @@ func (s *Store) FindID(p record.PartitionID, from, limit record.Offset, id recor
 func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryID) (record.Offset, error) {
 	p.mu.RLock()
 	dropped := p.drop.dropped
-	from, limit = max(from, p.floor.now), min(limit, p.next)
+	from, limit = max(from, p.logStart.now), min(limit, p.next)
 	p.mu.RUnlock()
 	if dropped {
 		return 0, ErrNoPartition

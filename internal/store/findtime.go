@@ -87,9 +87,9 @@ func (q *query) look() error {
 		return ErrNoPartition
 	}
 	q.limit = min(q.limit, p.next)
-	q.from = max(q.from, p.floor.now)
+	q.from = max(q.from, p.logStart.now)
 	for _, c := range p.chains {
-		for i := c.find(max(q.from, c.floor.now)); i < len(c.spans) && c.spans[i].first < q.limit; i++ {
+		for i := c.find(max(q.from, c.logStart.now)); i < len(c.spans) && c.spans[i].first < q.limit; i++ {
 			q.spans = append(q.spans, levelSpan{c.level, c.spans[i]})
 		}
 	}

@@ -57,7 +57,7 @@ func TestFindTimeAgainstAWalk(t *testing.T) {
 func (w *world) checkFind(id record.PartitionID, p *modelPartition) {
 	all := p.stamps(w.tb)
 	for range 10 {
-		from := p.floor + record.Offset(w.rng.Int64N(int64(p.next-p.floor)+1))
+		from := p.logStart + record.Offset(w.rng.Int64N(int64(p.next-p.logStart)+1))
 		limit := from + record.Offset(w.rng.Int64N(int64(p.next-from)+3))
 		ts := w.rng.Int64N(1200)
 		first, top := stamp{o: -1}, stamp{o: -1}

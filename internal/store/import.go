@@ -140,7 +140,7 @@ func verifyRun(run *Run, body []byte) error {
 
 func (im *Import) finishFile() error {
 	slices.SortFunc(im.runs, func(a, b Run) int {
-		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Level, b.Level), cmp.Compare(a.Base, b.Base))
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.Base, b.Base))
 	})
 	for i := range im.runs {
 		im.out.index.Add(&im.runs[i])

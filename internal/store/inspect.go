@@ -107,7 +107,7 @@ func (in *inspection) checkRun(s *Store, x *chainSpan) (int, error) {
 		return 0, err
 	}
 	x.key.p.mu.RLock()
-	deleted := r.Last < max(x.key.p.floor.durable, x.key.p.chain(x.key.level).floor.durable)
+	deleted := r.Last < max(x.key.p.logStart.durable, x.key.p.chain(x.key.level).logStart.durable)
 	x.key.p.mu.RUnlock()
 	if deleted {
 		return int(r.Len), nil
@@ -126,7 +126,7 @@ func (in *inspection) nextRun(s *Store, x *chainSpan) (r *Run, err error) {
 		if x.mem != nil {
 			in.mem = x.mem.pieces
 		} else {
-			at := segment.Span{Partition: x.key.p.id, Level: x.key.level, First: x.first, Last: x.last, Block: x.block}
+			at := segment.Span{Partition: x.key.p.id, Priority: x.key.level, First: x.first, Last: x.last, Block: x.block}
 			if in.cur, err = s.reader.Scan(in.f.final.Load(), &at); err != nil {
 				return nil, err
 			}

@@ -157,7 +157,7 @@ func (it *runIter) fill(want int) error {
 			return ErrOnDisk
 		}
 		var err error
-		s := segment.Span{Partition: it.p.id, Level: it.level, First: it.in.first, Last: it.in.last, Block: it.in.block}
+		s := segment.Span{Partition: it.p.id, Priority: it.level, First: it.in.first, Last: it.in.last, Block: it.in.block}
 		if it.cur, err = it.s.reader.Seek(it.in.file.final.Load(), &s, it.from); err != nil {
 			return it.s.indexError(it.in.file, it.in.file.final.Load(), err)
 		}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // world is a store and a model of what must be in it. It plays the parts of
@@ -55,12 +55,12 @@ type modelLog struct {
 }
 
 type modelEntry struct {
-	term  record.Term
-	data  []byte
-	runs  []modelRun // Pos and Len; offsets are given at apply
-	floor []modelFloor
-	drop  []record.PartitionID
-	page  string
+	term     record.Term
+	data     []byte
+	runs     []modelRun // Pos and Len; offsets are given at apply
+	logStart []modelLogStart
+	drop     []record.PartitionID
+	page     string
 }
 
 type modelRun struct {
@@ -69,17 +69,17 @@ type modelRun struct {
 	pos, end int
 }
 
-type modelFloor struct {
+type modelLogStart struct {
 	p     record.PartitionID
 	level uint8
 	back  record.Offset // how far below the partition's end
 }
 
 type modelPartition struct {
-	next    record.Offset
-	floor   record.Offset
-	dropped bool
-	batches []modelBatch
+	next     record.Offset
+	logStart record.Offset
+	dropped  bool
+	batches  []modelBatch
 }
 
 type modelBatch struct {
@@ -183,7 +183,7 @@ func (w *world) entry(l *modelLog) modelEntry {
 	}
 	switch w.rng.IntN(12) {
 	case 0:
-		e.floor = append(e.floor, modelFloor{part(), AllLevels, record.Offset(w.rng.IntN(20))})
+		e.logStart = append(e.logStart, modelLogStart{part(), AllPriorities, record.Offset(w.rng.IntN(20))})
 	case 1:
 		e.drop = append(e.drop, part())
 	}
@@ -259,9 +259,9 @@ func (w *world) applyNext(l *modelLog) {
 	runs, dropped := w.applyModel(l)
 	e := &l.entries[l.applied-1]
 	w.s.AddRuns(l.id, l.applied, runs)
-	for _, f := range e.floor {
+	for _, f := range e.logStart {
 		if p := l.part(f.p); !p.dropped {
-			w.s.SetFloor(l.id, l.applied, f.p, f.level, p.floor)
+			w.s.SetLogStart(l.id, l.applied, f.p, f.level, p.logStart)
 		}
 	}
 	for _, id := range dropped {
@@ -278,9 +278,9 @@ func (w *world) applyModel(l *modelLog) (runs []Run, dropped []record.PartitionI
 			runs = append(runs, w.runOf(l, e, r, p))
 		}
 	}
-	for _, f := range e.floor {
+	for _, f := range e.logStart {
 		p := l.part(f.p)
-		p.floor = max(p.floor, p.next-f.back)
+		p.logStart = max(p.logStart, p.next-f.back)
 	}
 	for _, id := range e.drop {
 		if p := l.part(id); !p.dropped {
@@ -294,7 +294,7 @@ func (w *world) applyModel(l *modelLog) (runs []Run, dropped []record.PartitionI
 
 func (w *world) runOf(l *modelLog, e *modelEntry, r modelRun, p *modelPartition) Run {
 	run := Run{
-		Partition: r.p, Level: r.level, Epoch: record.Epoch(e.term), Base: p.next, LogTime: record.LogTime(l.applied),
+		Partition: r.p, Priority: r.level, Epoch: record.Epoch(e.term), Base: p.next, LogTime: record.LogTime(l.applied),
 		FirstID: record.EntryID{Time: record.LogTime(l.applied), Seq: 3}, Pos: uint32(r.pos), Len: uint32(r.end - r.pos),
 	}
 	for body := e.data[r.pos:r.end]; len(body) > 0; {
@@ -476,9 +476,9 @@ func (w *world) checkPartition(r *Result, id record.PartitionID, p *modelPartiti
 	if err != nil || next < p.next || exact && next != p.next {
 		w.tb.Fatalf("partition %d ends at %d (%v), want %d", id, next, err, p.next)
 	}
-	from := p.floor
-	if p.next > p.floor && w.rng.IntN(3) == 0 {
-		from += record.Offset(w.rng.Int64N(int64(p.next - p.floor)))
+	from := p.logStart
+	if p.next > p.logStart && w.rng.IntN(3) == 0 {
+		from += record.Offset(w.rng.Int64N(int64(p.next - p.logStart)))
 	}
 	r.Lasting = w.rng.IntN(2) == 0
 	want := slices.DeleteFunc(slices.Clone(p.batches), func(b modelBatch) bool { return b.last < from })

@@ -123,12 +123,12 @@ func (s *Store) restore(st *checkpoint.State) {
 			p.drop = drop{dropped: true, durable: true}
 		}
 		p.compaction.cleaned = rec.Cleaned
-		for _, f := range rec.Floors {
-			at := &p.floor
-			if f.Level != AllLevels {
-				at = &p.makeChain(f.Level).floor
+		for _, f := range rec.LogStarts {
+			at := &p.logStart
+			if f.Priority != AllPriorities {
+				at = &p.makeChain(f.Priority).logStart
 			}
-			*at = floor{now: f.Offset, durable: f.Offset}
+			*at = logStart{now: f.Offset, durable: f.Offset}
 			p.next = max(p.next, f.Offset)
 		}
 	}
@@ -228,7 +228,7 @@ func (s *Store) loadSpan(f *file, in *segment.Span) error {
 	if p.drop.dropped {
 		return nil
 	}
-	from := f.info.MovedBelow(in.Partition, in.Level, in.First)
+	from := f.info.MovedBelow(in.Partition, in.Priority, in.First)
 	if in.Last < from {
 		return nil
 	}
@@ -239,10 +239,10 @@ func (s *Store) loadSpan(f *file, in *segment.Span) error {
 		if err := s.loadRuns(&out, in, from); err != nil {
 			return err
 		}
-		f.attach(chainKey{p, in.Level})
+		f.attach(chainKey{p, in.Priority})
 	}
 	f.live.Add(int64(out.bytes))
-	c := p.makeChain(in.Level)
+	c := p.makeChain(in.Priority)
 	c.spans = append(c.spans, out)
 	return nil
 }
@@ -279,7 +279,7 @@ func newSpan(f *file, in *segment.Span) span {
 // replaced them.
 func (p *partition) arrange() error {
 	for _, c := range p.chains {
-		low := max(p.floor.durable, c.floor.durable)
+		low := max(p.logStart.durable, c.logStart.durable)
 		c.spans = slices.DeleteFunc(c.spans, func(s span) bool {
 			if s.last < low {
 				s.release()

@@ -115,7 +115,7 @@ func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]boo
 		s.files.add(d.file)
 		for i := range d.spans {
 			in := &d.spans[i]
-			k := chainKey{s.partitions.make(in.Partition), in.Level}
+			k := chainKey{s.partitions.make(in.Partition), in.Priority}
 			added[k] = append(added[k], newSpan(d.file, in))
 		}
 	}
@@ -132,7 +132,7 @@ func (p *partition) replace(level uint8, spans []span, old map[*file]bool) {
 		return
 	}
 	c := p.makeChain(level)
-	low := max(p.floor.durable, c.floor.durable)
+	low := max(p.logStart.durable, c.logStart.durable)
 	kept := c.spans[:0:0]
 	for i := range c.spans {
 		if s := &c.spans[i]; old[s.file] {

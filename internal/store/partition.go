@@ -23,9 +23,9 @@ type partition struct {
 	next record.Offset
 	// chains has one element per priority level, in order; nearly always one.
 	chains []*chain
-	// floor holds for all levels.
-	floor floor
-	drop  drop
+	// logStart holds for all levels.
+	logStart logStart
+	drop     drop
 	// unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
 	// dead is the size of the spans below the floors at the last call of passed.
@@ -43,9 +43,9 @@ type partition struct {
 // chain is one level of a partition: its spans in the order of offsets, which
 // do not overlap.
 type chain struct {
-	level uint8
-	floor floor
-	spans []span
+	level    uint8
+	logStart logStart
+	spans    []span
 }
 
 // span is a part of a chain that is in one file, uninterrupted by runs of other files.
@@ -64,18 +64,18 @@ type span struct {
 
 func compareSpans(a, b span) int { return cmp.Compare(a.first, b.first) }
 
-// floor is an offset below which records are dead. It tracks both the applied and the
+// logStart is an offset below which records are dead. It tracks both the applied and the
 // checkpointed value: a cut at index i may only use a value set at or before i. The
 // first value after the last cut is also kept, so that a constantly moving floor lags
 // by at most one checkpoint.
-type floor struct {
+type logStart struct {
 	now, old     record.Offset
 	nowAt, oldAt record.Index
 	durable      record.Offset
 	durableAt    record.Index
 }
 
-func (f *floor) raise(i record.Index, o record.Offset) bool {
+func (f *logStart) raise(i record.Index, o record.Offset) bool {
 	if o <= f.now {
 		return false
 	}
@@ -91,7 +91,7 @@ func (f *floor) raise(i record.Index, o record.Offset) bool {
 
 // cut makes the newest value that a cut at index i covers the durable one and
 // reports whether all is durable.
-func (f *floor) cut(i record.Index) bool {
+func (f *logStart) cut(i record.Index) bool {
 	switch {
 	case f.nowAt <= i:
 		f.durable = f.now
@@ -140,11 +140,11 @@ func (p *partition) add(f *file, r *memRun) {
 		panic(fmt.Sprintf("store: run %d-%d of partition %d where %d is next", r.Base, r.Last, p.id, p.next))
 	}
 	p.next = r.Last + 1
-	c := p.makeChain(r.Level)
+	c := p.makeChain(r.Priority)
 	n := len(c.spans)
 	if n == 0 || c.spans[n-1].file != f {
 		c.spans = append(c.spans, span{file: f, first: r.Base, maxTime: r.MaxTimestamp, mem: new(runList)})
-		f.attach(chainKey{p, r.Level})
+		f.attach(chainKey{p, r.Priority})
 		n++
 	}
 	s := &c.spans[n-1]
@@ -160,7 +160,7 @@ func (p *partition) add(f *file, r *memRun) {
 func (p *partition) start() record.Offset {
 	first, found := p.next, false
 	for _, c := range p.chains {
-		low := max(p.floor.now, c.floor.now)
+		low := max(p.logStart.now, c.logStart.now)
 		if i := c.find(low); i < len(c.spans) {
 			if o := max(low, c.spans[i].first); !found || o < first {
 				first, found = o, true
@@ -178,7 +178,7 @@ func (c *chain) find(o record.Offset) int {
 // prune drops the spans below the durable floor, or all; p.mu is held.
 func (p *partition) prune(all bool) {
 	for _, c := range p.chains {
-		low := max(p.floor.durable, c.floor.durable)
+		low := max(p.logStart.durable, c.logStart.durable)
 		n := c.find(low)
 		if all {
 			n = len(c.spans)
@@ -198,7 +198,7 @@ func (p *partition) passed() int64 {
 	for _, c := range p.chains {
 		n := len(c.spans)
 		if !p.drop.dropped {
-			n = c.find(max(p.floor.now, c.floor.now))
+			n = c.find(max(p.logStart.now, c.logStart.now))
 		}
 		for i := range c.spans[:n] {
 			dead += int64(c.spans[i].bytes)
@@ -221,9 +221,9 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	i := applied(p.group)
-	done := p.floor.cut(i)
+	done := p.logStart.cut(i)
 	for _, c := range p.chains {
-		done = c.floor.cut(i) && done
+		done = c.logStart.cut(i) && done
 	}
 	done = p.compaction.cut(i) && done
 	if p.drop.dropped && p.drop.at <= i {
@@ -231,12 +231,12 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 	}
 	p.prune(p.drop.durable)
 	rec = checkpoint.Partition{ID: p.id, Dropped: p.drop.durable, Cleaned: p.compaction.cleaned}
-	if p.floor.durable > 0 {
-		rec.Floors = append(rec.Floors, checkpoint.Floor{Level: AllLevels, Offset: p.floor.durable})
+	if p.logStart.durable > 0 {
+		rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: AllPriorities, Offset: p.logStart.durable})
 	}
 	for _, c := range p.chains {
-		if c.floor.durable > 0 {
-			rec.Floors = append(rec.Floors, checkpoint.Floor{Level: c.level, Offset: c.floor.durable})
+		if c.logStart.durable > 0 {
+			rec.LogStarts = append(rec.LogStarts, checkpoint.LogStart{Priority: c.level, Offset: c.logStart.durable})
 		}
 	}
 	p.unsaved = !p.drop.durable && (!done || p.drop.dropped)

@@ -102,7 +102,7 @@ func (p *partition) readable(from record.Offset) error {
 	if p.drop.dropped {
 		return ErrNoPartition
 	}
-	if from < p.floor.now && !fault.On(fault.BelowFloor) || from > p.next {
+	if from < p.logStart.now && !fault.On(fault.BelowLogStart) || from > p.next {
 		return ErrOffsetOutOfRange
 	}
 	return nil
@@ -117,7 +117,7 @@ func (r *Result) begin(s *Store, p *partition, from record.Offset, limit *record
 	}
 	*limit = min(*limit, p.next)
 	for _, c := range p.chains {
-		if r.OneLevel && c.level != r.Level {
+		if r.OnePriority && c.level != r.Priority {
 			continue
 		}
 		i := len(r.iters)
@@ -125,7 +125,7 @@ func (r *Result) begin(s *Store, p *partition, from record.Offset, limit *record
 			r.iters = append(r.iters, runIter{})
 		}
 		r.iters = r.iters[:i+1]
-		r.iters[i].reset(s, p, c.level, max(from, c.floor.now))
+		r.iters[i].reset(s, p, c.level, max(from, c.logStart.now))
 		r.iters[i].inMemory = r.InMemory
 	}
 	return nil

@@ -51,7 +51,7 @@ func (r *Repair) Widen() {
 	r.files.Abort()
 	r.p.mu.RLock()
 	next := r.p.next
-	spans := r.p.chain(r.bad.Level).spans
+	spans := r.p.chain(r.bad.Priority).spans
 	for i := len(spans) - 1; i >= 0 && spans[i].file.level == 0 && spans[i].file != r.bad.file; i-- {
 		next = spans[i].first
 	}
@@ -83,7 +83,7 @@ func (s *Store) compactionEpoch(p *partition) uint64 {
 
 // Add is Import.Add for a run within the range. Runs of other priority levels are ignored.
 func (r *Repair) Add(run Run, data []byte) error {
-	if run.Level != r.bad.Level {
+	if run.Priority != r.bad.Priority {
 		return nil
 	}
 	if run.Partition != r.p.id || run.Last >= r.next {
@@ -123,7 +123,7 @@ func (r *Repair) Commit() error {
 	for _, d := range r.files.done {
 		s.pending.files[d.file.id()] = d.file.info
 	}
-	s.exchange(chainKey{r.p, r.bad.Level}, r.from, r.next, r.files.done)
+	s.exchange(chainKey{r.p, r.bad.Priority}, r.from, r.next, r.files.done)
 	r.files.ended = true
 	s.compactAgain(r.p)
 	s.weigh()
@@ -136,7 +136,7 @@ func (r *Repair) Commit() error {
 func (r *Repair) straddled() bool {
 	r.p.mu.RLock()
 	defer r.p.mu.RUnlock()
-	c := r.p.chain(r.bad.Level)
+	c := r.p.chain(r.bad.Priority)
 	crosses := func(edge record.Offset) bool {
 		i := c.find(edge)
 		return i < len(c.spans) && c.spans[i].first < edge

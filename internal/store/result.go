@@ -16,9 +16,9 @@ type Result struct {
 	// Lasting is set by a caller that may keep the result for long. Only large batches
 	// are then left in the caches' memory, and only up to a quota; the rest is copied.
 	Lasting bool
-	// OneLevel, set by the caller, restricts reads to priority level Level.
-	OneLevel bool
-	Level    uint8
+	// OnePriority, set by the caller, restricts reads to priority level Level.
+	OnePriority bool
+	Priority    uint8
 	// InMemory, set by the caller, forbids file reads: a read stops before the first
 	// record on disk, or returns ErrOnDisk if it would start there.
 	InMemory bool

@@ -190,7 +190,7 @@ func (s *Store) newJob() (*job, error) {
 		j.old[f] = true
 		for k := range spans {
 			if p := s.partitions.get(spans[k].Partition); p != nil {
-				key := chainKey{p, spans[k].Level}
+				key := chainKey{p, spans[k].Priority}
 				j.keys = append(j.keys, key)
 				if spans[k].Shared > 0 {
 					j.many[key] = true
@@ -243,7 +243,7 @@ func (j *job) take(k chainKey) {
 	if c == nil {
 		return
 	}
-	j.low = max(k.p.floor.durable, c.floor.durable)
+	j.low = max(k.p.logStart.durable, c.logStart.durable)
 	j.settled = j.s.pagesOf(k.p, j.low)
 	between := true
 	for i := range c.spans {
@@ -315,7 +315,7 @@ func (j *job) open() (err error) {
 		return nil
 	}
 	k := j.keys[0]
-	s := segment.Span{Partition: k.p.id, Level: k.level, First: j.in.first, Last: j.in.last, Block: j.in.block}
+	s := segment.Span{Partition: k.p.id, Priority: k.level, First: j.in.first, Last: j.in.last, Block: j.in.block}
 	j.cur, err = j.s.reader.Scan(j.in.file.final.Load(), &s)
 	return err
 }

@@ -50,20 +50,20 @@ func shared(runs []Run, n int) bool {
 	return same > 1
 }
 
-// SetFloor discards the records of a partition's level below o, as of entry i of group
+// SetLogStart discards the records of a partition's level below o, as of entry i of group
 // g. Floors only rise. They become durable with the next checkpoint that covers i.
-func (s *Store) SetFloor(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset) {
+func (s *Store) SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
-	f := &part.floor
-	if level != AllLevels {
-		f = &part.makeChain(level).floor
+	f := &part.logStart
+	if level != AllPriorities {
+		f = &part.makeChain(level).logStart
 	}
 	part.group = g
 	raised := f.raise(i, o) && !part.unsaved && !part.drop.dropped
 	part.unsaved = part.unsaved || raised
 	// Floors also hold where no record was ever seen.
-	part.next = max(part.next, part.floor.now)
+	part.next = max(part.next, part.logStart.now)
 	s.since.dead.Add(part.passed())
 	part.mu.Unlock()
 	if raised {

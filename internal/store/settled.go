@@ -175,11 +175,11 @@ type talliedSpan struct {
 
 // take resets the tally to a partition's spans; p.mu is held.
 func (t *tally) take(s *Store, p *partition) {
-	t.pages, t.spans = s.pagesOf(p, p.floor.durable), t.spans[:0]
+	t.pages, t.spans = s.pagesOf(p, p.logStart.durable), t.spans[:0]
 	for _, c := range p.chains {
 		for i := range c.spans {
 			x := talliedSpan{span: c.spans[i]}
-			x.settled = stretch{0, max(p.floor.durable, c.floor.durable) - 1}.overlap(x.first, x.last)
+			x.settled = stretch{0, max(p.logStart.durable, c.logStart.durable) - 1}.overlap(x.first, x.last)
 			t.spans = append(t.spans, x)
 		}
 	}

@@ -33,11 +33,11 @@ func (w *keyed) queueOp(e *keyedEntry, id record.PartitionID, now record.LogTime
 			op.p = other
 		}
 	case n < 5:
-		for op.floor = p.floor; p.settled[op.floor]; {
-			op.floor++
+		for op.logStart = p.logStart; p.settled[op.logStart]; {
+			op.logStart++
 		}
-	case p.next > p.floor:
-		first := p.floor + record.Offset(w.rng.Int64N(int64(p.next-p.floor)))
+	case p.next > p.logStart:
+		first := p.logStart + record.Offset(w.rng.Int64N(int64(p.next-p.logStart)))
 		if w.rng.IntN(2) == 0 {
 			op.settled = []stretch{{first, min(first+record.Offset(w.rng.IntN(60)), p.next-1)}}
 			break
@@ -46,7 +46,7 @@ func (w *keyed) queueOp(e *keyedEntry, id record.PartitionID, now record.LogTime
 			op.settled = append(op.settled, stretch{o, o})
 		}
 	}
-	if op.end > 0 || op.floor > 0 || len(op.settled) > 0 {
+	if op.end > 0 || op.logStart > 0 || len(op.settled) > 0 {
 		e.ops = append(e.ops, op)
 	}
 }
@@ -83,7 +83,7 @@ func (st *keyedState) pages() (pages []Page) {
 		for at := record.Offset(0); queued(id) && at < p.next; at += pageOffsets {
 			value, some := make([]byte, pageOffsets), false
 			for i := range value {
-				if o := at + record.Offset(i); o >= p.floor && p.settled[o] {
+				if o := at + record.Offset(i); o >= p.logStart && p.settled[o] {
 					value[i], some = 1, true
 				}
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 func TestRandomHistory(t *testing.T) {
@@ -346,7 +346,7 @@ func TestReadBounds(t *testing.T) {
 		x.put(10, 100, 0, 1)
 	}
 	size := len(testBatch(t, 10, 100, 0))
-	x.s.SetFloor(0, x.last, 1, AllLevels, 25)
+	x.s.SetLogStart(0, x.last, 1, AllPriorities, 25)
 	for _, c := range []struct {
 		what        string
 		from, limit record.Offset
@@ -426,7 +426,7 @@ func TestDrainedFilesAreFreedUnwritten(t *testing.T) {
 		x.put(1, 5000, 0, 1)
 	}
 	before := x.s.Usage().WALFiles
-	x.s.SetFloor(0, x.last, 1, AllLevels, x.next[1])
+	x.s.SetLogStart(0, x.last, 1, AllPriorities, x.next[1])
 	x.checkpoint()
 	if did, err := x.s.Rewrite(1 << 20); did || err != nil {
 		t.Fatalf("rewrote: %t %v", did, err)

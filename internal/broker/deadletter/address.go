@@ -84,9 +84,9 @@ func tableIn(encoded []byte) route.Table {
 	return p.Headers
 }
 
-// LevelOf returns a dead letter's priority: the message's own, which its queue may have
+// PriorityOf returns a dead letter's priority: the message's own, which its queue may have
 // capped or ignored, or level if it has none.
-func LevelOf(r *record.Record, level uint8) uint8 {
+func PriorityOf(r *record.Record, level uint8) uint8 {
 	encoded, _ := r.Headers.Get(HeaderProperties)
 	var p properties
 	if p.Parse(encoded) != nil || p.Flags&amqpdata.HasPriority == 0 {

@@ -59,7 +59,7 @@ func TestLevelOf(t *testing.T) {
 		if c.properties != nil {
 			r.Headers.Add(HeaderProperties, c.properties)
 		}
-		if got := LevelOf(&r, 2); got != c.want {
+		if got := PriorityOf(&r, 2); got != c.want {
 			t.Errorf("%x: level %d, want %d", c.properties, got, c.want)
 		}
 	}

@@ -33,7 +33,7 @@ func (m *machine) nameAndPropose(d *declaration, cmd *topic.CreateTopic) {
 	node, name := m.meta.node, cmd.KafkaName()
 	switch {
 	case name == "", d.queue.Exclusive: // Kafka clients do not see it
-	case node.Level() >= member.Level2:
+	case node.FeatureLevel() >= member.Level2:
 		cmd.Distinct = true
 	case !m.catalog.KafkaNameTaken(name) && m.meta.claims.claim(name, cmd.Name):
 		done := d.done

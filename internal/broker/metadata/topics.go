@@ -127,7 +127,7 @@ func (x *Metadata) CreateTopics(topics []NewTopic, validateOnly bool, done func(
 			continue
 		}
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			cmd.Distinct = t.AnyKafkaName && x.node.Level() >= member.Level2
+			cmd.Distinct = t.AnyKafkaName && x.node.FeatureLevel() >= member.Level2
 			switch {
 			case !cmd.Distinct && cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
 				return nil, fmt.Errorf("%w: %q is the Kafka name of a stream or queue", topic.ErrTopicExists, t.Name)

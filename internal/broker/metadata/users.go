@@ -129,7 +129,7 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 		done(err)
 		return
 	}
-	if x.node.Level() >= member.Level2 {
+	if x.node.FeatureLevel() >= member.Level2 {
 		x.machine.proposeAccess(&access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
 		return
 	}
@@ -146,7 +146,7 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 // DeleteVerifier takes a SCRAM verifier from a user. With the last one the user loses its
 // password for every protocol. ErrUnknownUser, also if there is no such verifier.
 func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
-	if x.node.Level() >= member.Level2 {
+	if x.node.FeatureLevel() >= member.Level2 {
 		x.machine.proposeAccess(&access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
 		return
 	}

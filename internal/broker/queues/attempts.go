@@ -93,7 +93,7 @@ func (d *dispatcher) finishRepeat(g *request, c *claim) {
 		if f := c.found[id.Offset]; f != nil {
 			d.ExtendLoan(id, g.receive.For)
 			got = append(got, Delivery{
-				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Level: f.level,
+				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.level,
 				First: d.Set().Loan(id.Offset).First,
 			})
 		}

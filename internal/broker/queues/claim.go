@@ -146,7 +146,7 @@ func (c *claim) transfer() {
 		if l == nil || l.ID != id {
 			continue
 		}
-		x := Delivery{Record: record.Record{Offset: id.Offset}, Redelivered: true, Level: l.Level}
+		x := Delivery{Record: record.Record{Offset: id.Offset}, Redelivered: true, Priority: l.Priority}
 		if f := c.found[id.Offset]; f != nil {
 			x.Record = f.record
 		} else if !c.spec.IDs {

@@ -41,7 +41,7 @@ func (m *move) add(number uint64, letter *checkedLetter, to *Queue, level uint8)
 		m.letters = append(m.letters, movedLetter{number: number, bodySize: letter.bodySize, batch: letter.batch})
 	}
 	l := &m.letters[len(m.letters)-1]
-	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Level: to.level(level)})
+	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Priority: to.level(level)})
 }
 
 // appendTo appends the logged form, drawn in docs/format/entry.md.
@@ -53,7 +53,7 @@ func (m *move) appendTo(dst []byte) []byte {
 		dst = codec.AppendVarint(codec.AppendUvarint(dst, l.number), l.bytes)
 		dst = codec.AppendUvarint(dst, uint(len(l.targets)))
 		for _, t := range l.targets {
-			dst = append(binary.LittleEndian.AppendUint64(dst, uint64(t.Partition)), t.Level)
+			dst = append(binary.LittleEndian.AppendUint64(dst, uint64(t.Partition)), t.Priority)
 		}
 		dst = codec.AppendBytes(codec.AppendVarint(dst, l.bodySize), l.batch)
 	}
@@ -73,7 +73,7 @@ func decodeMove(payload []byte) (*move, error) {
 			for k := range id {
 				id[k] = r.Byte()
 			}
-			l.targets[j] = shard.Target{Partition: record.PartitionID(binary.LittleEndian.Uint64(id[:])), Level: r.Byte()}
+			l.targets[j] = shard.Target{Partition: record.PartitionID(binary.LittleEndian.Uint64(id[:])), Priority: r.Byte()}
 		}
 		l.bodySize = r.Varint(0, math.MaxInt64)
 		l.batch = r.Bytes(math.MaxInt32)

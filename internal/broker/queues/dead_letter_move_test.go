@@ -10,9 +10,9 @@ import (
 
 func FuzzMove(f *testing.F) {
 	f.Add((&move{source: 3, settles: true, letters: []movedLetter{
-		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Level: 0}, {Partition: 1 << 40, Level: 9}}, bodySize: 4, batch: []byte("batch")}, {number: 2},
+		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Priority: 0}, {Partition: 1 << 40, Priority: 9}}, bodySize: 4, batch: []byte("batch")}, {number: 2},
 	}}).appendTo(nil))
-	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Level: 255}}}}}).appendTo(nil))
+	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Priority: 255}}}}}).appendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeMove(b)
 		if err != nil {
@@ -37,7 +37,7 @@ func FuzzMove(f *testing.F) {
 }
 
 func FuzzScheduleChange(f *testing.F) {
-	l := scheduleChange{true, schedule.Entry{At: 1000, Partition: 7, Offset: 12, Level: 3}}
+	l := scheduleChange{true, schedule.Entry{At: 1000, Partition: 7, Offset: 12, Priority: 3}}
 	f.Add(l.appendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := decodeScheduleChange(b)

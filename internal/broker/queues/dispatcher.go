@@ -327,7 +327,7 @@ func (d *dispatcher) delivery(w lease.Want, f *bufferedRecord, g *lease.Grant) D
 		s.redelivered.Add(1)
 	}
 	d.queue.part.NoteDelivered(&f.record, g.Redelivered)
-	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Level: w.Level, First: g.First}
+	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Priority: w.Priority, First: g.First}
 }
 
 // found describes a record to the lease.Dispatcher.
@@ -420,7 +420,7 @@ func (d *dispatcher) expireBy(now record.LogTime) {
 		return
 	}
 	next := never
-	for n := range d.Levels() {
+	for n := range d.Priorities() {
 		next = min(next, d.expireLevel(uint8(n), now))
 	}
 	d.q.due.set(d, next)

@@ -285,15 +285,15 @@ func TestSettlesThatTheLogRefused(t *testing.T) {
 	f.run()
 	f.Encode(nil, 0, refused)
 	refused[0].Done(replica.ErrBusy)
-	if !errors.Is(answer, replica.ErrBusy) || q.set.Floor() != 0 {
-		t.Fatalf("answered %v, the floor is %d", answer, q.set.Floor())
+	if !errors.Is(answer, replica.ErrBusy) || q.set.FirstUnsettled() != 0 {
+		t.Fatalf("answered %v, the floor is %d", answer, q.set.FirstUnsettled())
 	}
 	f.clock.Advance(shard.ResendDelay)
 	f.run()
 	f.clock.Advance(reportDelay)
 	f.commit()
-	if q.set.Floor() != 1 || q.Stats().Unacked != 0 {
-		t.Errorf("the floor is %d, %d unacked", q.set.Floor(), q.Stats().Unacked)
+	if q.set.FirstUnsettled() != 1 || q.Stats().Unacked != 0 {
+		t.Errorf("the floor is %d, %d unacked", q.set.FirstUnsettled(), q.Stats().Unacked)
 	}
 }
 
@@ -372,7 +372,7 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 	f.apply(f.sent[0].kind, f.sent[0].body)
 	f.sent[0].done(true, nil)
 	f.commit()
-	if s := q.Stats(); s.Dying != 0 || q.set.Floor() != 1 {
-		t.Errorf("%d are dying, the floor is %d", s.Dying, q.set.Floor())
+	if s := q.Stats(); s.Dying != 0 || q.set.FirstUnsettled() != 1 {
+		t.Errorf("%d are dying, the floor is %d", s.Dying, q.set.FirstUnsettled())
 	}
 }

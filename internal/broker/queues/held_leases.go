@@ -23,7 +23,7 @@ type heldLease struct {
 // heldOf describes the lease of a delivery.
 func heldOf(d *Delivery, q *Queue) lease.Held {
 	f := foundOf(&d.Record, q.Settings())
-	return lease.Held{ID: d.Lease, Size: f.Size, Group: f.Group, Level: d.Level, Attempts: d.Attempts}
+	return lease.Held{ID: d.Lease, Size: f.Size, Group: f.Group, Priority: d.Priority, Attempts: d.Attempts}
 }
 
 // hold notes that a session has a record.
@@ -167,7 +167,7 @@ func appendSessionLeases(dst []byte, leases []sessionLease) []byte {
 	for _, o := range leases {
 		dst = appendLease(codec.AppendUvarint(dst, o.session.number), o.ID)
 		dst = codec.AppendVarint(codec.AppendVarint(dst, o.Size), o.Attempts)
-		dst = append(codec.AppendUvarint(dst, o.Group), o.Level)
+		dst = append(codec.AppendUvarint(dst, o.Group), o.Priority)
 	}
 	return dst
 }
@@ -180,7 +180,7 @@ func readSessionLeases(r *codec.Reader, session func(number uint64) *Session) []
 		o := &leases[i]
 		o.session, o.ID = session(r.Uvarint(math.MaxUint64)), readLease(r)
 		o.Size, o.Attempts = int32(r.Varint(0, math.MaxInt32)), int32(r.Varint(0, math.MaxInt32))
-		o.Group, o.Level = r.Uvarint(math.MaxUint64), r.Byte()
+		o.Group, o.Priority = r.Uvarint(math.MaxUint64), r.Byte()
 	}
 	return leases
 }

@@ -152,7 +152,7 @@ func appendDeliveries(dst []byte, ds []Delivery) []byte {
 	for i := range ds {
 		d := &ds[i]
 		dst = appendLease(dst, d.Lease)
-		dst = append(codec.AppendVarint(codec.AppendBool(dst, d.Redelivered), d.Attempts), d.Level)
+		dst = append(codec.AppendVarint(codec.AppendBool(dst, d.Redelivered), d.Attempts), d.Priority)
 		dst = codec.AppendVarint(dst, d.First)
 		b.Reset(record.Template(record.None))
 		b.Add(d.Record)
@@ -172,7 +172,7 @@ func readDeliveries(r *codec.Reader) []Delivery {
 	for i := range ds {
 		d := &ds[i]
 		d.Lease, d.Redelivered = readLease(r), r.Bool()
-		d.Attempts, d.Level = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Byte()
+		d.Attempts, d.Priority = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Byte()
 		d.First = record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
 		batch := r.Bytes(math.MaxInt32)
 		if r.Err() != nil {

@@ -16,7 +16,7 @@ func TestDeliveriesRoundTrip(t *testing.T) {
 	headers.Add("none", nil)
 	want := []Delivery{
 		{
-			Lease: LeaseID{Partition: 7, Offset: 1 << 40, Term: 3, Counter: 99}, Redelivered: true, Attempts: 4, Level: 9,
+			Lease: LeaseID{Partition: 7, Offset: 1 << 40, Term: 3, Counter: 99}, Redelivered: true, Attempts: 4, Priority: 9,
 			Record: record.Record{Offset: 1 << 40, Timestamp: 1000, Key: []byte("key"), Value: []byte("value"), Headers: headers},
 		},
 		{Lease: LeaseID{Partition: 7, Offset: 5, Term: 3, Counter: 100}, Record: record.Record{Offset: 5, Timestamp: record.NoTimestamp}},
@@ -32,7 +32,7 @@ func TestDeliveriesRoundTrip(t *testing.T) {
 	}
 	for i := range want {
 		x, y := &want[i], &got[i]
-		if x.Lease != y.Lease || x.Redelivered != y.Redelivered || x.Attempts != y.Attempts || x.Level != y.Level ||
+		if x.Lease != y.Lease || x.Redelivered != y.Redelivered || x.Attempts != y.Attempts || x.Priority != y.Priority ||
 			x.Record.Offset != y.Record.Offset || x.Record.Timestamp != y.Record.Timestamp ||
 			string(x.Record.Key) != string(y.Record.Key) || (x.Record.Key == nil) != (y.Record.Key == nil) ||
 			string(x.Record.Value) != string(y.Record.Value) || x.Record.Headers.Len() != y.Record.Headers.Len() {

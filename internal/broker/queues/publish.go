@@ -15,8 +15,8 @@ import (
 // BatchInfo is what the broker must know of published records without reading them. It
 // applies to all records of a batch.
 type BatchInfo struct {
-	// Level is the priority, clamped to each queue's MaxPriority.
-	Level uint8
+	// Priority is the priority, clamped to each queue's MaxPriority.
+	Priority uint8
 	// Expires means that the records live TTL ms at most.
 	Expires bool
 	TTL     int64
@@ -118,7 +118,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 				others[q.part.Shard()] = a
 			}
 		}
-		if err := a.Add(q.part, q.level(p.Info.Level)); err != nil {
+		if err := a.Add(q.part, q.level(p.Info.Priority)); err != nil {
 			return false, nil, err
 		}
 	}

@@ -169,7 +169,7 @@ func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
 		p := q.part
-		floor, high := p.Floor(), p.HighWatermark() // in this order, so that they are consistent
+		floor, high := p.LogStartOffset(), p.HighWatermark() // in this order, so that they are consistent
 		return QueueStats{
 			Ready: int64(high - floor), Bytes: p.Size(), Consumers: q.readers.Load(),
 			Published: int64(high), Delivered: s.delivered.Load(),

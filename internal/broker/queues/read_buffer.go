@@ -102,10 +102,10 @@ func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	if w.Exact {
 		return &d.redelivery
 	}
-	for len(d.reads) <= int(w.Level) {
+	for len(d.reads) <= int(w.Priority) {
 		d.reads = append(d.reads, readBuffer{})
 	}
-	return &d.reads[w.Level]
+	return &d.reads[w.Priority]
 }
 
 // find returns the record for w. It is nil if the dispatcher should try the next Want;
@@ -123,7 +123,7 @@ func (d *dispatcher) find(w lease.Want) (f *bufferedRecord, ok bool) {
 		}
 		f, _ = r.seek(w.From)
 	}
-	alone := d.Levels() == 1
+	alone := d.Priorities() == 1
 	switch {
 	case f == nil:
 		d.Pass(w, min(r.next, w.Limit), alone)
@@ -158,7 +158,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	if skipped := w.From - r.next; skipped < 0 || skipped > r.next-r.from {
 		size = minReadBytes
 	}
-	l := readRequest{from: w.From, limit: w.Limit, size: size, oneLevel: d.Levels() > 1, level: w.Level, inMemory: true}
+	l := readRequest{from: w.From, limit: w.Limit, size: size, oneLevel: d.Priorities() > 1, level: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
 		l.limit, l.size = d.part.HighWatermark(), 1
 	}
@@ -203,7 +203,7 @@ func (r *readBuffer) parse(p *shard.Partition) error {
 				if h.Codec() != record.None {
 					r.copyRecord(&rec)
 				}
-				r.records = append(r.records, bufferedRecord{rec, run.LogTime, run.Level})
+				r.records = append(r.records, bufferedRecord{rec, run.LogTime, run.Priority})
 			}
 			return nil
 		})

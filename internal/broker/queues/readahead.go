@@ -24,7 +24,7 @@ type readAhead struct {
 
 // has reports whether a prefetched buffer covers w, and discards earlier buffers.
 func (a *readAhead) has(w lease.Want) bool {
-	if w.Exact || a.level != w.Level {
+	if w.Exact || a.level != w.Priority {
 		return false
 	}
 	for len(a.ready) > 0 && w.From >= a.ready[0].next {
@@ -49,7 +49,7 @@ func (a *readAhead) release() {
 
 // loadingFor reports whether the record of a Want may be among what is being read.
 func (a *readAhead) loadingFor(w lease.Want) bool {
-	return a.loading && a.loaded.Exact == w.Exact && a.loaded.Level == w.Level
+	return a.loading && a.loaded.Exact == w.Exact && a.loaded.Priority == w.Priority
 }
 
 // readInBackground starts a background read for w, unless one is running.
@@ -69,7 +69,7 @@ func (d *dispatcher) prefetch(w lease.Want, r *readBuffer) {
 		r = d.readAhead.ready[n-1]
 	}
 	if r.size == diskReadBytes && r.next < w.Limit && !d.readAhead.loading && int(d.readAhead.waiting.Load()) < buffersAhead {
-		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, oneLevel: d.Levels() > 1, level: w.Level}, true)
+		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, oneLevel: d.Priorities() > 1, level: w.Priority}, true)
 	}
 }
 
@@ -95,7 +95,7 @@ func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) 
 	}
 	err := l.readInto(r, d.queue)
 	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other levels
-		l.from = d.part.Floor()
+		l.from = d.part.LogStartOffset()
 		err = l.readInto(r, d.queue)
 	}
 	if r.res.MaxBatch = 0; r.res.Oversize > 0 {
@@ -128,7 +128,7 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 		return
 	case err != nil: // reported when the dispatcher reaches that offset
 	case ahead:
-		d.readAhead.level = w.Level
+		d.readAhead.level = w.Priority
 		d.readAhead.ready = append(d.readAhead.ready, r)
 	default:
 		at := d.bufferFor(w)
@@ -153,7 +153,7 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 	if l.size == diskReadBytes { // a backlog is being drained sequentially
 		r.res.Ahead = drainAhead
 	}
-	r.res.Lasting, r.res.OneLevel, r.res.Level, r.res.InMemory = true, l.oneLevel, l.level, l.inMemory
+	r.res.Lasting, r.res.OnePriority, r.res.Priority, r.res.InMemory = true, l.oneLevel, l.level, l.inMemory
 	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil || r.res.Oversize > 0 {
 		return err
 	}

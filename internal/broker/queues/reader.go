@@ -59,7 +59,7 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 		if r.q.Deleted() {
 			return false, 0, route.ErrUnknownQueue
 		}
-		r.next = max(r.next, p.Floor())
+		r.next = max(r.next, p.LogStartOffset())
 		if r.seen = p.LastStable(); r.next >= r.seen {
 			r.buffer.size = 0
 			return false, 0, nil
@@ -166,7 +166,7 @@ func (r *Reader) Close() {
 func (q *Queue) Last() (record.Offset, error) {
 	p := q.part
 	end := p.LastStable()
-	l := readRequest{from: max(p.Floor(), end-lastRecordScan), limit: end, size: streamReadBytes}
+	l := readRequest{from: max(p.LogStartOffset(), end-lastRecordScan), limit: end, size: streamReadBytes}
 	if l.from >= end {
 		return end, nil
 	}
@@ -178,5 +178,5 @@ func (q *Queue) Last() (record.Offset, error) {
 	if n := len(r.records); n > 0 && r.next >= end {
 		return r.records[n-1].record.Offset, nil
 	}
-	return max(p.Floor(), end-1), nil
+	return max(p.LogStartOffset(), end-1), nil
 }

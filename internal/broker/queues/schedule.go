@@ -18,9 +18,9 @@ import (
 type Scheduled struct {
 	// At is the log time at which it can be delivered, in ms since the Unix
 	// epoch.
-	At     int64
-	Offset record.Offset
-	Level  uint8
+	At       int64
+	Offset   record.Offset
+	Priority uint8
 }
 
 // ErrNotScheduled means that the record is not, or no longer, scheduled for that time.
@@ -39,7 +39,7 @@ func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) 
 		var list []Scheduled
 		err := s.schedule.List(q.part.ID(), func(e schedule.Entry) bool {
 			if int64(e.At) >= from && len(list) < limit {
-				list = append(list, Scheduled{int64(e.At), e.Offset, e.Level})
+				list = append(list, Scheduled{int64(e.At), e.Offset, e.Priority})
 			}
 			return len(list) < limit
 		})
@@ -55,7 +55,7 @@ func (q *Queue) CancelScheduled(x Scheduled, done func(error)) { q.changeSchedul
 func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, true, done) }
 
 func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
-	c := scheduleChange{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Level: x.Level}}
+	c := scheduleChange{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Priority: x.Priority}}
 	q.owner.shard.Seat(q.part.Shard()).Propose(shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
 }
 
@@ -69,14 +69,14 @@ type scheduleChange struct {
 func (l *scheduleChange) appendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendBool(dst, l.now), l.entry.At)
 	dst = codec.AppendUvarint(dst, l.entry.Partition)
-	return append(codec.AppendVarint(dst, l.entry.Offset), l.entry.Level)
+	return append(codec.AppendVarint(dst, l.entry.Offset), l.entry.Priority)
 }
 
 func decodeScheduleChange(payload []byte) (scheduleChange, error) {
 	r := codec.NewReader(payload)
 	l := scheduleChange{r.Bool(), schedule.Entry{
 		At: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), Partition: record.PartitionID(r.Uvarint(math.MaxUint64)),
-		Offset: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)), Level: r.Byte(),
+		Offset: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)), Priority: r.Byte(),
 	}}
 	if err := r.Close(); err != nil {
 		return l, fmt.Errorf("%w: a change of a schedule: %w", shard.ErrBody, err)

@@ -99,8 +99,8 @@ type Delivery struct {
 	Redelivered bool
 	// Attempts is how often it was given back, as far as returns are counted.
 	Attempts int32
-	// Level is its priority.
-	Level uint8
+	// Priority is its priority.
+	Priority uint8
 	// First is when the record was received first, 0 if that is
 	// unknown. Consumers do not count.
 	First record.LogTime
@@ -381,7 +381,7 @@ type Span = lease.Range
 func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
 	s := q.owner.shard
 	s.Post(func() {
-		from := max(from, q.part.Floor())
+		from := max(from, q.part.LogStartOffset())
 		to := min(to, from+maxWaiting, q.part.HighWatermark())
 		switch d := q.dispatcher; {
 		case q.part.Deleted():

@@ -144,7 +144,7 @@ func (q *shardQueues) notifyDispatchers(e *replica.Entry) {
 		}
 	}
 	for _, l := range q.fx.Delayed {
-		q.scheduleRecord(e, l.Set.ID(), l.Offset, l.Level, l.Delay)
+		q.scheduleRecord(e, l.Set.ID(), l.Offset, l.Priority, l.Delay)
 	}
 }
 
@@ -164,7 +164,7 @@ func (q *shardQueues) updateSet(e *replica.Entry, set *lease.Set) {
 	}
 	if x.declared() {
 		if set.Settings().Retention == 0 {
-			q.shard.Trim(e.Now, x.part, set.Floor())
+			q.shard.Trim(e.Now, x.part, set.FirstUnsettled())
 		}
 		x.updateRetention()
 	}
@@ -176,7 +176,9 @@ func (q *shardQueues) updateSet(e *replica.Entry, set *lease.Set) {
 func (q *Queue) declared() bool { return q.part.State().Settings().Lease != "" }
 
 // updateRetention tells the partition which records retention may remove.
-func (q *Queue) updateRetention() { q.part.State().Keep(q.set.Floor(), q.set.Settings().Retention) }
+func (q *Queue) updateRetention() {
+	q.part.State().Keep(q.set.FirstUnsettled(), q.set.Settings().Retention)
+}
 
 // Appended implements shard.Listener.
 func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
@@ -187,11 +189,11 @@ func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 	a.Delay = max(a.Delay, 0)
 	s.state.Append(q.set, lease.Batch{Range: lease.Range{First: a.First, Last: a.Last}, TTL: a.TTL, Bytes: a.Bytes, Delay: a.Delay})
 	for o := a.First; a.Delay > 0 && o <= a.Last; o++ {
-		s.scheduleRecord(e, q.part.ID(), o, a.Level, a.Delay)
+		s.scheduleRecord(e, q.part.ID(), o, a.Priority, a.Delay)
 	}
 	if d := q.dispatcher; d != nil {
-		if a.Level > 0 {
-			d.Appended(a.Level, a.Last)
+		if a.Priority > 0 {
+			d.Appended(a.Priority, a.Last)
 		}
 		q.stats.published.Add(a.Records)
 		s.touch(d)
@@ -201,7 +203,7 @@ func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 // Trimmed implements shard.Listener: it settles the records removed by retention or by a
 // client's deletion.
 func (q *Queue) Trimmed(start record.Offset) {
-	if start <= q.set.Floor() {
+	if start <= q.set.FirstUnsettled() {
 		return
 	}
 	q.owner.state.SettleBelow(q.set, start)
@@ -491,7 +493,7 @@ func (q *shardQueues) scheduleRecord(e *replica.Entry, id record.PartitionID, o 
 		delay /= 2
 	}
 	at := e.Now + record.LogTime(min(delay, lease.MaxTime))
-	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Level: level})
+	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Priority: level})
 }
 
 // releaseDue releases the scheduled records that are due.
@@ -512,7 +514,7 @@ func (q *shardQueues) releaseScheduled(x schedule.Entry) {
 		return
 	}
 	if d := q.dispatcherOf(x.Partition); d != nil {
-		d.Free(x.Level, x.Offset)
+		d.Free(x.Priority, x.Offset)
 		q.touch(d)
 	}
 }

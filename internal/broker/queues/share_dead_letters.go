@@ -58,7 +58,7 @@ func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, do
 			if moves[p.Shard()] == nil {
 				moves[p.Shard()] = &move{source: source}
 			}
-			moves[p.Shard()].add(l.Number, letter, q, deadletter.LevelOf(&l.Record, 0))
+			moves[p.Shard()].add(l.Number, letter, q, deadletter.PriorityOf(&l.Record, 0))
 		}
 	}
 	arrived := shard.Gather(len(moves), done)

@@ -106,7 +106,7 @@ func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err e
 // asked for.
 func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 	k := &g.distributor
-	limit, from := g.part.LastStable(), max(k.next.Next, g.part.Floor())
+	limit, from := g.part.LastStable(), max(k.next.Next, g.part.LogStartOffset())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {
 		if id.Compare(cmd.After) <= 0 { // the group was set to an id that was yet to come
@@ -128,8 +128,8 @@ func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 		k.entrySize = k.result.Size / max(int(next-from), 1)
 		k.result.Release()
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.Floor() > from:
-			next = g.part.Floor()
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && g.part.LogStartOffset() > from:
+			next = g.part.LogStartOffset()
 		case err != nil:
 			return err
 		case next <= from:

@@ -22,7 +22,7 @@ func (c *component) logOf(now record.LogTime, p *shard.Partition) redisstream.Lo
 // Ends implements cursor.Log.
 func (l *partitionLog) Ends() redisstream.Ends {
 	e := shard.EndsOf(l.part)
-	return redisstream.Ends{Start: e.Floor, End: e.High, Len: e.Len(), Added: max(int64(e.High)+e.Added, e.Len()), LastID: e.LastID, Deleted: e.Deleted}
+	return redisstream.Ends{Start: e.LogStartOffset, End: e.High, Len: e.Len(), Added: max(int64(e.High)+e.Added, e.Len()), LastID: e.LastID, Deleted: e.Deleted}
 }
 
 // Has implements cursor.Log.

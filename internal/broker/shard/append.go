@@ -39,8 +39,8 @@ type Append struct {
 	// LogAppendTime is the time in ms that was stamped on the batch, -1 if the
 	// topic keeps the producer's timestamps.
 	LogAppendTime int64
-	// Floor is the partition's first kept offset at that moment, -1 on error.
-	Floor record.Offset
+	// LogStartOffset is the partition's first kept offset at that moment, -1 on error.
+	LogStartOffset record.Offset
 	// Err is nil when the batch, or its first copy, is committed.
 	Err error
 
@@ -93,7 +93,7 @@ func (p *Partition) prepare(a *Append) bool { return p.prepareFor(a, false) }
 func (p *Partition) prepareFor(a *Append, anywhere bool) bool {
 	a.proposal = appendProposal{owner: a, partition: p, batch: a.Batch}
 	a.proposal.conds = a.Conditions
-	a.Base, a.ID, a.LogAppendTime, a.Floor, a.Err = -1, record.EntryID{}, -1, -1, nil
+	a.Base, a.ID, a.LogAppendTime, a.LogStartOffset, a.Err = -1, record.EntryID{}, -1, -1, nil
 	if err := p.admit(a, anywhere); err != nil {
 		a.Err = err
 		a.Done(a)
@@ -197,7 +197,7 @@ func (p *appendProposal) Done(err error) {
 		err = ErrRejected
 	}
 	if err != nil {
-		a.Base, a.LogAppendTime, a.Floor, a.Err = -1, -1, -1, err
+		a.Base, a.LogAppendTime, a.LogStartOffset, a.Err = -1, -1, -1, err
 	}
 	p.batch, p.next = nil, nil
 	a.Done(a)
@@ -206,7 +206,7 @@ func (p *appendProposal) Done(err error) {
 // succeed records the result of applying the batch.
 func (p *appendProposal) succeed(result Answer, stamped int64, s *topic.Partition) {
 	if a := p.owner; a != nil {
-		a.Base, a.ID, a.LogAppendTime, a.Floor = result.Base, result.ID, stamped, s.LogStart()
+		a.Base, a.ID, a.LogAppendTime, a.LogStartOffset = result.Base, result.ID, stamped, s.LogStart()
 	}
 	p.result = result
 }

@@ -204,7 +204,7 @@ func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposa
 // notifyListener tells the partition's listener of a batch.
 func (a *appender) notifyListener(h *record.Header, n int, base record.Offset) {
 	b := AppendedBatch{
-		First: base, Last: base + record.Offset(h.LastOffsetDelta), Level: a.target.Level, Records: int64(h.Count), BatchInfo: a.info,
+		First: base, Last: base + record.Offset(h.LastOffsetDelta), Priority: a.target.Priority, Records: int64(h.Count), BatchInfo: a.info,
 	}
 	switch {
 	case b.Bytes < 0:
@@ -236,7 +236,7 @@ func (a *appender) extendRun(h *record.Header, n int, v topic.Verdict) {
 	}
 	if a.run.Len == 0 {
 		a.run = store.Run{
-			Partition: a.target.Partition, Level: a.target.Level, Flags: flags, Epoch: v.Epoch,
+			Partition: a.target.Partition, Priority: a.target.Priority, Flags: flags, Epoch: v.Epoch,
 			Base: v.Base, LogTime: a.e.Now, MaxTimestamp: h.MaxTimestamp, FirstID: v.FirstID, Pos: a.pos,
 		}
 	}

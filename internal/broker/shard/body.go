@@ -79,7 +79,7 @@ func extendCommand(dst []byte, start, n int) {
 // Target is a partition, at a priority level, that an append command is for.
 type Target struct {
 	Partition record.PartitionID
-	Level     uint8
+	Priority  uint8
 }
 
 // The bits of an append's flags.
@@ -120,7 +120,7 @@ func appendTargets(dst []byte, targets ...Target) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(targets)))
 	for _, t := range targets {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(t.Partition))
-		dst = append(dst, t.Level)
+		dst = append(dst, t.Priority)
 	}
 	return dst
 }

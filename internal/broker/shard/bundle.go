@@ -56,7 +56,7 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 	}
 	b.done = append(b.done, func(result any, err error) {
 		if r, ok := result.(*Append); ok {
-			a.Base, a.ID, a.LogAppendTime, a.Floor = r.Base, r.ID, r.LogAppendTime, r.Floor
+			a.Base, a.ID, a.LogAppendTime, a.LogStartOffset = r.Base, r.ID, r.LogAppendTime, r.LogStartOffset
 		}
 		a.proposal.Done(err)
 	})

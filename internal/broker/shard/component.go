@@ -73,7 +73,7 @@ type Listener interface {
 // AppendedBatch is a batch as a Listener sees it.
 type AppendedBatch struct {
 	First, Last record.Offset
-	Level       uint8
+	Priority    uint8
 	Records     int64
 	// BatchInfo is the publisher's; Bytes counts those of a whole command with its first batch.
 	BatchInfo

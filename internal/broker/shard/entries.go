@@ -14,7 +14,7 @@ import (
 // Len returns the number of records, including transaction markers and aborted records;
 // CountEntries leaves those out.
 func (p *Partition) Len() int64 {
-	return max(int64(p.HighWatermark()-p.Floor())-p.holes.Load().Len(), 0)
+	return max(int64(p.HighWatermark()-p.LogStartOffset())-p.holes.Load().Len(), 0)
 }
 
 // FindID returns the first offset below limit whose entry id is at least id, or limit
@@ -24,7 +24,7 @@ func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offse
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
-	floor := p.Floor()
+	floor := p.LogStartOffset()
 	if floor >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
@@ -73,7 +73,7 @@ func IsAborted(aborted []topic.Aborted, h *record.Header) bool {
 
 // Ends is a snapshot of the bounds of a partition's log.
 type Ends struct {
-	Floor, High record.Offset
+	LogStartOffset, High record.Offset
 	// LastID is the entry id of the last record ever appended, the zero id if there was
 	// none.
 	LastID record.EntryID
@@ -83,7 +83,7 @@ type Ends struct {
 }
 
 // Len returns how many records there are.
-func (e *Ends) Len() int64 { return int64(e.High-e.Floor) - e.Holes.Len() }
+func (e *Ends) Len() int64 { return int64(e.High-e.LogStartOffset) - e.Holes.Len() }
 
 // Ends calls done with the bounds of the partition's log, reflecting all earlier
 // commits. Errors: ErrUnknownPartition, ErrClosed.

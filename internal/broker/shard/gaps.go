@@ -44,13 +44,13 @@ func (p *Partition) CountEntries() (topic.Entries, error) {
 	x := &p.gaps
 	end := p.LastStable() // first: a marker is published before the offsets that it makes stable
 	gaps := x.known()
-	if from := max(gaps.Through(), p.Floor()); from < end && from <= record.Offset(x.lastMarker.Load()) {
+	if from := max(gaps.Through(), p.LogStartOffset()); from < end && from <= record.Offset(x.lastMarker.Load()) {
 		var err error
 		if gaps, err = p.findGaps(end); err != nil {
 			return topic.Entries{}, err
 		}
 	}
-	start := p.Floor()
+	start := p.LogStartOffset()
 	if cut := gaps.From(start); cut != gaps { // frees the gaps below the log start offset
 		x.found.CompareAndSwap(gaps, cut)
 		gaps = cut
@@ -64,7 +64,7 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 	x.search.Lock()
 	defer x.search.Unlock()
 	for {
-		gaps, start := x.known(), p.Floor()
+		gaps, start := x.known(), p.LogStartOffset()
 		from := max(gaps.Through(), start)
 		if from >= end {
 			return gaps, nil
@@ -75,7 +75,7 @@ func (p *Partition) findGaps(end record.Offset) (*topic.Gaps, error) {
 			offsets, err = p.appendAborted(offsets, from, to)
 		}
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.Floor() > from: // trimmed meanwhile
+		case errors.Is(err, topic.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // trimmed meanwhile
 		case err != nil:
 			return nil, err
 		default:

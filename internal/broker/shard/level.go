@@ -33,12 +33,12 @@ type levelWaiter struct {
 // group's loop calls it.
 func (n *Node) PublishLevel(s *member.Snapshot) { n.level.members.Store(s) }
 
-// Level returns the logged feature level, which may be lower than the program's. It takes
+// FeatureLevel returns the logged feature level, which may be lower than the program's. It takes
 // no lock. A data shard's apply must not read it, because replicas learn it at different
 // times.
-func (n *Node) Level() uint32 {
+func (n *Node) FeatureLevel() uint32 {
 	if s := n.level.members.Load(); s != nil {
-		return s.Level()
+		return s.FeatureLevel()
 	}
 	return 1
 }
@@ -54,10 +54,10 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	l := &n.level
 	s := l.members.Load()
 	switch {
-	case s != nil && s.Level() >= level && !l.raising.Load():
+	case s != nil && s.FeatureLevel() >= level && !l.raising.Load():
 		done(nil)
 		return
-	case s == nil || s.Level() < level && s.Founded():
+	case s == nil || s.FeatureLevel() < level && s.Founded():
 		done(ErrUpgradeUnfinished)
 		return
 	}
@@ -72,7 +72,7 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 
 // raiseLevel takes a node on its own to the program's level, and answers the waiters.
 func (n *Node) raiseLevel() {
-	if n.Level() >= member.HighestLevel {
+	if n.FeatureLevel() >= member.HighestLevel {
 		n.answerLevelWaiters(ErrUpgradeUnfinished)
 		return
 	}
@@ -104,7 +104,7 @@ func (n *Node) answerLevelWaiters(refusal error) {
 			return
 		}
 		for _, w := range waiters {
-			if n.Level() >= w.level {
+			if n.FeatureLevel() >= w.level {
 				w.done(nil)
 			} else {
 				w.done(refusal)

@@ -61,7 +61,7 @@ func TestCheckpointHoldsTheWholeState(t *testing.T) {
 	}
 	for id, p := range y.s.parts {
 		q := x.s.parts[id]
-		if p.HighWatermark() != q.HighWatermark() || p.Floor() != q.Floor() || p.Size() != q.Size() || p.Settings() == nil {
+		if p.HighWatermark() != q.HighWatermark() || p.LogStartOffset() != q.LogStartOffset() || p.Size() != q.Size() || p.Settings() == nil {
 			t.Errorf("partition %d: high %d, want %d", id, p.HighWatermark(), q.HighWatermark())
 		}
 	}

@@ -24,7 +24,7 @@ type Partition struct {
 	// Values published by the shard's loop.
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
-	floor         atomic.Int64
+	logStart      atomic.Int64
 	size          atomic.Int64
 	epochBase     atomic.Int32
 	epochs        atomic.Pointer[topic.Epochs]
@@ -111,8 +111,8 @@ func (p *Partition) watermark(stable bool) record.Offset {
 	return p.HighWatermark()
 }
 
-// Floor returns the first offset that is still kept (the log start offset).
-func (p *Partition) Floor() record.Offset { return record.Offset(p.floor.Load()) }
+// LogStartOffset returns the first offset that is still kept (the log start offset).
+func (p *Partition) LogStartOffset() record.Offset { return record.Offset(p.logStart.Load()) }
 
 // Size returns the bytes of the batches that are kept.
 func (p *Partition) Size() int64 { return p.size.Load() }
@@ -166,7 +166,7 @@ func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, m
 	// The watermark is read first: a floor never passes it.
 	high := p.HighWatermark()
 	switch {
-	case from < p.Floor() && !fault.On(fault.BelowFloor) || from > high:
+	case from < p.LogStartOffset() && !fault.On(fault.BelowLogStart) || from > high:
 		return topic.ErrOffsetOutOfRange
 	case from >= min(limit, high):
 		dst.Next = from
@@ -222,7 +222,7 @@ func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset)
 		return none, topic.ErrUnknownPartition
 	}
 	limit = min(limit, p.HighWatermark())
-	from := p.Floor()
+	from := p.LogStartOffset()
 	if from >= limit {
 		return none, nil
 	}
@@ -250,7 +250,7 @@ func (p *Partition) EpochEnd(e record.Epoch) (record.Epoch, record.Offset) {
 // is not kept or not remembered.
 func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 	l := p.epochs.Load()
-	if l == nil || o < p.Floor() || o >= p.HighWatermark() {
+	if l == nil || o < p.LogStartOffset() || o >= p.HighWatermark() {
 		return -1
 	}
 	return l.At(o)
@@ -265,7 +265,7 @@ func (p *Partition) DeleteRecords(before record.Offset, done func(floor record.O
 			done(-1, err)
 			return
 		}
-		done(p.Floor(), nil)
+		done(p.LogStartOffset(), nil)
 	})
 }
 
@@ -316,7 +316,7 @@ func (p *Partition) publish() {
 	if open := s.LastStable() < s.HighWatermark(); open != p.txnOpen.Load() {
 		p.txnOpen.Store(open)
 	}
-	p.floor.Store(int64(s.LogStart()))
+	p.logStart.Store(int64(s.LogStart()))
 	p.size.Store(s.Bytes())
 	p.highWatermark.Store(int64(visibleWatermark(s)))
 	p.lastStable.Store(int64(visibleStable(s)))

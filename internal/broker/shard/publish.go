@@ -49,7 +49,7 @@ func (a *Publication) Add(p *Partition, level uint8) error {
 	if err := a.write.checkPublish(p); err != nil {
 		return err
 	}
-	a.targets = append(a.targets, Target{Partition: p.id, Level: level})
+	a.targets = append(a.targets, Target{Partition: p.id, Priority: level})
 	return nil
 }
 

@@ -169,8 +169,8 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 		s.node.Store.AddRuns(s.id, e.Index, s.runs)
 		s.runs = s.runs[:0]
 	}
-	for _, f := range s.fx.Floors {
-		s.node.Store.SetFloor(s.id, e.Index, f.Partition, store.AllLevels, f.Offset)
+	for _, f := range s.fx.LogStarts {
+		s.node.Store.SetLogStart(s.id, e.Index, f.Partition, store.AllPriorities, f.Offset)
 		if p := s.parts[f.Partition]; p != nil {
 			p.publish()
 			p.publishEpochs()

@@ -34,7 +34,7 @@ func (n *recordingStore) AddRuns(_ record.ShardID, _ record.Index, runs []store.
 	n.runs = append(n.runs, runs...)
 }
 
-func (n *recordingStore) SetFloor(_ record.ShardID, _ record.Index, p record.PartitionID, _ uint8, o record.Offset) {
+func (n *recordingStore) SetLogStart(_ record.ShardID, _ record.Index, p record.PartitionID, _ uint8, o record.Offset) {
 	n.floors[p] = o
 }
 
@@ -172,7 +172,7 @@ func batchOf(tb testing.TB, n int, producer int64, seq int32) []byte {
 
 // propose makes an append that writes its answer into the result.
 func (x *fixture) propose(id record.PartitionID, batch []byte) *Append {
-	a := &Append{Batch: batch, Done: func(*Append) {}, Base: -1, LogAppendTime: -1, Floor: -1}
+	a := &Append{Batch: batch, Done: func(*Append) {}, Base: -1, LogAppendTime: -1, LogStartOffset: -1}
 	p := x.s.parts[id]
 	if p == nil {
 		p = &Partition{id: id, shard: x.s}
@@ -218,7 +218,7 @@ func TestAppendsOfAPartitionBecomeOneRun(t *testing.T) {
 	x.checkBytes(two, b[0], b[2])
 	x.checkBytes(one, b[1], b[3])
 	for i, want := range []record.Offset{0, 0, 2, 1} {
-		if a := appends[i]; a.Err != nil || a.Base != want || a.LogAppendTime != -1 || a.Floor != 0 {
+		if a := appends[i]; a.Err != nil || a.Base != want || a.LogAppendTime != -1 || a.LogStartOffset != 0 {
 			t.Errorf("append %d: base %d time %d err %v, want base %d", i, a.Base, a.LogAppendTime, a.Err, want)
 		}
 	}
@@ -318,7 +318,7 @@ func TestCommandsKeepTheirPlaceAmongAppends(t *testing.T) {
 	var deleted error
 	cmd := &Command{node: x.s.node, kind: KindTopic, body: del.AppendTo(nil), done: func(_ any, err error) { deleted = err }}
 	x.entry(&before.proposal, cmd, &after.proposal)
-	if deleted != nil || x.store.floors[1] != 4 || x.s.parts[1].Floor() != 4 || x.s.parts[1].HighWatermark() != 5 {
+	if deleted != nil || x.store.floors[1] != 4 || x.s.parts[1].LogStartOffset() != 4 || x.s.parts[1].HighWatermark() != 5 {
 		t.Errorf("delete: %v, floor %d, high %d", deleted, x.store.floors[1], x.s.parts[1].HighWatermark())
 	}
 	if before.Base != 0 || after.Base != 4 {
@@ -361,7 +361,7 @@ func TestOneBodyManyTargets(t *testing.T) {
 		base  record.Offset
 	}{{1, 0, 0}, {2, 4, 3}, {3, 0, 0}} {
 		r := x.store.runs[i]
-		if r.Partition != want.p || r.Level != want.level || r.Base != want.base {
+		if r.Partition != want.p || r.Priority != want.level || r.Base != want.base {
 			t.Errorf("run %d: %+v", i, r)
 		}
 		x.checkBytes(r, batch)

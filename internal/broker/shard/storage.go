@@ -9,7 +9,7 @@ import (
 // store.Store for each method.
 type Storage interface {
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
-	SetFloor(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)
+	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)
 	SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction)
 	SetSettled(g record.ShardID, p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)

@@ -85,7 +85,7 @@ func (t *Topic) Extent(s *topic.Stretch) Extent {
 	if from == topic.Unbounded {
 		return Extent{Stable: stable}
 	}
-	from = min(max(from, p.Floor()), end)
+	from = min(max(from, p.LogStartOffset()), end)
 	return Extent{From: from, To: max(from, min(stable, end)), Final: s.Closed != 0 && end <= stable, Stable: stable}
 }
 

@@ -94,7 +94,7 @@ func (p *Partition) join(id string, producer int64, epoch int16) {
 		}
 		for _, a := range queue {
 			if err != nil {
-				a.Base, a.LogAppendTime, a.Floor, a.Err = -1, -1, -1, err
+				a.Base, a.LogAppendTime, a.LogStartOffset, a.Err = -1, -1, -1, err
 				a.Done(a)
 				continue
 			}

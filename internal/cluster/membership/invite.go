@@ -164,7 +164,7 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", cmd.Info.Peers)
 	a := &transport.Admission{
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
-		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.Level(),
+		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.FeatureLevel(),
 	}
 	if m.o.SecretsKey != nil {
 		a.SecretsKey = m.o.SecretsKey()
@@ -180,7 +180,7 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
 		return nil
 	}
-	if r.Info.Level < s.Level() {
+	if r.Info.Level < s.FeatureLevel() {
 		return &transport.Refusal{Reason: transport.ErrLevel.Error(), Way: "start this node with the version that the others run"}
 	}
 	if old := s.Node(r.Replaces); old != nil && !old.Retired {

@@ -43,7 +43,7 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 		m.broker.RequireLevel(member.HighestLevel, func(err error) { done <- err })
 		return <-done
 	}
-	if s.Level() >= member.HighestLevel {
+	if s.FeatureLevel() >= member.HighestLevel {
 		return nil
 	}
 	if err := m.allUpgraded(s); err != nil {
@@ -92,7 +92,7 @@ func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade)
 // finishUpgradeWhenDue finishes the upgrade once all nodes have run a newer program for
 // Options.UpgradeAfter. Until then each node can be downgraded.
 func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) {
-	if s.Level() >= member.HighestLevel || m.finishing.Load() > 0 {
+	if s.FeatureLevel() >= member.HighestLevel || m.finishing.Load() > 0 {
 		return
 	}
 	for _, n := range s.Nodes() {
@@ -110,7 +110,7 @@ func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) 
 // followUpgrade raises this node's data format if the cluster has a higher level, or a
 // node is about to log one.
 func (m *Manager) followUpgrade(s *member.Snapshot) {
-	level := max(s.Level(), m.upgrade(s).Finishing)
+	level := max(s.FeatureLevel(), m.upgrade(s).Finishing)
 	for _, n := range s.Nodes() {
 		if r := m.reports.get(n.ID); r != nil && r.Finishing <= member.HighestLevel {
 			level = max(level, r.Finishing)
@@ -125,7 +125,7 @@ func (m *Manager) followUpgrade(s *member.Snapshot) {
 
 // upgrade returns what this node reports about the feature level.
 func (m *Manager) upgrade(s *member.Snapshot) upgrade {
-	u := upgrade{Format: m.o.Data.Format(), Logged: s.Level()}
+	u := upgrade{Format: m.o.Data.Format(), Logged: s.FeatureLevel()}
 	if m.finishing.Load() > 0 {
 		u.Finishing = member.HighestLevel
 	}

@@ -192,7 +192,7 @@ func (m *Manager) Listening() bool {
 func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
 	m.host, m.broker = h, b
 	m.open.Store(true)
-	h.AllowHistories(func() bool { return m.members().Level() >= member.Level2 })
+	h.AllowHistories(func() bool { return m.members().FeatureLevel() >= member.Level2 })
 	f := m.o.Folder
 	if !f.Member() {
 		return nil

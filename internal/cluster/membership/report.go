@@ -139,7 +139,7 @@ func (m *Manager) report(members *member.Snapshot) {
 	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = member.HighestLevel, time.Since(m.began).Milliseconds()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
-	if members.Level() >= member.Level2 {
+	if members.FeatureLevel() >= member.Level2 {
 		r.divergence = m.ownDivergence()
 	}
 	text, err := json.Marshal(r)

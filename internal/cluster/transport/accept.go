@@ -192,7 +192,7 @@ func (p *Peers) judge(v *inboundConn) verdict {
 		return otherCluster // the other side of a split
 	case n != nil && !sameKey:
 		return retired
-	case members.Founded() && h.level < members.Level():
+	case members.Founded() && h.level < members.FeatureLevel():
 		return tooOld
 	case n != nil && n.Outdates(h.count, h.nonce), !p.remembers(v):
 		return outdated

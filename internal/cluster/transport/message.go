@@ -236,7 +236,7 @@ func readOffset(r *codec.Reader) record.Offset {
 }
 
 func appendRun(dst []byte, r *store.Run) []byte {
-	dst = codec.AppendUvarint(append(dst, r.Level, byte(r.Flags)), r.Partition)
+	dst = codec.AppendUvarint(append(dst, r.Priority, byte(r.Flags)), r.Partition)
 	dst = codec.AppendUvarint(dst, uint32(r.Epoch))
 	for _, v := range [...]int64{int64(r.Base), int64(r.Last), int64(r.LogTime), r.MaxTimestamp, int64(r.FirstID.Time)} {
 		dst = codec.AppendVarint(dst, v)
@@ -245,7 +245,7 @@ func appendRun(dst []byte, r *store.Run) []byte {
 }
 
 func readRun(r *codec.Reader) store.Run {
-	run := store.Run{Level: r.Byte(), Flags: segment.RunFlags(r.Byte()), Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
+	run := store.Run{Priority: r.Byte(), Flags: segment.RunFlags(r.Byte()), Partition: record.PartitionID(r.Uvarint(math.MaxUint64))}
 	run.Epoch = record.Epoch(uint32(r.Uvarint(math.MaxUint32)))
 	run.Base, run.Last, run.LogTime = readOffset(r), readOffset(r), record.LogTime(readOffset(r))
 	run.MaxTimestamp, run.FirstID.Time = int64(readOffset(r)), record.LogTime(readOffset(r))

@@ -43,7 +43,7 @@ func samples() []replica.Message {
 		}},
 		{Group: 5, Snapshot: &replica.SnapshotMessage{
 			Kind: replica.SendData, From: 3, Range: replica.Range{Partition: 9, From: 3, Next: 8}, Body: []byte("batches"), Sum: 1 << 31,
-			Runs: []store.Run{{Partition: 9, Level: 1, Flags: 2, Epoch: 4, Base: 3, Last: 7, LogTime: 11, MaxTimestamp: -1, FirstID: record.EntryID{Time: 5, Seq: 6}, Pos: 0, Len: 7}},
+			Runs: []store.Run{{Partition: 9, Priority: 1, Flags: 2, Epoch: 4, Base: 3, Last: 7, LogTime: 11, MaxTimestamp: -1, FirstID: record.EntryID{Time: 5, Seq: 6}, Pos: 0, Len: 7}},
 		}},
 	}
 }

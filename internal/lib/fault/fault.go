@@ -30,8 +30,8 @@ const (
 	RepairDropsRun
 	// MixCompacted repairs a compacted partition from two members' copies (replica).
 	MixCompacted
-	// BelowFloor delivers records that were deleted (broker, store).
-	BelowFloor
+	// BelowLogStart delivers records that were deleted (broker, store).
+	BelowLogStart
 	// SkipDedup appends repeated batches of idempotent producers again (broker).
 	SkipDedup
 	// ForgetDedup restores shards without what producers have sent (broker).

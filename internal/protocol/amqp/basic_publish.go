@@ -153,7 +153,7 @@ func (ch *channel) checkProperties(p *wire.Properties, body []byte) (broker.Batc
 			p.UserID, ch.principal.Name)
 	}
 	if p.Flags&wire.HasPriority != 0 {
-		f.Level = p.Priority
+		f.Priority = p.Priority
 	}
 	if p.Flags&wire.HasExpiration != 0 {
 		ttl, why := parseExpiration(p.Expiration)

@@ -71,7 +71,7 @@ func (b *batch) add(ch *channel, body []byte) bool {
 // accepts reports whether a message for these queues and with this BatchInfo can join the batch.
 func (b *batch) accepts(queues []*broker.Queue, f broker.BatchInfo) bool {
 	g := &b.Info
-	return !b.single && f.Level == g.Level && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
+	return !b.single && f.Priority == g.Priority && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
 }
 

@@ -98,7 +98,7 @@ func streamStart(q *broker.Queue, args wire.Table, where string, now int64) (rec
 	s, ok := v.Str()
 	switch string(s) {
 	case "first":
-		return p.Floor(), nil
+		return p.LogStartOffset(), nil
 	case "last":
 		return q.Last()
 	case "next":

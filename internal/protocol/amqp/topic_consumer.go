@@ -237,7 +237,7 @@ func (ch *channel) getFrom(queues []*broker.Queue, noAck bool) (got bool, err er
 func readyIn(queues ...*broker.Queue) (n int64) {
 	for _, q := range queues {
 		if p := q.Partition(); q.Settings() == nil {
-			n += int64(p.HighWatermark() - p.Floor())
+			n += int64(p.HighWatermark() - p.LogStartOffset())
 		} else {
 			n += q.Stats().Ready
 		}

@@ -300,7 +300,7 @@ func (r *rig) snapshot() (out string) {
 	for t := range r.broker.Topics() {
 		out += fmt.Sprintf("%s %x %v", t.Name, t.UUID, t.Config)
 		for _, p := range t.Partitions {
-			out += fmt.Sprintf(" %d-%d", p.Floor(), p.HighWatermark())
+			out += fmt.Sprintf(" %d-%d", p.LogStartOffset(), p.HighWatermark())
 		}
 	}
 	return out

@@ -116,7 +116,7 @@ func TestACLs(t *testing.T) {
 func TestImportedACLs(t *testing.T) {
 	r := newRig(t)
 	type acl = kmsg.CreateACLsRequestCreation
-	if r.createACLs(3, creation("ordinary", func(x *acl) { x.Host = "::1" })); r.broker.Level() >= member.Level2 {
+	if r.createACLs(3, creation("ordinary", func(x *acl) { x.Host = "::1" })); r.broker.FeatureLevel() >= member.Level2 {
 		t.Error("an ordinary ACL raises the feature level")
 	}
 	for _, x := range []acl{
@@ -149,8 +149,8 @@ func TestImportedACLs(t *testing.T) {
 	}
 	find := everything(3) // released versions stored the canonical form
 	find.Host = new("0:0:0:0:0:0:0:1")
-	if got := r.listACLs(find); len(got) != 1 || r.broker.Level() < member.Level2 {
-		t.Errorf("another spelling finds %q, at level %d", got, r.broker.Level())
+	if got := r.listACLs(find); len(got) != 1 || r.broker.FeatureLevel() < member.Level2 {
+		t.Errorf("another spelling finds %q, at level %d", got, r.broker.FeatureLevel())
 	}
 }
 

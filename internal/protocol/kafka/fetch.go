@@ -245,7 +245,7 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 		return
 	}
 	// The floor first: it never rises above a high watermark read after it.
-	floor, stable, high := p.partition.Floor(), p.partition.LastStable(), p.partition.HighWatermark()
+	floor, stable, high := p.partition.LogStartOffset(), p.partition.LastStable(), p.partition.HighWatermark()
 	if p.lastEpoch >= 0 {
 		if a.code = f.diverging(p); a.code != errNone {
 			return

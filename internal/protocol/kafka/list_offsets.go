@@ -93,7 +93,7 @@ func lookUp(p *broker.Partition, timestamp int64, limit record.Offset) (broker.T
 	case latestTimestamp:
 		return broker.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
 	case earliestTimestamp, earliestLocalTimestamp:
-		floor := p.Floor()
+		floor := p.LogStartOffset()
 		return broker.TimeOffset{Offset: floor, Timestamp: -1, Epoch: p.EpochAt(floor)}, nil
 	case maxTimestamp:
 		return p.MaxTimestamp(limit)

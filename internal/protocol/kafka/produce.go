@@ -221,7 +221,7 @@ var errOldZstd = fmt.Errorf("zstd needs version %d of the Produce request", firs
 // refuse settles a part that never got to its partition.
 func (part *producePart) refuse(code int16, err error) {
 	part.code = code
-	part.Base, part.LogAppendTime, part.Floor = -1, -1, -1
+	part.Base, part.LogAppendTime, part.LogStartOffset = -1, -1, -1
 	if err != nil {
 		part.message = err.Error()
 	}
@@ -307,7 +307,7 @@ func (part *producePart) answer() wire.ProducedPartition {
 		Code:          part.code,
 		BaseOffset:    int64(part.Base),
 		LogAppendTime: part.LogAppendTime,
-		LogStart:      int64(part.Floor),
+		LogStart:      int64(part.LogStartOffset),
 		Message:       part.message,
 		Leader:        wire.NoLeader,
 	}

@@ -115,8 +115,8 @@ func (r *request) read(p *page) (progress, error) {
 		part := r.stream.Partitions[p.shard.Partition]
 		next, err := p.readStep(res, part, x.To)
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.Floor() > p.next: // retention was faster
-			p.next = part.Floor()
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.LogStartOffset() > p.next: // retention was faster
+			p.next = part.LogStartOffset()
 		case err != nil:
 			return progress{}, err
 		case !p.full && p.lacks == 0:

@@ -41,7 +41,7 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 			return err
 		}
 		// Below level 2 a stream without transactions stays as older versions can read it.
-		if logged == nil && b.Level() < member.Level2 && !transactional(st, &e) {
+		if logged == nil && b.FeatureLevel() < member.Level2 && !transactional(st, &e) {
 			return nil
 		}
 		c := e.Exclusion(logged)

@@ -126,7 +126,7 @@ func TestMarkersAreNotEntries(t *testing.T) {
 	c.expectPart("entries-read :2 $3 lag :1 ", "XINFO", "GROUPS", "s")
 	c.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 	c.expectPart("entries-read :3 $3 lag :0 ", "XINFO", "GROUPS", "s")
-	if x.b.Level() >= member.Level2 {
+	if x.b.FeatureLevel() >= member.Level2 {
 		t.Error("counting has raised the feature level")
 	}
 	c.expect(":2", "XTRIM", "s", "MAXLEN", "1")
@@ -216,7 +216,7 @@ func TestPlainTrimKeepsTheFeatureLevel(t *testing.T) {
 	c, x := newTransactionalStream(t)
 	c.do("XADD", "s", "*", "value", "a")
 	c.do("XADD", "s", "MAXLEN", "1", "*", "value", "b")
-	if c.expectEntries("b"); x.b.Level() >= member.Level2 {
+	if c.expectEntries("b"); x.b.FeatureLevel() >= member.Level2 {
 		t.Error("a trim without transactions has raised the feature level")
 	}
 }

@@ -50,7 +50,7 @@ func (s *session) stateOf(key []byte) state {
 	if st == nil || st.part == nil {
 		return state{}
 	}
-	return state{part: st.part, floor: st.part.Floor(), high: st.part.HighWatermark(), length: st.part.Len()}
+	return state{part: st.part, floor: st.part.LogStartOffset(), high: st.part.HighWatermark(), length: st.part.Len()}
 }
 
 func multi(s *session, _ [][]byte) {

@@ -20,7 +20,7 @@ func (s *session) walk(p *broker.Partition, from, to record.Offset, want int64, 
 	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
 	limit := p.LastStable()
 	slack, lacks := leastRead, 0 // lacks is the bytes of a batch or an entry that did not fit
-	for from = max(from, p.Floor()); from < min(to, limit); {
+	for from = max(from, p.LogStartOffset()); from < min(to, limit); {
 		size := min(int(min(max(want, 0), int64(to-from), mostRead))*s.entrySize+slack, mostRead)
 		room, err := s.reserveRead(max(lacks, leastRead), size)
 		if err != nil {
@@ -46,8 +46,8 @@ func (s *session) walk(p *broker.Partition, from, to record.Offset, want int64, 
 		}
 		s.result.Release()
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && p.Floor() > from: // trimmed meanwhile
-			from = p.Floor()
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && p.LogStartOffset() > from: // trimmed meanwhile
+			from = p.LogStartOffset()
 		case err != nil:
 			return err
 		case lacks > 0:
@@ -215,7 +215,7 @@ func (s *session) writeReversed(p *broker.Partition, from, to record.Offset, cou
 	step := record.Offset(min(count, maxBatchCount))
 	var starts []int
 	var piece []byte
-	for from = max(from, p.Floor()); to > from && n < count; step = min(2*step, maxBatchCount) {
+	for from = max(from, p.LogStartOffset()); to > from && n < count; step = min(2*step, maxBatchCount) {
 		begin, at := max(from, to-step), len(s.B)
 		starts = starts[:0]
 		if err := s.walk(p, begin, to, int64(step), func(i id, r *record.Record) bool {

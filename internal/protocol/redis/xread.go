@@ -219,8 +219,8 @@ func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting)
 func (s *session) lastEntry(st *stream) (record.Offset, error) {
 	p := st.part
 	last, step := p.LastStable(), record.Offset(1)
-	for to := last; to > p.Floor(); step *= 2 {
-		from := max(p.Floor(), to-step)
+	for to := last; to > p.LogStartOffset(); step *= 2 {
+		from := max(p.LogStartOffset(), to-step)
 		found := false
 		err := s.walk(p, from, to, int64(step), func(_ id, r *record.Record) bool {
 			last, found = r.Offset, true

@@ -12,9 +12,9 @@ import (
 type Held struct {
 	ID
 	// Size and Group are as in Found.
-	Size  int32
-	Group uint64
-	Level uint8
+	Size     int32
+	Group    uint64
+	Priority uint8
 	// Attempts is how often the record had been returned when the lease was given.
 	Attempts int32
 }
@@ -35,10 +35,10 @@ func (id ID) Compare(other ID) int {
 // record the caller offers the newer first. Adopt must precede the first Next.
 func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
 	o := x.Offset
-	if _, taken := d.adopted[o]; taken || x.Term >= d.term || int(x.Level) >= len(d.levels) || d.leases.full() {
+	if _, taken := d.adopted[o]; taken || x.Term >= d.term || int(x.Priority) >= len(d.levels) || d.leases.full() {
 		return false
 	}
-	l := &d.levels[x.Level]
+	l := &d.levels[x.Priority]
 	if o < l.cursor || o >= l.deliveredBefore || !d.deliverable(o) || d.set.Attempts(o) != x.Attempts {
 		return false
 	}
@@ -48,7 +48,7 @@ func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
 	if l.skip == nil {
 		l.skip = map[record.Offset]bool{}
 	}
-	d.leases.add(h, o, x.Level, x.Size)
+	d.leases.add(h, o, x.Priority, x.Size)
 	d.adopted[o], l.skip[o] = adoption{x.ID, h.first}, true
 	d.leasedBytes += int64(x.Size)
 	d.forgetLoan(o)
@@ -86,7 +86,7 @@ func (d *Dispatcher) HeldBy(h *Holder) (all []Held) {
 
 func (d *Dispatcher) describe(l *lease) Held {
 	x := Held{
-		ID: ID{d.set.id, l.offset, d.term, l.number}, Size: l.size, Level: l.level,
+		ID: ID{d.set.id, l.offset, d.term, l.number}, Size: l.size, Priority: l.level,
 		Group: cmp.Or(d.groups.of[l.offset], d.fair.tenantOf[l.offset]), Attempts: d.set.Attempts(l.offset),
 	}
 	if a, ok := d.adopted[l.offset]; ok {

@@ -42,8 +42,8 @@ type Change struct {
 
 // Return is a counted return of a record of a level.
 type Return struct {
-	Offset record.Offset
-	Level  uint8
+	Offset   record.Offset
+	Priority uint8
 }
 
 // Death marks records dead. With the reason Expired it does so only if log time
@@ -77,10 +77,10 @@ type LoanChange struct {
 	New   uint64
 	Owner string
 	For   int64
-	// Level, Group and Size are those of a record that is lent.
-	Level uint8
-	Group uint64
-	Size  int32
+	// Priority, Group and Size are those of a record that is lent.
+	Priority uint8
+	Group    uint64
+	Size     int32
 	// For Claim: the initial idle time in ms, and the new return count.
 	Idle     int64
 	Attempts int32
@@ -150,7 +150,7 @@ func (c *Change) appendTo(dst []byte) []byte {
 	}
 	dst = codec.AppendUvarint(dst, uint(len(c.Returned)))
 	for _, x := range c.Returned {
-		dst = append(codec.AppendVarint(dst, x.Offset-at), x.Level)
+		dst = append(codec.AppendVarint(dst, x.Offset-at), x.Priority)
 		at = x.Offset
 	}
 	dst = codec.AppendUvarint(dst, uint(len(c.Died)))
@@ -160,7 +160,7 @@ func (c *Change) appendTo(dst []byte) []byte {
 	}
 	dst = codec.AppendUvarint(dst, uint(len(c.Marks)))
 	for _, m := range c.Marks {
-		dst = codec.AppendVarint(append(dst, m.Level), m.Below)
+		dst = codec.AppendVarint(append(dst, m.Priority), m.Below)
 	}
 	return dst
 }
@@ -257,6 +257,6 @@ func (r *reader) change(c *Change) {
 	}
 	c.Marks = make([]Mark, r.Count(256, 2))
 	for i := range c.Marks {
-		c.Marks[i] = Mark{Level: r.Byte(), Below: r.offset()}
+		c.Marks[i] = Mark{Priority: r.Byte(), Below: r.offset()}
 	}
 }

@@ -79,7 +79,7 @@ func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	d.Configure()
 	for i := range d.levels {
 		l := &d.levels[i]
-		l.cursor, l.high = set.floor, set.next
+		l.cursor, l.high = set.firstUnsettled, set.next
 		l.deliveredBefore = min(set.Marked(uint8(i)), set.next) // later records were never delivered
 		if fault.On(fault.ForgetRedelivered) {
 			l.deliveredBefore = 0
@@ -106,8 +106,8 @@ func (d *Dispatcher) Configure() {
 // Set returns the dispatcher's lease set.
 func (d *Dispatcher) Set() *Set { return d.set }
 
-// Levels returns the number of priority levels; every record's level is less.
-func (d *Dispatcher) Levels() int { return len(d.levels) }
+// Priorities returns the number of priority levels; every record's level is less.
+func (d *Dispatcher) Priorities() int { return len(d.levels) }
 
 // Leased returns how many records are leased, including loans.
 func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.Lent() + d.lends }
@@ -175,7 +175,7 @@ func (d *Dispatcher) Limit(c *Consumer, n int64) { d.consumers.limit(c, n) }
 // Want identifies the record to deliver next: the one at From if Exact,
 // otherwise the level's first record in [From, Limit).
 type Want struct {
-	Level       uint8
+	Priority    uint8
 	Exact       bool
 	From, Limit record.Offset
 
@@ -256,7 +256,7 @@ func (d *Dispatcher) head(n uint8) (Want, bool) {
 	l := &d.levels[n]
 	for len(l.requeued) > 0 {
 		if x := l.requeued[0]; d.deliverable(x.offset) {
-			return Want{Level: n, Exact: true, From: x.offset, Limit: x.offset + 1, fresh: x.fresh}, true
+			return Want{Priority: n, Exact: true, From: x.offset, Limit: x.offset + 1, fresh: x.fresh}, true
 		}
 		d.advance(d.popRequeued(l))
 	}
@@ -272,7 +272,7 @@ func (d *Dispatcher) scan(n uint8) (Want, bool) {
 	if d.set.settings.Grouped && d.groups.parked >= maxParked {
 		return Want{}, false
 	}
-	return Want{Level: n, From: l.cursor, Limit: l.high}, l.cursor < l.high
+	return Want{Priority: n, From: l.cursor, Limit: l.high}, l.cursor < l.high
 }
 
 // nextToScan returns where a cursor stops next, from o on.
@@ -301,7 +301,7 @@ func (d *Dispatcher) popRequeued(l *level) *group {
 // Pass notes that the level has no record in [w.From, to): the scan continues
 // at to. With gap set no level has one, and the offsets count as settled.
 func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
-	l := &d.levels[w.Level]
+	l := &d.levels[w.Priority]
 	if w.Exact {
 		d.advance(d.removeWanted(w))
 		to = w.Limit
@@ -339,8 +339,8 @@ type Grant struct {
 // the caller accepts it on handover.
 func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 	if d.Strict() {
-		d.markDelivered(w.Level, f.Offset+1)
-	} else if !d.checkWindow(w.Level, f.Offset) {
+		d.markDelivered(w.Priority, f.Offset+1)
+	} else if !d.checkWindow(w.Priority, f.Offset) {
 		return Grant{}, false
 	}
 	g := d.grant(w, f)
@@ -355,7 +355,7 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 		return g, true
 	}
 	d.leasedBytes += int64(f.Size)
-	g.Lease.Counter = d.leases.add(g.Consumer.Holder, f.Offset, w.Level, f.Size)
+	g.Lease.Counter = d.leases.add(g.Consumer.Holder, f.Offset, w.Priority, f.Size)
 	d.groupAcquire(f.Group, f.Offset)
 	return g, true
 }
@@ -363,7 +363,7 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 // grant describes a record that is about to be given.
 func (d *Dispatcher) grant(w Want, f Found) Grant {
 	g := Grant{Lease: ID{Partition: d.set.id, Offset: f.Offset, Term: d.term}, Attempts: d.set.Attempts(f.Offset)}
-	old := f.Offset < d.levels[w.Level].deliveredBefore
+	old := f.Offset < d.levels[w.Priority].deliveredBefore
 	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // held since its append (Free)
 		old = false
 	}
@@ -381,7 +381,7 @@ func (d *Dispatcher) Strict() bool { return d.set.settings.SingleActive || d.set
 // markDelivered adds to the next report that the records of a level below o were delivered.
 func (d *Dispatcher) markDelivered(n uint8, o record.Offset) {
 	for i := range d.unreported.Marks {
-		if m := &d.unreported.Marks[i]; m.Level == n {
+		if m := &d.unreported.Marks[i]; m.Priority == n {
 			m.Below = max(m.Below, o)
 			return
 		}
@@ -391,7 +391,7 @@ func (d *Dispatcher) markDelivered(n uint8, o record.Offset) {
 
 // advancePast moves past a record.
 func (d *Dispatcher) advancePast(w Want, f Found) {
-	l := &d.levels[w.Level]
+	l := &d.levels[w.Priority]
 	if w.Exact {
 		d.removeWanted(w)
 		return
@@ -442,7 +442,7 @@ func (d *Dispatcher) SetWindow(n int64) {
 func (d *Dispatcher) MarkDead(w Want, f Found, why Reason, deadline record.LogTime) {
 	d.advancePast(w, f)
 	d.groupDeath(f, why)
-	d.rememberLevel(w.Level, f.Offset)
+	d.rememberLevel(w.Priority, f.Offset)
 	d.die(f, why, deadline)
 }
 
@@ -451,7 +451,7 @@ func (d *Dispatcher) Drop(w Want, f Found) {
 	if w.Exact {
 		d.advance(d.removeWanted(w))
 	} else {
-		d.levels[w.Level].cursor = f.Offset + 1
+		d.levels[w.Priority].cursor = f.Offset + 1
 	}
 	d.settleRange(Range{f.Offset, f.Offset}, f.Size)
 }

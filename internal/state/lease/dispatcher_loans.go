@@ -29,7 +29,7 @@ func (d *Dispatcher) Lend(w Want, f Found, owner string, ms int64) Grant {
 	d.advancePast(w, f)
 	g.Lease.Counter = d.leases.number()
 	d.unreported.Loans = append(d.unreported.Loans, LoanChange{
-		What: Lend, Offset: f.Offset, New: g.Lease.Counter, Owner: owner, For: ms, Level: w.Level, Group: f.Group, Size: f.Size,
+		What: Lend, Offset: f.Offset, New: g.Lease.Counter, Owner: owner, For: ms, Priority: w.Priority, Group: f.Group, Size: f.Size,
 	})
 	d.pending++
 	d.lends++

@@ -34,7 +34,7 @@ func (d *Dispatcher) skipIfBusy(w Want, f Found) bool {
 	if f.Group == 0 || x.skipBudget == 0 || x.numSkipped >= maxParked || !d.busy(f.Group) {
 		return false
 	}
-	d.levels[w.Level].cursor = f.Offset + 1
+	d.levels[w.Priority].cursor = f.Offset + 1
 	x.skipBudget--
 	x.numSkipped++
 	for _, a := range x.skipped {

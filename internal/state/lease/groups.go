@@ -123,7 +123,7 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	case !d.set.settings.Grouped:
 		return false
 	}
-	l := &d.levels[w.Level]
+	l := &d.levels[w.Priority]
 	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it still blocks its group
 		l.cursor = f.Offset + 1
 		if _, known := d.groups.of[f.Offset]; !known && f.Group != 0 {
@@ -271,7 +271,7 @@ func (d *Dispatcher) removeWanted(w Want) *group {
 		d.unpark(d.groups.all[w.parked])
 		return nil
 	}
-	return d.popRequeued(&d.levels[w.Level])
+	return d.popRequeued(&d.levels[w.Priority])
 }
 
 // purgeGroups forgets the parked and skipped records, which a purge has

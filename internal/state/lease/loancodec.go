@@ -30,7 +30,7 @@ func (c *LoanChange) appendTo(dst []byte) []byte {
 		dst = codec.AppendUvarint(dst, c.New)
 		dst = codec.AppendBytes(dst, c.Owner)
 		dst = codec.AppendVarint(dst, c.For)
-		dst = codec.AppendUvarint(append(dst, c.Level), c.Group)
+		dst = codec.AppendUvarint(append(dst, c.Priority), c.Group)
 		dst = codec.AppendVarint(dst, c.Size)
 	case Settle:
 		dst = append(dst, byte(c.Verdict))
@@ -68,7 +68,7 @@ func (r *reader) loanChange(x *LoanChange) {
 	switch x.What {
 	case Lend:
 		x.New, x.Owner, x.For = r.Uvarint(math.MaxUint64), r.String(maxOwner), r.long()
-		x.Level, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
+		x.Priority, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
 	case Settle:
 		if x.Verdict = Verdict(r.Byte()); x.Verdict >= verdicts {
 			r.Fail("verdict %d", x.Verdict)
@@ -91,7 +91,7 @@ func (p *loanPage) encode(dst []byte) []byte {
 		at = l.Offset
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, l.Term), l.Counter)
 		dst = codec.AppendBytes(dst, l.Owner)
-		dst = codec.AppendUvarint(append(dst, l.Level), l.Group)
+		dst = codec.AppendUvarint(append(dst, l.Priority), l.Group)
 		dst = codec.AppendVarint(dst, l.Size)
 		dst = codec.AppendVarint(codec.AppendVarint(dst, l.Since), l.Until)
 		dst = l.appendEnd(dst)
@@ -125,7 +125,7 @@ func (r *reader) loanPage(number uint64) *loanPage {
 		before := at
 		l := Loan{ID: ID{Offset: r.step(&at)}}
 		l.Term, l.Counter = record.Term(r.Uvarint(math.MaxUint64)), r.Uvarint(math.MaxUint64)
-		l.Owner, l.Level, l.Group = r.String(maxOwner), r.Byte(), r.Uvarint(math.MaxUint64)
+		l.Owner, l.Priority, l.Group = r.String(maxOwner), r.Byte(), r.Uvarint(math.MaxUint64)
 		l.Size = int32(r.Varint(0, math.MaxInt32))
 		l.Since, l.Until = record.LogTime(r.long()), record.LogTime(r.long())
 		r.loanEnd(&l)

@@ -18,8 +18,8 @@ const Never = record.LogTime(1<<63 - 1)
 type Loan struct {
 	ID
 	// Owner is the receiver's name.
-	Owner string
-	Level uint8
+	Owner    string
+	Priority uint8
 	// Group is that of the record, 0 if it has none.
 	Group uint64
 	// Size is that of the record's body, in bytes.
@@ -198,7 +198,7 @@ func (s *State) applyLoanChange(now record.LogTime, term record.Term, set *Set, 
 		if was != nil && !was.Over || set.isHeld(o) {
 			return
 		}
-		set.mark(Mark{c.Level, o + 1}, false)
+		set.mark(Mark{c.Priority, o + 1}, false)
 		l := c.loan(now, term)
 		if was != nil {
 			l.First = was.First
@@ -237,7 +237,7 @@ func (s *State) applyLoanChange(now record.LogTime, term record.Term, set *Set, 
 func (c *LoanChange) loan(now record.LogTime, term record.Term) Loan {
 	return Loan{
 		ID:    ID{Offset: c.Offset, Term: term, Counter: c.New},
-		Owner: c.Owner, Level: c.Level, Group: c.Group, Size: c.Size, Since: now, Until: until(now, c.For), First: now,
+		Owner: c.Owner, Priority: c.Priority, Group: c.Group, Size: c.Size, Since: now, Until: until(now, c.For), First: now,
 	}
 }
 
@@ -273,10 +273,10 @@ func (s *State) endLoan(set *Set, l Loan, v Verdict, fx *Effects) {
 		}
 		s.free(set, o)
 		if v == ReleaseCounted {
-			s.countReturn(set, Return{o, l.Level}, fx)
+			s.countReturn(set, Return{o, l.Priority}, fx)
 			return
 		}
-		fx.Requeued = append(fx.Requeued, Returned{set, o, l.Level, set.Attempts(o)})
+		fx.Requeued = append(fx.Requeued, Returned{set, o, l.Priority, set.Attempts(o)})
 	}
 }
 
@@ -377,7 +377,7 @@ func (s *State) Tick(now record.LogTime, fx *Effects) {
 // expireLoan ends a loan whose time is over, which counts as a return. It is kept until the
 // record is given again.
 func (s *State) expireLoan(set *Set, l *Loan, fx *Effects) {
-	back := Return{l.Offset, l.Level}
+	back := Return{l.Offset, l.Priority}
 	s.touchLoans(set, loanPageOf(l.Offset))
 	set.loans.count(l, -1)
 	l.Over = true

@@ -14,11 +14,11 @@ import (
 
 // model is a lease set as a table with a row for every record.
 type model struct {
-	settled, held map[record.Offset]bool
-	attempts      map[record.Offset]int32
-	ttl           map[record.Offset]int64
-	floor, next   record.Offset
-	limit         int32
+	settled, held        map[record.Offset]bool
+	attempts             map[record.Offset]int32
+	ttl                  map[record.Offset]int64
+	firstUnsettled, next record.Offset
+	limit                int32
 }
 
 // TestSetAgainstModel holds sets against a table, and each against what comes out
@@ -71,7 +71,7 @@ func (r *modelRun) someRange() Range {
 	}
 	first := record.Offset(r.rng.Int64N(int64(r.m.next)))
 	if r.rng.IntN(3) == 0 {
-		first = r.set.floor
+		first = r.set.firstUnsettled
 	}
 	return Range{first, first + record.Offset(r.rng.IntN(1<<r.rng.IntN(15)))}
 }
@@ -174,13 +174,13 @@ func (r *modelRun) die() {
 // compare holds a set against the table.
 func (r *modelRun) compare(s *State, set *Set) {
 	r.t.Helper()
-	for r.m.floor < r.m.next && r.m.settled[r.m.floor] {
-		r.m.floor++
+	for r.m.firstUnsettled < r.m.next && r.m.settled[r.m.firstUnsettled] {
+		r.m.firstUnsettled++
 	}
-	unsettled, floor := int64(r.m.next)-int64(len(r.m.settled)), r.m.floor
-	if set.Unsettled() != unsettled || set.Floor() != floor || set.Held() != int64(len(r.m.held)) || set.Next() != r.m.next {
+	unsettled, firstUnsettled := int64(r.m.next)-int64(len(r.m.settled)), r.m.firstUnsettled
+	if set.Unsettled() != unsettled || set.FirstUnsettled() != firstUnsettled || set.Held() != int64(len(r.m.held)) || set.Next() != r.m.next {
 		r.t.Fatalf("%d unsettled from %d, %d held, to %d; want %d from %d, %d, to %d",
-			set.Unsettled(), set.Floor(), set.Held(), set.Next(), unsettled, floor, len(r.m.held), r.m.next)
+			set.Unsettled(), set.FirstUnsettled(), set.Held(), set.Next(), unsettled, firstUnsettled, len(r.m.held), r.m.next)
 	}
 	for range 50 {
 		if r.m.next == 0 {
@@ -195,7 +195,7 @@ func (r *modelRun) compare(s *State, set *Set) {
 			r.t.Fatalf("record %d: settled %v, next ready %d, %d attempts; want %v, %d, %d", o, set.Settled(o),
 				set.NextReady(o), set.Attempts(o), r.m.settled[o], ready, r.m.attempts[o])
 		}
-		if ttl, err := s.TTL(set, o); err != nil || o >= floor && ttl != r.m.ttl[o] {
+		if ttl, err := s.TTL(set, o); err != nil || o >= firstUnsettled && ttl != r.m.ttl[o] {
 			r.t.Fatalf("record %d may wait %d, want %d; %v", o, ttl, r.m.ttl[o], err)
 		}
 	}
@@ -232,7 +232,7 @@ func (r *modelRun) describe(set *Set) string {
 	for _, p := range set.ttls.pages {
 		ttls += fmt.Sprint(" ", p.number, p.first, p.from, p.changes)
 	}
-	return fmt.Sprint(set.floor, set.next, set.settled, set.held, set.bytes, set.marks, ttls, set.dying.list, set.dying.next, chunks)
+	return fmt.Sprint(set.firstUnsettled, set.next, set.settled, set.held, set.bytes, set.marks, ttls, set.dying.list, set.dying.next, chunks)
 }
 
 func (r *modelRun) reload() *State {
@@ -298,7 +298,7 @@ func FuzzDecode(f *testing.F) {
 	}}}).AppendTo(nil))
 	f.Add((&Report{Changes: []Change{{
 		Partition: 1, Term: 3, Loans: []LoanChange{
-			{What: Lend, Offset: 7, New: 5, Owner: "o", For: 30_000, Level: 1, Group: 9, Size: 3},
+			{What: Lend, Offset: 7, New: 5, Owner: "o", For: 30_000, Priority: 1, Group: 9, Size: 3},
 			{What: Settle, Offset: 9, Term: 2, Counter: 8, Verdict: Reject},
 			{What: Extend, Offset: 2, Term: 2, Counter: 8, For: 5},
 			{What: Claim, Offset: 3, Term: 1, Counter: 1, New: 6, Owner: "p", For: -1, Idle: 4, Attempts: CountKeep},

@@ -130,13 +130,13 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 
 func (s *Set) encode(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, s.settings.AppendTo(nil))
-	dst = codec.AppendVarint(dst, s.floor)
+	dst = codec.AppendVarint(dst, s.firstUnsettled)
 	dst = codec.AppendVarint(dst, s.next)
 	dst = codec.AppendVarint(dst, s.bytes)
 	dst = codec.AppendUvarint(dst, s.dying.next)
 	dst = codec.AppendUvarint(dst, uint(len(s.marks)))
 	for _, m := range s.marks {
-		dst = codec.AppendVarint(append(dst, m.Level), m.Below)
+		dst = codec.AppendVarint(append(dst, m.Priority), m.Below)
 	}
 	return s.arrived.encode(dst)
 }
@@ -251,18 +251,18 @@ func parseKey(key []byte) (k pageKey, ok bool) {
 func (s *State) restoreRoot(id record.PartitionID, r *reader) {
 	set := &Set{id: id, chunks: map[uint64]*container{}}
 	set.settings = r.settings()
-	set.floor, set.next, set.bytes = r.offset(), r.offset(), r.Varint(0, math.MaxInt64)
+	set.firstUnsettled, set.next, set.bytes = r.offset(), r.offset(), r.Varint(0, math.MaxInt64)
 	set.dying.next = r.Uvarint(math.MaxUint64)
 	set.marks = make([]Mark, r.Count(256, 2))
 	for i := range set.marks {
-		set.marks[i] = Mark{Level: r.Byte(), Below: r.offset()}
-		if i > 0 && set.marks[i].Level <= set.marks[i-1].Level {
+		set.marks[i] = Mark{Priority: r.Byte(), Below: r.offset()}
+		if i > 0 && set.marks[i].Priority <= set.marks[i-1].Priority {
 			r.Fail("marks out of order")
 		}
 	}
 	set.arrived = r.arrivals()
-	if set.floor > set.next {
-		r.Fail("floor %d of %d", set.floor, set.next)
+	if set.firstUnsettled > set.next {
+		r.Fail("floor %d of %d", set.firstUnsettled, set.next)
 	}
 	s.sets[id] = set
 }
@@ -324,7 +324,7 @@ func (s *State) Restored() error {
 	}
 	for k, c := range r.chunks {
 		set := s.sets[k.id]
-		if set == nil || k.chunk < chunkOf(set.floor) || k.chunk > chunkOf(set.next) {
+		if set == nil || k.chunk < chunkOf(set.firstUnsettled) || k.chunk > chunkOf(set.next) {
 			return fmt.Errorf("restoring the lease sets: %w: a chunk of partition %d", codec.ErrMalformed, k.id)
 		}
 		set.chunks[k.chunk] = c

@@ -124,7 +124,7 @@ func (d *Dispatcher) Applied(c *Change) {
 
 // Requeue requeues a record. It is called before Applied.
 func (d *Dispatcher) Requeue(r Returned) {
-	level := r.Level
+	level := r.Priority
 	if n, ok := d.pendingLevels[r.Offset]; ok {
 		level = n
 	}
@@ -162,7 +162,7 @@ func (d *Dispatcher) Purge() int64 {
 	keep = slices.AppendSeq(keep, maps.Keys(d.lending))
 	slices.Sort(keep)
 	keep = slices.Compact(keep)
-	for o := d.set.NextReady(d.set.floor); o < d.set.next; {
+	for o := d.set.NextReady(d.set.firstUnsettled); o < d.set.next; {
 		end := d.set.readyEnd(o)
 		for ; len(keep) > 0 && keep[0] < end; keep = keep[1:] {
 			if keep[0] > o {

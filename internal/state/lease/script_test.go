@@ -182,11 +182,11 @@ func (h *harness) consumer(w []string) string {
 // find does what the broker does for a Want: it looks for the record.
 func (h *harness) find(w Want) (record.Offset, bool) {
 	o := w.From
-	for o < w.Limit && h.levels[o] != w.Level {
+	for o < w.Limit && h.levels[o] != w.Priority {
 		o++
 	}
 	if o != w.From {
-		h.d.Pass(w, min(o, w.Limit), h.d.Levels() == 1)
+		h.d.Pass(w, min(o, w.Limit), h.d.Priorities() == 1)
 		return 0, false
 	}
 	return o, !h.d.Blocked(w, h.found(o))
@@ -243,7 +243,7 @@ func (h *harness) verdict(w []string) string {
 
 // expire lets the first record of every level die, whatever its time.
 func (h *harness) expire(w []string) string {
-	for n := range h.d.Levels() {
+	for n := range h.d.Priorities() {
 		want, ok := h.d.Head(uint8(n))
 		for ok {
 			if o, found := h.find(want); found {
@@ -290,5 +290,5 @@ func (h *harness) effects() string {
 }
 
 func (h *harness) state() string {
-	return fmt.Sprintf("floor %d next %d, %d ready, %d leased, %d held\n", h.set.Floor(), h.set.Next(), h.d.Ready(), h.d.Leased(), h.set.Held())
+	return fmt.Sprintf("floor %d next %d, %d ready, %d leased, %d held\n", h.set.FirstUnsettled(), h.set.Next(), h.d.Ready(), h.d.Leased(), h.set.Held())
 }

@@ -13,9 +13,9 @@ type Set struct {
 	id       record.PartitionID
 	settings *Settings
 
-	// floor is the first offset that is not settled, next the one after the last
+	// firstUnsettled is the first offset that is not settled, next the one after the last
 	// record.
-	floor, next record.Offset
+	firstUnsettled, next record.Offset
 	// chunks holds the settled and held offsets above the floor; settled and
 	// held count them.
 	chunks        map[uint64]*container
@@ -33,8 +33,8 @@ type Set struct {
 
 // Mark records that records of a level below Below may have been delivered.
 type Mark struct {
-	Level uint8
-	Below record.Offset
+	Priority uint8
+	Below    record.Offset
 }
 
 // ID returns the partition's id.
@@ -43,16 +43,16 @@ func (s *Set) ID() record.PartitionID { return s.id }
 // Settings returns the present settings, which never change in place.
 func (s *Set) Settings() *Settings { return s.settings }
 
-// Floor returns the first offset that is not settled: nothing below is wanted by
+// FirstUnsettled returns the first offset that is not settled: nothing below is wanted by
 // a consumer any more.
-func (s *Set) Floor() record.Offset { return s.floor }
+func (s *Set) FirstUnsettled() record.Offset { return s.firstUnsettled }
 
 // Next returns the offset after the last record.
 func (s *Set) Next() record.Offset { return s.next }
 
 // Unsettled returns how many records are not settled, those that are dying
 // included.
-func (s *Set) Unsettled() int64 { return int64(s.next-s.floor) - s.settled }
+func (s *Set) Unsettled() int64 { return int64(s.next-s.firstUnsettled) - s.settled }
 
 // Dying returns how many records wait for their dead-letter target.
 func (s *Set) Dying() int64 { return int64(len(s.dying.list)) }
@@ -70,13 +70,13 @@ func (s *Set) Marked(level uint8) record.Offset {
 }
 
 func (s *Set) findMark(level uint8) (int, bool) {
-	i := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].Level >= level })
-	return i, i < len(s.marks) && s.marks[i].Level == level
+	i := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].Priority >= level })
+	return i, i < len(s.marks) && s.marks[i].Priority == level
 }
 
 // mark raises the mark of a level, or lowers it.
 func (s *Set) mark(m Mark, lower bool) {
-	i, ok := s.findMark(m.Level)
+	i, ok := s.findMark(m.Priority)
 	if !ok {
 		s.marks = slices.Insert(s.marks, i, m)
 	}
@@ -92,7 +92,7 @@ func low(o record.Offset) uint16 { return uint16(o & chunkMask) }
 // Settled reports whether the record at o is settled; a record that does not
 // exist yet is not.
 func (s *Set) Settled(o record.Offset) bool {
-	if o < s.floor {
+	if o < s.firstUnsettled {
 		return true
 	}
 	c := s.chunks[chunkOf(o)]
@@ -102,7 +102,7 @@ func (s *Set) Settled(o record.Offset) bool {
 // NextReady returns the first offset at or above o that is neither settled nor
 // held, Next if there is none.
 func (s *Set) NextReady(o record.Offset) record.Offset {
-	o = max(o, s.floor)
+	o = max(o, s.firstUnsettled)
 	for o < s.next {
 		c := s.chunks[chunkOf(o)]
 		if c == nil {
@@ -131,7 +131,7 @@ func (s *Set) Held() int64 { return s.held }
 // nextUnsettled returns the first offset at or above o that is not settled, Next
 // if there is none.
 func (s *Set) nextUnsettled(o record.Offset) record.Offset {
-	for o = max(o, s.floor); o < s.next; {
+	for o = max(o, s.firstUnsettled); o < s.next; {
 		c := s.chunks[chunkOf(o)]
 		if c == nil {
 			return o
@@ -148,12 +148,12 @@ func (s *Set) nextUnsettled(o record.Offset) record.Offset {
 // isHeld reports whether the record at o is held.
 func (s *Set) isHeld(o record.Offset) bool {
 	c := s.chunks[chunkOf(o)]
-	return c != nil && o >= s.floor && c.held.has(low(o))
+	return c != nil && o >= s.firstUnsettled && c.held.has(low(o))
 }
 
 // Attempts returns how often an unsettled record was returned, counted.
 func (s *Set) Attempts(o record.Offset) int32 {
-	if c := s.chunks[chunkOf(o)]; c != nil && o >= s.floor {
+	if c := s.chunks[chunkOf(o)]; c != nil && o >= s.firstUnsettled {
 		return int32(c.attempts(low(o)))
 	}
 	return 0
@@ -161,14 +161,14 @@ func (s *Set) Attempts(o record.Offset) int32 {
 
 // settle settles [lo, hi] and returns how many records of it were not settled.
 func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
-	lo, hi = max(lo, set.floor), min(hi, set.next-1)
+	lo, hi = max(lo, set.firstUnsettled), min(hi, set.next-1)
 	if lo > hi {
 		return 0
 	}
 	s.touch(set)
 	s.dropLoans(set, lo, hi)
-	if lo == set.floor {
-		return s.raiseFloor(set, hi+1)
+	if lo == set.firstUnsettled {
+		return s.raiseFirstUnsettled(set, hi+1)
 	}
 	Range{lo, hi}.byChunk(func(k uint64, lo, hi uint16) {
 		n, held := s.chunk(set, k).settle(lo, hi)
@@ -179,11 +179,11 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	return fresh
 }
 
-// raiseFloor moves the floor up to o, and further past any settled records. It
+// raiseFirstUnsettled moves the floor up to o, and further past any settled records. It
 // returns how many records below o were not settled.
-func (s *State) raiseFloor(set *Set, o record.Offset) (fresh int64) {
-	fresh = int64(o - set.floor)
-	for k := chunkOf(set.floor); k <= chunkOf(o); k++ {
+func (s *State) raiseFirstUnsettled(set *Set, o record.Offset) (fresh int64) {
+	fresh = int64(o - set.firstUnsettled)
+	for k := chunkOf(set.firstUnsettled); k <= chunkOf(o); k++ {
 		if set.chunks[k] == nil {
 			continue
 		}
@@ -201,20 +201,20 @@ func (s *State) raiseFloor(set *Set, o record.Offset) (fresh int64) {
 		set.held -= held
 		s.dropEmpty(set, k)
 	}
-	set.floor = o
+	set.firstUnsettled = o
 	for {
-		k := chunkOf(set.floor)
+		k := chunkOf(set.firstUnsettled)
 		c := set.chunks[k]
 		if c == nil {
 			break
 		}
-		x, ok := c.settled.from(low(set.floor))
-		if !ok || x.lo > low(set.floor) {
+		x, ok := c.settled.from(low(set.firstUnsettled))
+		if !ok || x.lo > low(set.firstUnsettled) {
 			break
 		}
 		c = s.chunk(set, k)
 		set.settled -= x.len()
-		set.floor += record.Offset(x.len())
+		set.firstUnsettled += record.Offset(x.len())
 		c.settled.remove(x.lo, x.hi)
 		s.dropEmpty(set, k)
 	}
@@ -224,7 +224,7 @@ func (s *State) raiseFloor(set *Set, o record.Offset) (fresh int64) {
 
 // hold keeps the record at o from being delivered until it is freed or settled.
 func (s *State) hold(set *Set, o record.Offset) {
-	if o >= set.floor && o < set.next && !set.Settled(o) {
+	if o >= set.firstUnsettled && o < set.next && !set.Settled(o) {
 		set.held += s.chunk(set, chunkOf(o)).held.add(low(o), low(o))
 	}
 }
@@ -232,7 +232,7 @@ func (s *State) hold(set *Set, o record.Offset) {
 // free ends what hold began.
 func (s *State) free(set *Set, o record.Offset) {
 	k := chunkOf(o)
-	if set.chunks[k] == nil || o < set.floor {
+	if set.chunks[k] == nil || o < set.firstUnsettled {
 		return
 	}
 	set.held -= s.chunk(set, k).held.remove(low(o), low(o))

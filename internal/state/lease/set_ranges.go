@@ -25,7 +25,7 @@ func (s *State) extend(set *Set, next record.Offset) {
 // skipTo settles everything below o, in the set or beyond it.
 func (s *State) skipTo(set *Set, o record.Offset) {
 	s.extend(set, o)
-	s.settle(set, set.floor, o-1)
+	s.settle(set, set.firstUnsettled, o-1)
 }
 
 // holdRange holds records that are not settled, in the set or beyond it.
@@ -37,8 +37,8 @@ func (s *State) holdRange(set *Set, r Range) {
 // unsettle makes settled records ready again, and lowers the floor if they lie below it.
 func (s *State) unsettle(set *Set, r Range) {
 	s.touch(set)
-	Range{r.First, set.floor - 1}.byChunk(func(k uint64, lo, hi uint16) { set.settled += s.chunk(set, k).settled.add(lo, hi) })
-	set.floor = min(set.floor, r.First)
+	Range{r.First, set.firstUnsettled - 1}.byChunk(func(k uint64, lo, hi uint16) { set.settled += s.chunk(set, k).settled.add(lo, hi) })
+	set.firstUnsettled = min(set.firstUnsettled, r.First)
 	r.byChunk(func(k uint64, lo, hi uint16) {
 		set.settled -= s.chunk(set, k).settled.remove(lo, hi)
 		s.dropEmpty(set, k)

@@ -9,7 +9,7 @@ import (
 
 // archive remembers a record that was given up.
 func (s *Shares) archive(x *Share, o record.Offset) {
-	if o >= x.archive.floor {
+	if o >= x.archive.firstUnsettled {
 		s.sets.holdRange(x.archive, Range{o, o})
 	}
 }

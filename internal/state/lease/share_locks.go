@@ -198,7 +198,7 @@ func (s *Shares) watchLocks(x *Share) {
 // at once, later or never is decided as for a record of a queue.
 func (s *Shares) release(now record.LogTime, x *Share, r Range) {
 	x.ready = min(x.ready, r.First)
-	for o := max(r.First, x.set.floor); o <= r.Last; o++ {
+	for o := max(r.First, x.set.firstUnsettled); o <= r.Last; o++ {
 		s.sets.free(x.set, o)
 		s.sets.countReturn(x.set, Return{Offset: o}, &s.fx)
 		switch {
@@ -222,7 +222,7 @@ func (s *Shares) retry(x *Share, o record.Offset, at record.LogTime) {
 }
 
 func (s *Shares) reject(x *Share, r Range) {
-	for o := max(r.First, x.set.floor); o <= r.Last; o++ {
+	for o := max(r.First, x.set.firstUnsettled); o <= r.Last; o++ {
 		if !s.sets.markDead(x.set, o, Rejected) {
 			s.archive(x, o)
 		}

@@ -127,7 +127,7 @@ type Progress struct {
 // Progress returns how far a share has come.
 func (s *Shares) Progress(x *Share) Progress {
 	start, end, _ := s.bounds(x.key.Partition)
-	start = max(start, x.set.floor)
+	start = max(start, x.set.firstUnsettled)
 	return Progress{
 		Start: start, Lag: max(0, min(int64(end-start), int64(end-x.set.next)+x.set.Unsettled())),
 		Locked: x.locked, Retrying: int64(len(x.retryAt)), Dying: x.set.Dying(), Archived: x.archive.held,
@@ -178,7 +178,7 @@ func (s *Shares) update(x *Share, changed func(*Share), change func(*Share)) err
 	s.touch(x)
 	start, _, _ := s.bounds(x.key.Partition)
 	s.sets.skipTo(x.set, start)
-	s.sets.skipTo(x.archive, max(start, x.set.floor-maxRedriveDistance))
+	s.sets.skipTo(x.archive, max(start, x.set.firstUnsettled-maxRedriveDistance))
 	change(x)
 	x.ready = x.firstAvailable(x.ready)
 	changed(x)

@@ -87,16 +87,16 @@ func (e *Effects) gone(set *Set, o record.Offset) {
 type Returned struct {
 	Set      *Set
 	Offset   record.Offset
-	Level    uint8
+	Priority uint8
 	Attempts int32
 }
 
 // Delayed is a record to be set free (State.Free) after Delay ms.
 type Delayed struct {
-	Set    *Set
-	Offset record.Offset
-	Level  uint8
-	Delay  int64
+	Set      *Set
+	Offset   record.Offset
+	Priority uint8
+	Delay    int64
 }
 
 // Reset empties e and keeps its memory.
@@ -125,7 +125,7 @@ func (s *State) Define(id record.PartitionID, from record.Offset, settings *Sett
 	if set == nil {
 		s.pages.Touch(pageKey{kind: pageRoot, id: id})
 		set = &Set{
-			cut: s.cut, id: id, floor: from, next: from, chunks: map[uint64]*container{},
+			cut: s.cut, id: id, firstUnsettled: from, next: from, chunks: map[uint64]*container{},
 			arrived: s.arrivalsOf(id),
 		}
 		s.forgetLog(id)
@@ -204,7 +204,7 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 	s.touch(set)
 	fx.Changed = addOnce(fx.Changed, set)
 	for i, m := range c.Marks {
-		set.mark(m, i > 0 && c.Marks[i-1].Level == m.Level && m.Below < c.Marks[i-1].Below)
+		set.mark(m, i > 0 && c.Marks[i-1].Priority == m.Priority && m.Below < c.Marks[i-1].Below)
 	}
 	for i := range c.Loans {
 		s.applyLoanChange(now, c.Term, set, &c.Loans[i], fx)
@@ -257,10 +257,10 @@ func (s *State) countReturn(set *Set, x Return, fx *Effects) {
 	}
 	if delay := set.settings.Retry.delay(o, n); delay > 0 {
 		s.hold(set, o)
-		fx.Delayed = append(fx.Delayed, Delayed{set, o, x.Level, delay})
+		fx.Delayed = append(fx.Delayed, Delayed{set, o, x.Priority, delay})
 		return
 	}
-	fx.Requeued = append(fx.Requeued, Returned{set, o, x.Level, n})
+	fx.Requeued = append(fx.Requeued, Returned{set, o, x.Priority, n})
 }
 
 // delay returns for how many ms a record waits after its nth return. The jitter
@@ -296,7 +296,7 @@ func (s *State) Free(set *Set, o record.Offset) bool {
 
 // SettleBelow settles everything below o.
 func (s *State) SettleBelow(set *Set, o record.Offset) {
-	s.settle(set, set.floor, o-1)
+	s.settle(set, set.firstUnsettled, o-1)
 	if set.Unsettled() == 0 {
 		set.bytes = 0
 	}

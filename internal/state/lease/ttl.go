@@ -85,7 +85,7 @@ func (s *State) touchTTL(set *Set, p *ttlPage) {
 // within a page that is in memory.
 func (s *State) trimTTLs(set *Set) {
 	t := &set.ttls
-	for len(t.pages) > 1 && t.pages[1].from <= set.floor {
+	for len(t.pages) > 1 && t.pages[1].from <= set.firstUnsettled {
 		s.touchTTL(set, &t.pages[0])
 		t.pages = slices.Delete(t.pages, 0, 1)
 	}
@@ -93,7 +93,7 @@ func (s *State) trimTTLs(set *Set) {
 		return
 	}
 	p := &t.pages[0]
-	for len(p.changes) > 1 && p.changes[1].from <= set.floor {
+	for len(p.changes) > 1 && p.changes[1].from <= set.firstUnsettled {
 		s.touchTTL(set, p)
 		p.changes = p.changes[1:]
 		p.first++

@@ -83,7 +83,7 @@ func (r *ttlRun) restart() {
 
 func (r *ttlRun) check() {
 	r.t.Helper()
-	for o := r.set.Floor(); o < r.next; o++ {
+	for o := r.set.FirstUnsettled(); o < r.next; o++ {
 		if ttl, err := r.s.TTL(r.set, o); err != nil || ttl != ttlOf(o) {
 			r.t.Fatalf("record %d of %d may wait %d, want %d; %v", o, r.next, ttl, ttlOf(o), err)
 		}
@@ -104,11 +104,11 @@ func TestTimesToLiveLeaveMemory(t *testing.T) {
 	r := newTTLRun(t)
 	for range 60 {
 		r.append(rng.IntN(1500))
-		floor := r.set.Floor() + record.Offset(rng.IntN(1200))
+		firstUnsettled := r.set.FirstUnsettled() + record.Offset(rng.IntN(1200))
 		r.checkpoint(func() {
 			r.append(rng.IntN(600))
-			if floor < r.next {
-				r.s.SettleBelow(r.set, floor)
+			if firstUnsettled < r.next {
+				r.s.SettleBelow(r.set, firstUnsettled)
 			}
 		})
 		r.check()

@@ -14,8 +14,8 @@ const (
 
 // setLevel raises the feature level, or leaves it as it is.
 func (s *State) setLevel(level uint32) error {
-	if level < s.snapshot.Level() {
-		return fmt.Errorf("%w: level %d after %d", ErrInvalid, level, s.snapshot.Level())
+	if level < s.snapshot.FeatureLevel() {
+		return fmt.Errorf("%w: level %d after %d", ErrInvalid, level, s.snapshot.FeatureLevel())
 	}
 	s.root(func(next *Snapshot) { next.level = level })
 	return nil

@@ -150,8 +150,8 @@ func (s *Snapshot) Founded() bool { return s.founder != 0 }
 // Authority returns who vouches for keys; empty before the cluster is founded.
 func (s *Snapshot) Authority() Authority { return s.authority }
 
-// Level returns the level that all replicas apply entries by, from 1.
-func (s *Snapshot) Level() uint32 { return max(s.level, 1) }
+// FeatureLevel returns the level that all replicas apply entries by, from 1.
+func (s *Snapshot) FeatureLevel() uint32 { return max(s.level, 1) }
 
 // Node returns a node, retired or not, nil if there is none of this id.
 func (s *Snapshot) Node(id record.NodeID) *Node { return s.nodes[id] }

@@ -158,7 +158,7 @@ func (w *world) plan() string {
 // String shows all there is.
 func (w *world) String() string {
 	s := w.s.Snapshot()
-	out := []string{fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s", s.founder, s.Level(), s.revision, s.authority.Certificate, s.authority.Key)}
+	out := []string{fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s", s.founder, s.FeatureLevel(), s.revision, s.authority.Certificate, s.authority.Key)}
 	for id := range s.last + 1 {
 		if n := s.Node(id); n != nil {
 			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d", n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Life, n.Started))

@@ -27,7 +27,7 @@ type Entry struct {
 	At        record.LogTime // at least 1
 	Partition record.PartitionID
 	Offset    record.Offset
-	Level     uint8 // the record's priority
+	Priority  uint8 // the record's priority
 }
 
 // compare orders entries as they fire.
@@ -125,7 +125,7 @@ func (c *chunk) add(e Entry) {
 	c.packed = codec.AppendVarint(c.packed, e.At-c.last.At)
 	c.packed = codec.AppendVarint(c.packed, int64(e.Partition-c.last.Partition)) // wraps, and back again
 	c.packed = codec.AppendVarint(c.packed, e.Offset-c.last.Offset)
-	c.packed = append(c.packed, e.Level)
+	c.packed = append(c.packed, e.Priority)
 	c.last = e
 	c.count++
 }
@@ -138,7 +138,7 @@ func (c *chunk) each(fn func(Entry)) error {
 		e.At += record.LogTime(r.Varint(math.MinInt64, math.MaxInt64))
 		e.Partition += record.PartitionID(r.Varint(math.MinInt64, math.MaxInt64)) // wraps
 		e.Offset += record.Offset(r.Varint(math.MinInt64, math.MaxInt64))
-		e.Level = r.Byte()
+		e.Priority = r.Byte()
 		if r.Err() == nil {
 			fn(e)
 		}

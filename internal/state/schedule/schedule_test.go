@@ -73,7 +73,7 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 				offset++
 				e := Entry{
 					At: now + 1 + record.LogTime(rng.IntN(1<<rng.IntN(24))), Partition: record.PartitionID(rng.IntN(3)),
-					Offset: offset, Level: uint8(rng.IntN(3)),
+					Offset: offset, Priority: uint8(rng.IntN(3)),
 				}
 				s.Add(e)
 				model = append(model, e)
@@ -120,7 +120,7 @@ func (p pages) note() func(key, value []byte) {
 // take takes some entries that are due until a time, and returns what is left of the model.
 func take(t *testing.T, s *State, until record.LogTime, model []Entry) []Entry {
 	t.Helper()
-	match := func(e Entry) bool { return e.Partition == 1 && e.Level > 0 }
+	match := func(e Entry) bool { return e.Partition == 1 && e.Priority > 0 }
 	taken := s.Take(until, match)
 	slices.SortFunc(taken, compare)
 	want := slices.DeleteFunc(slices.Clone(model), func(e Entry) bool { return e.At > until || !match(e) })
@@ -190,7 +190,7 @@ func checkpoint(t *testing.T, s *State, disk pages, source Source) *State {
 
 func FuzzPages(f *testing.F) {
 	s := New(nil)
-	s.Add(Entry{At: 1_000_000, Partition: 2, Offset: 3, Level: 1})
+	s.Add(Entry{At: 1_000_000, Partition: 2, Offset: 3, Priority: 1})
 	s.Freeze()
 	s.EncodePages(func(k, v []byte) { f.Add(k, v) }, func() bool { return true })
 	f.Fuzz(func(t *testing.T, key, value []byte) {

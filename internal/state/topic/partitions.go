@@ -64,9 +64,9 @@ func NewPartitions() *Partitions {
 	return s
 }
 
-// Floor says that a partition begins at Offset now: what lies below is no
+// LogStart says that a partition begins at Offset now: what lies below is no
 // longer wanted.
-type Floor struct {
+type LogStart struct {
 	Partition record.PartitionID
 	Offset    record.Offset
 }
@@ -74,9 +74,9 @@ type Floor struct {
 // Effects collects what the outside must do after commands and ticks. The
 // caller reuses it.
 type Effects struct {
-	Defined []*Partition         // new, or under new settings
-	Dropped []record.PartitionID // gone with their data
-	Floors  []Floor              // raised log starts
+	Defined   []*Partition         // new, or under new settings
+	Dropped   []record.PartitionID // gone with their data
+	LogStarts []LogStart           // raised log starts
 	// Compactions are the partitions that may be compacted further.
 	Compactions []*Partition
 	// Dug are the partitions that have new holes or gaps.
@@ -89,7 +89,7 @@ func (e *Effects) Reset() {
 	clear(e.Compactions)
 	clear(e.Dug)
 	e.Dug = e.Dug[:0]
-	e.Defined, e.Dropped, e.Floors, e.Compactions = e.Defined[:0], e.Dropped[:0], e.Floors[:0], e.Compactions[:0]
+	e.Defined, e.Dropped, e.LogStarts, e.Compactions = e.Defined[:0], e.Dropped[:0], e.LogStarts[:0], e.Compactions[:0]
 }
 
 // Revision returns up to which revision of the catalog this shard is defined:
@@ -248,7 +248,7 @@ func (s *Partitions) raise(p *Partition, o record.Offset, fx *Effects) {
 	s.cutGaps(p)
 	p.epochs = p.epochs.from(o)
 	s.trimAborted(p)
-	fx.Floors = append(fx.Floors, Floor{p.id, o})
+	fx.LogStarts = append(fx.LogStarts, LogStart{p.id, o})
 }
 
 // touch must be called before every change of p; it costs a look-up only the

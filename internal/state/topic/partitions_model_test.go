@@ -228,7 +228,7 @@ func (w *twin) tickNow(t *rapid.T, hold bool) {
 	var fxA, fxB Effects
 	w.a.Tick(w.now, hold, &fxA)
 	w.b.Tick(w.now, hold, &fxB)
-	if effects(&fxA) != effects(&fxB) || hold && len(fxA.Floors) > 0 {
+	if effects(&fxA) != effects(&fxB) || hold && len(fxA.LogStarts) > 0 {
 		t.Fatalf("tick: %s, on a replica that restarted %s (hold %v)", effects(&fxA), effects(&fxB), hold)
 	}
 	if at, ok := w.a.NextDeadline(); ok && at <= w.now {
@@ -237,7 +237,7 @@ func (w *twin) tickNow(t *rapid.T, hold bool) {
 	if hold && len(fxA.Compactions) > 0 {
 		t.Fatal("compaction goes on while deletion is held")
 	}
-	for _, f := range fxA.Floors {
+	for _, f := range fxA.LogStarts {
 		m := w.model[f.Partition]
 		if m.retain(w.now); m.start != f.Offset {
 			t.Fatalf("partition %d begins at %d, the model's at %d", f.Partition, f.Offset, m.start)

@@ -50,8 +50,8 @@ func TestSegmentsAreBounded(t *testing.T) {
 	if over := p.Bytes() - 50_000; over < 0 || over >= 80 {
 		t.Errorf("%d bytes are left of 50000", p.Bytes())
 	}
-	if o := record.Offset(3*maxSegments) - record.Offset(p.Bytes()/10); len(fx.Floors) != 1 || fx.Floors[0].Offset != o {
-		t.Errorf("floors %v, want %d", fx.Floors, o)
+	if o := record.Offset(3*maxSegments) - record.Offset(p.Bytes()/10); len(fx.LogStarts) != 1 || fx.LogStarts[0].Offset != o {
+		t.Errorf("floors %v, want %d", fx.LogStarts, o)
 	}
 }
 
@@ -78,8 +78,8 @@ func TestTicksAreBoundedAndShared(t *testing.T) {
 	var fx Effects
 	for tick, want := range []int{retentionPerTick, retentionPerTick, retentionPerTick, 10} {
 		fx.Reset()
-		if s.Tick(at, false, &fx); len(fx.Floors) != want {
-			t.Errorf("tick %d raised %d floors, want %d", tick, len(fx.Floors), want)
+		if s.Tick(at, false, &fx); len(fx.LogStarts) != want {
+			t.Errorf("tick %d raised %d floors, want %d", tick, len(fx.LogStarts), want)
 		}
 		if next, ok := s.NextDeadline(); ok != (tick < 3) || ok && next > at {
 			t.Errorf("after tick %d the next deadline is %d, %v", tick, next, ok)

@@ -313,7 +313,7 @@ func effects(fx *Effects) string {
 	for _, p := range fx.Dropped {
 		fmt.Fprintf(&b, "dropped %d\n", p)
 	}
-	for _, f := range fx.Floors {
+	for _, f := range fx.LogStarts {
 		fmt.Fprintf(&b, "floor %d at %d\n", f.Partition, f.Offset)
 	}
 	for _, p := range fx.Compactions {

@@ -62,33 +62,33 @@ type File struct {
 // Moved invalidates a file's runs of one partition and level in [From, Below).
 type Moved struct {
 	Partition   record.PartitionID
-	Level       uint8
+	Priority    uint8
 	From, Below record.Offset
 }
 
 // MovedBelow returns the first valid offset of a span that starts at first.
 func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset) record.Offset {
 	for i := range f.Moved {
-		if m := &f.Moved[i]; m.Partition == p && m.Level == level && first >= m.From && first < m.Below {
+		if m := &f.Moved[i]; m.Partition == p && m.Priority == level && first >= m.From && first < m.Below {
 			return m.Below
 		}
 	}
 	return first
 }
 
-// Floor is the first live offset of a partition's level.
-type Floor struct {
-	Level  uint8 // AllLevels for the whole partition
-	Offset record.Offset
+// LogStart is the first live offset of a partition's level.
+type LogStart struct {
+	Priority uint8 // AllPriorities for the whole partition
+	Offset   record.Offset
 }
 
 // Partition is what a checkpoint says of a partition: its floors, below which
 // offset it was compacted here, and whether it was dropped.
 type Partition struct {
-	ID      record.PartitionID
-	Dropped bool
-	Floors  []Floor
-	Cleaned record.Offset
+	ID        record.PartitionID
+	Dropped   bool
+	LogStarts []LogStart
+	Cleaned   record.Offset
 }
 
 // State is a checkpoint without its pages.

@@ -96,7 +96,7 @@ func appendFile(f *File) []byte {
 	b = binary.LittleEndian.AppendUint32(b, f.DataCRC)
 	b = binary.LittleEndian.AppendUint32(b, f.Digest)
 	for _, m := range f.Moved {
-		b = append(binary.AppendUvarint(b, uint64(m.Partition)), m.Level)
+		b = append(binary.AppendUvarint(b, uint64(m.Partition)), m.Priority)
 		b = binary.AppendUvarint(b, uint64(m.From))
 		b = binary.AppendUvarint(b, uint64(m.Below))
 	}
@@ -108,9 +108,9 @@ func appendPartition(p *Partition) []byte {
 	if p.Dropped {
 		dropped = 1
 	}
-	b := binary.AppendUvarint([]byte{valueVersion, dropped}, uint64(len(p.Floors)))
-	for _, f := range p.Floors {
-		b = binary.AppendUvarint(append(b, f.Level), uint64(f.Offset))
+	b := binary.AppendUvarint([]byte{valueVersion, dropped}, uint64(len(p.LogStarts)))
+	for _, f := range p.LogStarts {
+		b = binary.AppendUvarint(append(b, f.Priority), uint64(f.Offset))
 	}
 	if p.Cleaned > 0 {
 		b = binary.AppendUvarint(b, uint64(p.Cleaned))
@@ -208,7 +208,7 @@ func parsePartition(key, b []byte) (Partition, error) {
 	v := open(b)
 	p := Partition{ID: record.PartitionID(binary.BigEndian.Uint64(key[1:])), Dropped: v.byte() == 1}
 	for n := v.uvarint(); n > 0 && !v.bad; n-- {
-		p.Floors = append(p.Floors, Floor{Level: v.byte(), Offset: record.Offset(v.uvarint())})
+		p.LogStarts = append(p.LogStarts, LogStart{Priority: v.byte(), Offset: record.Offset(v.uvarint())})
 	}
 	if len(v.b) > 0 { // one that was never compacted ends here
 		p.Cleaned = record.Offset(v.uvarint())

@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -62,7 +62,7 @@ func sampleState() *State {
 			{FileID: FileID{1, 2}, DataLen: 99, DataCRC: 5, Gen: 1, Digest: 1, Final: true, Moved: []Moved{{1 << 40, 0, 3, 5}, {2, 3, 0, 1 << 50}}},
 		},
 		Partitions: []Partition{
-			{ID: 1, Floors: []Floor{{Level: 0, Offset: 7}, {Level: 255, Offset: 9}}, Cleaned: 1 << 41},
+			{ID: 1, LogStarts: []LogStart{{Priority: 0, Offset: 7}, {Priority: 255, Offset: 9}}, Cleaned: 1 << 41},
 			{ID: 1 << 33, Dropped: true},
 		},
 		WALFrom: 12, NextSegment: 3,

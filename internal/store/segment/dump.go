@@ -49,7 +49,7 @@ func dumpIndex(fs vfs.FS, path string, w io.Writer) error {
 	for i := range spans {
 		s := &spans[i]
 		fmt.Fprintf(w, "span partition %d level %d offsets %d-%d runs %d bytes %d shared %d records %d largest time %d first block %d\n",
-			s.Partition, s.Level, s.First, s.Last, s.Runs, s.Bytes, s.Shared, s.Records, s.MaxTimestamp, s.Block)
+			s.Partition, s.Priority, s.First, s.Last, s.Runs, s.Bytes, s.Shared, s.Records, s.MaxTimestamp, s.Block)
 	}
 	r := NewReader(fs, 1, 1)
 	defer r.Close()

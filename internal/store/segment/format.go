@@ -126,9 +126,9 @@ func blockCRC(num uint64, block int, b []byte) uint32 {
 // is the zero Run at its beginning.
 func appendRun(dst []byte, prev, r *Run) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Partition-prev.Partition))
-	dst = append(dst, r.Level, byte(r.Flags))
+	dst = append(dst, r.Priority, byte(r.Flags))
 	base := r.Base
-	if prev.Len > 0 && r.Partition == prev.Partition && r.Level == prev.Level {
+	if prev.Len > 0 && r.Partition == prev.Partition && r.Priority == prev.Priority {
 		base -= prev.Last + 1
 	}
 	dst = binary.AppendUvarint(dst, uint64(base))
@@ -192,9 +192,9 @@ func (d *decoder) uint32() uint32 {
 func (d *decoder) run(prev *Run) Run {
 	var r Run
 	r.Partition = prev.Partition + record.PartitionID(d.uvarint())
-	r.Level, r.Flags = d.byte(), RunFlags(d.byte())
+	r.Priority, r.Flags = d.byte(), RunFlags(d.byte())
 	r.Base = record.Offset(d.uvarint())
-	if prev.Len > 0 && r.Partition == prev.Partition && r.Level == prev.Level {
+	if prev.Len > 0 && r.Partition == prev.Partition && r.Priority == prev.Priority {
 		r.Base += prev.Last + 1
 	}
 	r.Last = r.Base + record.Offset(d.uvarint())

@@ -59,7 +59,7 @@ func (w *IndexWriter) Add(r *Run) { w.AddOf(r, int64(r.Last-r.Base)+1) }
 
 // AddOf is Add with an explicit number of live records.
 func (w *IndexWriter) AddOf(r *Run, records int64) {
-	same := w.runs > 0 && r.Partition == w.prev.Partition && r.Level == w.prev.Level
+	same := w.runs > 0 && r.Partition == w.prev.Partition && r.Priority == w.prev.Priority
 	if w.inRuns > 0 && (len(w.block) >= blockBytes || w.inRuns == MaxBlockRuns) {
 		w.endBlock()
 	}
@@ -67,7 +67,7 @@ func (w *IndexWriter) AddOf(r *Run, records int64) {
 	if w.inRuns > 0 {
 		prev = w.prev
 	} else {
-		w.refs = append(w.refs, blockRef{off: w.off, partition: r.Partition, level: r.Level, base: r.Base})
+		w.refs = append(w.refs, blockRef{off: w.off, partition: r.Partition, level: r.Priority, base: r.Base})
 	}
 	w.block = appendRun(w.block, &prev, r)
 	w.inRuns++
@@ -75,7 +75,7 @@ func (w *IndexWriter) AddOf(r *Run, records int64) {
 	w.prev = *r
 	if w.cut || !same {
 		w.spans = append(w.spans, Span{
-			Partition: r.Partition, Level: r.Level, First: r.Base, MaxTimestamp: r.MaxTimestamp,
+			Partition: r.Partition, Priority: r.Priority, First: r.Base, MaxTimestamp: r.MaxTimestamp,
 			Block: uint32(len(w.refs) - 1),
 		})
 		w.cut = false

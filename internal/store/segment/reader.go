@@ -213,7 +213,7 @@ func (r *Reader) Seek(x *Index, s *Span, from record.Offset) (*Cursor, error) {
 	}
 	n := sort.Search(len(refs)-first-1, func(i int) bool {
 		ref := &refs[first+1+i]
-		return ref.partition != s.Partition || ref.level != s.Level || ref.base > from
+		return ref.partition != s.Partition || ref.level != s.Priority || ref.base > from
 	})
 	c := &Cursor{r: r, x: x, s: *s, block: first + n, cached: true}
 	if c.runs, err = r.Block(x, c.block); err != nil {
@@ -223,7 +223,7 @@ func (r *Reader) Seek(x *Index, s *Span, from record.Offset) (*Cursor, error) {
 	skip := sort.Search(len(c.runs), func(i int) bool {
 		run := &c.runs[i]
 		return run.Partition > s.Partition ||
-			run.Partition == s.Partition && (run.Level > s.Level || run.Level == s.Level && run.Last >= start)
+			run.Partition == s.Partition && (run.Priority > s.Priority || run.Priority == s.Priority && run.Last >= start)
 	})
 	c.runs = c.runs[skip:]
 	return c, nil
@@ -250,7 +250,7 @@ func (c *Cursor) Next() (*Run, error) {
 		}
 	}
 	run := &c.runs[0]
-	if run.Partition != c.s.Partition || run.Level != c.s.Level || run.Base > c.s.Last {
+	if run.Partition != c.s.Partition || run.Priority != c.s.Priority || run.Base > c.s.Last {
 		return nil, nil
 	}
 	c.runs = c.runs[1:]

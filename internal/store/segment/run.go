@@ -27,11 +27,11 @@ const (
 // ignored.
 type Run struct {
 	Partition record.PartitionID
-	// Level is the priority level. The levels of a partition share its
+	// Priority is the priority level. The levels of a partition share its
 	// offsets.
-	Level uint8
-	Flags RunFlags
-	Epoch record.Epoch
+	Priority uint8
+	Flags    RunFlags
+	Epoch    record.Epoch
 	// Base and Last are the first and last offset, both within the run.
 	Base, Last record.Offset
 	// LogTime is when the run was appended, MaxTimestamp the largest timestamp
@@ -54,5 +54,5 @@ func (r *Run) IDOf(o record.Offset) record.EntryID {
 // String shows the run in one line, for dumps and messages.
 func (r *Run) String() string {
 	return fmt.Sprintf("partition %d level %d offsets %d-%d epoch %d flags %04b log time %d largest time %d first id %d-%d at %d bytes %d",
-		r.Partition, r.Level, r.Base, r.Last, r.Epoch, r.Flags, r.LogTime, r.MaxTimestamp, r.FirstID.Time, r.FirstID.Seq, r.Pos, r.Len)
+		r.Partition, r.Priority, r.Base, r.Last, r.Epoch, r.Flags, r.LogTime, r.MaxTimestamp, r.FirstID.Time, r.FirstID.Seq, r.Pos, r.Len)
 }

@@ -26,7 +26,7 @@ func someRuns(rng *rand.Rand, partitions, perPartition int) []Run {
 				base := next + record.Offset(rng.IntN(3))
 				last := base + record.Offset(rng.IntN(1000))
 				runs = append(runs, Run{
-					Partition: record.PartitionID(p * 7), Level: uint8(level * 200), Flags: RunFlags(rng.IntN(16)),
+					Partition: record.PartitionID(p * 7), Priority: uint8(level * 200), Flags: RunFlags(rng.IntN(16)),
 					Epoch: record.Epoch(rng.Int32()), Base: base, Last: last, LogTime: record.LogTime(rng.Int64()),
 					MaxTimestamp: rng.Int64() - math.MaxInt64/2, FirstID: record.EntryID{Time: record.LogTime(rng.Int64()), Seq: rng.Uint64()},
 					Pos: rng.Uint32(), Len: 1 + rng.Uint32N(1<<20),
@@ -118,7 +118,7 @@ func TestSeekFindsTheRunAtEveryOffset(t *testing.T) {
 	for range 3000 {
 		s := &spans[rng.IntN(len(spans))]
 		from := s.First - 3 + record.Offset(rng.Int64N(int64(s.Last-s.First)+6))
-		i := slices.IndexFunc(runs, func(r Run) bool { return r.Partition == s.Partition && r.Level == s.Level && r.Last >= from })
+		i := slices.IndexFunc(runs, func(r Run) bool { return r.Partition == s.Partition && r.Priority == s.Priority && r.Last >= from })
 		c, err := r.Seek(x, s, from)
 		if err != nil {
 			t.Fatal(err)

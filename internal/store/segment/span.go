@@ -10,7 +10,7 @@ import (
 // and level with no runs of other files in between, and the block where its runs start.
 type Span struct {
 	Partition    record.PartitionID
-	Level        uint8
+	Priority     uint8
 	First, Last  record.Offset
 	MaxTimestamp int64
 	Runs         uint64
@@ -22,7 +22,7 @@ type Span struct {
 
 func appendSpan(dst []byte, prev, s *Span) []byte {
 	dst = binary.AppendUvarint(dst, uint64(s.Partition-prev.Partition))
-	dst = append(dst, s.Level)
+	dst = append(dst, s.Priority)
 	dst = binary.AppendUvarint(dst, uint64(s.First))
 	dst = binary.AppendUvarint(dst, uint64(s.Last-s.First))
 	dst = binary.AppendVarint(dst, s.MaxTimestamp)
@@ -36,7 +36,7 @@ func appendSpan(dst []byte, prev, s *Span) []byte {
 func (d *decoder) span(prev *Span, version uint8) Span {
 	var s Span
 	s.Partition = prev.Partition + record.PartitionID(d.uvarint())
-	s.Level = d.byte()
+	s.Priority = d.byte()
 	s.First = record.Offset(d.uvarint())
 	s.Last = s.First + record.Offset(d.uvarint())
 	s.MaxTimestamp = d.varint()

@@ -69,7 +69,7 @@ func (n *Node) log(p *broker.Partition) string {
 	n.tb.Helper()
 	var out []string
 	var r broker.Result
-	for next, end := p.Floor(), p.HighWatermark(); next < end; next = r.Next {
+	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; next = r.Next {
 		r.Release()
 		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
 			n.tb.Fatal(err)
@@ -244,8 +244,8 @@ func TestCompactionComesAndGoesWithThePolicy(t *testing.T) {
 	n.want(p, "again", "3:a=3")
 	n.Advance(2 * time.Minute)
 	n.want(p, "with retention", "")
-	if p.Floor() != p.HighWatermark() {
-		t.Errorf("floor %d of %d", p.Floor(), p.HighWatermark())
+	if p.LogStartOffset() != p.HighWatermark() {
+		t.Errorf("floor %d of %d", p.LogStartOffset(), p.HighWatermark())
 	}
 }
 

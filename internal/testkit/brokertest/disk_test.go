@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // gauge is a file system that says of itself how full it is.
@@ -46,8 +46,8 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 		Name: "t", Topic: n.Topic("t").ID, Partitions: []group.CommitPartition{{Offset: 1, Epoch: -1}},
 	}}}, func(err error) { committed = err })
 	n.Settle()
-	if deleted != nil || committed != nil || p.Floor() != 1 {
-		t.Errorf("on a full disk: deleting %v, committing %v, floor %d", deleted, committed, p.Floor())
+	if deleted != nil || committed != nil || p.LogStartOffset() != 1 {
+		t.Errorf("on a full disk: deleting %v, committing %v, floor %d", deleted, committed, p.LogStartOffset())
 	}
 	n.Create("u", 1)
 	if err := n.Delete("u"); err != nil {

@@ -107,7 +107,7 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if setDelay(900); l.n.Level() != 1 {
+	if setDelay(900); l.n.FeatureLevel() != 1 {
 		t.Error("the feature level was raised although no message was delayed")
 	}
 	for _, v := range []string{"g.0", "g.1", "g.2"} {
@@ -116,7 +116,7 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 	}
 	l.n = l.n.Restart() // the schedule is now in the checkpoint alone
 	q = l.n.Queue("", "q")
-	if setDelay(250); l.n.Level() != 2 {
+	if setDelay(250); l.n.FeatureLevel() != 2 {
 		t.Error("the feature level was not raised")
 	}
 	want(t, "sent 300 s ago", *l.receive(q, 10, 60_000, nil), "g.0")
@@ -161,8 +161,8 @@ func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
 	keyed(t, l.n, q, "a.0")
 	s := q.OwnSettings()
 	s.Delay = 0
-	if err := changed(l.n, q, broker.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.Level() != 1 {
-		t.Fatalf("%v, at level %d with %+v", err, l.n.Level(), q.OwnSettings())
+	if err := changed(l.n, q, broker.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.FeatureLevel() != 1 {
+		t.Fatalf("%v, at level %d with %+v", err, l.n.FeatureLevel(), q.OwnSettings())
 	}
 	keyed(t, l.n, q, "b.0")
 	want(t, "only the later one", *l.receive(q, 10, 600_000, nil), "b.0")

@@ -44,7 +44,7 @@ func wantKafkaNames(t *testing.T, n *Node, want map[string]string) {
 func TestCollidingKafkaNames(t *testing.T) {
 	n := Start(t, Options{})
 	createStreams(t, n, "chat:订单", "ann.b@x.org", "a:b", "c:d", "e:f")
-	if n.Level() >= member.Level2 {
+	if n.FeatureLevel() >= member.Level2 {
 		t.Error("names that do not collide have raised the feature level")
 	}
 	n.Create("a.b-300273da", 1)

@@ -122,7 +122,7 @@ func TestReceiveForATime(t *testing.T) {
 	n.Advance(1100 * time.Millisecond)
 	want(t, "late, and nobody else has it", l.settle(q, broker.Accept, "m3"), "")
 	want(t, "done", counts(q), "ready 0 unacked 0")
-	if f := q.Partition().Floor(); f != 4 {
+	if f := q.Partition().LogStartOffset(); f != 4 {
 		t.Errorf("the log begins at %d", f)
 	}
 }

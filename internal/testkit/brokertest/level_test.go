@@ -12,14 +12,14 @@ import (
 func TestLevelOfASingleNode(t *testing.T) {
 	n := Start(t, Options{})
 	n.MustAppend(n.Create("orders", 1).Partitions[0], Batch("a"))
-	if n.Level() != 1 || n.Store.Format() != 1 {
-		t.Fatalf("level %d and format %d before anything new was used", n.Level(), n.Store.Format())
+	if n.FeatureLevel() != 1 || n.Store.Format() != 1 {
+		t.Fatalf("level %d and format %d before anything new was used", n.FeatureLevel(), n.Store.Format())
 	}
 	var answered []int
 	for i := range 3 {
 		n.RequireLevel(member.Level2, func(err error) {
-			if err != nil || n.Level() != 2 || n.Store.Format() != 2 {
-				t.Errorf("call %d: %v at level %d and format %d", i, err, n.Level(), n.Store.Format())
+			if err != nil || n.FeatureLevel() != 2 || n.Store.Format() != 2 {
+				t.Errorf("call %d: %v at level %d and format %d", i, err, n.FeatureLevel(), n.Store.Format())
 			}
 			answered = append(answered, i)
 		})
@@ -30,10 +30,10 @@ func TestLevelOfASingleNode(t *testing.T) {
 	}
 	n = n.Crash(false)
 	n.Settle()
-	if n.Level() != 2 || n.Store.Format() != 2 {
-		t.Errorf("level %d and format %d after a crash", n.Level(), n.Store.Format())
+	if n.FeatureLevel() != 2 || n.Store.Format() != 2 {
+		t.Errorf("level %d and format %d after a crash", n.FeatureLevel(), n.Store.Format())
 	}
-	if n = n.Restart(); n.Level() != 2 || n.Members().Founded() {
-		t.Errorf("level %d after a restart; in a cluster: %t", n.Level(), n.Members().Founded())
+	if n = n.Restart(); n.FeatureLevel() != 2 || n.Members().Founded() {
+		t.Errorf("level %d after a restart; in a cluster: %t", n.FeatureLevel(), n.Members().Founded())
 	}
 }

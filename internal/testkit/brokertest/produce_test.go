@@ -42,8 +42,8 @@ func TestProduceAndRead(t *testing.T) {
 	wantValues(t, n, a, 4, "a4")
 	wantValues(t, n, b, 0, "b0", "b1", "b2")
 	wantValues(t, n, topic.Partitions[2], 0)
-	if a.HighWatermark() != 5 || a.LastStable() != 5 || a.Floor() != 0 {
-		t.Errorf("high %d stable %d floor %d", a.HighWatermark(), a.LastStable(), a.Floor())
+	if a.HighWatermark() != 5 || a.LastStable() != 5 || a.LogStartOffset() != 0 {
+		t.Errorf("high %d stable %d floor %d", a.HighWatermark(), a.LastStable(), a.LogStartOffset())
 	}
 	var r broker.Result
 	for _, from := range []record.Offset{-1, 6} {

@@ -239,7 +239,7 @@ func TestQueuePriorities(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MaxPriority = 9 })
 	for i, level := range []uint8{0, 5, 9, 5, 200, 1} {
-		if err := publish(t, n, broker.BatchInfo{Level: level}, Batch(fmt.Sprint("p", level, "-", i)), q); err != nil {
+		if err := publish(t, n, broker.BatchInfo{Priority: level}, Batch(fmt.Sprint("p", level, "-", i)), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -294,13 +294,13 @@ func TestQueueRetention(t *testing.T) {
 	w.settle(broker.Accept, 0, len(w.leases))
 	want(t, "settled", counts(q), "ready 0 unacked 0")
 	n.Advance(time.Minute)
-	if f := q.Partition().Floor(); f < 7 || f > 8 {
+	if f := q.Partition().LogStartOffset(); f < 7 || f > 8 {
 		t.Errorf("an hour is kept from offset %d", f)
 	}
 	wantValues(t, n, forever.Partition(), 0, values(0, 10)...)
 	n = n.Restart()
 	n.Advance(3 * time.Hour)
-	if f := n.Queue("", "q").Partition().Floor(); f != 10 {
+	if f := n.Queue("", "q").Partition().LogStartOffset(); f != 10 {
 		t.Errorf("after a restart and three hours the log begins at %d", f)
 	}
 }
@@ -494,7 +494,7 @@ func TestColdQueue(t *testing.T) {
 	const records = 2000 // of each level several pieces, which are read ahead
 	for i := range records {
 		body := fmt.Sprintf("%d%s", i, strings.Repeat("x", 2000))
-		if err := publish(t, n, broker.BatchInfo{Level: uint8(i % 2)}, Batch(body), q); err != nil {
+		if err := publish(t, n, broker.BatchInfo{Priority: uint8(i % 2)}, Batch(body), q); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -19,8 +19,8 @@ func TestRetentionByTime(t *testing.T) {
 	n.Advance(2 * time.Minute)
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "new"))
 	n.Advance(9 * time.Minute)
-	if p.Floor() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("floor %d, high %d, want the old record gone", p.Floor(), p.HighWatermark())
+	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
+		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	wantValues(t, n, p, 1, "new")
 	var r broker.Result
@@ -30,12 +30,12 @@ func TestRetentionByTime(t *testing.T) {
 	n = n.Crash(false)
 	n.Settle()
 	p = n.Topic("t").Partitions[0]
-	if p.Floor() != 1 {
-		t.Errorf("the floor is %d after a crash", p.Floor())
+	if p.LogStartOffset() != 1 {
+		t.Errorf("the floor is %d after a crash", p.LogStartOffset())
 	}
 	n.Advance(time.Hour)
-	if p.Floor() != 2 || p.HighWatermark() != 2 {
-		t.Errorf("floor %d, high %d, want everything gone", p.Floor(), p.HighWatermark())
+	if p.LogStartOffset() != 2 || p.HighWatermark() != 2 {
+		t.Errorf("floor %d, high %d, want everything gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	if base := n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "after")); base != 2 {
 		t.Errorf("base %d after everything has expired", base)
@@ -56,14 +56,14 @@ func TestRetentionBySizeFreesFiles(t *testing.T) {
 	if size := p.Size(); size < 3_000_000 || size > 3_000_000+1<<20 {
 		t.Errorf("%d bytes are kept", size)
 	}
-	if kept := p.HighWatermark() - p.Floor(); kept < 30 || kept > 41 {
+	if kept := p.HighWatermark() - p.LogStartOffset(); kept < 30 || kept > 41 {
 		t.Errorf("%d records are kept", kept)
 	}
-	n.Values(p, p.Floor())
+	n.Values(p, p.LogStartOffset())
 	n = n.Crash(false)
 	n.Settle()
 	p = n.Topic("t").Partitions[0]
-	n.Values(p, p.Floor())
+	n.Values(p, p.LogStartOffset())
 }
 
 func TestDeleteRecords(t *testing.T) {
@@ -93,8 +93,8 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	n = n.Crash(false)
 	n.Settle()
-	if p := n.Topic("t").Partitions[0]; p.Floor() != 5 || p.HighWatermark() != 5 {
-		t.Errorf("after a crash: floor %d, high %d", p.Floor(), p.HighWatermark())
+	if p := n.Topic("t").Partitions[0]; p.LogStartOffset() != 5 || p.HighWatermark() != 5 {
+		t.Errorf("after a crash: floor %d, high %d", p.LogStartOffset(), p.HighWatermark())
 	}
 }
 
@@ -111,11 +111,11 @@ func TestLeapOfTheClockExpiresNothing(t *testing.T) {
 	p = n.Topic("t").Partitions[0]
 	n.MustAppend(p, Batch("y"))
 	n.Advance(9 * time.Minute)
-	if p.Floor() != 0 {
-		t.Fatalf("the floor is %d right after the clock has leapt", p.Floor())
+	if p.LogStartOffset() != 0 {
+		t.Fatalf("the floor is %d right after the clock has leapt", p.LogStartOffset())
 	}
 	n.Advance(30 * time.Minute)
-	if p.Floor() == 0 {
+	if p.LogStartOffset() == 0 {
 		t.Fatal("retention never comes back")
 	}
 }

@@ -73,10 +73,10 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MaxPriority = 3 })
 	for i := range 3 {
-		delayed(t, n, q, fmt.Sprint("s", i), time.Duration(3-i)*time.Minute, func(f *broker.BatchInfo) { f.Level = 2 })
+		delayed(t, n, q, fmt.Sprint("s", i), time.Duration(3-i)*time.Minute, func(f *broker.BatchInfo) { f.Priority = 2 })
 	}
 	list := scheduled(t, n, q)
-	if len(list) != 3 || list[0].Offset != 2 || list[2].Offset != 0 || list[0].Level != 2 {
+	if len(list) != 3 || list[0].Offset != 2 || list[2].Offset != 0 || list[0].Priority != 2 {
 		t.Fatalf("scheduled: %+v", list)
 	}
 	answer := func(f func(broker.Scheduled, func(error)), x broker.Scheduled) (err error) {
@@ -99,8 +99,8 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	n.Advance(5 * time.Minute)
 	want(t, "the other one", w.take(), "s0")
 	w.settle(broker.Accept, 0, 2)
-	if q.Partition().Floor() != 3 {
-		t.Errorf("floor %d", q.Partition().Floor())
+	if q.Partition().LogStartOffset() != 3 {
+		t.Errorf("floor %d", q.Partition().LogStartOffset())
 	}
 	p := &broker.Publish{
 		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: broker.BatchInfo{Delay: 5}, Done: func(*broker.Publish) {},

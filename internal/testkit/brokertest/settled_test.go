@@ -165,7 +165,7 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 	})
 	const all = 600
 	for i := 0; i < all; i += 5 {
-		f := broker.BatchInfo{Level: uint8(i / 5 % 4)}
+		f := broker.BatchInfo{Priority: uint8(i / 5 % 4)}
 		if i%50 == 0 {
 			f.Delay = time.Hour.Milliseconds()
 		}

@@ -39,8 +39,8 @@ func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	}
 	n.Advance(45 * time.Minute)
 	p = n.Topic("s").Partitions[0]
-	if p.Floor() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("floor %d, high %d, want the old record gone", p.Floor(), p.HighWatermark())
+	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
+		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	r := q.Read(0)
 	defer r.Close()

@@ -117,7 +117,7 @@ func (n *node) recordsIn(name string) (count int) {
 	}
 	for _, p := range t.Partitions {
 		var res broker.Result
-		if p.Read(&res, p.Floor(), p.HighWatermark(), 8<<20, true) == nil { // else it is being trimmed or deleted
+		if p.Read(&res, p.LogStartOffset(), p.HighWatermark(), 8<<20, true) == nil { // else it is being trimmed or deleted
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}
 		res.Release()

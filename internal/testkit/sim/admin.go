@@ -135,7 +135,7 @@ func (a *admin) write(name string) {
 			base, err := ap.Base, ap.Err
 			var f fetched
 			if err == nil && !n.process.over() {
-				f = w.fetch(n, p, l, p.Floor())
+				f = w.fetch(n, p, l, p.LogStartOffset())
 			}
 			reply(func() {
 				switch {
@@ -163,7 +163,7 @@ func (a *admin) deleteRecords() {
 		if p == nil || p.HighWatermark() == 0 {
 			return
 		}
-		before := p.Floor() + record.Offset(w.clients.Int64N(int64(p.HighWatermark()-p.Floor())/4+1))
+		before := p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.HighWatermark()-p.LogStartOffset())/4+1))
 		l := w.log(p.ID(), a.short, 0)
 		l.deleted = max(l.deleted, before)
 		p.DeleteRecords(before, func(floor record.Offset, err error) {

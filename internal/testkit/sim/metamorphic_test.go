@@ -259,8 +259,8 @@ func (s *scripted) readBack() string {
 		for t := range n.broker.Topics() {
 			for i, p := range t.Partitions {
 				l := w.log(p.ID(), &topicPlan{name: t.Name}, int32(i))
-				l.deleted = p.Floor()
-				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n", t.Name, i, p.Floor(), p.HighWatermark(), hashOf(s.values(n, p, l)))
+				l.deleted = p.LogStartOffset()
+				fmt.Fprintf(&text, "%s/%d from %d to %d: %x\n", t.Name, i, p.LogStartOffset(), p.HighWatermark(), hashOf(s.values(n, p, l)))
 			}
 		}
 		if first == "" {
@@ -275,7 +275,7 @@ func (s *scripted) readBack() string {
 // values joins the values of all records of a partition.
 func (s *scripted) values(n *node, p *broker.Partition, l *partitionLog) string {
 	var all strings.Builder
-	for at := p.Floor(); at < p.HighWatermark(); {
+	for at := p.LogStartOffset(); at < p.HighWatermark(); {
 		f := s.w.fetch(n, p, l, at)
 		if f.err != nil || f.next <= at {
 			return fmt.Sprintf("stuck at %d: %v", at, f.err)

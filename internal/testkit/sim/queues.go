@@ -371,7 +371,7 @@ func (w *world) verifyQueues() {
 
 func (h *queueHistory) countDead(p *broker.Partition) error {
 	var r broker.Result
-	for next, end := p.Floor(), p.HighWatermark(); next < end; {
+	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; {
 		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
 			return fmt.Errorf("at offset %d: %w", next, err)
 		}

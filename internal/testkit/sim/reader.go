@@ -67,7 +67,7 @@ func (w *world) fetch(n *node, p *broker.Partition, l *partitionLog, from record
 }
 
 func (w *world) fetchUpTo(n *node, p *broker.Partition, l *partitionLog, from, limit record.Offset) fetched {
-	f := fetched{from: from, floor: p.Floor(), high: p.HighWatermark()}
+	f := fetched{from: from, floor: p.LogStartOffset(), high: p.HighWatermark()}
 	if limit < f.floor || limit > f.high {
 		w.fail("node %d: readers of %s stop at %d, floor %d, high watermark %d", n.id, l.name, limit, f.floor, f.high)
 	}

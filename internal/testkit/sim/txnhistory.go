@@ -144,9 +144,9 @@ func (r *committedReader) tick() {
 			return
 		}
 		l := w.log(p.ID(), r.topic, part)
-		from := max(p.LastStable()-record.Offset(w.clients.IntN(60)), p.Floor())
+		from := max(p.LastStable()-record.Offset(w.clients.IntN(60)), p.LogStartOffset())
 		if w.clients.IntN(4) == 0 {
-			from = p.Floor() + record.Offset(w.clients.Int64N(int64(p.LastStable()-p.Floor())+1))
+			from = p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.LastStable()-p.LogStartOffset())+1))
 		}
 		f := w.fetchCommitted(n, p, l, from)
 		reply(func() { w.takeCommitted(l, n, f) })

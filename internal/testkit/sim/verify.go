@@ -59,14 +59,14 @@ func (w *world) verifyPartition(l *partitionLog) {
 		}
 		w.readCommitted(n, p, l)
 		if l.topic.compacted && !n.damaged {
-			w.verifyCompacted(n, l, p.Floor(), p.HighWatermark(), have)
+			w.verifyCompacted(n, l, p.LogStartOffset(), p.HighWatermark(), have)
 		}
 		if first == nil {
-			first, want, floor, high = n, have, p.Floor(), p.HighWatermark()
+			first, want, floor, high = n, have, p.LogStartOffset(), p.HighWatermark()
 			return
 		}
-		if p.Floor() != floor || p.HighWatermark() != high {
-			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, floor, high, first.id, p.Floor(), p.HighWatermark(), n.id)
+		if p.LogStartOffset() != floor || p.HighWatermark() != high {
+			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, floor, high, first.id, p.LogStartOffset(), p.HighWatermark(), n.id)
 		} else if !bytes.Equal(want, have) && !l.topic.compacted && !n.damaged && !first.damaged {
 			w.fail("the records of %s differ on nodes %d and %d", l.name, first.id, n.id)
 		}
@@ -87,7 +87,7 @@ func (w *world) verifyPartition(l *partitionLog) {
 
 // readAll reads all of a partition from a node.
 func (w *world) readAll(n *node, p *broker.Partition, l *partitionLog) (all []byte, ok bool) {
-	for at := p.Floor(); at < p.HighWatermark() && w.failure == nil; {
+	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
 		f := w.fetch(n, p, l, at)
 		if f.err != nil {
 			if !n.damaged {
@@ -113,7 +113,7 @@ func (w *world) readCommitted(n *node, p *broker.Partition, l *partitionLog) {
 	if s := p.LastStable(); s != p.HighWatermark() {
 		w.fail("node %d: a transaction is open in %s from %d on, and nobody is there to end it", n.id, l.name, s)
 	}
-	for at := p.Floor(); at < p.HighWatermark() && w.failure == nil; {
+	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
 		f := w.fetchCommitted(n, p, l, at)
 		if f.err != nil {
 			return // readAll has checked that

@@ -28,7 +28,7 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			n := openCluster(t, path, time.Second)
 			compare(t, filepath.Join(release, "contents.json"), withoutTransient(n.contents()), false)
-			if level := n.s.Broker().Level(); level >= member.HighestLevel {
+			if level := n.s.Broker().FeatureLevel(); level >= member.HighestLevel {
 				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
 			}
 		})

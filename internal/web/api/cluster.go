@@ -27,7 +27,7 @@ func (d definitions) describeCluster(b *broker.Broker) apitypes.Cluster {
 	status := d.s.Members().Status()
 	answer := apitypes.Cluster{
 		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Controller()),
-		Level: b.Level(), HighestLevel: member.HighestLevel, Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{},
+		Level: b.FeatureLevel(), HighestLevel: member.HighestLevel, Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()
 	answer.Unavailable, answer.Warning = status.Unavailable(), status.Warning()

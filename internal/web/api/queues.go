@@ -18,7 +18,7 @@ func describeQueue(q *broker.Queue) apitypes.Queue {
 		Tenant: q.Tenant(), Name: q.Name(), Durable: true,
 		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.Dying, Bytes: s.Bytes, Consumers: s.Consumers,
 		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
-		FirstOffset: int64(p.Floor()), NextOffset: int64(p.HighWatermark()),
+		FirstOffset: int64(p.LogStartOffset()), NextOffset: int64(p.HighWatermark()),
 	}
 	d := q.Definition()
 	if out.Topic = d == nil; !out.Topic {
@@ -200,7 +200,7 @@ func encodedSize(m *apitypes.Message) (n int) {
 func describeMessage(d *broker.Delivery) *apitypes.Message {
 	m := &apitypes.Message{
 		Offset: int64(d.Record.Offset), Timestamp: d.Record.Timestamp, Key: shown(d.Record.Key), Value: shown(d.Record.Value),
-		Level: d.Level, Redelivered: d.Redelivered, Attempts: d.Attempts,
+		Level: d.Priority, Redelivered: d.Redelivered, Attempts: d.Attempts,
 	}
 	for key, value := range d.Record.Headers.All() {
 		m.Headers = append(m.Headers, apitypes.Header{Key: string(key), Value: shown(value)})

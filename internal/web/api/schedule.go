@@ -25,7 +25,7 @@ func (definitions) listSchedule(c *call) (any, error) {
 	waiting, err := ops.Await(c.Context(), func(done func([]broker.Scheduled, error)) { q.Scheduled(from, int(most), done) })
 	list := []apitypes.Scheduled{}
 	for _, x := range waiting {
-		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Level})
+		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Priority})
 	}
 	return list, err
 }
@@ -46,7 +46,7 @@ func (c *call) reschedule(change func(*broker.Queue, broker.Scheduled, func(erro
 		return nil, err
 	}
 	return nil, wait(c.Context(), func(done func(error)) {
-		change(q, broker.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Level: x.Level}, done)
+		change(q, broker.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
 	})
 }
 

@@ -95,7 +95,7 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	}
 	for _, q := range b.parts {
 		p := q.Partition()
-		if at := b.next[p.Number()]; b.back && at > p.Floor() || !b.back && at < p.LastStable() {
+		if at := b.next[p.Number()]; b.back && at > p.LogStartOffset() || !b.back && at < p.LastStable() {
 			b.more = true
 		}
 	}

@@ -106,7 +106,7 @@ func (q *request) logRow(parts []*broker.Queue) *logRow {
 	for _, part := range parts {
 		p := part.Partition()
 		r.Size += p.Size()
-		r.Records += int64(p.HighWatermark() - p.Floor())
+		r.Records += int64(p.HighWatermark() - p.LogStartOffset())
 	}
 	if x.Definition() == nil {
 		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })

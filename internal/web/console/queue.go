@@ -263,7 +263,7 @@ func deliver(q *request) (*view, error) {
 			return nil, err
 		}
 	}
-	m := broker.Scheduled{At: at, Offset: record.Offset(offset), Level: uint8(level)}
+	m := broker.Scheduled{At: at, Offset: record.Offset(offset), Priority: uint8(level)}
 	change, did := x.DeliverNow, "is on its way"
 	if q.FormValue("do") == "cancel" {
 		change, did = x.CancelScheduled, "was cancelled"

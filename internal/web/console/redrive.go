@@ -105,7 +105,7 @@ func (x *job) run() {
 	defer close(x.ended)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	next := x.from.Partition().Floor()
+	next := x.from.Partition().LogStartOffset()
 	var err error
 	for err == nil && next < x.end && x.goOn(ctx) {
 		began := time.Now()
@@ -263,7 +263,7 @@ func publish(b *broker.Broker, to *broker.Queue, rec *record.Record, done func(e
 	}
 	b.Publish(&broker.Publish{
 		Batch: bytes, Targets: []*broker.Queue{b.TargetOf(to, rec)},
-		Info: broker.BatchInfo{Level: deadletter.LevelOf(rec, 0), Bytes: int64(len(rec.Value))},
+		Info: broker.BatchInfo{Priority: deadletter.PriorityOf(rec, 0), Bytes: int64(len(rec.Value))},
 		Done: func(p *broker.Publish) { done(p.Err) },
 	})
 	return nil

@@ -109,7 +109,7 @@ func topicView(q *request) (*view, error) {
 	p.describe(q, parts)
 	for _, part := range t.Partitions {
 		p.Partitions = append(p.Partitions, partitionRow{
-			part.Number(), int64(part.Floor()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
+			part.Number(), int64(part.LogStartOffset()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
 		})
 	}
 	p.settings(t, q.b.DynamicSettings())

@@ -28,7 +28,7 @@ func waiting(ctx context.Context, q *broker.Queue, from, to record.Offset) ([]br
 // forward calls fn with the wanted records in [from, to), in order, until it returns false. The
 // bytes are lent.
 func forward(ctx context.Context, q *broker.Queue, from, to record.Offset, fn func(rec *record.Record, appended int64) bool) error {
-	for from = max(from, q.Partition().Floor()); from < to; {
+	for from = max(from, q.Partition().LogStartOffset()); from < to; {
 		end := min(to, from+1<<16)
 		spans, err := waiting(ctx, q, from, end)
 		if err != nil {
@@ -92,7 +92,7 @@ func newestFirst(
 		rec      record.Record
 		appended int64
 	}
-	floor, bytes := q.Partition().Floor(), 0
+	floor, bytes := q.Partition().LogStartOffset(), 0
 	memory, held := listen.AnswerMemoryOf(ctx), 0
 	defer func() { memory.Give(held) }()
 	for end > floor && most > 0 && bytes < maxScanBytes {

@@ -18,7 +18,7 @@ func writeServer(s *scrape) {
 
 // writeNode writes the rest of /metrics.
 func writeNode(s *scrape) {
-	s.one(gauge, "polylog_feature_level", "The logged feature level; see the guide to upgrading.", float64(s.broker.Level()))
+	s.one(gauge, "polylog_feature_level", "The logged feature level; see the guide to upgrading.", float64(s.broker.FeatureLevel()))
 	queues := s.queues()
 	writeBacklog(s, queues)
 	writeClients(s)

@@ -61,7 +61,7 @@ type partition struct {
 	topic *broker.Topic
 }
 
-func (p partition) start() int64 { return int64(p.Floor()) }
+func (p partition) start() int64 { return int64(p.LogStartOffset()) }
 func (p partition) end() int64   { return int64(p.HighWatermark()) }
 
 func number(n int32) string { return strconv.Itoa(int(n)) }
