@@ -76,7 +76,7 @@ func TestALeaderWhoseLogStandsStillGoes(t *testing.T) {
 	c := newCluster(t, 92, 3)
 	l := c.leader()
 	c.converge()
-	c.drop = func(from, _ record.NodeID, m Message) bool { return from == l.id && m.Lane() == LaneLog }
+	c.drop = func(from, _ record.NodeID, m Message) bool { return from == l.id && m.Class() == ClassLog }
 	ps := l.propose(1, 20, 10)
 	c.until("another leader", func() bool { return c.leader() != l })
 	if !settled(ps) {

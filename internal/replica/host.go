@@ -207,7 +207,7 @@ func (h *Host) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	h.rest.init(h.clock)
 	h.running.Store(true)
-	wg.Go(func() { h.runLane(ctx, h.lane) })
+	wg.Go(func() { h.runLog(ctx, h.lane) })
 	for _, l := range h.loops {
 		wg.Go(func() { drive(ctx, func() bool { return h.stepAndFlush(l) }, l.wake) })
 	}
@@ -220,10 +220,10 @@ func (h *Host) Run(ctx context.Context) {
 	}
 }
 
-// runLane is the flush goroutine. After an idle period it flushes once more, so that
+// runLog is the flush goroutine. After an idle period it flushes once more, so that
 // the WAL writes its durability mark. Writing the mark immediately could delay the next
 // request.
-func (h *Host) runLane(ctx context.Context, lane <-chan struct{}) {
+func (h *Host) runLog(ctx context.Context, lane <-chan struct{}) {
 	defer h.rest.timer.Stop()
 	for ctx.Err() == nil {
 		if h.store.Pending() {

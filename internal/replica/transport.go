@@ -28,29 +28,29 @@ type Message struct {
 	History []byte
 }
 
-// Lane is a message's priority class. A message must never wait behind one of a later
+// Class is a message's priority class. A message must never wait behind one of a later
 // lane, because late heartbeats cause elections.
-type Lane uint8
+type Class uint8
 
 const (
-	// LaneUrgent is for votes, heartbeats and all answers: they are small.
-	LaneUrgent Lane = iota
-	// LaneLog is for all MsgApp, even empty ones: if one overtook another, Raft would
+	// ClassUrgent is for votes, heartbeats and all answers: they are small.
+	ClassUrgent Class = iota
+	// ClassLog is for all MsgApp, even empty ones: if one overtook another, Raft would
 	// resend everything after it.
-	LaneLog
-	// LaneBulk is for snapshots.
-	LaneBulk
+	ClassLog
+	// ClassBulk is for snapshots.
+	ClassBulk
 )
 
-// Lane returns the message's lane.
-func (m *Message) Lane() Lane {
+// Class returns the message's lane.
+func (m *Message) Class() Class {
 	switch {
 	case m.Snapshot != nil:
-		return LaneBulk
+		return ClassBulk
 	case m.Raft.GetType() == raftpb.MsgApp:
-		return LaneLog
+		return ClassLog
 	default:
-		return LaneUrgent
+		return ClassUrgent
 	}
 }
 

@@ -96,7 +96,7 @@ type Store struct {
 	lock   io.Closer
 	format format
 	db     *checkpoint.DB
-	lane   *wal.Lane
+	lane   *wal.Log
 	cache  *cache.Cache
 	reader *segment.Reader
 

@@ -78,7 +78,7 @@ func (co *Coordinator) groupWait(key memberKey, c group.Command, done func(group
 // groupCommand proposes a command at the group's coordinator, whichever node that is, and
 // answers once it is applied.
 func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.Reply, error)) {
-	proposeGroup(co.node.Seat(co.node.Home(id)), c, done)
+	proposeGroup(co.node.Proposer(co.node.Home(id)), c, done)
 }
 
 // localGroupCommand is groupCommand, but fails with ErrNotLeader unless this node is the
@@ -89,7 +89,7 @@ func (co *Coordinator) localGroupCommand(id string, c group.Command, done func(g
 }
 
 // proposeGroup checks a command and proposes it at a seat.
-func proposeGroup(at shard.Seat, c group.Command, done func(group.Reply, error)) {
+func proposeGroup(at shard.Proposer, c group.Command, done func(group.Reply, error)) {
 	if err := group.Check(c); err != nil {
 		done(group.Reply{}, err)
 		return

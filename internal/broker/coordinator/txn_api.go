@@ -64,7 +64,7 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 
 // join adds partitions and groups to a transaction through a seat of its coordinator.
 // done gets the transaction's number, for the marks that enlist the producer.
-func (co *Coordinator) join(at shard.Seat, c *txn.Add, done func(number uint64, err error)) {
+func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
 		return
@@ -124,7 +124,7 @@ func (e *targetErrors) enlistPartitions(b *Coordinator, c *txn.Add, number uint6
 			m.Partitions = append(m.Partitions, c.Partitions[i].ID)
 		}
 		e.add()
-		b.node.Seat(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
+		b.node.Proposer(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
 			each, _ := result.([]error)
 			e.answered(at, each, err)
 		})
@@ -193,7 +193,7 @@ func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts
 			e.answered(at, nil, err)
 			continue
 		}
-		co.node.Seat(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
+		co.node.Proposer(id).Propose(shard.KindMark, m.AppendTo(nil), func(result any, err error) {
 			each, _ := result.([]error)
 			e.answered(at, each, err)
 		})
@@ -226,7 +226,7 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 		return
 	}
 	add := &txn.Add{ID: id, Producer: c.Producer, Epoch: c.Epoch, Bumps: true, Groups: []string{c.Group}}
-	co.join(co.node.Seat(co.node.Home(id)), add, func(number uint64, err error) {
+	co.join(co.node.Proposer(co.node.Home(id)), add, func(number uint64, err error) {
 		if err == nil && home.Term() != term { // another coordinator may have taken later commits
 			err = replica.ErrNotLeader
 		}

@@ -165,7 +165,7 @@ func (t *txns) send(id string) {
 	for _, g := range d.Groups {
 		c := &group.Resolve{Group: g, Producer: d.Producer, Epoch: d.Epoch, Number: d.Number, Commit: d.Commit}
 		x.left++
-		t.all.node.Seat(t.all.node.Home(g)).ProposeOwn(shard.KindGroup, c.AppendTo(nil), func(_ any, err error) { x.answered(err) })
+		t.all.node.Proposer(t.all.node.Home(g)).ProposeOwn(shard.KindGroup, c.AppendTo(nil), func(_ any, err error) { x.answered(err) })
 	}
 	x.answered(nil)
 }
@@ -198,7 +198,7 @@ func (x *decisionSender) toPartitions() {
 			x.answered(err)
 			continue
 		}
-		n.Seat(id).ProposeOwn(shard.KindMark, m.AppendTo(nil), func(_ any, err error) { x.answered(err) })
+		n.Proposer(id).ProposeOwn(shard.KindMark, m.AppendTo(nil), func(_ any, err error) { x.answered(err) })
 	}
 }
 

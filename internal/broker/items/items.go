@@ -76,7 +76,7 @@ func (x *Items) PutItem(c *item.Put, spread bool, done func(*item.Item, error)) 
 }
 
 func (x *Items) propose(home record.ShardID, c *item.Put, done func(*item.Item, error)) {
-	x.node.Seat(home).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
+	x.node.Proposer(home).Propose(shard.KindItem, c.AppendTo(nil), func(r any, err error) {
 		i, _ := r.(*item.Item)
 		done(i, err)
 	})

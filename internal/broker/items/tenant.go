@@ -43,7 +43,7 @@ func (x *Items) deleteAll(id record.ShardID, deletions []item.Put, done func(err
 		x.deleteAll(id, deletions[n:], done)
 	})
 	for i := range deletions[:n] {
-		x.node.Seat(id).ProposeOwn(shard.KindItem, deletions[i].AppendTo(nil), func(_ any, err error) {
+		x.node.Proposer(id).ProposeOwn(shard.KindItem, deletions[i].AppendTo(nil), func(_ any, err error) {
 			if errors.Is(err, item.ErrChanged) { // it has expired, or was written again
 				err = nil
 			}

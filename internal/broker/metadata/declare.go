@@ -36,7 +36,7 @@ func (m *machine) proposeRoute(cmd route.Command, done func(routeResult, error))
 			done(routeResult{}, err)
 			return
 		}
-		m.Seat().Propose(shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
 			r, _ := result.(routeResult)
 			m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
 		})
@@ -392,7 +392,7 @@ func (m *machine) deleteQueue(t *shard.Topic, done func(error)) {
 			return
 		}
 		cmd := &topic.DeleteTopic{UUID: t.UUID}
-		m.Seat().Propose(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 			switch {
 			case errors.Is(err, topic.ErrUnknownTopic):
 				done(&route.NotFoundError{What: "queue", Name: t.Name, Tenant: shard.TenantKey(t.Tenant)})
@@ -449,7 +449,7 @@ func (m *machine) bind(cmd route.Command, x *Binding, by uint64, done func(error
 				return
 			}
 		}
-		m.Seat().Propose(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) {
+		m.Proposer().Propose(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) {
 			m.awaitReplicas(func() { done(wrapLimitError(err)) })
 		})
 	})
@@ -463,7 +463,7 @@ func (m *machine) registerIncarnation() {
 	}
 	m.starting = true
 	cmd := route.StartNode{Node: m.meta.node.ID}
-	m.Seat().ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
+	m.Proposer().ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
 		m.starting = false
 		switch {
 		case err == nil:

@@ -62,7 +62,7 @@ func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 			return
 		}
 		cmd := &topic.DeleteTopic{UUID: queue.UUID}
-		m.Seat().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(any, error) {})
+		m.Proposer().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(any, error) {})
 	})
 }
 

@@ -72,7 +72,7 @@ func (m *machine) reset() {
 	m.pages.Add(shard.PageAccess, m.users)
 	m.parameters = parameter.New()
 	m.pages.Add(shard.PageParameter, m.parameters)
-	m.pages.Add(shard.PageLanes, m.ResetLanes())
+	m.pages.Add(shard.PageSenders, m.ResetSenders())
 	m.settings = dynamic.New(topic.ConfigDefs())
 	m.pages.Add(shard.PageSetting, m.settings)
 	m.members = member.New()
@@ -304,7 +304,7 @@ func (m *machine) Restore(source replica.PageSource) error {
 	}
 	m.users.KeepLogins(m.meta.users.Load())
 	m.meta.node.AddShards(m.catalog.Shards())
-	m.RestoredLanes()
+	m.RestoredSenders()
 	m.restoreQueues()
 	m.meta.node.PublishSlots(m.catalog)
 	m.publish()

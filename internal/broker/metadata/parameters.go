@@ -111,7 +111,7 @@ func (m *machine) proposeParameter(cmd parameter.Command, done func(created bool
 			done(false, err)
 			return
 		}
-		m.Seat().Propose(shard.KindParameter, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(shard.KindParameter, cmd.AppendTo(nil), func(result any, err error) {
 			created, _ := result.(bool)
 			m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
 		})

@@ -32,7 +32,7 @@ func (m *machine) send(id record.ShardID) {
 	}
 	m.sending[id] = true
 	leadership := m.leadership
-	m.meta.node.Seat(id).ProposeOwn(shard.KindTopic, def.AppendTo(nil), func(revision any, err error) {
+	m.meta.node.Proposer(id).ProposeOwn(shard.KindTopic, def.AppendTo(nil), func(revision any, err error) {
 		m.Post(func() {
 			if m.leadership != leadership {
 				return

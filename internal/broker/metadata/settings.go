@@ -27,7 +27,7 @@ func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done fun
 			done(err)
 			return
 		}
-		m.Seat().Propose(shard.KindSetting, cmd.AppendTo(nil), func(result any, err error) {
+		m.Proposer().Propose(shard.KindSetting, cmd.AppendTo(nil), func(result any, err error) {
 			if err != nil {
 				done(err)
 				return

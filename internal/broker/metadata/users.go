@@ -304,7 +304,7 @@ func (m *machine) proposeUnless(err error, cmd access.Command, done func(created
 		done(false, err)
 		return
 	}
-	m.Seat().Propose(shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
+	m.Proposer().Propose(shard.KindAccess, cmd.AppendTo(nil), func(result any, err error) {
 		created, _ := result.(bool)
 		m.awaitReplicas(func() { done(created, wrapLimitError(err)) })
 	})

@@ -211,7 +211,7 @@ func (t *deadLetterTransfer) send() {
 	t.unanswered = 1
 	for _, id := range shard.SortedKeys(t.moves) {
 		t.unanswered++
-		t.d.q.shard.Seat(id).ProposeOwn(shard.KindMove, t.moves[id].appendTo(nil), func(_ any, err error) {
+		t.d.q.shard.Proposer(id).ProposeOwn(shard.KindMove, t.moves[id].appendTo(nil), func(_ any, err error) {
 			t.d.q.shard.Post(func() { t.answered(err) })
 		})
 	}

@@ -33,7 +33,7 @@ type Loop interface {
 
 // Log is the shard's Raft group. Its methods may be called from any goroutine.
 type Log interface {
-	shard.Seat
+	shard.Proposer
 	// ID returns the shard's id.
 	ID() record.ShardID
 	// Leads reports whether this node leads the shard; Term returns the current
@@ -64,8 +64,8 @@ type Log interface {
 	FinishWith(fn func())
 	// CatchUp calls done once all that was proposed before is applied or has failed.
 	CatchUp(done func())
-	// Seat returns another shard's Seat.
-	Seat(id record.ShardID) shard.Seat
+	// Proposer returns another shard's Seat.
+	Proposer(id record.ShardID) shard.Proposer
 }
 
 // Records gives access to the shard's stored records. All methods except Read

@@ -60,23 +60,23 @@ func (f *fakeShard) ConfirmLead(done func(error)) { f.confirms = append(f.confir
 func (f *fakeShard) Submit(p replica.Proposal)                      { f.proposed = append(f.proposed, p) }
 func (f *fakeShard) ProposalDone(_ replica.Proposal, e error) error { return e }
 
-func (f *fakeShard) Seat(id record.ShardID) shard.Seat { return seat{f, id} }
+func (f *fakeShard) Proposer(id record.ShardID) shard.Proposer { return proposer{f, id} }
 
 func (f *fakeShard) ProposeOwn(kind shard.Kind, body []byte, done func(any, error)) {
-	seat{f, f.ID()}.ProposeOwn(kind, body, done)
+	proposer{f, f.ID()}.ProposeOwn(kind, body, done)
 }
 
-// seat is the way to a shard, of which the test decides what becomes of its commands.
-type seat struct {
+// proposer is the way to a shard, of which the test decides what becomes of its commands.
+type proposer struct {
 	f  *fakeShard
 	to record.ShardID
 }
 
-func (s seat) Propose(kind shard.Kind, body []byte, done func(any, error)) {
+func (s proposer) Propose(kind shard.Kind, body []byte, done func(any, error)) {
 	s.ProposeOwn(kind, body, done)
 }
 
-func (s seat) ProposeOwn(kind shard.Kind, body []byte, done func(any, error)) {
+func (s proposer) ProposeOwn(kind shard.Kind, body []byte, done func(any, error)) {
 	s.f.sent = append(s.f.sent, sent{s.to, kind, body, done})
 }
 

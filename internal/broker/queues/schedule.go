@@ -56,7 +56,7 @@ func (q *Queue) DeliverNow(x Scheduled, done func(error)) { q.changeSchedule(x, 
 
 func (q *Queue) changeSchedule(x Scheduled, now bool, done func(error)) {
 	c := scheduleChange{now, schedule.Entry{At: record.LogTime(x.At), Partition: q.part.ID(), Offset: x.Offset, Priority: x.Priority}}
-	q.owner.shard.Seat(q.part.Shard()).Propose(shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
+	q.owner.shard.Proposer(q.part.Shard()).Propose(shard.KindSchedule, c.appendTo(nil), func(_ any, err error) { done(err) })
 }
 
 // scheduleChange is the command that ends a scheduled record's wait early.

@@ -63,6 +63,6 @@ func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, do
 	}
 	arrived := shard.Gather(len(moves), done)
 	for _, id := range shard.SortedKeys(moves) {
-		h.x.node.Seat(id).ProposeOwn(shard.KindMove, moves[id].appendTo(nil), func(_ any, err error) { arrived(err) })
+		h.x.node.Proposer(id).ProposeOwn(shard.KindMove, moves[id].appendTo(nil), func(_ any, err error) { arrived(err) })
 	}
 }

@@ -94,7 +94,7 @@ func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c rediss
 	case with != nil:
 		with.Propose(shard.KindCursor, body, done)
 	default:
-		x.node.Seat(p.Shard()).Propose(shard.KindCursor, body, done)
+		x.node.Proposer(p.Shard()).Propose(shard.KindCursor, body, done)
 	}
 }
 

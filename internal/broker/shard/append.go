@@ -71,7 +71,7 @@ func (p *Partition) AppendQuietly(a *Append) {
 // replicated shard, the batch is forwarded to the leader.
 func (p *Partition) AppendAnywhere(a *Append) {
 	s, client := p.shard, a.Client
-	if a.Client = nil; !s.usesLane() {
+	if a.Client = nil; !s.usesProposalQueue() {
 		p.AppendQuietly(a)
 		return
 	}
@@ -83,7 +83,7 @@ func (p *Partition) AppendAnywhere(a *Append) {
 	if !x.toQueue {
 		x.targets, x.info = []Target{{Partition: p.id}}, BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
 	}
-	s.lane.submit(&laneCommand{pub: x, shard: s, local: x, client: client})
+	s.proposalQueue.submit(&sequencedCommand{pub: x, shard: s, local: x, client: client})
 }
 
 // prepare builds an append's proposal, or completes the append with an error.

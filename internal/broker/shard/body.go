@@ -29,11 +29,11 @@ const (
 	KindLease    Kind = 7 // lease.Command
 	KindMove     Kind = 8 // move, of dead letters
 	KindSchedule Kind = 9 // a command about scheduled messages
-	// KindLane is the origin header of a command that came through a lane. (10 is a PageKind.)
-	KindLane   Kind = 11
-	KindCursor Kind = 12 // cursor.Command
-	KindItem   Kind = 13 // item.Put
-	KindShare  Kind = 18 // lease.ShareCommand
+	// KindSequenced is the origin header of a command that came through a lane. (10 is a PageKind.)
+	KindSequenced Kind = 11
+	KindCursor    Kind = 12 // cursor.Command
+	KindItem      Kind = 13 // item.Put
+	KindShare     Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle
 

@@ -70,7 +70,7 @@ func (b *Bundle) Commit(done func(error)) {
 		done(b.refused)
 		return
 	}
-	seat{&b.shard.Member}.proposeFor(b.Client, KindBundle, b.body, func(result any, err error) {
+	proposer{&b.shard.Member}.proposeFor(b.Client, KindBundle, b.body, func(result any, err error) {
 		if err != nil {
 			b.Abandon(err)
 		}
@@ -118,7 +118,7 @@ func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
 // applyPart applies one part. Like a command from a lane, the part is not among the
 // entry's proposals, so a temporary proposal collects its result.
 func (s *Shard) applyPart(e *replica.Entry, kind Kind, payload []byte, end int) (partResult, error) {
-	s.locals.viaLane = true
+	s.locals.viaProposalQueue = true
 	if kind == KindAppend {
 		a := new(Append)
 		a.proposal.owner, s.locals.local = a, &a.proposal

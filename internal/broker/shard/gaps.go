@@ -126,5 +126,5 @@ func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
 // level 2. done is called as by Seat.Propose.
 func (p *Partition) Exclude(c *topic.Exclude, done func(error)) {
 	c.Partition = p.id
-	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }

@@ -45,5 +45,5 @@ func (s *Shard) DeleteEntries(now record.LogTime, p *Partition, offsets []record
 // SetID sets the last entry id of the log and its marks; see topic.SetID. ErrStale.
 func (p *Partition) SetID(c *topic.SetID, done func(error)) {
 	c.Partition = p.id
-	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
+	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })
 }

@@ -82,7 +82,7 @@ func (n *Node) raiseLevel() {
 			return
 		}
 		cmd := &member.SetLevelAlone{Level: member.HighestLevel}
-		n.Seat(record.MetadataShard).Propose(KindMember, cmd.AppendTo(nil), func(_ any, err error) {
+		n.Proposer(record.MetadataShard).Propose(KindMember, cmd.AppendTo(nil), func(_ any, err error) {
 			if err == nil || errors.Is(err, member.ErrFounded) { // the logged level decides
 				err = ErrUpgradeUnfinished
 			}

@@ -22,11 +22,11 @@ type Member struct {
 	// leads means that this node leads and has applied everything of the terms before.
 	leads atomic.Bool
 
-	lane lane
-	// laneSeqs, remoteLanes and awaits belong to the group's loop.
-	laneSeqs    *dedup.Lanes
-	remoteLanes map[record.NodeID]*remoteLane
-	awaits      awaits
+	proposalQueue proposalQueue
+	// senders, remoteSenders and awaits belong to the group's loop.
+	senders       *dedup.Senders
+	remoteSenders map[record.NodeID]*remoteProposalQueue
+	awaits        awaits
 }
 
 // leadership is a term and its leader, 0 if none is known. It is immutable.
@@ -38,19 +38,19 @@ type leadership struct {
 
 func (m *Member) init(n *Node, id record.ShardID) {
 	m.leadership.Store(&leadership{since: n.Clock.Mono()})
-	m.node, m.id, m.remoteLanes = n, id, map[record.NodeID]*remoteLane{}
-	m.lane.m, m.lane.next = m, 1
-	m.laneSeqs = dedup.NewLanes()
+	m.node, m.id, m.remoteSenders = n, id, map[record.NodeID]*remoteProposalQueue{}
+	m.proposalQueue.m, m.proposalQueue.next = m, 1
+	m.senders = dedup.NewSenders()
 }
 
-// ResetLanes clears the lanes' sequence numbers and returns their checkpoint section.
-func (m *Member) ResetLanes() Section {
-	m.laneSeqs = dedup.NewLanes()
-	return m.laneSeqs
+// ResetSenders clears the lanes' sequence numbers and returns their checkpoint section.
+func (m *Member) ResetSenders() Section {
+	m.senders = dedup.NewSenders()
+	return m.senders
 }
 
-// RestoredLanes is called once that section is restored.
-func (m *Member) RestoredLanes() { m.lane.restored(m.nextLaneSeq()) }
+// RestoredSenders is called once that section is restored.
+func (m *Member) RestoredSenders() { m.proposalQueue.restored(m.nextSenderSeq()) }
 
 // NewMetadataMember returns the node's part in the metadata group.
 func (n *Node) NewMetadataMember() *Member {
@@ -100,9 +100,9 @@ func (m *Member) SetLeader(self bool, leader record.NodeID, term record.Term) {
 	if self && !m.leads.Swap(true) {
 		m.node.elections.Add(1)
 	}
-	m.lane.leaderChanged(leader, self)
-	for _, from := range SortedKeys(m.remoteLanes) {
-		m.sendNext(m.remoteLanes[from])
+	m.proposalQueue.leaderChanged(leader, self)
+	for _, from := range SortedKeys(m.remoteSenders) {
+		m.sendNext(m.remoteSenders[from])
 	}
 }
 

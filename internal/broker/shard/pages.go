@@ -29,8 +29,8 @@ const (
 	PageMember    = KindMember
 	PageSetting   = KindSetting
 
-	PageOnce  PageKind = 10
-	PageLanes          = KindLane
+	PageOnce    PageKind = 10
+	PageSenders          = KindSequenced
 )
 
 // Pages combines the pages of a state machine's sections.
@@ -127,7 +127,7 @@ func (s *Shard) reset() {
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
 	s.pages.Add(PageOnce, s.once)
-	s.pages.Add(PageLanes, s.ResetLanes())
+	s.pages.Add(PageSenders, s.ResetSenders())
 	for _, c := range s.components {
 		c.Reset()
 		c.Sections(s.pages.Add)
@@ -141,7 +141,7 @@ func (s *Shard) Restore(source replica.PageSource) error {
 		return fmt.Errorf("restoring shard %d: %w", s.id, err)
 	}
 	s.countDedupKeys()
-	s.RestoredLanes()
+	s.RestoredSenders()
 	gone := s.parts
 	s.parts = make(map[record.PartitionID]*Partition, len(gone))
 	for _, st := range s.topics.All() {

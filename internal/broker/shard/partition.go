@@ -260,7 +260,7 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 // the new floor. ErrOffsetOutOfRange if before is above the high watermark.
 func (p *Partition) DeleteRecords(before record.Offset, done func(floor record.Offset, err error)) {
 	c := topic.DeleteRecords{Partition: p.id, Before: before}
-	p.shard.Member.Seat().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
+	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
 		if err != nil {
 			done(-1, err)
 			return

@@ -60,7 +60,7 @@ func (n *Node) Linked(node record.NodeID, session uint64) {
 		n.connected.Delete(node)
 	}
 	for _, m := range n.members() {
-		m.lane.connectionChanged(node, session != 0)
+		m.proposalQueue.connectionChanged(node, session != 0)
 		if session == 0 && m.group != nil {
 			m.Post(func() { m.awaits.disconnected(node) })
 		} else if m.group != nil {
@@ -93,12 +93,12 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	m := n.member(id)
 	switch {
 	case m == nil || m.group == nil: // the sender retries
-	case x.typ == msgLaneNext:
-		m.group.Post(func() { m.lane.handleNext(from, x) })
+	case x.typ == msgProposalQueueNext:
+		m.group.Post(func() { m.proposalQueue.handleNext(from, x) })
 	case x.typ == msgAwaitApplied || x.typ == msgApplied:
 		m.group.Post(func() { m.handleAwaitMessage(from, x) })
 	default:
-		m.group.Post(func() { m.handleLaneMessage(from, x) })
+		m.group.Post(func() { m.handleProposalQueueMessage(from, x) })
 	}
 	return nil
 }
@@ -161,11 +161,11 @@ type peerMessage struct {
 
 // The kinds of messages.
 const (
-	msgLaneOpen     byte = 16 + iota // which number is next?
-	msgLaneNext                      // the reply to msgLaneOpen
-	msgLaneCommand                   // the command of this number
-	msgAwaitApplied                  // have you applied this entry?
-	msgApplied                       // the reply to msgAwaitApplied, once applied
+	msgProposalQueueOpen    byte = 16 + iota // which number is next?
+	msgProposalQueueNext                     // the reply to msgProposalQueueOpen
+	msgProposalQueueCommand                  // the command of this number
+	msgAwaitApplied                          // have you applied this entry?
+	msgApplied                               // the reply to msgAwaitApplied, once applied
 
 	// msgComponent is for a PeerHandler.
 	msgComponent byte = 32
@@ -176,7 +176,7 @@ func (x *peerMessage) appendTo(dst []byte, id record.ShardID) []byte {
 	dst = codec.AppendUvarint(dst, x.incarnation)
 	dst = codec.AppendUvarint(dst, x.attachment)
 	dst = codec.AppendUvarint(dst, x.number)
-	if x.typ != msgLaneCommand {
+	if x.typ != msgProposalQueueCommand {
 		return dst
 	}
 	return append(append(dst, byte(x.refusal), byte(x.kind)), x.body...)
@@ -188,11 +188,11 @@ func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
 	id = record.ShardID(r.Uvarint(math.MaxUint32))
 	x.incarnation, x.attachment, x.number = r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
 	switch x.typ {
-	case msgLaneOpen, msgLaneNext, msgAwaitApplied, msgApplied:
+	case msgProposalQueueOpen, msgProposalQueueNext, msgAwaitApplied, msgApplied:
 		err = r.Close()
-	case msgLaneCommand:
+	case msgProposalQueueCommand:
 		x.refusal, x.kind = refusal(r.Byte()), Kind(r.Byte())
-		if x.refusal >= numRefusals || x.kind == KindLane {
+		if x.refusal >= numRefusals || x.kind == KindSequenced {
 			r.Fail("a command of kind %d, refused as %d", x.kind, x.refusal)
 		}
 		err = r.Err()
@@ -204,8 +204,8 @@ func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
 }
 
 // commandMessage returns the message with a command of this node's lane.
-func (l *lane) commandMessage(p *laneCommand) *peerMessage {
-	x := &peerMessage{typ: msgLaneCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
+func (l *proposalQueue) commandMessage(p *sequencedCommand) *peerMessage {
+	x := &peerMessage{typ: msgProposalQueueCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
 	if pub := p.pub; pub != nil {
 		var conds []byte
 		if pub.conds != (Conditions{}) {

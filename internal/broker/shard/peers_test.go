@@ -12,10 +12,10 @@ import (
 
 func TestPeerMessages(t *testing.T) {
 	for _, x := range []peerMessage{
-		{typ: msgLaneOpen, incarnation: 3, attachment: 1 << 40, number: 0},
-		{typ: msgLaneNext, incarnation: 3, attachment: 7, number: 1 << 50},
-		{typ: msgLaneCommand, incarnation: 3, attachment: 7, number: 9, kind: KindTopic, body: []byte("define")},
-		{typ: msgLaneCommand, incarnation: 3, attachment: 7, number: 9, refusal: refusedLate, body: []byte{}},
+		{typ: msgProposalQueueOpen, incarnation: 3, attachment: 1 << 40, number: 0},
+		{typ: msgProposalQueueNext, incarnation: 3, attachment: 7, number: 1 << 50},
+		{typ: msgProposalQueueCommand, incarnation: 3, attachment: 7, number: 9, kind: KindTopic, body: []byte("define")},
+		{typ: msgProposalQueueCommand, incarnation: 3, attachment: 7, number: 9, refusal: refusedLate, body: []byte{}},
 		{typ: msgAwaitApplied, attachment: 7, number: 9},
 	} {
 		id, got, err := parsePeerMessage(x.appendTo(nil, 12))
@@ -32,18 +32,18 @@ func TestForwardedPublishRoundTrip(t *testing.T) {
 	pub := &appendProposal{batch: batch, publishState: publishState{
 		targets: []Target{{7, 2}, {9, 0}}, info: BatchInfo{TTL: 5, Delay: 6, Bytes: 7}, conds: Conditions{Once: dedup.OnceKey{1, 2, 3}},
 	}}
-	l := &lane{attachment: 4}
-	x := l.commandMessage(&laneCommand{seq: 3, incarnation: 2, pub: pub})
+	l := &proposalQueue{attachment: 4}
+	x := l.commandMessage(&sequencedCommand{seq: 3, incarnation: 2, pub: pub})
 	_, x, err := parsePeerMessage(x.appendTo(nil, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &laneCommand{kind: x.kind, body: x.body}
+	p := &sequencedCommand{kind: x.kind, body: x.body}
 	if !p.decodePublish() || !bytes.Equal(p.pub.batch, batch) || !slices.Equal(p.pub.targets, pub.targets) || p.pub.info != pub.info || p.pub.conds != pub.conds {
 		t.Fatalf("%+v became %+v", pub, p.pub)
 	}
 	for _, bad := range [][]byte{nil, x.body[:len(x.body)-1], append(x.body, 0)} {
-		if p := (&laneCommand{kind: KindAppend, body: bad}); p.decodePublish() {
+		if p := (&sequencedCommand{kind: KindAppend, body: bad}); p.decodePublish() {
 			t.Errorf("%d bytes were taken, of %d", len(bad), len(x.body))
 		}
 	}
@@ -61,7 +61,7 @@ func testBatch(t *testing.T) []byte {
 }
 
 func FuzzPeerMessage(f *testing.F) {
-	for _, what := range []byte{msgLaneOpen, msgLaneNext, msgLaneCommand, msgAwaitApplied, msgApplied} {
+	for _, what := range []byte{msgProposalQueueOpen, msgProposalQueueNext, msgProposalQueueCommand, msgAwaitApplied, msgApplied} {
 		x := peerMessage{typ: what, incarnation: 3, attachment: 7, number: 9, kind: KindAppend, body: []byte{0, 1, 0}}
 		f.Add(x.appendTo(nil, 5))
 	}
@@ -73,8 +73,8 @@ func FuzzPeerMessage(f *testing.F) {
 		if _, again, err := parsePeerMessage(x.appendTo(nil, id)); err != nil || !reflect.DeepEqual(x, again) {
 			t.Fatalf("%+v became %+v: %v", x, again, err)
 		}
-		if x.typ == msgLaneCommand && x.kind == KindAppend {
-			(&laneCommand{kind: x.kind, body: x.body}).decodePublish()
+		if x.typ == msgProposalQueueCommand && x.kind == KindAppend {
+			(&sequencedCommand{kind: x.kind, body: x.body}).decodePublish()
 		}
 	})
 }

@@ -68,12 +68,12 @@ func AppendCommands(dst []byte, batch []replica.Proposal) []byte {
 type Locals struct {
 	order []replica.Proposal
 	next  int
-	// viaLane is set if the current command came through a lane; local is its waiting
+	// viaProposalQueue is set if the current command came through a lane; local is its waiting
 	// proposal on this node, if any. applied are this node's lane commands in the entry,
 	// which are answered at its end.
-	viaLane bool
-	local   replica.Proposal
-	applied []*laneCommand
+	viaProposalQueue bool
+	local            replica.Proposal
+	applied          []*sequencedCommand
 }
 
 // Begin takes the proposals of an entry, nil for an entry from elsewhere.
@@ -94,18 +94,18 @@ func (l *Locals) Begin(batch []replica.Proposal) {
 	}
 }
 
-// beginLaneCommand notes that the next command came through a lane. fresh means that it
+// beginSequencedCommand notes that the next command came through a lane. fresh means that it
 // will be applied.
-func (l *Locals) beginLaneCommand(fresh bool) {
-	l.viaLane, l.local = true, nil
+func (l *Locals) beginSequencedCommand(fresh bool) {
+	l.viaProposalQueue, l.local = true, nil
 	if l.next < len(l.order) { // proposed here, from any node's lane
-		l.order[l.next].(*laneCommand).skipped = !fresh
+		l.order[l.next].(*sequencedCommand).skipped = !fresh
 		l.next++
 	}
 }
 
 // setLocal notes that the current command originated on this node.
-func (l *Locals) setLocal(p *laneCommand, r refusal) {
+func (l *Locals) setLocal(p *sequencedCommand, r refusal) {
 	if p == nil {
 		return
 	}
@@ -125,7 +125,7 @@ func (l *Locals) checkTargets(targets int) {
 
 // nextAppend returns the proposal of the next batch, nil for one from elsewhere.
 func (l *Locals) nextAppend() *appendProposal {
-	if l.viaLane {
+	if l.viaProposalQueue {
 		p, _ := l.local.(*appendProposal)
 		return p
 	}
@@ -139,7 +139,7 @@ func (l *Locals) nextAppend() *appendProposal {
 // Command returns the proposal of the next command, nil if it was proposed elsewhere or
 // is not a *Command.
 func (l *Locals) Command() *Command {
-	if l.viaLane {
+	if l.viaProposalQueue {
 		c, _ := l.local.(*Command)
 		return c
 	}

@@ -97,7 +97,7 @@ type publishState struct {
 func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 	s, x, batch := a.first.shard, &a.proposal, a.write.batch
 	a.write.batch = nil // a pooled publication must not keep it alive
-	shared := s.usesLane()
+	shared := s.usesProposalQueue()
 	*x = appendProposal{
 		partition: a.first, batch: batch, spliced: len(batch) >= minSpliceBytes && !shared,
 		publishState: publishState{publisher: by, info: f, conds: a.Conditions, targets: a.targets},
@@ -106,7 +106,7 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 		return err
 	}
 	if shared {
-		s.lane.submit(&laneCommand{pub: x, shard: s, local: x, client: a.Client})
+		s.proposalQueue.submit(&sequencedCommand{pub: x, shard: s, local: x, client: a.Client})
 		return nil
 	}
 	if quiet {

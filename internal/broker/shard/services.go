@@ -50,14 +50,14 @@ func (s *Shard) FinishWith(fn func()) {
 // CatchUp calls done once all earlier local proposals are applied or have failed.
 func (s *Shard) CatchUp(done func()) {
 	s.group.CatchUp(func() {
-		if !s.lane.catchUp(done) {
+		if !s.proposalQueue.catchUp(done) {
 			done()
 		}
 	})
 }
 
-// Seat returns another shard's Seat.
-func (s *Shard) Seat(id record.ShardID) Seat { return s.node.Seat(id) }
+// Proposer returns another shard's Seat.
+func (s *Shard) Proposer(id record.ShardID) Proposer { return s.node.Proposer(id) }
 
 // Read adds records of a partition to dst. It adds nothing of a partition that is
 // gone. It may be called from any goroutine, so it uses none of the loop's state.

@@ -129,5 +129,5 @@ func (x *Shares) propose(to record.ShardID, group string, cmd lease.ShareCommand
 		done(nil, err)
 		return
 	}
-	x.opts.Node.Seat(to).Propose(shard.KindShare, cmd.AppendTo(nil), done)
+	x.opts.Node.Proposer(to).Propose(shard.KindShare, cmd.AppendTo(nil), done)
 }

@@ -25,7 +25,7 @@ const (
 // remoteProcess is the remote process that identifies as a node, with its inbound connections.
 type remoteProcess struct {
 	nonce uint64
-	conns [lanes]*inboundConn
+	conns [classes]*inboundConn
 }
 
 // inboundConn is an inbound connection from another node.
@@ -115,18 +115,18 @@ func (p *Peers) serveConn(raw net.Conn) {
 	}
 	known()
 	socket.from = watched{raw}
-	if v.hello.lane == work {
+	if v.hello.class == work {
 		v.guard = &stallGuard{from: socket.from, began: time.Now()}
 		socket.from = v.guard
 		defer p.arrived(v)()
 	}
-	if v.hello.lane != urgent {
+	if v.hello.class != urgent {
 		socket.from = bufio.NewReaderSize(socket.from, maxFrame)
 	}
 	err = v.read(p)
 	close(v.alive)
 	p.left(v)
-	p.o.Logger.Debug("a node's connection has ended", "node", uint64(v.hello.from), "for", v.hello.lane.String(), "reason", err)
+	p.o.Logger.Debug("a node's connection has ended", "node", uint64(v.hello.from), "for", v.hello.class.String(), "reason", err)
 }
 
 // bufferedSocket is the socket below an accepted TLS connection. TLS asks for one record at a
@@ -222,8 +222,8 @@ func (p *Peers) take(v *inboundConn) verdict {
 		now = &remoteProcess{nonce: h.nonce}
 		p.incoming[h.from] = now
 	}
-	old := now.conns[h.lane]
-	now.conns[h.lane], v.past.nonce = v, h.nonce
+	old := now.conns[h.class]
+	now.conns[h.class], v.past.nonce = v, h.nonce
 	p.mu.Unlock()
 	old.close()
 	return welcome
@@ -233,7 +233,7 @@ func (p *Peers) take(v *inboundConn) verdict {
 func anyAnswers(conns []*inboundConn, timeout time.Duration) bool {
 	late := time.NewTimer(timeout)
 	defer late.Stop()
-	answers, asked := make(chan bool, lanes), 0
+	answers, asked := make(chan bool, classes), 0
 	for _, v := range conns {
 		if v != nil {
 			asked++
@@ -282,9 +282,9 @@ func (v *inboundConn) close() {
 func (p *Peers) left(v *inboundConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now := p.incoming[v.hello.from]; now != nil && now.conns[v.hello.lane] == v {
-		now.conns[v.hello.lane] = nil
-		if now.conns == ([lanes]*inboundConn{}) {
+	if now := p.incoming[v.hello.from]; now != nil && now.conns[v.hello.class] == v {
+		now.conns[v.hello.class] = nil
+		if now.conns == ([classes]*inboundConn{}) {
 			delete(p.incoming, v.hello.from)
 		}
 	}
@@ -311,7 +311,7 @@ func (v *inboundConn) read(p *Peers) error {
 			}
 			continue
 		}
-		if v.hello.lane == work {
+		if v.hello.class == work {
 			p.o.Worker.Received(v.hello.from, v.hello.session, body)
 			continue
 		}

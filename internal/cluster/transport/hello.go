@@ -14,25 +14,25 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// lane is one of the connections to a node.
-type lane uint8
+// class is one of the connections to a node.
+type class uint8
 
 const (
-	urgent  lane = iota // Raft's votes, heartbeats and answers
-	entries             // every MsgApp
-	work                // the broker's messages
-	bulk                // snapshots
-	lanes
+	urgent  class = iota // Raft's votes, heartbeats and answers
+	entries              // every MsgApp
+	work                 // the broker's messages
+	bulk                 // snapshots
+	classes
 )
 
 // String names the lane in logs.
-func (l lane) String() string { return [...]string{"urgent", "log", "work", "bulk"}[min(l, bulk)] }
+func (l class) String() string { return [...]string{"urgent", "log", "work", "bulk"}[min(l, bulk)] }
 
 // hello opens every connection. It names the dialling node and the node it expects to reach.
 type hello struct {
 	cluster  [16]byte
 	from, to record.NodeID
-	lane     lane
+	class    class
 	level    uint32 // the highest that the program knows
 	// count and nonce are those of the process (member.Start).
 	count, nonce uint64
@@ -78,7 +78,7 @@ var reasons = [verdicts]error{
 }
 
 func (h *hello) appendTo(dst []byte) []byte {
-	dst = append(append(append(dst, protocolVersion), h.cluster[:]...), byte(h.lane))
+	dst = append(append(append(dst, protocolVersion), h.cluster[:]...), byte(h.class))
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, h.from), h.to)
 	dst = codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, h.level), h.count), h.nonce)
 	dst = codec.AppendBytes(codec.AppendUvarint(dst, h.session), h.address)
@@ -98,8 +98,8 @@ func parseHello(b []byte) (*hello, error) {
 	for i := range h.cluster {
 		h.cluster[i] = r.Byte()
 	}
-	if h.lane = lane(r.Byte()); h.lane >= lanes {
-		r.Fail("a connection of kind %d", h.lane)
+	if h.class = class(r.Byte()); h.class >= classes {
+		r.Fail("a connection of kind %d", h.class)
 	}
 	h.from, h.to = record.NodeID(r.Uvarint(math.MaxUint64)), record.NodeID(r.Uvarint(math.MaxUint64))
 	h.level, h.count, h.nonce = uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)

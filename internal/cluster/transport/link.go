@@ -54,7 +54,7 @@ func (l *link) run(ctx context.Context) {
 // wanted waits until there is a message to send. The work lane always connects, because
 // the Worker sends only while a connection exists.
 func (l *link) wanted(ctx context.Context) bool {
-	if l.queue.lane == work {
+	if l.queue.class == work {
 		return true
 	}
 	l.queue.missed()
@@ -89,7 +89,7 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 	}
 	session := l.p.sessions.Add(1)
 	h := hello{
-		cluster: self.Cluster, from: self.Node, to: l.to, lane: l.queue.lane, level: l.p.o.Level,
+		cluster: self.Cluster, from: self.Node, to: l.to, class: l.queue.class, level: l.p.o.Level,
 		count: self.Count, nonce: self.Nonce, session: session, address: self.Address, recovered: self.Recovered,
 	}
 	if err := greet(conn, &h); err != nil {
@@ -142,7 +142,7 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 		default:
 		}
 		if l.queue.missed() {
-			if l.queue.lane == work {
+			if l.queue.class == work {
 				return errOverrun
 			}
 			l.p.dropped(l)

@@ -124,7 +124,7 @@ type Peers struct {
 
 // peer is another node.
 type peer struct {
-	links   [lanes]*link
+	links   [classes]*link
 	contact contact
 }
 
@@ -185,7 +185,7 @@ func (p *Peers) Know(addresses map[record.NodeID]string) {
 func (p *Peers) newPeer(id record.NodeID) *peer {
 	n := &peer{}
 	for i := range n.links {
-		n.links[i] = &link{p: p, to: id, queue: newQueue(lane(i)), hurry: make(chan struct{}, 1), graceEnds: time.Now().Add(startGrace)}
+		n.links[i] = &link{p: p, to: id, queue: newQueue(class(i)), hurry: make(chan struct{}, 1), graceEnds: time.Now().Add(startGrace)}
 	}
 	return n
 }
@@ -211,7 +211,7 @@ func (p *Peers) Send(to record.NodeID, m replica.Message) {
 	if n == nil {
 		return
 	}
-	n.links[laneOf(&m)].queue.add(uint32(m.Group), outgoing{m: m, size: m.Size() + overhead})
+	n.links[classOf(&m)].queue.add(uint32(m.Group), outgoing{m: m, size: m.Size() + overhead})
 }
 
 // Work queues a message for another node's broker. Messages of one stream arrive in
@@ -223,11 +223,11 @@ func (p *Peers) Work(to record.NodeID, session uint64, stream uint32, body []byt
 	return n != nil && len(body) > 0 && n.contact.up.Load() && n.links[work].queue.addTo(session, stream, outgoing{body: body, size: len(body)})
 }
 
-func laneOf(m *replica.Message) lane {
-	switch m.Lane() {
-	case replica.LaneLog:
+func classOf(m *replica.Message) class {
+	switch m.Class() {
+	case replica.ClassLog:
 		return entries
-	case replica.LaneBulk:
+	case replica.ClassBulk:
 		return bulk
 	default:
 		return urgent
@@ -239,8 +239,8 @@ const overhead = 128
 
 // linked notes a new connection.
 func (p *Peers) linked(l *link, session uint64) {
-	p.o.Logger.Debug("connected to a node", "node", uint64(l.to), "for", l.queue.lane.String())
-	if l.queue.lane == work {
+	p.o.Logger.Debug("connected to a node", "node", uint64(l.to), "for", l.queue.class.String())
+	if l.queue.class == work {
 		p.changeContact(l.to, func(c *contact) bool {
 			c.session = session
 			c.refuses.Store(false)
@@ -254,7 +254,7 @@ func (p *Peers) broken(l *link, why error) {
 	if p.ctx.Err() != nil {
 		return
 	}
-	if l.queue.lane == work {
+	if l.queue.class == work {
 		p.changeContact(l.to, func(c *contact) bool {
 			c.session = 0
 			c.refuses.Store(errors.Is(why, syscall.ECONNREFUSED))
@@ -271,7 +271,7 @@ func (p *Peers) broken(l *link, why error) {
 	switch {
 	case errors.Is(why, errNoAddress): // it has left the cluster
 	case time.Now().Before(l.graceEnds):
-		p.o.Logger.Debug("no connection to a node yet", "node", uint64(l.to), "for", l.queue.lane.String(), "reason", why)
+		p.o.Logger.Debug("no connection to a node yet", "node", uint64(l.to), "for", l.queue.class.String(), "reason", why)
 	default:
 		p.complain("cannot reach a node", "node", l.to, why)
 	}
@@ -280,7 +280,7 @@ func (p *Peers) broken(l *link, why error) {
 // dropped handles a queue overflow. Only lost entries are reported: urgent messages are
 // repeated anyway, and a node that fetches a snapshot asks again.
 func (p *Peers) dropped(l *link) {
-	if l.queue.lane == entries {
+	if l.queue.class == entries {
 		p.o.Host.Unreachable(l.to)
 	}
 }

@@ -10,8 +10,8 @@ import (
 // queue holds a connection's outgoing messages. Streams are served round-robin, and
 // each keeps its order.
 type queue struct {
-	lane lane
-	wake chan struct{} // a message was queued or dropped
+	class class
+	wake  chan struct{} // a message was queued or dropped
 
 	mu       sync.Mutex
 	closed   bool   // messages are dropped until open
@@ -39,8 +39,8 @@ type outgoing struct {
 	size int
 }
 
-func newQueue(l lane) *queue {
-	return &queue{lane: l, wake: make(chan struct{}, 1), streams: map[uint32]*stream{}}
+func newQueue(l class) *queue {
+	return &queue{class: l, wake: make(chan struct{}, 1), streams: map[uint32]*stream{}}
 }
 
 // add takes a message, or drops it and reports false.
@@ -48,7 +48,7 @@ func (q *queue) add(id uint32, o outgoing) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	full := q.bytes > 0 && q.bytes+o.size > maxQueued
-	switch q.lane {
+	switch q.class {
 	case urgent:
 		full = q.messages >= maxUrgent
 	case work:

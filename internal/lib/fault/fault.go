@@ -133,9 +133,9 @@ const (
 	// ReuseRaftID gives a node that returns to a group without its data its former Raft id
 	// (replica).
 	ReuseRaftID
-	// ForgetLane restores groups without how far the lanes of nodes have come
+	// ForgetSender restores groups without how far the lanes of nodes have come
 	// (state/dedup).
-	ForgetLane
+	ForgetSender
 	// AcceptGap applies commands of lanes although earlier ones are missing
 	// (state/dedup).
 	AcceptGap

@@ -207,7 +207,7 @@ func (s *State) enter(now record.LogTime, c *Heartbeat, fx *Effects) HeartbeatRe
 	if err != nil {
 		return HeartbeatReply{Err: err}
 	}
-	m := s.seat(g, c.Member, c.Instance)
+	m := s.proposer(g, c.Member, c.Instance)
 	m.clientID, m.clientHost, m.rack = c.ClientID, c.ClientHost, c.Rack
 	m.protocols, m.session, m.rebalance = nil, 0, m.timeoutAfter(c)
 	g.subscribe(now, m, new(interest).after(c))
@@ -251,9 +251,9 @@ func (g *group) admits(c *Heartbeat, limit int32) error {
 	return nil
 }
 
-// seat returns, touched, the member that joins a Consumer or Share group: the one with
+// proposer returns, touched, the member that joins a Consumer or Share group: the one with
 // this id, the static one that it takes the place of, or a new one.
-func (s *State) seat(g *group, id, instance string) *member {
+func (s *State) proposer(g *group, id, instance string) *member {
 	s.touchMemberID(g, id)
 	m := cmp.Or(g.byID[id], g.static[instance])
 	if m == nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// benchmarkLane runs a lane on the real file system, its pool filled, whose
+// benchmarkLog runs a lane on the real file system, its pool filled, whose
 // sealed files are freed as they come, and returns when every writer has
 // waited for each of its batches in turn.
-func benchmarkLane(b *testing.B, fs vfs.FS, dir string, writers, size, ahead int) {
+func benchmarkLog(b *testing.B, fs vfs.FS, dir string, writers, size, ahead int) {
 	b.Helper()
 	l, err := Open(Options{FS: fs, Dir: dir, PoolTarget: 4}, func(Position, Frame) error { return nil })
 	if err != nil {
@@ -66,7 +66,7 @@ func benchmarkLane(b *testing.B, fs vfs.FS, dir string, writers, size, ahead int
 	l.Close()
 }
 
-func BenchmarkLane(b *testing.B) {
+func BenchmarkLog(b *testing.B) {
 	for _, c := range []struct {
 		name                 string
 		writers, size, ahead int
@@ -78,7 +78,7 @@ func BenchmarkLane(b *testing.B) {
 		{"1x1MiB-ahead4", 1, 1 << 20, 4},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			benchmarkLane(b, vfs.Default, b.TempDir(), c.writers, c.size, c.ahead)
+			benchmarkLog(b, vfs.Default, b.TempDir(), c.writers, c.size, c.ahead)
 		})
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 var (
@@ -28,7 +28,7 @@ type world struct {
 	rng  *rand.Rand
 	fs   crashFS
 
-	l    *Lane
+	l    *Log
 	from FileNum // the durable checkpoint's
 
 	log    []wrote // every frame that was written or may have been, in order

@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // small is a lane of three files with everything a lane can hold: hard states, a
@@ -188,7 +188,7 @@ func TestDamage(t *testing.T) {
 	}
 	t.Run("another lane", func(t *testing.T) {
 		o := testOptions(master.Kill(), 1)
-		o.FileSize, o.From, o.Lane = MinFileSize, first, 1
+		o.FileSize, o.From, o.LogID = MinFileSize, first, 1
 		if _, _, err := tryOpen(o); err == nil || !strings.Contains(err.Error(), "belongs to lane 0") {
 			t.Fatal(err)
 		}
@@ -252,7 +252,7 @@ func erring(t *testing.T, o Options, n int) (acked []string) {
 				t.Errorf("error at operation %d: acknowledged after %v", n, dead)
 			case err == nil:
 				acked = append(acked, body)
-			case !errors.Is(err, ErrLaneDead) || !errors.Is(err, syscall.EIO):
+			case !errors.Is(err, ErrLogDead) || !errors.Is(err, syscall.EIO):
 				t.Errorf("error at operation %d: done with %v", n, err)
 			default:
 				dead = err
@@ -262,7 +262,7 @@ func erring(t *testing.T, o Options, n int) (acked []string) {
 		l.Flush()
 		l.Fill()
 	}
-	if dead != nil && !errors.Is(l.Err(), ErrLaneDead) {
+	if dead != nil && !errors.Is(l.Err(), ErrLogDead) {
 		t.Errorf("error at operation %d: the lane does not say that it is dead", n)
 	}
 	return acked
@@ -313,7 +313,7 @@ func TestSyncThatFailedIsNotTrusted(t *testing.T) {
 	var failed error
 	l.Append(&Batch{Frames: []Frame{entry(1, 2, strings.Repeat("not synced", 2000))}, Sync: true, Done: func(_ []Position, err error) { failed = err }})
 	l.Flush()
-	if !errors.Is(failed, ErrLaneDead) {
+	if !errors.Is(failed, ErrLogDead) {
 		t.Fatalf("done with %v after a failed sync", failed)
 	}
 	l.Close()

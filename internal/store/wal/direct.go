@@ -31,11 +31,11 @@ func Aligned(p []byte) bool {
 }
 
 // Direct reports whether ReadDirect is any different from ReadAt.
-func (l *Lane) Direct() bool { return l.direct != nil }
+func (l *Log) Direct() bool { return l.direct != nil }
 
 // ReadDirect is ReadAt with direct I/O, which is cheaper for large one-time reads. It
 // falls back to ReadAt if direct I/O is unavailable or p and off are not page-aligned.
-func (l *Lane) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
+func (l *Log) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 	if l.direct == nil || !Aligned(p) || off%pageSize != 0 {
 		return l.ReadAt(n, p, off)
 	}
@@ -58,7 +58,7 @@ func (l *Lane) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 const probeName = "direct-probe"
 
 // probe finds out whether files can be written directly.
-func (l *Lane) probe() {
+func (l *Log) probe() {
 	fs, ok := l.o.FS.(DirectFS)
 	if !ok {
 		return
@@ -78,7 +78,7 @@ func (l *Lane) probe() {
 
 // openActive opens a file for the writer, with retries on a full disk: on some file
 // systems even overwriting needs space.
-func (l *Lane) openActive(path string) (f vfs.File, err error) {
+func (l *Log) openActive(path string) (f vfs.File, err error) {
 	if l.direct != nil {
 		f, err = l.direct.OpenDirect(path, category)
 	} else {

@@ -37,7 +37,7 @@ func dump(f io.ReaderAt, path string, w io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(w, "file %d lane %d version %d size %d salt %08x first-sequence %d head-frames %d\n",
-		h.num, h.lane, h.version, h.size, h.salt, h.first, h.heads)
+		h.num, h.log, h.version, h.size, h.salt, h.first, h.heads)
 	s := newScan(f, path, h, 0)
 	for {
 		fh, body, err := s.frame()

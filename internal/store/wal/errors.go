@@ -6,10 +6,10 @@ import (
 )
 
 var (
-	// ErrLaneDead reports that a write or sync of this lane has failed. What
+	// ErrLogDead reports that a write or sync of this lane has failed. What
 	// the disk holds is unknown from then on, so nothing is acknowledged any
 	// more and no sync is tried again; the error wraps the cause.
-	ErrLaneDead = errors.New("wal lane is dead")
+	ErrLogDead = errors.New("wal lane is dead")
 	// ErrClosed reports a call after Close.
 	ErrClosed = errors.New("wal lane is closed")
 	// ErrNoSpace reports that the disk has no space for the next file and the pooled

@@ -18,7 +18,7 @@ var fileMagic = [8]byte{'P', 'O', 'L', 'Y', 'W', 'A', 'L', '\n'}
 // file is renamed into place, so a bad head always means damage.
 type fileHeader struct {
 	version uint16
-	lane    uint16
+	log     uint16
 	salt    uint32
 	num     FileNum
 	size    int64  // where the file ends when full
@@ -31,7 +31,7 @@ func (h *fileHeader) encode(dst *[headerSize]byte) {
 	*dst = [headerSize]byte{}
 	copy(dst[0:8], fileMagic[:])
 	le.PutUint16(dst[8:], h.version)
-	le.PutUint16(dst[10:], h.lane)
+	le.PutUint16(dst[10:], h.log)
 	le.PutUint32(dst[12:], h.salt)
 	le.PutUint64(dst[16:], uint64(h.num))
 	le.PutUint64(dst[24:], uint64(h.size))
@@ -53,7 +53,7 @@ func decodeFileHeader(b []byte) (h fileHeader, reason string) {
 	}
 	h = fileHeader{
 		version: le.Uint16(b[8:]),
-		lane:    le.Uint16(b[10:]),
+		log:     le.Uint16(b[10:]),
 		salt:    le.Uint32(b[12:]),
 		num:     FileNum(le.Uint64(b[16:])),
 		size:    int64(le.Uint64(b[24:])),
@@ -72,10 +72,10 @@ func decodeFileHeader(b []byte) (h fileHeader, reason string) {
 func validSize(n int64) bool { return n >= MinFileSize && n <= maxFileSize && n%pageSize == 0 }
 
 // check compares the header with the expected lane and file number.
-func (h *fileHeader) check(lane uint16, num FileNum) (reason string) {
+func (h *fileHeader) check(log uint16, num FileNum) (reason string) {
 	switch {
-	case h.lane != lane:
-		return fmt.Sprintf("it belongs to lane %d, not %d", h.lane, lane)
+	case h.log != log:
+		return fmt.Sprintf("it belongs to lane %d, not %d", h.log, log)
 	case h.num != num:
 		return fmt.Sprintf("it is file %d under the name of file %d", h.num, num)
 	}

@@ -24,8 +24,8 @@ type file struct {
 // files are the named files of a lane and the bounded set of handles to read
 // them through.
 type files struct {
-	fs   vfs.FS
-	lane uint16
+	fs  vfs.FS
+	log uint16
 
 	mu    sync.Mutex
 	byNum map[FileNum]*file
@@ -42,7 +42,7 @@ func (t *files) acquire(n FileNum) (*file, error) {
 		return nil, fmt.Errorf("%w: %d", ErrNoFile, n)
 	}
 	if f.h == nil {
-		h, err := openChecked(t.fs, f.path, t.lane, n)
+		h, err := openChecked(t.fs, f.path, t.log, n)
 		if err != nil {
 			return nil, err
 		}
@@ -175,12 +175,12 @@ func (t *files) close() {
 
 // openChecked opens a file for reading and makes sure that it is the one its
 // name says.
-func openChecked(fs vfs.FS, path string, lane uint16, n FileNum) (vfs.File, error) {
+func openChecked(fs vfs.FS, path string, log uint16, n FileNum) (vfs.File, error) {
 	h, err := fs.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open wal file %d: %w", n, err)
 	}
-	if _, err := readFileHeader(h, path, lane, n); err != nil {
+	if _, err := readFileHeader(h, path, log, n); err != nil {
 		_ = h.Close()
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func openChecked(fs vfs.FS, path string, lane uint16, n FileNum) (vfs.File, erro
 }
 
 // readFileHeader reads the head of a named file.
-func readFileHeader(h io.ReaderAt, path string, lane uint16, n FileNum) (fileHeader, error) {
+func readFileHeader(h io.ReaderAt, path string, log uint16, n FileNum) (fileHeader, error) {
 	var b [headerSize]byte
 	got, err := h.ReadAt(b[:], 0)
 	if err != nil && err != io.EOF {
@@ -196,7 +196,7 @@ func readFileHeader(h io.ReaderAt, path string, lane uint16, n FileNum) (fileHea
 	}
 	fh, reason := decodeFileHeader(b[:got])
 	if reason == "" {
-		reason = fh.check(lane, n)
+		reason = fh.check(log, n)
 	}
 	if reason != "" {
 		return fh, &CorruptionError{File: n, Path: path, Reason: reason, Hint: hintDamage}

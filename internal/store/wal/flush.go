@@ -16,7 +16,7 @@ import (
 // Flush writes up to about 4 MiB of queued batches, syncs once if any asks for it,
 // calls each Done, and reports whether there were any. If there were none, it writes
 // any outstanding durability mark, unsynced.
-func (l *Lane) Flush() bool {
+func (l *Log) Flush() bool {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if !l.gather() {
@@ -31,7 +31,7 @@ func (l *Lane) Flush() bool {
 }
 
 // gather appends the queue to l.work and reports whether there is work.
-func (l *Lane) gather() bool {
+func (l *Log) gather() bool {
 	if l.done > 0 { // what one step left over moves to the front
 		n := copy(l.work, l.work[l.done:])
 		clear(l.work[n:])
@@ -46,7 +46,7 @@ func (l *Lane) gather() bool {
 }
 
 // flushStep is one group commit.
-func (l *Lane) flushStep() {
+func (l *Log) flushStep() {
 	l.steps.Add(1)
 	l.step, l.pos = l.step[:0], l.pos[:0]
 	sync := false
@@ -82,7 +82,7 @@ func (l *Lane) flushStep() {
 
 // write buffers a batch's frames, rotating files as they fill. After an error either
 // nothing was written or the lane is dead.
-func (l *Lane) write(b *Batch) error {
+func (l *Log) write(b *Batch) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (l *Lane) write(b *Batch) error {
 
 // plan checks a batch and returns how many new files it may need, and of which
 // size: the usual one, unless a frame needs more.
-func (l *Lane) plan(b *Batch) (rotations int, fileSize int64, err error) {
+func (l *Log) plan(b *Batch) (rotations int, fileSize int64, err error) {
 	groups, largest := len(l.heads), 0
 	for i := range b.Frames {
 		f := &b.Frames[i]
@@ -150,7 +150,7 @@ func (l *Lane) plan(b *Batch) (rotations int, fileSize int64, err error) {
 
 // provide reserves all the files that a batch may need, so that it cannot be refused
 // halfway.
-func (l *Lane) provide(n int, size int64, reserve bool) error {
+func (l *Log) provide(n int, size int64, reserve bool) error {
 	for _, s := range l.spares {
 		if s.size >= size {
 			n--
@@ -174,7 +174,7 @@ func (l *Lane) provide(n int, size int64, reserve bool) error {
 }
 
 // put appends one frame.
-func (l *Lane) put(f *Frame) (int64, error) {
+func (l *Log) put(f *Frame) (int64, error) {
 	l.sequence++
 	l.marked = l.durable
 	at, err := l.w.frame(f, l.sequence, l.durable)
@@ -185,7 +185,7 @@ func (l *Lane) put(f *Frame) (int64, error) {
 }
 
 // commit writes the buffer and makes it durable if asked to.
-func (l *Lane) commit(sync bool) error {
+func (l *Log) commit(sync bool) error {
 	write := l.w.flush
 	if sync && !fault.On(fault.AckBeforeSync) {
 		write = l.w.sync
@@ -207,7 +207,7 @@ func (l *Lane) commit(sync bool) error {
 
 // mark writes, unsynced, that everything so far is durable. Without it, damage
 // to the last acknowledged frame would look like a torn tail.
-func (l *Lane) mark() {
+func (l *Log) mark() {
 	if l.marked == l.durable || l.w.offset()+endRoom > l.w.size || l.Err() != nil {
 		return
 	}
@@ -222,7 +222,7 @@ func (l *Lane) mark() {
 // Recovery relies on the order: the old file and the new file's head are durable before
 // the new file is renamed into place. The seal needs no sync; it only serves to detect
 // a later removal of the new file.
-func (l *Lane) rotate(size int64) error {
+func (l *Log) rotate(size int64) error {
 	if err := l.w.sync(); err != nil {
 		return fmt.Errorf("sync wal file %d before the next: %w", l.w.num, err)
 	}
@@ -245,7 +245,7 @@ func (l *Lane) rotate(size int64) error {
 }
 
 // begin makes a spare file the active one.
-func (l *Lane) begin(n FileNum, s spare) error {
+func (l *Log) begin(n FileNum, s spare) error {
 	fs, path := l.o.FS, l.pool.path(s.id)
 	h, err := l.openActive(path)
 	if err != nil {
@@ -270,13 +270,13 @@ func (l *Lane) begin(n FileNum, s spare) error {
 }
 
 // writeHead writes and syncs a new file's header and the last hard state of each group.
-func (l *Lane) writeHead(n FileNum, size int64) error {
+func (l *Log) writeHead(n FileNum, size int64) error {
 	var salt [4]byte
 	if _, err := io.ReadFull(l.o.Salt, salt[:]); err != nil {
 		return fmt.Errorf("draw its salt: %w", err)
 	}
 	h := fileHeader{
-		version: formatVersion, lane: l.o.Lane, salt: binary.LittleEndian.Uint32(salt[:]), num: n,
+		version: formatVersion, log: l.o.LogID, salt: binary.LittleEndian.Uint32(salt[:]), num: n,
 		size: size, first: l.sequence + 1, heads: uint32(len(l.heads)),
 	}
 	if err := l.w.start(&h); err != nil {

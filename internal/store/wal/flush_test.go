@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // counted is a file system that counts syncs of data and writes.
@@ -266,7 +266,7 @@ func TestDeadLaneGoesOnAnswering(t *testing.T) {
 	for range 3 {
 		done := make(chan error)
 		l.Append(&Batch{Frames: []Frame{entry(1, 2, "two")}, Sync: true, Done: func(_ []Position, err error) { done <- err }})
-		if err := <-done; !errors.Is(err, ErrLaneDead) || !errors.Is(err, errorfs.ErrInjected) {
+		if err := <-done; !errors.Is(err, ErrLogDead) || !errors.Is(err, errorfs.ErrInjected) {
 			t.Fatalf("done with %v", err)
 		}
 	}
@@ -274,10 +274,10 @@ func TestDeadLaneGoesOnAnswering(t *testing.T) {
 		t.Errorf("a dead lane does not read: %v", err)
 	}
 	stop()
-	if err := <-ran; !errors.Is(err, ErrLaneDead) {
+	if err := <-ran; !errors.Is(err, ErrLogDead) {
 		t.Errorf("Run returned %v", err)
 	}
-	if err := l.Free(1); !errors.Is(err, ErrLaneDead) {
+	if err := l.Free(1); !errors.Is(err, ErrLogDead) {
 		t.Errorf("Free returned %v", err)
 	}
 	l.Close()

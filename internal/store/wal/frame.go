@@ -133,7 +133,7 @@ func checksum(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli
 
 // header is what precedes a frame's body; docs/format/wal.md draws it.
 type header struct {
-	lane      uint16
+	log       uint16
 	kind      Kind
 	entryKind uint8
 	length    uint32 // of the body
@@ -149,7 +149,7 @@ type header struct {
 func (h *header) encode(dst *[headerSize]byte, salt uint32) {
 	le := binary.LittleEndian
 	copy(dst[0:4], frameMagic[:])
-	le.PutUint16(dst[8:], h.lane)
+	le.PutUint16(dst[8:], h.log)
 	dst[10], dst[11] = byte(h.kind), h.entryKind
 	le.PutUint32(dst[12:], h.length)
 	le.PutUint64(dst[16:], uint64(h.file))
@@ -170,7 +170,7 @@ func decodeHeader(b []byte, salt uint32) (h header, ok bool) {
 		return header{}, false
 	}
 	return header{
-		lane:      le.Uint16(b[8:]),
+		log:       le.Uint16(b[8:]),
 		kind:      Kind(b[10]),
 		entryKind: b[11],
 		length:    le.Uint32(b[12:]),

@@ -19,14 +19,14 @@ import (
 // Damage to what was durable yields a *CorruptionError and changes nothing, and
 // so does an error of visit or Options.Accept.
 // When Open returns, all that was visited is durable.
-func Open(o Options, visit func(pos Position, f Frame) error) (*Lane, error) {
+func Open(o Options, visit func(pos Position, f Frame) error) (*Log, error) {
 	if err := o.defaults(); err != nil {
 		return nil, err
 	}
-	l := &Lane{
+	l := &Log{
 		o:      o,
 		pool:   pool{fs: o.FS, dir: o.Dir, size: o.FileSize, target: o.PoolTarget, reserve: o.PoolReserve, max: o.PoolMax},
-		files:  files{fs: o.FS, lane: o.Lane, byNum: map[FileNum]*file{}},
+		files:  files{fs: o.FS, log: o.LogID, byNum: map[FileNum]*file{}},
 		ready:  make(chan struct{}, 1),
 		refill: make(chan struct{}, 1),
 		w:      writer{cache: o.Cache},
@@ -42,7 +42,7 @@ func Open(o Options, visit func(pos Position, f Frame) error) (*Lane, error) {
 }
 
 // recover brings the lane to the state in which it was left.
-func (l *Lane) recover(visit func(pos Position, f Frame) error) error {
+func (l *Log) recover(visit func(pos Position, f Frame) error) error {
 	named, err := l.list()
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (l *Lane) recover(visit func(pos Position, f Frame) error) error {
 
 // reaches checks that the log does not end before what is known to have been
 // durable.
-func (l *Lane) reaches(newest *scan) error {
+func (l *Log) reaches(newest *scan) error {
 	end := l.o.End
 	switch num := newest.h.num; {
 	case num < end.File:
@@ -106,7 +106,7 @@ func (l *Lane) reaches(newest *scan) error {
 	return nil
 }
 
-func (l *Lane) accepted() error {
+func (l *Log) accepted() error {
 	if l.o.Accept == nil {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (l *Lane) accepted() error {
 }
 
 // list returns the lane's files in order and fills the pool with the others.
-func (l *Lane) list() ([]FileNum, error) {
+func (l *Log) list() ([]FileNum, error) {
 	fs := l.o.FS
 	if err := fs.MkdirAll(l.o.Dir, 0o755); err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func cut(named []FileNum, n FileNum) (before, from []FileNum) {
 }
 
 // create begins a new lane.
-func (l *Lane) create() error {
+func (l *Log) create() error {
 	first, err := l.pool.take(l.o.FileSize, true)
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func (l *Lane) create() error {
 
 // headers reads the headers of the files to recover, which must be without
 // gaps.
-func (l *Lane) headers(named []FileNum) ([]fileHeader, error) {
+func (l *Log) headers(named []FileNum) ([]fileHeader, error) {
 	all := make([]fileHeader, 0, len(named))
 	want := l.o.From
 	if want == 0 {
@@ -178,7 +178,7 @@ func (l *Lane) headers(named []FileNum) ([]fileHeader, error) {
 		if err != nil {
 			return nil, err
 		}
-		h, err := readFileHeader(f, l.path(n), l.o.Lane, n)
+		h, err := readFileHeader(f, l.path(n), l.o.LogID, n)
 		if err == nil {
 			err = checkLength(f, l.path(n), &h)
 		}
@@ -212,13 +212,13 @@ func checkLength(f vfs.File, path string, h *fileHeader) error {
 	}
 }
 
-func (l *Lane) missing(n FileNum) error {
+func (l *Log) missing(n FileNum) error {
 	return &CorruptionError{File: n, Path: l.path(n), Reason: "the file is missing", Hint: hintDamage}
 }
 
 // scan reads one file; next is the sequence that the following one begins with,
 // 0 for the newest.
-func (l *Lane) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) error) (*scan, error) {
+func (l *Log) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) error) (*scan, error) {
 	path := l.path(h.num)
 	f, err := l.o.FS.Open(path)
 	if err != nil {
@@ -251,7 +251,7 @@ func (l *Lane) scan(h fileHeader, next uint64, visit func(pos Position, f Frame)
 // a failed sync the kernel considers those pages clean, so another sync would do
 // nothing. Frames not known to be durable are therefore rewritten and synced. A torn
 // tail after them is erased, because its sequence numbers will be reused.
-func (l *Lane) resume(s *scan) error {
+func (l *Log) resume(s *scan) error {
 	in, err := l.o.FS.Open(s.path)
 	if err != nil {
 		return err
@@ -263,7 +263,7 @@ func (l *Lane) resume(s *scan) error {
 	}
 	s.r = reader{f: in, size: s.r.size}
 	w := &l.w
-	w.f, w.num, w.size, w.lane, w.salt, w.chain = f, s.h.num, s.h.size, s.h.lane, s.h.salt, s.chain
+	w.f, w.num, w.size, w.log, w.salt, w.chain = f, s.h.num, s.h.size, s.h.log, s.h.salt, s.chain
 	w.grown = roundUp(max(s.off, s.torn))
 	w.enter(s.tail&^(pageSize-1), 0)
 	for w.offset() < s.off {

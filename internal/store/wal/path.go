@@ -68,4 +68,4 @@ func TakeRoom(fs vfs.FS, path string, size int64) error {
 func DropNow(fs vfs.FS, path string) error { return vfs.Root(fs).Remove(path) }
 
 // Steps returns how often Flush has written something since Open.
-func (l *Lane) Steps() uint64 { return l.steps.Load() }
+func (l *Log) Steps() uint64 { return l.steps.Load() }

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // half is a body of which a file takes one.
@@ -39,7 +39,7 @@ func count(t *testing.T, fs vfs.FS) (named, spare int) {
 	return named, spare
 }
 
-func fill(l *Lane) {
+func fill(l *Log) {
 	for l.Fill() {
 	}
 }

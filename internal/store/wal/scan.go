@@ -159,7 +159,7 @@ func (s *scan) frame() (header, []byte, error) {
 // decode parses a header, rejecting stale ones from the file's previous use.
 func (s *scan) decode(b []byte) (header, bool) {
 	h, ok := decodeHeader(b, s.h.salt)
-	return h, ok && h.lane == s.h.lane && h.file == s.h.num
+	return h, ok && h.log == s.h.log && h.file == s.h.num
 }
 
 // judge decides whether the bad frame at s.off is damage or an unacknowledged torn

@@ -7,7 +7,7 @@ import "fmt"
 // not safe for concurrent use.
 type Verifier struct {
 	path string
-	lane uint16
+	log  uint16
 	num  FileNum
 	end  int64
 
@@ -23,8 +23,8 @@ type Verifier struct {
 
 // NewVerifier returns a verifier of the frames of file n that begin before offset end.
 // They must have been durable.
-func (l *Lane) NewVerifier(n FileNum, end int64) *Verifier {
-	return &Verifier{path: l.path(n), lane: l.o.Lane, num: n, end: max(end, headerSize)}
+func (l *Log) NewVerifier(n FileNum, end int64) *Verifier {
+	return &Verifier{path: l.path(n), log: l.o.LogID, num: n, end: max(end, headerSize)}
 }
 
 // Size returns the length that the file's header states, 0 until that has been checked.
@@ -68,11 +68,11 @@ func (v *Verifier) header() (reason string) {
 			return reason
 		}
 		v.sequence, v.chain, v.want = v.file.first, v.file.salt, v.file.salt
-		return v.file.check(v.lane, v.num)
+		return v.file.check(v.log, v.num)
 	}
 	h, ok := decodeHeader(v.head, v.file.salt)
 	switch {
-	case !ok || h.lane != v.lane || h.file != v.num:
+	case !ok || h.log != v.log || h.file != v.num:
 		return "there is no frame header"
 	case h.sequence != v.sequence:
 		return fmt.Sprintf("frame %d is where frame %d belongs", h.sequence, v.sequence)
@@ -83,8 +83,8 @@ func (v *Verifier) header() (reason string) {
 }
 
 // Seal ends file n early if it is still the active one, so that it can be freed sooner. It
-// waits for a flush in progress. Errors: ErrNoSpace, ErrLaneDead, ErrClosed.
-func (l *Lane) Seal(n FileNum) error {
+// waits for a flush in progress. Errors: ErrNoSpace, ErrLogDead, ErrClosed.
+func (l *Log) Seal(n FileNum) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil || l.w.num != n {

@@ -21,7 +21,7 @@ type writer struct {
 	grown int64
 	num   FileNum
 	size  int64
-	lane  uint16
+	log   uint16
 	salt  uint32
 	chain uint32
 
@@ -42,7 +42,7 @@ func (w *writer) fits(n int64) bool { return w.offset()+n <= w.size-endRoom }
 
 // start makes the writer begin at offset 0 of the file w.f.
 func (w *writer) start(h *fileHeader) error {
-	w.num, w.size, w.lane, w.salt, w.chain = h.num, h.size, h.lane, h.salt, h.salt
+	w.num, w.size, w.log, w.salt, w.chain = h.num, h.size, h.log, h.salt, h.salt
 	w.enter(0, headerSize)
 	h.encode(&w.head)
 	return w.put(w.head[:])
@@ -62,7 +62,7 @@ func (w *writer) frame(f *Frame, sequence, durable uint64) (int64, error) {
 	size := f.size()
 	w.chain = f.chained(w.chain)
 	h := header{
-		lane: w.lane, kind: f.Kind, entryKind: f.EntryKind, length: uint32(size), file: w.num,
+		log: w.log, kind: f.Kind, entryKind: f.EntryKind, length: uint32(size), file: w.num,
 		sequence: sequence, durable: durable, index: f.Index, term: f.Term, group: f.Group, chain: w.chain,
 	}
 	h.encode(&w.head, w.salt)
@@ -180,7 +180,7 @@ func (w *writer) sync() error {
 // seal returns the pages containing the seal frame and their file offset, to be written
 // once the next file is in place. The buffer must be flushed.
 func (w *writer) seal(sequence uint64) (pages []byte, at int64) {
-	h := header{lane: w.lane, kind: KindSeal, file: w.num, sequence: sequence, durable: sequence - 1, chain: w.chain}
+	h := header{log: w.log, kind: KindSeal, file: w.num, sequence: sequence, durable: sequence - 1, chain: w.chain}
 	h.encode(&w.head, w.salt)
 	rest := w.chunk.Buffer()[w.from:w.chunk.Len()]
 	pages = cache.Aligned(roundUp(len(rest) + headerSize))

@@ -37,7 +37,7 @@ type seen struct {
 	f   Frame
 }
 
-func open(tb testing.TB, o Options) (*Lane, []seen) {
+func open(tb testing.TB, o Options) (*Log, []seen) {
 	tb.Helper()
 	l, got, err := tryOpen(o)
 	if err != nil {
@@ -46,7 +46,7 @@ func open(tb testing.TB, o Options) (*Lane, []seen) {
 	return l, got
 }
 
-func tryOpen(o Options) (*Lane, []seen, error) {
+func tryOpen(o Options) (*Log, []seen, error) {
 	var got []seen
 	l, err := Open(o, func(pos Position, f Frame) error {
 		f.Body = slices.Clone(f.Body)
@@ -65,7 +65,7 @@ func hardState(g record.ShardID, body string) Frame {
 }
 
 // write appends one synced batch, flushes, and returns the positions.
-func write(tb testing.TB, l *Lane, frames ...Frame) []Position {
+func write(tb testing.TB, l *Log, frames ...Frame) []Position {
 	tb.Helper()
 	var at []Position
 	var failed error

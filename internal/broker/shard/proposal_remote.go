@@ -9,35 +9,35 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// remoteLane is the leader's state for another node's lane. It accepts only the next command
+// remoteProposalQueue is the leader's state for another node's lane. It accepts only the next command
 // in sequence, so the log never has a gap. After a command fails, it accepts none until
 // all in flight are decided, and then tells the lane which number to resend from. The
 // group's loop owns it.
-type remoteLane struct {
+type remoteProposalQueue struct {
 	from        record.NodeID
 	incarnation uint64
 	attachment  uint64
 	next        uint64
 	inFlight    int
 	failed      bool
-	replyDue    bool // the lane is owed a msgLaneNext
+	replyDue    bool // the lane is owed a msgProposalQueueNext
 }
 
-// nextLaneSeq returns the number of the next command of this node's own lane.
-func (m *Member) nextLaneSeq() uint64 { return m.laneSeqs.Next(m.node.ID, m.node.incarnation.Load()) }
+// nextSenderSeq returns the number of the next command of this node's own lane.
+func (m *Member) nextSenderSeq() uint64 { return m.senders.Next(m.node.ID, m.node.incarnation.Load()) }
 
-// handleLaneMessage handles a message from another node's lane.
-func (m *Member) handleLaneMessage(from record.NodeID, x *peerMessage) {
-	v := m.remoteLanes[from]
+// handleProposalQueueMessage handles a message from another node's lane.
+func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) {
+	v := m.remoteSenders[from]
 	if v == nil || v.incarnation != x.incarnation {
-		if x.typ != msgLaneOpen {
+		if x.typ != msgProposalQueueOpen {
 			return
 		}
-		v = &remoteLane{from: from, incarnation: x.incarnation}
-		m.remoteLanes[from] = v
+		v = &remoteProposalQueue{from: from, incarnation: x.incarnation}
+		m.remoteSenders[from] = v
 	}
 	switch {
-	case x.typ == msgLaneOpen:
+	case x.typ == msgProposalQueueOpen:
 		v.attachment, v.replyDue = x.attachment, true
 		m.sendNext(v)
 	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue:
@@ -48,29 +48,29 @@ func (m *Member) handleLaneMessage(from record.NodeID, x *peerMessage) {
 }
 
 // sendNext sends the next number to a lane that is owed it, once that number is certain.
-func (m *Member) sendNext(v *remoteLane) {
+func (m *Member) sendNext(v *remoteProposalQueue) {
 	if !v.replyDue || !m.Leads() || v.failed && v.inFlight > 0 {
 		return
 	}
 	if v.inFlight == 0 {
-		v.next, v.failed = m.laneSeqs.Next(v.from, v.incarnation), false
+		v.next, v.failed = m.senders.Next(v.from, v.incarnation), false
 	}
 	v.replyDue = false
-	m.node.send(v.from, m.id, &peerMessage{typ: msgLaneNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next})
+	m.node.send(v.from, m.id, &peerMessage{typ: msgProposalQueueNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next})
 }
 
 // repeatNext tells a node's lane the next number after a new connection to that node. A
 // request to resend may have been lost with the old one, and an open lane does not ask.
 func (m *Member) repeatNext(node record.NodeID) {
-	if v := m.remoteLanes[node]; v != nil && m.Leads() {
+	if v := m.remoteSenders[node]; v != nil && m.Leads() {
 		v.replyDue = true
 		m.sendNext(v)
 	}
 }
 
 // proposeRemote proposes a command of another node.
-func (m *Member) proposeRemote(v *remoteLane, x *peerMessage) {
-	p := &laneCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, remote: v}
+func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
+	p := &sequencedCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, remote: v}
 	if p.refusal == accepted && !m.takes(p.kind) {
 		p.refusal = refusedLate
 	}
@@ -101,7 +101,7 @@ func (m *Member) proposeRemote(v *remoteLane, x *peerMessage) {
 }
 
 // decodePublish decodes the body, an append command in its logged form, into p.pub.
-func (p *laneCommand) decodePublish() bool {
+func (p *sequencedCommand) decodePublish() bool {
 	targets, info, conds, batch, err := splitAppend(p.body)
 	if err != nil || targets.len() == 0 {
 		return false
@@ -122,16 +122,16 @@ func (p *laneCommand) decodePublish() bool {
 }
 
 // remoteProposalDone handles the outcome of a command from another node's lane.
-func (m *Member) remoteProposalDone(p *laneCommand, err error) {
+func (m *Member) remoteProposalDone(p *sequencedCommand, err error) {
 	v := p.remote
 	v.inFlight--
 	v.failed = v.failed || err != nil || p.skipped
-	if v.inFlight > 0 || !v.failed || m.remoteLanes[v.from] != v || !m.Leads() {
+	if v.inFlight > 0 || !v.failed || m.remoteSenders[v.from] != v || !m.Leads() {
 		return
 	}
 	v.replyDue = true
-	m.node.Clock.AfterFunc(laneResendDelay, func() { m.group.Post(func() { m.sendNext(v) }) })
+	m.node.Clock.AfterFunc(proposalQueueResendDelay, func() { m.group.Post(func() { m.sendNext(v) }) })
 }
 
-// laneResendDelay is the delay before a lane is told to resend after a failed command.
-const laneResendDelay = 20 * time.Millisecond
+// proposalQueueResendDelay is the delay before a lane is told to resend after a failed command.
+const proposalQueueResendDelay = 20 * time.Millisecond

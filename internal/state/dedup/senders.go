@@ -11,48 +11,48 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Lanes knows how far the commands were applied that other nodes have sent under
+// Senders knows how far the commands were applied that other nodes have sent under
 // numbers, so that each is applied once and in its order, however often it was sent. A
 // node has one lane to a group; its commands are numbered from 1 on in each of its
 // lives.
-type Lanes struct {
-	byNode map[record.NodeID]Lane
+type Senders struct {
+	byNode map[record.NodeID]Sender
 	pages  *page.Set[record.NodeID]
 }
 
-// Lane is where a node's stands.
-type Lane struct {
+// Sender is where a node's stands.
+type Sender struct {
 	Life uint64 // the latest that commands have come from
 	Last uint64 // the number of the latest one applied
 }
 
-// NewLanes returns lanes without commands.
-func NewLanes() *Lanes {
-	l := &Lanes{byNode: map[record.NodeID]Lane{}}
+// NewSenders returns lanes without commands.
+func NewSenders() *Senders {
+	l := &Senders{byNode: map[record.NodeID]Sender{}}
 	l.pages = page.New(func(dst []byte, n record.NodeID) ([]byte, bool) {
 		is := l.byNode[n]
-		return codec.AppendUvarint(codec.AppendUvarint(append(dst, lanePageVersion), is.Life), is.Last), true
+		return codec.AppendUvarint(codec.AppendUvarint(append(dst, senderPageVersion), is.Life), is.Last), true
 	})
 	return l
 }
 
-// lanePageVersion begins the value of a page.
-const lanePageVersion = 1
+// senderPageVersion begins the value of a page.
+const senderPageVersion = 1
 
 // Take reports whether a command is the next one of its lane, and counts it if it is.
 // The others are not to be applied: they were, or an earlier one is missing, or their
 // node has begun another life.
-func (l *Lanes) Take(node record.NodeID, life, number uint64) bool {
+func (l *Senders) Take(node record.NodeID, life, number uint64) bool {
 	if next := l.Next(node, life); number != next && !(fault.On(fault.AcceptGap) && next > 0 && number > next) || number == 0 {
 		return false
 	}
 	l.pages.Touch(node)
-	l.byNode[node] = Lane{life, number}
+	l.byNode[node] = Sender{life, number}
 	return true
 }
 
 // Next returns the number of the next command of a node's life, 0 if that has ended.
-func (l *Lanes) Next(node record.NodeID, life uint64) uint64 {
+func (l *Senders) Next(node record.NodeID, life uint64) uint64 {
 	switch is := l.byNode[node]; {
 	case life < is.Life:
 		return 0
@@ -64,10 +64,10 @@ func (l *Lanes) Next(node record.NodeID, life uint64) uint64 {
 }
 
 // Freeze makes the present state the cut of a checkpoint.
-func (l *Lanes) Freeze() { l.pages.Freeze() }
+func (l *Senders) Freeze() { l.pages.Freeze() }
 
 // EncodePages emits pages as Table.EncodePages does. A key is a node, 8 bytes, big endian.
-func (l *Lanes) EncodePages(emit func(key, value []byte), more func() bool) bool {
+func (l *Senders) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !l.pages.Next(func(n record.NodeID, value []byte) { emit(binary.BigEndian.AppendUint64(nil, uint64(n)), value) }) {
 			return true
@@ -77,23 +77,23 @@ func (l *Lanes) EncodePages(emit func(key, value []byte), more func() bool) bool
 }
 
 // RestorePage takes one page of a checkpoint. Key and value are not kept.
-func (l *Lanes) RestorePage(key, value []byte) error {
+func (l *Senders) RestorePage(key, value []byte) error {
 	if len(key) != 8 {
 		return fmt.Errorf("%w: %q is not a page of a lane", codec.ErrMalformed, key)
 	}
 	r := codec.NewReader(value)
-	if v := r.Byte(); v != lanePageVersion {
+	if v := r.Byte(); v != senderPageVersion {
 		r.Fail("a page of version %d", v)
 	}
-	is := Lane{r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)}
+	is := Sender{r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("a page of a lane: %w", err)
 	}
-	if !fault.On(fault.ForgetLane) {
+	if !fault.On(fault.ForgetSender) {
 		l.byNode[record.NodeID(binary.BigEndian.Uint64(key))] = is
 	}
 	return nil
 }
 
 // Restored implements what restores a state page by page.
-func (l *Lanes) Restored() error { return nil }
+func (l *Senders) Restored() error { return nil }

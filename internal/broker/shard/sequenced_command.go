@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// laneCommand is a command sent through a lane. One instance exists on the originating
+// sequencedCommand is a command sent through a lane. One instance exists on the originating
 // node and, if that does not lead, another on the leader. It implements Encodable.
-type laneCommand struct {
+type sequencedCommand struct {
 	Position
 	m                *Member
 	from             record.NodeID
@@ -35,7 +35,7 @@ type laneCommand struct {
 	// client is nil if the command is wanted even after its client has disconnected.
 	client Client
 	// remote is the leader's state for the originating lane, nil on the originating node.
-	remote *remoteLane
+	remote *remoteProposalQueue
 	// skipped is set if apply skipped it as out of sequence; it is then resent.
 	skipped bool
 }
@@ -70,7 +70,7 @@ func refusalOf(err error) refusal {
 }
 
 // Size implements replica.Proposal.
-func (p *laneCommand) Size() int {
+func (p *sequencedCommand) Size() int {
 	if p.pub != nil {
 		return p.pub.Size()
 	}
@@ -78,9 +78,9 @@ func (p *laneCommand) Size() int {
 }
 
 // AppendTo implements Encodable: the origin header, then the command.
-func (p *laneCommand) AppendTo(dst []byte) []byte {
+func (p *sequencedCommand) AppendTo(dst []byte) []byte {
 	start := len(dst)
-	dst = BeginCommand(dst, KindLane)
+	dst = BeginCommand(dst, KindSequenced)
 	dst = codec.AppendUvarint(dst, p.from)
 	dst = codec.AppendUvarint(dst, p.incarnation)
 	dst = codec.AppendUvarint(dst, p.seq)
@@ -90,7 +90,7 @@ func (p *laneCommand) AppendTo(dst []byte) []byte {
 	case p.refusal != accepted:
 		return dst
 	case p.pub != nil:
-		return p.shard.encodeLanePublish(dst, p.pub)
+		return p.shard.encodeSequencedPublish(dst, p.pub)
 	}
 	start = len(dst)
 	dst = append(BeginCommand(dst, p.kind), p.body...)
@@ -98,8 +98,8 @@ func (p *laneCommand) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// encodeLanePublish appends the command of a publish.
-func (s *Shard) encodeLanePublish(dst []byte, p *appendProposal) []byte {
+// encodeSequencedPublish appends the command of a publish.
+func (s *Shard) encodeSequencedPublish(dst []byte, p *appendProposal) []byte {
 	dst = p.encodePublish(dst, s)
 	if len(p.targets) > 1 || p.refused {
 		return dst
@@ -112,9 +112,9 @@ func (s *Shard) encodeLanePublish(dst []byte, p *appendProposal) []byte {
 
 // Done implements replica.Proposal. EndEntry delivers the command's result, on the
 // originating node.
-func (p *laneCommand) Done(err error) {
+func (p *sequencedCommand) Done(err error) {
 	if p.remote == nil {
-		p.m.lane.proposalDone(p, err)
+		p.m.proposalQueue.proposalDone(p, err)
 		return
 	}
 	if p.pub != nil {
@@ -146,22 +146,22 @@ func readOrigin(payload []byte) (m origin, err error) {
 // NextCommand returns an entry's next command to apply, or false at the end. It consumes
 // origin headers and skips duplicates.
 func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more bool, err error) {
-	l.viaLane, l.local = false, nil
+	l.viaProposalQueue, l.local = false, nil
 	for b.More() {
-		if k, payload, err = b.Next(); err != nil || k != KindLane {
+		if k, payload, err = b.Next(); err != nil || k != KindSequenced {
 			return k, payload, err == nil, err
 		}
 		from, err := readOrigin(payload)
 		if err != nil {
 			return k, nil, false, err
 		}
-		fresh := m.laneSeqs.Take(from.node, from.incarnation, from.seq)
-		l.beginLaneCommand(fresh)
+		fresh := m.senders.Take(from.node, from.incarnation, from.seq)
+		l.beginSequencedCommand(fresh)
 		if fresh && from.node == m.node.ID && from.incarnation == m.node.incarnation.Load() {
-			l.setLocal(m.lane.popApplied(from.seq), from.refusal)
+			l.setLocal(m.proposalQueue.popApplied(from.seq), from.refusal)
 		}
 		if from.refusal != accepted || !fresh {
-			l.viaLane, l.local = false, nil // the next command that is applied is not this one
+			l.viaProposalQueue, l.local = false, nil // the next command that is applied is not this one
 		}
 		if from.refusal == accepted && !fresh {
 			if _, _, err := b.Next(); err != nil {
@@ -176,7 +176,7 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 // commands went through the lane, and the other members waiting for the entry.
 func (m *Member) EndEntry(i record.Index, l *Locals) {
 	m.replyApplied(i)
-	l.viaLane, l.local = false, nil
+	l.viaProposalQueue, l.local = false, nil
 	if len(l.applied) == 0 {
 		return
 	}
@@ -188,5 +188,5 @@ func (m *Member) EndEntry(i record.Index, l *Locals) {
 		}
 	}
 	l.applied = l.applied[:0]
-	m.lane.advance()
+	m.proposalQueue.advance()
 }

@@ -9,7 +9,7 @@ import (
 
 // A lane's command that is left out must not take the place of the command behind it.
 func TestCommandAfterASkippedOne(t *testing.T) {
-	for name, first := range map[string]*laneCommand{
+	for name, first := range map[string]*sequencedCommand{
 		"refused":     {from: 2, incarnation: 1, seq: 1, refusal: refusedDisk},
 		"out of turn": {from: 2, incarnation: 1, seq: 5, kind: KindTopic},
 	} {

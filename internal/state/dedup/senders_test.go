@@ -7,7 +7,7 @@ import (
 )
 
 func TestLanes(t *testing.T) {
-	l := NewLanes()
+	l := NewSenders()
 	for _, c := range []struct {
 		node         record.NodeID
 		life, number uint64
@@ -31,7 +31,7 @@ func TestLanes(t *testing.T) {
 	}
 	l.Freeze()
 	l.Take(7, 2, 3) // after the cut
-	restored := NewLanes()
+	restored := NewSenders()
 	if !l.EncodePages(func(k, v []byte) {
 		if err := restored.RestorePage(k, v); err != nil {
 			t.Fatal(err)

@@ -7,10 +7,10 @@ import (
 )
 
 // expire returns callbacks that answer the callers that have waited too long. mu is held.
-func (l *lane) expire() (callbacks []func()) {
-	now, timeout := l.m.node.Clock.Mono(), laneTimeout
+func (l *proposalQueue) expire() (callbacks []func()) {
+	now, timeout := l.m.node.Clock.Mono(), proposalQueueTimeout
 	if l.m.node.Closed() {
-		timeout = laneCheckInterval
+		timeout = proposalQueueCheckInterval
 	}
 	if l.open {
 		l.lastOpen = now
@@ -42,7 +42,7 @@ func (l *lane) expire() (callbacks []func()) {
 // withdrawOverdue withdraws the clients' commands from a sequence number on that must not be
 // sent to the leader any more, because they are Overdue or their client has gone. It returns
 // callbacks that answer their callers. mu is held.
-func (l *lane) withdrawOverdue(from uint64) (callbacks []func()) {
+func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 	now := l.m.node.Clock.Mono()
 	for i, p := range l.pending {
 		if now-p.since < AbandonDelay {
@@ -58,9 +58,9 @@ func (l *lane) withdrawOverdue(from uint64) (callbacks []func()) {
 // withdraw replaces pending command i with a placeholder of the same number, so that it is
 // never sent again, and returns a callback that answers its caller with err. A copy that a
 // leader has accepted may still be applied. It is called on the group's loop; mu is held.
-func (l *lane) withdraw(i int, err error) func() {
+func (l *proposalQueue) withdraw(i int, err error) func() {
 	p := l.pending[i]
-	placeholder := &laneCommand{m: p.m, from: p.from, incarnation: p.incarnation, seq: p.seq, refusal: refusedLate, since: p.since}
+	placeholder := &sequencedCommand{m: p.m, from: p.from, incarnation: p.incarnation, seq: p.seq, refusal: refusedLate, since: p.since}
 	if l.pending[i] = placeholder; i < l.sent {
 		l.sentBytes += placeholder.Size() - p.Size()
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// lane forwards this node's commands to the leader of a replicated group, which may be
+// proposalQueue forwards this node's commands to the leader of a replicated group, which may be
 // this node. Each command has a sequence number that is logged with it (dedup.Lanes).
 // The lane keeps a command until this node has applied it, which also yields its
 // result. After any failure, commands are resent in order and applied once, so callers
 // see a leader change only as a pause. A client's command that waits too long is withdrawn
 // (lane_expiry.go).
-type lane struct {
+type proposalQueue struct {
 	m *Member
 	// used is set by the first command, so that a node without peers never takes mu.
 	used atomic.Bool
@@ -24,7 +24,7 @@ type lane struct {
 	mu sync.Mutex
 	// pending are the commands not known to be applied, in order; next is the next sequence
 	// number to assign.
-	pending []*laneCommand
+	pending []*sequencedCommand
 	next    uint64
 	// leader is the group's leader, 0 if unknown. requested is set while it is being asked
 	// for the sequence number it expects, open once it has answered. sent counts the
@@ -45,18 +45,18 @@ type lane struct {
 	lastOpen time.Duration
 
 	armed   bool
-	waiters []laneWaiter
+	waiters []proposalQueueWaiter
 }
 
-// laneWaiter is a caller waiting until all commands up to a number are decided.
-type laneWaiter struct {
+// proposalQueueWaiter is a caller waiting until all commands up to a number are decided.
+type proposalQueueWaiter struct {
 	seq   uint64
 	since time.Duration
 	done  func()
 }
 
 // submit sends a command. A client's command fails at once while the group is unavailable.
-func (l *lane) submit(p *laneCommand) {
+func (l *proposalQueue) submit(p *sequencedCommand) {
 	if !p.own && l.m.Unavailable() {
 		p.complete(UnavailableError(false))
 		return
@@ -75,7 +75,7 @@ func (l *lane) submit(p *laneCommand) {
 }
 
 // hasPending reports whether some command is not known to be applied.
-func (l *lane) hasPending() bool {
+func (l *proposalQueue) hasPending() bool {
 	if !l.used.Load() {
 		return false
 	}
@@ -85,8 +85,8 @@ func (l *lane) hasPending() bool {
 }
 
 // flush sends pending commands as far as the window allows; mu is held.
-func (l *lane) flush() {
-	for l.open && l.sent < len(l.pending) && (l.sent == 0 || l.sent < laneMaxCommands && l.sentBytes < laneMaxBytes) {
+func (l *proposalQueue) flush() {
+	for l.open && l.sent < len(l.pending) && (l.sent == 0 || l.sent < proposalQueueMaxCommands && l.sentBytes < proposalQueueMaxBytes) {
 		p := l.pending[l.sent]
 		p.sent = true
 		l.sent++
@@ -101,7 +101,7 @@ func (l *lane) flush() {
 }
 
 // resendFrom resumes sending from a sequence number; mu is held.
-func (l *lane) resendFrom(seq uint64) {
+func (l *proposalQueue) resendFrom(seq uint64) {
 	l.requested = false
 	first := l.next - uint64(len(l.pending))
 	if seq == 0 || seq < first || seq > l.next {
@@ -118,14 +118,14 @@ func (l *lane) resendFrom(seq uint64) {
 
 // leaderChanged switches to a new leader. It is called on the group's loop, after all local
 // proposals have been decided.
-func (l *lane) leaderChanged(leader record.NodeID, leads bool) {
+func (l *proposalQueue) leaderChanged(leader record.NodeID, leads bool) {
 	var callbacks []func()
 	l.mu.Lock()
 	l.leader, l.open, l.requested, l.failed = leader, false, false, false
 	l.attachment++
 	if leads {
-		callbacks = l.withdrawOverdue(l.m.nextLaneSeq())
-		l.resendFrom(l.m.nextLaneSeq())
+		callbacks = l.withdrawOverdue(l.m.nextSenderSeq())
+		l.resendFrom(l.m.nextSenderSeq())
 	} else {
 		l.requestOpen()
 	}
@@ -136,16 +136,16 @@ func (l *lane) leaderChanged(leader record.NodeID, leads bool) {
 }
 
 // requestOpen asks the leader which number is next; mu is held.
-func (l *lane) requestOpen() {
+func (l *proposalQueue) requestOpen() {
 	if l.leader == 0 || l.leader == l.m.node.ID {
 		return
 	}
 	l.attachment++
-	l.requested = l.m.node.send(l.leader, l.m.id, &peerMessage{typ: msgLaneOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment})
+	l.requested = l.m.node.send(l.leader, l.m.id, &peerMessage{typ: msgProposalQueueOpen, incarnation: l.m.node.incarnation.Load(), attachment: l.attachment})
 }
 
 // handleNext handles the leader's reply to requestOpen. It is called on the group's loop.
-func (l *lane) handleNext(from record.NodeID, x *peerMessage) {
+func (l *proposalQueue) handleNext(from record.NodeID, x *peerMessage) {
 	var callbacks []func()
 	l.mu.Lock()
 	if from == l.leader && x.attachment == l.attachment {
@@ -159,7 +159,7 @@ func (l *lane) handleNext(from record.NodeID, x *peerMessage) {
 }
 
 // connectionChanged notes a new connection to a node, or that there is none.
-func (l *lane) connectionChanged(node record.NodeID, up bool) {
+func (l *proposalQueue) connectionChanged(node record.NodeID, up bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if node != l.leader {
@@ -172,7 +172,7 @@ func (l *lane) connectionChanged(node record.NodeID, up bool) {
 
 // proposalDone handles the outcome of a command proposed on this node. It is called on the group's
 // loop.
-func (l *lane) proposalDone(p *laneCommand, err error) {
+func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	if errors.Is(err, replica.ErrStopped) {
 		return // check fails all commands; also, Propose may report this inside flush
 	}
@@ -191,7 +191,7 @@ func (l *lane) proposalDone(p *laneCommand, err error) {
 }
 
 // popApplied takes out a command that was applied here. It is called on the group's loop.
-func (l *lane) popApplied(seq uint64) *laneCommand {
+func (l *proposalQueue) popApplied(seq uint64) *sequencedCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) == 0 || l.pending[0].seq != seq {
@@ -208,11 +208,11 @@ func (l *lane) popApplied(seq uint64) *laneCommand {
 }
 
 // advance sends more commands and wakes catchUp's waiters, after entries were applied.
-func (l *lane) advance() {
+func (l *proposalQueue) advance() {
 	l.mu.Lock()
 	l.flush()
 	first := l.next - uint64(len(l.pending))
-	var ready []laneWaiter
+	var ready []proposalQueueWaiter
 	for len(l.waiters) > 0 && l.waiters[0].seq < first {
 		ready = append(ready, l.waiters[0])
 		l.waiters = l.waiters[1:]
@@ -225,20 +225,20 @@ func (l *lane) advance() {
 
 // catchUp calls done when all earlier commands are decided. If none is pending, it
 // returns false without calling done.
-func (l *lane) catchUp(done func()) bool {
+func (l *proposalQueue) catchUp(done func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) == 0 {
 		return false
 	}
-	l.waiters = append(l.waiters, laneWaiter{l.next - 1, l.m.node.Clock.Mono(), done})
+	l.waiters = append(l.waiters, proposalQueueWaiter{l.next - 1, l.m.node.Clock.Mono(), done})
 	return true
 }
 
 // restored fails the commands that a restored snapshot covers with ErrUnknown, since
 // their results are lost. It is called on the group's loop.
-func (l *lane) restored(next uint64) {
-	var lost []*laneCommand
+func (l *proposalQueue) restored(next uint64) {
+	var lost []*sequencedCommand
 	l.mu.Lock()
 	for len(l.pending) > 0 && l.pending[0].seq < next {
 		lost, l.pending = append(lost, l.pending[0]), l.pending[1:]
@@ -251,7 +251,7 @@ func (l *lane) restored(next uint64) {
 	l.advance()
 }
 
-func (p *laneCommand) complete(err error) {
+func (p *sequencedCommand) complete(err error) {
 	if local := p.local; local != nil {
 		p.local = nil
 		local.Done(err)
@@ -259,10 +259,10 @@ func (p *laneCommand) complete(err error) {
 }
 
 // arm schedules a check while commands are pending; mu is held.
-func (l *lane) arm() {
+func (l *proposalQueue) arm() {
 	if !l.armed && len(l.pending) > 0 {
 		l.armed = true
-		l.m.node.Clock.AfterFunc(laneCheckInterval, func() {
+		l.m.node.Clock.AfterFunc(proposalQueueCheckInterval, func() {
 			if l.m.group.Closed() {
 				l.close(replica.ErrStopped)
 				return
@@ -274,14 +274,14 @@ func (l *lane) arm() {
 
 // check tries to reopen a closed lane and times out callers that have waited too long.
 // It runs on the group's loop.
-func (l *lane) check() {
+func (l *proposalQueue) check() {
 	l.mu.Lock()
 	l.armed = false
 	switch {
 	case l.open:
 	case l.leader == l.m.node.ID && l.m.Leads():
 		if l.inFlight == 0 {
-			l.resendFrom(l.m.nextLaneSeq())
+			l.resendFrom(l.m.nextSenderSeq())
 		}
 	case l.leader != 0:
 		l.requestOpen()
@@ -295,7 +295,7 @@ func (l *lane) check() {
 }
 
 // close fails all pending commands and wakes all waiters when the node stops.
-func (l *lane) close(err error) {
+func (l *proposalQueue) close(err error) {
 	l.mu.Lock()
 	items, waiters := l.pending, l.waiters
 	l.pending, l.waiters, l.open = nil, nil, false
@@ -313,10 +313,10 @@ func (l *lane) close(err error) {
 
 // A lane's window: at most this many commands and bytes are in flight, or one larger command.
 const (
-	laneMaxCommands = 1024
-	laneMaxBytes    = 4 << 20
-	// laneCheckInterval is how often a lane with pending commands is checked; laneTimeout is
+	proposalQueueMaxCommands = 1024
+	proposalQueueMaxBytes    = 4 << 20
+	// proposalQueueCheckInterval is how often a lane with pending commands is checked; proposalQueueTimeout is
 	// its callers' timeout while the leader can be reached.
-	laneCheckInterval = 250 * time.Millisecond
-	laneTimeout       = 30 * time.Second
+	proposalQueueCheckInterval = 250 * time.Millisecond
+	proposalQueueTimeout       = 30 * time.Second
 )

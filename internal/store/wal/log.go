@@ -21,9 +21,9 @@ import (
 // Options configure a lane.
 type Options struct {
 	// FS may be a DirectFS.
-	FS   vfs.FS
-	Dir  string // holds nothing but this lane; created when absent
-	Lane uint16 // written to every frame, so that a file cannot pass for another lane's
+	FS    vfs.FS
+	Dir   string // holds nothing but this lane; created when absent
+	LogID uint16 // written to every frame, so that a file cannot pass for another lane's
 
 	// FileSize is the size of new files in bytes, a multiple of 4 KiB; default
 	// DefaultFileSize. Files of another size that exist already keep theirs.
@@ -94,9 +94,9 @@ func (o *Options) defaults() error {
 	return nil
 }
 
-// Lane is an open write-ahead log. All methods may be called from any
+// Log is an open write-ahead log. All methods may be called from any
 // goroutine.
-type Lane struct {
+type Log struct {
 	o      Options
 	direct DirectFS // nil: the files are written through the page cache
 	pool   pool
@@ -157,7 +157,7 @@ type Batch struct {
 // disk and the order of Done. A batch may be torn by a crash: some of its
 // frames, always the first ones, may survive without the rest. The caller
 // bounds what it has queued.
-func (l *Lane) Append(b *Batch) {
+func (l *Log) Append(b *Batch) {
 	for i := range b.Frames {
 		if f := &b.Frames[i]; len(f.Body) >= sumAhead && len(f.Splices) == 0 {
 			f.sum = checksum(0, f.Body)
@@ -170,19 +170,19 @@ func (l *Lane) Append(b *Batch) {
 }
 
 // Pending reports whether there is anything queued for Flush to write.
-func (l *Lane) Pending() bool {
+func (l *Log) Pending() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.left || len(l.queue) > 0
 }
 
 // Ready receives a value after batches were queued.
-func (l *Lane) Ready() <-chan struct{} { return l.ready }
+func (l *Log) Ready() <-chan struct{} { return l.ready }
 
 // Run drives Flush and Fill until ctx ends and returns the lane's error, if any. A dead
 // lane keeps failing batches. A new lane fills its pool only once its first file is
 // half used, so that startup is fast and a barely used node stays small.
-func (l *Lane) Run(ctx context.Context) error {
+func (l *Log) Run(ctx context.Context) error {
 	var filler sync.WaitGroup
 	filler.Go(func() { l.RunFill(ctx, func() {}) })
 	defer filler.Wait()
@@ -199,7 +199,7 @@ func (l *Lane) Run(ctx context.Context) error {
 
 // RunFill drives only Fill until ctx ends. It calls rested whenever Fill runs out of
 // work or disk space.
-func (l *Lane) RunFill(ctx context.Context, rested func()) {
+func (l *Log) RunFill(ctx context.Context, rested func()) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -215,7 +215,7 @@ func (l *Lane) RunFill(ctx context.Context, rested func()) {
 // Fill does one bounded step of preparing files for the pool and reports
 // whether there was any to do. It may run beside Flush. On a full disk it does
 // nothing, says so in Space, and may be tried again.
-func (l *Lane) Fill() bool {
+func (l *Log) Fill() bool {
 	if l.Err() != nil {
 		return false
 	}
@@ -228,14 +228,14 @@ func (l *Lane) Fill() bool {
 
 // Active returns the file being written. All earlier ones are sealed: whole,
 // durable and immutable.
-func (l *Lane) Active() FileNum {
+func (l *Log) Active() FileNum {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.active
 }
 
 // End returns the position just after the last synced frame.
-func (l *Lane) End() Position {
+func (l *Log) End() Position {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.end
@@ -260,13 +260,13 @@ type FileInfo struct {
 
 // Sealed returns the files before the active one that are not freed, in
 // order, those before Options.From included.
-func (l *Lane) Sealed() []FileInfo { return l.files.before(l.Active()) }
+func (l *Log) Sealed() []FileInfo { return l.files.before(l.Active()) }
 
 // ReadAt fills p from the file at offset off. It reads sealed files too, and
 // never bytes of a file that was freed and used again: a file being read is
 // not reused before the read is over, and after Free the answer is ErrNoFile.
 // A file that ends early yields io.EOF or io.ErrUnexpectedEOF.
-func (l *Lane) ReadAt(n FileNum, p []byte, off int64) (int, error) {
+func (l *Log) ReadAt(n FileNum, p []byte, off int64) (int, error) {
 	f, err := l.files.acquire(n)
 	if err != nil {
 		return 0, err
@@ -284,7 +284,7 @@ func (l *Lane) ReadAt(n FileNum, p []byte, off int64) (int, error) {
 
 // Prefetch advises the kernel to load a range of a file into the page cache
 // asynchronously.
-func (l *Lane) Prefetch(n FileNum, off, bytes int64) {
+func (l *Log) Prefetch(n FileNum, off, bytes int64) {
 	if f, err := l.files.acquire(n); err == nil {
 		_ = f.h.Prefetch(off, bytes)
 		l.files.release(f)
@@ -292,7 +292,7 @@ func (l *Lane) Prefetch(n FileNum, off, bytes int64) {
 }
 
 // ClearCache empties Options.Cache between two flushes; later reads use the files.
-func (l *Lane) ClearCache() {
+func (l *Log) ClearCache() {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.o.Cache.Clear()
@@ -301,7 +301,7 @@ func (l *Lane) ClearCache() {
 // Free gives sealed files back to the pool. On return they are gone from the
 // lane, durably. Freeing a file that the lane does not have is no error. The
 // caller's durable Options.From must be above every file freed.
-func (l *Lane) Free(nums ...FileNum) error {
+func (l *Log) Free(nums ...FileNum) error {
 	l.freeMu.Lock()
 	defer l.freeMu.Unlock()
 	if err := l.Err(); err != nil {
@@ -339,7 +339,7 @@ func (l *Lane) Free(nums ...FileNum) error {
 }
 
 // recycle returns a freed file to the pool after its last read.
-func (l *Lane) recycle(s spare) {
+func (l *Log) recycle(s spare) {
 	if l.Err() != nil {
 		return
 	}
@@ -351,13 +351,13 @@ func (l *Lane) recycle(s spare) {
 
 // GiveUp deletes one pooled file, even a reserve one, to free disk space. It reports
 // false if there is none.
-func (l *Lane) GiveUp() bool { return l.pool.giveUp() }
+func (l *Log) GiveUp() bool { return l.pool.giveUp() }
 
 // Trim deletes pooled files beyond Options.PoolTarget, for use on a full disk.
-func (l *Lane) Trim() error { return l.pool.trim() }
+func (l *Log) Trim() error { return l.pool.trim() }
 
 // makeRoom frees disk space for a write that cannot be refused.
-func (l *Lane) makeRoom() bool { return l.pool.giveUp() || l.o.MakeRoom() }
+func (l *Log) makeRoom() bool { return l.pool.giveUp() || l.o.MakeRoom() }
 
 // Space says what room the lane has without asking the file system.
 type Space struct {
@@ -369,7 +369,7 @@ type Space struct {
 }
 
 // Space reports the room left.
-func (l *Lane) Space() Space {
+func (l *Log) Space() Space {
 	s := l.pool.space()
 	s.Files += l.files.count()
 	l.mu.Lock()
@@ -378,20 +378,20 @@ func (l *Lane) Space() Space {
 	return s
 }
 
-// Err returns nil while the lane lives, ErrLaneDead wrapping the cause once it
+// Err returns nil while the lane lives, ErrLogDead wrapping the cause once it
 // is dead, and ErrClosed after Close.
-func (l *Lane) Err() error {
+func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cause
 }
 
 // die marks the lane as failed, keeping the first cause.
-func (l *Lane) die(err error) error {
+func (l *Log) die(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.cause == nil {
-		l.cause = fmt.Errorf("%w: %w", ErrLaneDead, err)
+		l.cause = fmt.Errorf("%w: %w", ErrLogDead, err)
 		l.o.Logger.Error("the write-ahead log has failed and acknowledges nothing more", "dir", l.o.Dir, "err", err)
 	}
 	return l.cause
@@ -399,7 +399,7 @@ func (l *Lane) die(err error) error {
 
 // Close fails what is queued with ErrClosed and closes the files. It syncs
 // nothing that was not asked for.
-func (l *Lane) Close() error {
+func (l *Log) Close() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
@@ -425,7 +425,7 @@ func (l *Lane) Close() error {
 	return nil
 }
 
-func (l *Lane) path(n FileNum) string { return l.o.FS.PathJoin(l.o.Dir, fileName(n)) }
+func (l *Log) path(n FileNum) string { return l.o.FS.PathJoin(l.o.Dir, fileName(n)) }
 
 // signal leaves a value in a channel of capacity one.
 func signal(c chan struct{}) {

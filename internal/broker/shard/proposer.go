@@ -5,9 +5,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Seat submits commands to a group, wherever it is led. All commands for other shards
+// Proposer submits commands to a group, wherever it is led. All commands for other shards
 // go through it.
-type Seat interface {
+type Proposer interface {
 	// Propose submits a client's command. done is called once, on any loop and possibly
 	// before Propose returns, with apply's result or an error (ErrNotLeader, ErrUnknown,
 	// ErrUnavailable, ErrBusy, ErrStopped). After an error the command is not sent again.
@@ -18,14 +18,14 @@ type Seat interface {
 	ProposeOwn(kind Kind, body []byte, done func(result any, err error))
 }
 
-// Seat returns the Seat of a data shard or the metadata group.
-func (n *Node) Seat(id record.ShardID) Seat { return n.member(id).Seat() }
+// Proposer returns the Seat of a data shard or the metadata group.
+func (n *Node) Proposer(id record.ShardID) Proposer { return n.member(id).Proposer() }
 
-// Seat returns the group's Seat. Commands that are valid only under this node's
+// Proposer returns the group's Seat. Commands that are valid only under this node's
 // leadership must be proposed on m directly.
-func (m *Member) Seat() Seat { return seat{m} }
+func (m *Member) Proposer() Proposer { return proposer{m} }
 
-type seat struct{ m *Member }
+type proposer struct{ m *Member }
 
 // takes reports whether the group can apply a kind of command. One that it cannot would stop
 // every member for good. A newcomer may lead a shard before it has the catalog, and until
@@ -33,17 +33,17 @@ type seat struct{ m *Member }
 func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == record.MetadataShard) }
 
 // Propose implements Seat.
-func (s seat) Propose(kind Kind, body []byte, done func(result any, err error)) {
+func (s proposer) Propose(kind Kind, body []byte, done func(result any, err error)) {
 	s.proposeFor(nil, kind, body, done)
 }
 
 // proposeFor is Propose for a command that is dropped if it is held up and its client has gone.
-func (s seat) proposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
+func (s proposer) proposeFor(client Client, kind Kind, body []byte, done func(result any, err error)) {
 	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	if !s.m.usesLane() {
+	if !s.m.usesProposalQueue() {
 		s.m.Propose(kind, body, done)
 		return
 	}
@@ -52,11 +52,11 @@ func (s seat) proposeFor(client Client, kind Kind, body []byte, done func(result
 		done(nil, err)
 		return
 	}
-	s.m.lane.submit(&laneCommand{kind: kind, body: body, local: c, client: client})
+	s.m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, client: client})
 }
 
 // ProposeOwn implements Seat.
-func (s seat) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
+func (s proposer) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
 	s.m.forward(kind, body, true, done)
 }
 
@@ -66,25 +66,25 @@ func (m *Member) ProposeAdmitted(kind Kind, body []byte, done func(result any, e
 	m.forward(kind, body, false, done)
 }
 
-// forward submits a command without admission checks; own is as in laneCommand.
+// forward submits a command without admission checks; own is as in sequencedCommand.
 func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any, err error)) {
 	if !m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	if !m.usesLane() {
+	if !m.usesProposalQueue() {
 		m.ProposeOwn(kind, body, done)
 		return
 	}
 	c := &Command{node: m.node, done: done}
 	m.node.budget.used.Add(int64(c.Size()))
-	m.lane.submit(&laneCommand{kind: kind, body: body, local: c, own: own})
+	m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, own: own})
 }
 
 // Shared reports whether commands use lanes: other nodes can lead the group and there
 // is a transport to them.
 func (m *Member) Shared() bool { return m.node.links.Load() != nil && m.group.Shared() }
 
-// usesLane reports whether a new command must go through the lane. After the group has shrunk
+// usesProposalQueue reports whether a new command must go through the lane. After the group has shrunk
 // to this node it does until the lane is empty, or it would overtake earlier commands.
-func (m *Member) usesLane() bool { return m.Shared() || m.lane.hasPending() }
+func (m *Member) usesProposalQueue() bool { return m.Shared() || m.proposalQueue.hasPending() }
