@@ -44,8 +44,8 @@ type (
 
 // The protocols that keep notes on topics.
 const (
-	NotesOfSQS     = shard.NotesOfSQS
-	NotesOfKinesis = shard.NotesOfKinesis
+	SQSAttributes     = shard.SQSAttributes
+	KinesisAttributes = shard.KinesisAttributes
 )
 
 // Aliases of package dispatch.
@@ -60,7 +60,7 @@ type (
 	Draining        = queues.Draining
 	BatchInfo       = queues.BatchInfo
 	LeaseID         = queues.LeaseID
-	Lent            = queues.Lent
+	TimedLease      = queues.TimedLease
 	Publish         = queues.Publish
 	Queue           = queues.Queue
 	QueueDefinition = queues.QueueDefinition
@@ -74,7 +74,7 @@ type (
 	Scheduled       = queues.Scheduled
 	Session         = queues.Session
 	Span            = queues.Span
-	Verdict         = queues.Verdict
+	Outcome         = queues.Outcome
 )
 
 // The verdicts on a delivery, the policies of overflow, and what a Claim makes of the

@@ -19,8 +19,8 @@ func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.node.Connect(l, incarnation)
 }
 
-// LifeTime is how long a node may be silent before EndLife is due.
-const LifeTime = metadata.LifeTime
+// IncarnationTimeout is how long a node may be silent before EndIncarnation is due.
+const IncarnationTimeout = metadata.IncarnationTimeout
 
 // WhileController calls run whenever this node begins to lead the metadata group, with a
 // context that ends when it stops leading. It returns when ctx is done and run has returned.

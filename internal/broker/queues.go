@@ -22,9 +22,9 @@ type QueueSpec struct {
 	Arguments Table
 	// Settings are the queue settings derived from the arguments.
 	Settings QueueSettings
-	// Notes are protocol-specific data about the queue, at most 64 KiB. They
+	// ProtocolAttributes are protocol-specific data about the queue, at most 64 KiB. They
 	// are kept if this declaration creates it, and not compared if it exists.
-	Notes []byte
+	ProtocolAttributes []byte
 	// Refusal, if not nil, is why such a queue cannot be created. It is
 	// returned unless a queue of this name exists, in which case the
 	// declaration is compared with that queue.
@@ -44,7 +44,7 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, er
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
-		Arguments: s.Arguments, Settings: s.Settings, Notes: s.Notes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
+		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
 	}
 	b.definitions.DeclareQueue(spec, func(t *Topic, created bool, err error) {
 		if err != nil {

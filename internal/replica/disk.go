@@ -31,7 +31,7 @@ func (l *loop) watchDisk() {
 	}
 	for _, g := range l.groups {
 		if g.isLeader && g.handing == nil && !g.stopped {
-			g.handOver(g.heir(func(MemberID) bool { return true }), func(error) {})
+			g.handOver(g.successor(func(MemberID) bool { return true }), func(error) {})
 		}
 	}
 	if n >= hungDiskTicks && l.left() {

@@ -26,30 +26,30 @@ type handOver struct {
 // (no candidate, or none took over within a second or two), ErrNotLeader or ErrStopped.
 func (g *Group) HandOver(to record.NodeID, done func(error)) {
 	ok := g.loop.call(g, func() {
-		g.handOver(g.heir(func(m MemberID) bool { return to == 0 || m.Node() == to }), done)
+		g.handOver(g.successor(func(m MemberID) bool { return to == 0 || m.Node() == to }), done)
 	})
 	if !ok {
 		done(ErrStopped)
 	}
 }
 
-func (g *Group) handOver(heir MemberID, done func(error)) {
+func (g *Group) handOver(successor MemberID, done func(error)) {
 	switch h := g.handing; {
 	case g.stopped:
 		done(ErrStopped)
 	case !g.isLeader:
 		done(NotLeaderError{g.lead})
-	case heir == 0 || h != nil && h.to != heir:
+	case successor == 0 || h != nil && h.to != successor:
 		done(ErrRefused)
 	case h != nil:
 		h.done = append(h.done, done)
 	default:
-		g.handing = &handOver{to: heir, done: []func(error){done}}
+		g.handing = &handOver{to: successor, done: []func(error){done}}
 	}
 }
 
-// heir returns the most up-to-date other voter that may accepts, or 0.
-func (g *Group) heir(may func(MemberID) bool) (best MemberID) {
+// successor returns the most up-to-date other voter that may accepts, or 0.
+func (g *Group) successor(may func(MemberID) bool) (best MemberID) {
 	if g.node == nil || !g.isLeader {
 		return 0
 	}
@@ -94,9 +94,9 @@ func (g *Group) tickHandOver() {
 	}
 }
 
-// checkHeir fails a transfer whose target has lost its vote. It must not be left to
+// checkSuccessor fails a transfer whose target has lost its vote. It must not be left to
 // tickHandOver: a member that is alone gets no ticks.
-func (g *Group) checkHeir() {
+func (g *Group) checkSuccessor() {
 	if h := g.handing; h != nil && !slices.Contains(slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing()), uint64(h.to)) {
 		g.endHandOver(ErrRefused)
 	}
@@ -112,8 +112,8 @@ func (g *Group) endHandOver(err error) {
 	}
 }
 
-// heirOf adds the transfer's target to a NotLeaderError that names no leader.
-func (h *handOver) heirOf(err error) error {
+// successorOf adds the transfer's target to a NotLeaderError that names no leader.
+func (h *handOver) successorOf(err error) error {
 	if not, ok := errors.AsType[NotLeaderError](err); ok && not.Leader == 0 && h != nil {
 		return NotLeaderError{h.to.Node()}
 	}

@@ -160,14 +160,14 @@ func (g *Group) follows(p *tracker.Progress) bool {
 
 // leaveTo hands leadership to a voter that stays, who then takes the next step.
 func (g *Group) leaveTo(p *Place, done func(settled bool, err error)) {
-	heir := g.heir(func(m MemberID) bool { return slices.Contains(p.Voters, m) })
-	if heir == 0 {
+	successor := g.successor(func(m MemberID) bool { return slices.Contains(p.Voters, m) })
+	if successor == 0 {
 		done(false, ErrRefused)
 		return
 	}
-	g.handOver(heir, func(err error) {
+	g.handOver(successor, func(err error) {
 		if err == nil {
-			err = NotLeaderError{heir.Node()}
+			err = NotLeaderError{successor.Node()}
 		}
 		done(false, err)
 	})

@@ -298,7 +298,7 @@ func TestAHandOverEndsWhenItsHeirIsRemoved(t *testing.T) {
 		if err := g.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes}); err != nil {
 			t.Error(err)
 		}
-		g.handOver(g.heir(func(MemberID) bool { return true }), func(err error) { result = err })
+		g.handOver(g.successor(func(MemberID) bool { return true }), func(err error) { result = err })
 		g.handing.asked = true // as if Raft's request had been lost
 	})
 	c.until("the end of the change", g.alone)

@@ -58,7 +58,7 @@ func (g *Group) observe(rd *raft.Ready) {
 		return
 	}
 	g.state, g.lead, g.term = state, lead, term
-	g.endReign(g.handing.heirOf(NotLeaderError{lead}))
+	g.endReign(g.handing.successorOf(NotLeaderError{lead}))
 	g.reads.end(ErrUnknown)
 	g.isLeader = state == raft.StateLeader
 	g.campaign = g.campaign && !g.isLeader
@@ -237,7 +237,7 @@ func (g *Group) applyMembers(e *raftpb.Entry) error {
 	}
 	g.conf = g.node.ApplyConfChange(change)
 	g.resetReplicated(g.now)
-	g.checkHeir()
+	g.checkSuccessor()
 	g.publish()
 	g.changed(change.AsV2().GetContext())
 	g.loop.startTicks()

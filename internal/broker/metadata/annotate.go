@@ -18,8 +18,8 @@ var ErrChanged = errors.New("it has changed meanwhile")
 type QueueChange struct {
 	// Was is the expected current value of Topic.Notes.
 	Was []byte
-	// Notes replace them.
-	Notes []byte
+	// ProtocolAttributes replace them.
+	ProtocolAttributes []byte
 	// Settings, if not nil, replace the queue's declared settings. Policies still apply
 	// on top.
 	Settings *lease.Settings
@@ -76,10 +76,10 @@ func (m *machine) annotation(view *shard.Topic, c *QueueChange) (*topic.Annotate
 	switch {
 	case t == nil:
 		return nil, route.ErrUnknownQueue
-	case !bytes.Equal(t.Notes, c.Was):
+	case !bytes.Equal(t.ProtocolAttributes, c.Was):
 		return nil, ErrChanged
 	}
-	cmd := &topic.Annotate{UUID: t.UUID, After: t.Revision, Notes: c.Notes}
+	cmd := &topic.Annotate{UUID: t.UUID, After: t.Revision, ProtocolAttributes: c.ProtocolAttributes}
 	if c.Settings == nil {
 		return cmd, nil
 	}

@@ -23,10 +23,10 @@ const (
 	// staleAfter is how old the latest confirmation may be. It is longer than an election,
 	// and shorter than other nodes wait for this one before they answer a definition.
 	staleAfter = 4 * time.Second
-	// LifeTime is how long a node may be silent before the others delete its exclusive
+	// IncarnationTimeout is how long a node may be silent before the others delete its exclusive
 	// queues. The node gives up its sessions after sessionLapse, which is sooner.
-	LifeTime     = 30 * time.Second
-	sessionLapse = 25 * time.Second
+	IncarnationTimeout = 30 * time.Second
+	sessionLapse       = 25 * time.Second
 )
 
 // contact is how recently the majority has confirmed this node's definitions.
@@ -114,9 +114,9 @@ func (x *Metadata) CutOff() bool { return x.sinceContact() > staleAfter }
 // because the other nodes consider it dead. That repeats while it stays cut off.
 func (x *Metadata) WatchLapse() <-chan struct{} { return x.contact.lapsed.Watch() }
 
-// EndLife deletes the resources tied to another node's process, mainly its exclusive
+// EndIncarnation deletes the resources tied to another node's process, mainly its exclusive
 // queues. Only the leader of the metadata group can; ErrNotLeader.
-func (x *Metadata) EndLife(node record.NodeID, done func(error)) {
+func (x *Metadata) EndIncarnation(node record.NodeID, done func(error)) {
 	cmd := route.StartNode{Node: node}
 	x.machine.ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
 }
@@ -135,7 +135,7 @@ func (x *Metadata) transientOwner() route.Owner {
 // has reconnected here, and the queue is about to go.
 func (m *machine) retryIfOwnerUnreachable(d *declaration, t *topic.Topic) bool {
 	q, n := definitionOf(t), m.meta.node
-	if !q.Exclusive || q.Owner.Node == n.ID || n.Connected(q.Owner.Node) || d.waited > LifeTime+staleAfter || n.Closed() {
+	if !q.Exclusive || q.Owner.Node == n.ID || n.Connected(q.Owner.Node) || d.waited > IncarnationTimeout+staleAfter || n.Closed() {
 		return false
 	}
 	d.waited += contactInterval

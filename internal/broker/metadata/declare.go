@@ -104,7 +104,7 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 			deleted = append(deleted, m.dropTopic(now, id))
 		}
 	case *route.StartNode:
-		if cmd.Node == m.meta.node.ID && m.meta.incarnation.Load() != 0 { // by EndLife
+		if cmd.Node == m.meta.node.ID && m.meta.incarnation.Load() != 0 { // by EndIncarnation
 			m.meta.contact.lapsed.Notify()
 		}
 		var ids []topic.ID
@@ -209,9 +209,9 @@ type QueueSpec struct {
 	Arguments route.Table
 	// Settings are the lease settings derived from the arguments.
 	Settings lease.Settings
-	// Notes are protocol-specific metadata: stored if this declaration creates the
+	// ProtocolAttributes are protocol-specific metadata: stored if this declaration creates the
 	// queue, and not compared if it exists.
-	Notes []byte
+	ProtocolAttributes []byte
 	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
 	// name exists, the declaration is compared with it as usual.
 	Refusal error
@@ -223,7 +223,7 @@ type QueueSpec struct {
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
 func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
-	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, notes: s.Notes, refusal: s.Refusal, done: done}
+	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, protocolAttributes: s.ProtocolAttributes, refusal: s.Refusal, done: done}
 	d.needsKafkaName = s.NeedsKafkaName
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
@@ -270,13 +270,13 @@ func (x *Metadata) EndExclusive(session uint64, done func()) {
 
 // declaration is a queue that is being declared.
 type declaration struct {
-	tenant, name string
-	queue        route.Queue
-	settings     lease.Settings
-	notes        []byte
-	refusal      error         // why it cannot be created
-	waited       time.Duration // see retryIfOwnerUnreachable
-	done         func(t *shard.Topic, created bool, err error)
+	tenant, name       string
+	queue              route.Queue
+	settings           lease.Settings
+	protocolAttributes []byte
+	refusal            error         // why it cannot be created
+	waited             time.Duration // see retryIfOwnerUnreachable
+	done               func(t *shard.Topic, created bool, err error)
 
 	needsKafkaName bool // see QueueSpec
 }
@@ -343,7 +343,7 @@ func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 var queueConfig = []topic.Config{{Name: "max.message.bytes", Value: "17825792"}, {Name: "retention.ms", Value: "-1"}}
 
 func (m *machine) createQueue(d *declaration) {
-	cmd := &topic.CreateTopic{Tenant: d.tenant, Name: d.name, Partitions: 1, Notes: d.notes}
+	cmd := &topic.CreateTopic{Tenant: d.tenant, Name: d.name, Partitions: 1, ProtocolAttributes: d.protocolAttributes}
 	if d.queue.IsStream() {
 		cmd.Affinity = hashTag(d.name)
 	}

@@ -21,10 +21,10 @@ func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
 	r.change(0, func(*topic.Catalog) (topic.CatalogCommand, error) { return cmd, nil })
 }
 
-// NextStretch passes done topic.Lineage.Next of a topic with every reshard that is
+// NextKinesisShard passes done topic.Lineage.Next of a topic with every reshard that is
 // logged, also one that this node does not show yet. ErrUnknownTopic, ErrNotLeader,
 // ErrClosed.
-func (x *Metadata) NextStretch(view *shard.Topic, done func(int32, error)) {
+func (x *Metadata) NextKinesisShard(view *shard.Topic, done func(int32, error)) {
 	if err := x.node.Admit(shard.ProposalOverhead); err != nil {
 		done(0, err)
 		return

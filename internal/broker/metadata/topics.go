@@ -80,8 +80,8 @@ type NewTopic struct {
 	Name string
 	// Tenant must exist; "" is the default.
 	Tenant string
-	// Notes are protocol-specific metadata.
-	Notes []byte
+	// ProtocolAttributes are protocol-specific metadata.
+	ProtocolAttributes []byte
 	// Partitions is the count, -1 for the default.
 	Partitions int32
 	// Replication is the wanted number of replicas, -1 for the default.
@@ -143,7 +143,7 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 	if n := x.opts.Nodes(); int(t.Replication) > n || t.Replication == 0 || t.Replication < -1 {
 		return nil, fmt.Errorf("%w: %d replicas on %d nodes", ErrInvalidReplication, t.Replication, n)
 	}
-	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, Notes: t.Notes}
+	cmd := &topic.CreateTopic{Tenant: shard.TenantKey(t.Tenant), Name: t.Name, Partitions: t.Partitions, Config: t.Config, ProtocolAttributes: t.ProtocolAttributes}
 	if cmd.Partitions == -1 {
 		cmd.Partitions = x.opts.DefaultPartitions
 	}

@@ -16,14 +16,14 @@ type receiveAttempts map[string][]LeaseID
 func (d *dispatcher) openAttempts() receiveAttempts {
 	if d.attempts == nil {
 		d.attempts = receiveAttempts{}
-		d.Set().Loans(0, func(l *lease.Loan) bool {
+		d.Set().TimedLeases(0, func(l *lease.TimedLease) bool {
 			if l.Owner != "" && !l.Over {
 				d.attempts[l.Owner] = append(d.attempts[l.Owner], l.ID)
 			}
 			return true
 		})
 	}
-	if n := len(d.attempts); n > attemptsPruneAt && int64(n) > 2*d.Set().Lent() {
+	if n := len(d.attempts); n > attemptsPruneAt && int64(n) > 2*d.Set().TimedLeaseCount() {
 		for owner, ids := range d.attempts { // drop the expired attempts
 			if !d.holdsAll(ids) {
 				delete(d.attempts, owner)
@@ -52,7 +52,7 @@ func (d *dispatcher) recordAttempt(g *request, got []Delivery) {
 
 // endAttempt forgets a lease's attempt when the lease is changed or settled.
 func (d *dispatcher) endAttempt(o record.Offset) {
-	if l := d.Set().Loan(o); l != nil && l.Owner != "" && len(d.attempts) > 0 {
+	if l := d.Set().TimedLease(o); l != nil && l.Owner != "" && len(d.attempts) > 0 {
 		delete(d.attempts, l.Owner)
 	}
 }
@@ -64,7 +64,7 @@ func (d *dispatcher) repeatReceive(g *request) bool {
 		return false
 	}
 	ids := d.openAttempts()[g.receive.Owner]
-	if len(ids) == 0 || !d.holdsAll(ids) || int64(d.q.logTime()-d.Set().Loan(ids[0].Offset).Since) >= attemptWindowMs {
+	if len(ids) == 0 || !d.holdsAll(ids) || int64(d.q.logTime()-d.Set().TimedLease(ids[0].Offset).Since) >= attemptWindowMs {
 		return false
 	}
 	c := &claim{d: d, chosen: ids, found: map[record.Offset]*bufferedRecord{}}
@@ -91,10 +91,10 @@ func (d *dispatcher) finishRepeat(g *request, c *claim) {
 	var got []Delivery
 	for _, id := range c.chosen {
 		if f := c.found[id.Offset]; f != nil {
-			d.ExtendLoan(id, g.receive.For)
+			d.ExtendTimedLease(id, g.receive.For)
 			got = append(got, Delivery{
 				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.level,
-				First: d.Set().Loan(id.Offset).First,
+				First: d.Set().TimedLease(id.Offset).First,
 			})
 		}
 	}

@@ -94,14 +94,14 @@ func (c *claim) choose() {
 	set, looked := c.d.Set(), 0
 	c.next = -1
 	for _, o := range c.spec.Offsets {
-		if l := set.Loan(o); l != nil && c.idle(l) {
+		if l := set.TimedLease(o); l != nil && c.idle(l) {
 			c.chosen = append(c.chosen, l.ID)
 		}
 	}
 	if c.spec.Offsets != nil {
 		return
 	}
-	set.Loans(c.spec.From, func(l *lease.Loan) bool {
+	set.TimedLeases(c.spec.From, func(l *lease.TimedLease) bool {
 		if len(c.chosen) == c.spec.Max || c.spec.Look > 0 && looked == c.spec.Look {
 			c.next = l.Offset
 			return false
@@ -113,7 +113,9 @@ func (c *claim) choose() {
 	})
 }
 
-func (c *claim) idle(l *lease.Loan) bool { return int64(c.d.q.logTime()-l.Since) >= c.spec.MinIdle }
+func (c *claim) idle(l *lease.TimedLease) bool {
+	return int64(c.d.q.logTime()-l.Since) >= c.spec.MinIdle
+}
 
 // read reads the records, on any goroutine.
 func (c *claim) read() error {
@@ -142,7 +144,7 @@ func (c *claim) transfer() {
 	got := Claimed{Next: c.next}
 	var ds []Delivery
 	for _, id := range c.chosen {
-		l := d.Set().Loan(id.Offset)
+		l := d.Set().TimedLease(id.Offset)
 		if l == nil || l.ID != id {
 			continue
 		}
@@ -150,11 +152,11 @@ func (c *claim) transfer() {
 		if f := c.found[id.Offset]; f != nil {
 			x.Record = f.record
 		} else if !c.spec.IDs {
-			d.SettleLoan(id, Accept, false)
+			d.SettleTimedLease(id, Accept, false)
 			got.Gone = append(got.Gone, id.Offset)
 			continue
 		}
-		g, ok := d.Claim(l, lease.LoanChange{
+		g, ok := d.Claim(l, lease.TimedLeaseChange{
 			Owner: c.spec.Owner, For: c.spec.For, Idle: c.spec.Idle, Attempts: c.spec.Attempts,
 		})
 		if ok {

@@ -51,7 +51,7 @@ func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
 // done is called on the shard's loop or on a background goroutine.
 func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 	q.owner.shard.Post(func() {
-		if q.set == nil || q.Deleted() || q.set.Dying() == 0 || q.Topic() == nil {
+		if q.set == nil || q.Deleted() || q.set.DeadLettering() == 0 || q.Topic() == nil {
 			done(0, nil)
 			return
 		}
@@ -60,14 +60,14 @@ func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 			done(0, nil)
 			return
 		}
-		waiting, firstLent := q.set.Dying(), q.set.FirstLent(dead.Offset)
-		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, firstLent, &settings)) })
+		waiting, firstTimedLease := q.set.DeadLettering(), q.set.FirstLent(dead.Offset)
+		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, firstTimedLease, &settings)) })
 	})
 }
 
 // checkDead reads a dead letter and checks it against its present targets. It may wait for
 // the disk.
-func (q *Queue) checkDead(dead lease.Dead, firstLent record.LogTime, settings *lease.Settings) error {
+func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, settings *lease.Settings) error {
 	var buffer readBuffer
 	defer buffer.release()
 	rec, err := q.readOne(&buffer, dead.Offset)
@@ -77,7 +77,7 @@ func (q *Queue) checkDead(dead lease.Dead, firstLent record.LogTime, settings *l
 	x := q.owner.all
 	router := x.NewRouter(q.Tenant())
 	router.Inside()
-	out, targets, err := deadLetter(router, q, settings, &rec.record, dead.Reason, firstLent, record.LogTime(x.node.Clock.Now().UnixMilli()))
+	out, targets, err := deadLetter(router, q, settings, &rec.record, dead.Reason, firstTimedLease, record.LogTime(x.node.Clock.Now().UnixMilli()))
 	if err == nil {
 		_, err = checkLetter(&out, targets)
 	}

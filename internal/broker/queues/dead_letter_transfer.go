@@ -33,7 +33,7 @@ var errTargetUndefined = errors.New("a target is still being created")
 
 // transferDead begins the next transfer, unless one is under way.
 func (d *dispatcher) transferDead() {
-	if d.transferring || d.closed || d.Set().Dying() == 0 || !d.q.shard.Leads() {
+	if d.transferring || d.closed || d.Set().DeadLettering() == 0 || !d.q.shard.Leads() {
 		return
 	}
 	if d.part.Topic() == nil {
@@ -116,7 +116,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 // deadLetter returns the record that a dead-letter exchange is given in place of one that
 // has died, and the queues that it routes it to.
 func deadLetter(
-	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstLent, now record.LogTime,
+	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstTimedLease, now record.LogTime,
 ) (out record.Record, targets []*Queue, err error) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
@@ -126,7 +126,7 @@ func deadLetter(
 	at := deadletter.AddressOf(rec, history, from.Name())
 	first := int64(0)
 	if why == lease.ReceiveLimit {
-		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(firstLent))
+		first = cmp.Or(deadletter.FirstReceive(history, from.Name()), int64(firstTimedLease))
 	}
 	history = deadletter.AddDeath(history, deadletter.Death{
 		Queue: from.Name(), Reason: why.String(), Count: 1, Time: int64(now), FirstReceive: first,

@@ -354,8 +354,8 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 		if bad != nil || len(m.letters) != 1 || m.letters[0].targets[0].Partition != elsewhere {
 			t.Fatalf("sent %+v, %v", m, bad)
 		}
-		if q.Stats().Dying != 1 {
-			t.Fatalf("%d are dying while the letter is on its way", q.Stats().Dying)
+		if q.Stats().DeadLettering != 1 {
+			t.Fatalf("%d are dying while the letter is on its way", q.Stats().DeadLettering)
 		}
 		done := f.sent[0].done
 		f.sent = nil
@@ -372,7 +372,7 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 	f.apply(f.sent[0].kind, f.sent[0].body)
 	f.sent[0].done(true, nil)
 	f.commit()
-	if s := q.Stats(); s.Dying != 0 || q.set.FirstUnsettled() != 1 {
-		t.Errorf("%d are dying, the floor is %d", s.Dying, q.set.FirstUnsettled())
+	if s := q.Stats(); s.DeadLettering != 0 || q.set.FirstUnsettled() != 1 {
+		t.Errorf("%d are dying, the floor is %d", s.DeadLettering, q.set.FirstUnsettled())
 	}
 }

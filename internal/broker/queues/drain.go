@@ -34,7 +34,7 @@ func (d *dispatcher) drain() {
 	if s.Below == 0 || d.drainPending || !d.q.shard.Leads() {
 		return
 	}
-	if d.drainState = DrainRuns; d.Set().Dying() >= maxDeadLetters {
+	if d.drainState = DrainRuns; d.Set().DeadLettering() >= maxDeadLetters {
 		return
 	}
 	d.BeginReceive() // allow several records of one message group
@@ -88,7 +88,7 @@ func (d *dispatcher) markForDrain(s *lease.Drain) (n int) {
 
 // drainScanned handles the end of the scan, after n records were marked in this batch.
 func (d *dispatcher) drainScanned(n int) {
-	if n == 0 && d.Set().Dying() == 0 {
+	if n == 0 && d.Set().DeadLettering() == 0 {
 		d.drainState = Drained
 	}
 }

@@ -58,13 +58,13 @@ func (f *forwarder) heldLeases() (all []sessionLease) {
 
 // settle carries out the verdicts of a session. The leases count as held until the
 // verdicts are committed, so that these can be repeated to the next leader.
-func (f *forwarder) settle(s *Session, v Verdict, ids []LeaseID, done func(error)) {
+func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error)) {
 	q := f.q
 	if !q.shard.Shared() && len(f.held) == 0 {
 		if done == nil {
-			q.applyVerdicts(s, v, ids)
+			q.applyOutcomes(s, v, ids)
 		} else {
-			q.commitVerdicts(s, v, ids, true, done)
+			q.commitOutcomes(s, v, ids, true, done)
 		}
 		return
 	}
@@ -85,7 +85,7 @@ func (f *forwarder) settle(s *Session, v Verdict, ids []LeaseID, done func(error
 	}
 	c.local = func() {
 		n := f.track(c)
-		q.commitVerdicts(s, v, ids, done != nil, func(err error) {
+		q.commitOutcomes(s, v, ids, done != nil, func(err error) {
 			if f.calls[n] == c && !isNotLeader(err) {
 				delete(f.calls, n)
 				c.done(nil, err)

@@ -34,7 +34,7 @@ func (d *dispatcher) answers() *budget.Account {
 // meanSize returns about the mean bytes of the queue's records. Scheduled records count, since
 // the ready bytes include theirs.
 func (d *dispatcher) meanSize() int {
-	return int(max(d.ReadyBytes(), 0)/max(d.Ready()+d.Set().Held()-d.Set().Lent(), 1)) + recordOverhead
+	return int(max(d.ReadyBytes(), 0)/max(d.Ready()+d.Set().Held()-d.Set().TimedLeaseCount(), 1)) + recordOverhead
 }
 
 // reserve reserves memory for delivering a record of size bytes to the next receiver. If it

@@ -231,7 +231,7 @@ func (q *Queue) CatchUp(done func()) { q.owner.shard.CatchUp(func() { q.Count(do
 
 // Receive leases records for a time, without a session. From the call of Done
 // they belong to the owner, even across a leader change, until they are settled
-// (SettleLent) or claimed, or the lease expires. Expiry requeues them at their
+// (SettleTimedLease) or claimed, or the lease expires. Expiry requeues them at their
 // original position and counts as a return; a lease of 0 ms expires at once. A
 // Receive may get several records of one message group. While it waits, it
 // takes turns with the queue's consumers.
@@ -282,23 +282,23 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	}
 }
 
-// SettleLent applies a verdict to records that were received or claimed. Any
+// SettleTimedLease applies a verdict to records that were received or claimed. Any
 // caller that knows the leases may do so, also if they were given under another
 // leader. An expired lease is honoured, unless strict is set, the verdict is a
 // release, or the record was given to another receiver since. done, on the
 // shard's loop, gets for each lease nil, ErrSettled, ErrLeaseOver or
 // ErrLeaseLost; err says why the verdicts are not known to be committed:
 // ErrNotLeader, ErrUnknownQueue, ErrUnknownFate. The slice is not kept.
-func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(each []error, err error)) {
+func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
-		q.settleLent(v, strict, leases, done)
+		q.settleTimedLease(v, strict, leases, done)
 		return
 	}
 	ids := append([]LeaseID(nil), leases...)
 	q.forward(&call{
-		typ: reqSettleLent, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), once: true,
+		typ: reqSettleTimedLease, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), once: true,
 		local: func() {
-			q.settleLent(v, strict, ids, retryIfNotLeader(done, func() { q.SettleLent(v, strict, ids, done) }))
+			q.settleTimedLease(v, strict, ids, retryIfNotLeader(done, func() { q.SettleTimedLease(v, strict, ids, done) }))
 		}, done: errorsReply(done),
 	})
 }
@@ -307,7 +307,7 @@ func (q *Queue) SettleLent(v Verdict, strict bool, leases []LeaseID, done func(e
 // last until claimed, and 0 requeues the records, counting a return. If most is not 0,
 // a lease that would then last longer than most ms in total stays as it is: ErrTooLong.
 // Unless the queue has message groups, an earlier lease of a record stands for its current one.
-// done is as for SettleLent.
+// done is as for SettleTimedLease.
 func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.extend(leases, ms, most, done)
@@ -330,30 +330,30 @@ func errorsReply(done func([]error, error)) func(*codec.Reader, error) {
 	}
 }
 
-// ListLent lists up to limit loans (leases without a session) that pass the
+// ListTimedLease lists up to limit loans (leases without a session) that pass the
 // optional filter, in offset order starting at from. Errors: ErrNotLeader,
 // ErrUnknownQueue.
-func (q *Queue) ListLent(from record.Offset, limit int, filter func(*Lent) bool, done func([]Lent, error)) {
+func (q *Queue) ListTimedLease(from record.Offset, limit int, filter func(*TimedLease) bool, done func([]TimedLease, error)) {
 	if !q.owner.shard.Shared() {
-		q.listLent(from, limit, filter, done)
+		q.listTimedLease(from, limit, filter, done)
 		return
 	}
-	q.fetchLent(from, limit, filter, nil, done)
+	q.fetchTimedLease(from, limit, filter, nil, done)
 }
 
-// fetchLent fetches the loans from the leader page by page.
-func (q *Queue) fetchLent(from record.Offset, limit int, filter func(*Lent) bool, got []Lent, done func([]Lent, error)) {
+// fetchTimedLease fetches the loans from the leader page by page.
+func (q *Queue) fetchTimedLease(from record.Offset, limit int, filter func(*TimedLease) bool, got []TimedLease, done func([]TimedLease, error)) {
 	q.forward(&call{
-		typ: reqListLent, body: codec.AppendUvarint(codec.AppendVarint(nil, from), uint(maxReceive)),
+		typ: reqListTimedLease, body: codec.AppendUvarint(codec.AppendVarint(nil, from), uint(maxReceive)),
 		local: func() {
-			q.listLent(from, limit-len(got), filter, func(list []Lent, err error) { done(append(got, list...), err) })
+			q.listTimedLease(from, limit-len(got), filter, func(list []TimedLease, err error) { done(append(got, list...), err) })
 		},
 		done: func(r *codec.Reader, err error) {
 			if err != nil {
 				done(nil, err)
 				return
 			}
-			list := readLent(r)
+			list := readTimedLease(r)
 			for i := range list {
 				if filter == nil || filter(&list[i]) {
 					got = append(got, list[i])
@@ -367,7 +367,7 @@ func (q *Queue) fetchLent(from record.Offset, limit int, filter func(*Lent) bool
 				done(got, nil)
 				return
 			}
-			q.fetchLent(list[len(list)-1].Lease.Offset+1, limit, filter, got, done)
+			q.fetchTimedLease(list[len(list)-1].Lease.Offset+1, limit, filter, got, done)
 		},
 	})
 }

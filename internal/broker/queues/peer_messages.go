@@ -31,9 +31,9 @@ const (
 	reqPurge
 	reqReceive
 	reqCancelReceive
-	reqSettleLent
+	reqSettleTimedLease
 	reqExtend
-	reqListLent
+	reqListTimedLease
 	reqDiscard
 	reqWaiting
 	reqStats
@@ -186,7 +186,7 @@ func readDeliveries(r *codec.Reader) []Delivery {
 	return ds
 }
 
-func appendLent(dst []byte, list []Lent) []byte {
+func appendTimedLease(dst []byte, list []TimedLease) []byte {
 	dst = codec.AppendUvarint(dst, uint(len(list)))
 	for i := range list {
 		l := &list[i]
@@ -197,8 +197,8 @@ func appendLent(dst []byte, list []Lent) []byte {
 	return dst
 }
 
-func readLent(r *codec.Reader) []Lent {
-	list := make([]Lent, r.Count(math.MaxInt32, 8))
+func readTimedLease(r *codec.Reader) []TimedLease {
+	list := make([]TimedLease, r.Count(math.MaxInt32, 8))
 	for i := range list {
 		l := &list[i]
 		l.Lease, l.Owner = readLease(r), r.String(maxOwner)

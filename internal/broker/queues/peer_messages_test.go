@@ -55,9 +55,9 @@ func TestErrorsRoundTrip(t *testing.T) {
 }
 
 func TestRepliesRoundTrip(t *testing.T) {
-	list := []Lent{{Lease: LeaseID{Partition: 1, Offset: 2, Term: 3, Counter: 4}, Owner: "who", Idle: 5, Left: -1, Attempts: 6, Over: true}}
-	r := codec.NewReader(appendLent(nil, list))
-	if got := readLent(&r); !reflect.DeepEqual(got, list) || r.Close() != nil {
+	list := []TimedLease{{Lease: LeaseID{Partition: 1, Offset: 2, Term: 3, Counter: 4}, Owner: "who", Idle: 5, Left: -1, Attempts: 6, Over: true}}
+	r := codec.NewReader(appendTimedLease(nil, list))
+	if got := readTimedLease(&r); !reflect.DeepEqual(got, list) || r.Close() != nil {
 		t.Errorf("%+v became %+v", list, got)
 	}
 	var leader, follower Queue
@@ -77,7 +77,7 @@ func FuzzPeerMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, read := range []func(*codec.Reader){
 			func(r *codec.Reader) { readDeliveries(r) }, func(r *codec.Reader) { readLeases(r) },
-			func(r *codec.Reader) { readErrors(r) }, func(r *codec.Reader) { readLent(r) },
+			func(r *codec.Reader) { readErrors(r) }, func(r *codec.Reader) { readTimedLease(r) },
 			func(r *codec.Reader) { readSessionLeases(r, func(uint64) *Session { return nil }) }, new(shardQueues).readCounts,
 		} {
 			_, _, _, _, r := readHeader(b)

@@ -131,7 +131,7 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	kept := x.deliveries[:0]
 	brief := x.get != nil && x.get.receive != nil && x.get.receive.For == 0 // such a lease has already expired
 	for _, y := range x.deliveries {
-		if l := d.Set().Loan(y.Lease.Offset); l != nil && l.ID == y.Lease {
+		if l := d.Set().TimedLease(y.Lease.Offset); l != nil && l.ID == y.Lease {
 			y.First = l.First // the log has given it a time by now
 		}
 		if brief || d.Holds(holder, y.Lease) {
@@ -144,7 +144,7 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	case x.get != nil && x.get.receive != nil:
 		if x.get.cancelled {
 			for _, y := range kept {
-				d.SettleLoan(y.Lease, lease.Release, true)
+				d.SettleTimedLease(y.Lease, lease.Release, true)
 			}
 			kept = nil
 		}

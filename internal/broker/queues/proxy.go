@@ -288,7 +288,7 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 			if p.round != round { // a new round has superseded the call
 				if ok {
 					ids := []LeaseID{d.Lease}
-					p.q.shard.Post(func() { p.q.applyVerdicts(s, Release, ids) })
+					p.q.shard.Post(func() { p.q.applyOutcomes(s, Release, ids) })
 				}
 				return
 			}
@@ -302,15 +302,15 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 		q.purge(func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
 	case reqReceive:
 		p.receive(q, number, r)
-	case reqSettleLent:
-		v, strict, ids := Verdict(r.Byte()), r.Bool(), readLeases(r)
-		q.settleLent(v, strict, ids, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
+	case reqSettleTimedLease:
+		v, strict, ids := Outcome(r.Byte()), r.Bool(), readLeases(r)
+		q.settleTimedLease(v, strict, ids, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
 	case reqExtend:
 		ms, most, ids := r.Varint(math.MinInt64, math.MaxInt64), r.Varint(0, math.MaxInt64), readLeases(r)
 		q.extend(ids, ms, most, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
-	case reqListLent:
+	case reqListTimedLease:
 		from, limit := record.Offset(r.Varint(0, math.MaxInt64)), int(r.Uvarint(maxReceive))
-		q.listLent(from, limit, nil, func(list []Lent, err error) { p.reply(number, err, appendLent(nil, list)) })
+		q.listTimedLease(from, limit, nil, func(list []TimedLease, err error) { p.reply(number, err, appendTimedLease(nil, list)) })
 	case reqDiscard:
 		offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
 		sizes := make([]int, len(offsets))
@@ -426,7 +426,7 @@ func (p *proxy) cancel(number uint64) {
 func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 	if x == nil {
 		for _, n := range shard.SortedKeys(p.sessions) {
-			p.q.applyVerdicts(p.sessions[n], Release, ids)
+			p.q.applyOutcomes(p.sessions[n], Release, ids)
 		}
 		return
 	}
@@ -434,14 +434,14 @@ func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 	if x.credit >= 0 {
 		x.credit += int64(len(ids))
 	}
-	p.q.applyVerdicts(x.c.spec.Session, Release, ids)
+	p.q.applyOutcomes(x.c.spec.Session, Release, ids)
 	x.c.grant(x.nextGrant())
 }
 
 // settle carries out verdicts.
 func (p *proxy) settle(number uint64, r *codec.Reader) {
-	s, v, urgent, ids := p.session(r.Uvarint(math.MaxUint64)), Verdict(r.Byte()), r.Bool(), readLeases(r)
-	p.q.commitVerdicts(s, v, ids, urgent, func(err error) { p.reply(number, err, nil) })
+	s, v, urgent, ids := p.session(r.Uvarint(math.MaxUint64)), Outcome(r.Byte()), r.Bool(), readLeases(r)
+	p.q.commitOutcomes(s, v, ids, urgent, func(err error) { p.reply(number, err, nil) })
 }
 
 func (p *proxy) receive(q *Queue, number uint64, r *codec.Reader) {

@@ -23,8 +23,8 @@ type (
 	LeaseID = lease.ID
 	// QueueDefinition is what a queue was declared as. It never changes.
 	QueueDefinition = route.Queue
-	// Verdict is what becomes of a leased record.
-	Verdict = lease.Verdict
+	// Outcome is what becomes of a leased record.
+	Outcome = lease.Outcome
 )
 
 // The verdicts.
@@ -128,7 +128,7 @@ func (q *Queue) Deleted() bool { return q.part.Deleted() }
 type QueueStats struct {
 	// Ready records can be delivered, Unacked are leased, Scheduled wait for
 	// their time, Dying for their dead-letter target.
-	Ready, Unacked, Scheduled, Dying int64
+	Ready, Unacked, Scheduled, DeadLettering int64
 	// Bytes is the size of the bodies of all records that are not settled, as reported by
 	// the publishers (BatchInfo.Bytes).
 	Bytes int64
@@ -176,7 +176,7 @@ func (q *Queue) Stats() QueueStats {
 		}
 	}
 	return QueueStats{
-		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), Dying: s.dying.Load(),
+		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), DeadLettering: s.dying.Load(),
 		Bytes: s.bytes.Load(), Consumers: s.consumers.Load() + q.readers.Load(),
 		Published: s.published.Load(), Delivered: s.delivered.Load(),
 		Redelivered: s.redelivered.Load(), Settled: s.settled.Load(), Letters: s.letters.Load(),

@@ -93,12 +93,12 @@ func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
 	case len(get.deliveries) == 0:
 		get.waits = false
 		d.BeginReceive()
-	case d.lentTo(get, f.record.Offset): // the lease expired while more records were being read
+	case d.timedLeaseTo(get, f.record.Offset): // the lease expired while more records were being read
 		d.requests = d.requests[1:]
 		d.received(get)
 		return
 	}
-	g := d.Lend(w, d.found(f), get.receive.Owner, get.receive.For)
+	g := d.GrantTimed(w, d.found(f), get.receive.Owner, get.receive.For)
 	x := d.delivery(w, f, &g)
 	x.Record = f.record.Clone()
 	get.deliveries = append(get.deliveries, x)
@@ -110,9 +110,9 @@ func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
 	}
 }
 
-// lentTo reports whether the current Receive, which has records, has the one at o.
-func (d *dispatcher) lentTo(get *request, o record.Offset) bool {
-	l := d.Set().Loan(o)
+// timedLeaseTo reports whether the current Receive, which has records, has the one at o.
+func (d *dispatcher) timedLeaseTo(get *request, o record.Offset) bool {
+	l := d.Set().TimedLease(o)
 	return l != nil && l.ID.Compare(get.deliveries[0].Lease) >= 0
 }
 
@@ -122,10 +122,10 @@ func (d *dispatcher) received(g *request) {
 	d.pending.add(&pendingDelivery{get: g, deliveries: g.deliveries})
 }
 
-// settleLent is SettleLent at the leader.
-func (q *Queue) settleLent(v Verdict, strict bool, leases []LeaseID, done func(each []error, err error)) {
-	q.applyToLoans(leases, func(d *dispatcher, id LeaseID) error {
-		o := d.SettleLoan(id, v, strict)
+// settleTimedLease is SettleTimedLease at the leader.
+func (q *Queue) settleTimedLease(v Outcome, strict bool, leases []LeaseID, done func(each []error, err error)) {
+	q.applyToTimedLeases(leases, func(d *dispatcher, id LeaseID) error {
+		o := d.SettleTimedLease(id, v, strict)
 		if o == lease.Valid {
 			d.queue.stats.settled.Add(1)
 		}
@@ -139,15 +139,15 @@ func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error,
 		done(nil, fmt.Errorf("%w: extending leases by %d ms", route.ErrInvalidArgument, ms))
 		return
 	}
-	q.applyToLoans(leases, func(d *dispatcher, id LeaseID) error {
-		l := d.Set().Loan(id.Offset)
+	q.applyToTimedLeases(leases, func(d *dispatcher, id LeaseID) error {
+		l := d.Set().TimedLease(id.Offset)
 		if l != nil && !d.Set().Settings().Grouped && id.Compare(l.ID) < 0 {
 			id = l.ID // as in SQS, an earlier lease of a record stands for the current one
 		}
 		if most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {
 			return ErrTooLong
 		}
-		return outcomes[d.ExtendLoan(id, ms)]
+		return outcomes[d.ExtendTimedLease(id, ms)]
 	}, done)
 }
 
@@ -156,7 +156,7 @@ var outcomes = [...]error{
 	lease.Valid: nil, lease.WasSettled: ErrSettled, lease.WasExpired: ErrLeaseOver, lease.WasLost: ErrLeaseLost,
 }
 
-func (q *Queue) applyToLoans(leases []LeaseID, judge func(*dispatcher, LeaseID) error, done func([]error, error)) {
+func (q *Queue) applyToTimedLeases(leases []LeaseID, judge func(*dispatcher, LeaseID) error, done func([]error, error)) {
 	ids := append([]LeaseID(nil), leases...)
 	q.onLeader(func(err error) { done(nil, err) }, func(d *dispatcher) {
 		each := make([]error, len(ids))
@@ -188,8 +188,8 @@ func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 	})
 }
 
-// Lent describes a loan: a lease without a session.
-type Lent struct {
+// TimedLease describes a loan: a lease without a session.
+type TimedLease struct {
 	Lease LeaseID
 	Owner string
 	// Idle is the ms since delivery, Left the ms until expiry; negative if it never
@@ -201,11 +201,11 @@ type Lent struct {
 	Over bool
 }
 
-// listLent is ListLent at the leader.
-func (q *Queue) listLent(from record.Offset, limit int, filter func(*Lent) bool, done func([]Lent, error)) {
+// listTimedLease is ListTimedLease at the leader.
+func (q *Queue) listTimedLease(from record.Offset, limit int, filter func(*TimedLease) bool, done func([]TimedLease, error)) {
 	q.onLeader(func(err error) { done(nil, err) }, func(d *dispatcher) {
-		var list []Lent
-		d.Set().Loans(from, func(l *lease.Loan) bool {
+		var list []TimedLease
+		d.Set().TimedLeases(from, func(l *lease.TimedLease) bool {
 			x := d.describe(l)
 			if filter == nil || filter(&x) {
 				list = append(list, x)
@@ -216,9 +216,9 @@ func (q *Queue) listLent(from record.Offset, limit int, filter func(*Lent) bool,
 	})
 }
 
-func (d *dispatcher) describe(l *lease.Loan) Lent {
+func (d *dispatcher) describe(l *lease.TimedLease) TimedLease {
 	now := d.q.logTime()
-	x := Lent{
+	x := TimedLease{
 		Lease: l.ID, Owner: l.Owner, Idle: int64(max(now-l.Since, 0)), Left: -1,
 		Attempts: d.Set().Attempts(l.Offset), Over: l.Over,
 	}

@@ -253,7 +253,7 @@ func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int
 // not nil, is called when the verdict is committed everywhere; without it the
 // verdicts still reach the log, in their order, with the next commit. Errors:
 // ErrNotLeader and ErrUnknownFate (the record may come again).
-func (x *Queues) Settle(s *Session, v Verdict, leases []LeaseID, done func(error)) {
+func (x *Queues) Settle(s *Session, v Outcome, leases []LeaseID, done func(error)) {
 	byShard := map[*shardQueues][]LeaseID{}
 	var shards []*shardQueues
 	var at *shardQueues
@@ -289,9 +289,9 @@ func (x *Queues) shardOf(id record.PartitionID) *shardQueues {
 	return nil
 }
 
-// applyVerdicts carries out the verdicts of a session on the shard's loop. It reports whether the
+// applyOutcomes carries out the verdicts of a session on the shard's loop. It reports whether the
 // session had lost one of the leases by a change of leaders or a broken connection.
-func (q *shardQueues) applyVerdicts(s *Session, v Verdict, ids []LeaseID) (lost bool) {
+func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost bool) {
 	var d *dispatcher
 	var h *holder
 	for i, id := range ids {
@@ -312,12 +312,12 @@ func (q *shardQueues) applyVerdicts(s *Session, v Verdict, ids []LeaseID) (lost 
 	return lost
 }
 
-// commitVerdicts is applyVerdicts, and calls done when the verdicts are committed;
+// commitOutcomes is applyOutcomes, and calls done when the verdicts are committed;
 // urgent sends the report at once. ErrNotLeader asks for them to be repeated to the next
 // leader.
-func (q *shardQueues) commitVerdicts(s *Session, v Verdict, ids []LeaseID, urgent bool, done func(error)) {
+func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, urgent bool, done func(error)) {
 	q.afterFailover(func() {
-		lost := q.applyVerdicts(s, v, ids)
+		lost := q.applyOutcomes(s, v, ids)
 		committed := func(err error) {
 			switch {
 			case err == nil && lost:

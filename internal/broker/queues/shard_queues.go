@@ -455,10 +455,10 @@ func (q *shardQueues) closeDispatchers(err error) {
 func (q *Queue) publishCounts() {
 	s := &q.stats
 	s.ready.Store(q.set.Unsettled() - q.set.Held())
-	s.scheduled.Store(q.set.Held() - q.set.Dying() - q.set.Lent())
-	s.dying.Store(q.set.Dying())
+	s.scheduled.Store(q.set.Held() - q.set.DeadLettering() - q.set.TimedLeaseCount())
+	s.dying.Store(q.set.DeadLettering())
 	s.bytes.Store(q.set.Bytes())
-	s.unacked.Store(q.set.Lent())
+	s.unacked.Store(q.set.TimedLeaseCount())
 }
 
 // Reset implements shard.Component.

@@ -117,7 +117,7 @@ func (a *appender) appendOne(h *record.Header, batch []byte) {
 		return
 	}
 	var d dedup.Batch
-	var seen dedup.Verdict
+	var seen dedup.Outcome
 	if h.HasProducer() {
 		var err error
 		d = dedup.Batch{
@@ -169,7 +169,7 @@ func (a *appender) appendOne(h *record.Header, batch []byte) {
 
 // appendIfAllowed appends a batch of n bytes according to its conditions. ok is false if
 // they reject it; the error is then already recorded.
-func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposal) (v topic.Verdict, ok bool) {
+func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposal) (v topic.Outcome, ok bool) {
 	p := a.part
 	id, err := a.conds.id(p.state.LastID(), h.LastOffsetDelta+1)
 	if err == nil {
@@ -185,8 +185,8 @@ func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposa
 	v = a.s.topics.Append(a.e.Now, a.e.Term, p.state, topic.Batch{
 		Offsets: h.LastOffsetDelta + 1, Size: int32(n), MaxTimestamp: h.MaxTimestamp, ID: id, Fenced: a.conds.Fenced,
 	})
-	if a.conds.Once != (dedup.OnceKey{}) {
-		a.s.once.Add(a.e.Now, p.id, a.conds.Once, v.Base)
+	if a.conds.DedupKey != (dedup.Key{}) {
+		a.s.once.Add(a.e.Now, p.id, a.conds.DedupKey, v.Base)
 	}
 	a.extendRun(h, n, v)
 	if p.listener != nil {
@@ -229,7 +229,7 @@ func (s *Shard) Deliver(e *replica.Entry, t Target, batch []byte, pos uint32, by
 }
 
 // extendRun puts an appended batch into the run, or begins another.
-func (a *appender) extendRun(h *record.Header, n int, v topic.Verdict) {
+func (a *appender) extendRun(h *record.Header, n int, v topic.Outcome) {
 	flags := runFlags(h)
 	if a.run.Len > 0 && (a.run.Flags != flags || a.next != v.FirstID || a.run.Epoch != v.Epoch) {
 		a.flush()
@@ -277,7 +277,7 @@ func (a *appender) flush() {
 
 // answerDuplicate answers a batch that was not appended: a duplicate with the first copy's
 // result, any other with its epoch or sequence error.
-func (p *appendProposal) answerDuplicate(s *topic.Partition, seen dedup.Verdict, err error) {
+func (p *appendProposal) answerDuplicate(s *topic.Partition, seen dedup.Outcome, err error) {
 	if err != nil {
 		p.fail(err)
 		return

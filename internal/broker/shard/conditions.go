@@ -16,9 +16,9 @@ import (
 // leader and across a crash between the append and the answer. The zero value sets
 // none.
 type Conditions struct {
-	// Once, if not zero, is a deduplication key. If the partition accepted a batch with
-	// this key within dedup.OnceMs, this one is skipped and gets that batch's result.
-	Once dedup.OnceKey
+	// DedupKey, if not zero, is a deduplication key. If the partition accepted a batch with
+	// this key within dedup.KeyWindowMs, this one is skipped and gets that batch's result.
+	DedupKey dedup.Key
 	// ID, if not zero, is the first record's entry id. With AnySeq only its time is
 	// used, with the next free sequence. ErrIDOrder if it is not above all earlier ids.
 	// A batch with an id has one record.
@@ -76,9 +76,9 @@ type Answer struct {
 func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 	start := len(dst)
 	dst = codec.AppendVarint(append(dst, 0), bytes)
-	if t.Once != (dedup.OnceKey{}) {
+	if t.DedupKey != (dedup.Key{}) {
 		dst[start] |= condOnce
-		dst = append(dst, t.Once[:]...)
+		dst = append(dst, t.DedupKey[:]...)
 	}
 	if t.ID != (record.EntryID{}) || t.AnySeq {
 		dst[start] |= condID
@@ -109,8 +109,8 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 	}
 	bytes = r.Varint(0, math.MaxInt64)
 	if which&condOnce != 0 {
-		for i := range t.Once {
-			t.Once[i] = r.Byte()
+		for i := range t.DedupKey {
+			t.DedupKey[i] = r.Byte()
 		}
 	}
 	if which&condID != 0 {
@@ -132,11 +132,11 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 // isDuplicateKey reports whether Conditions.Once marks the batch as a duplicate, and
 // answers it if so.
 func (a *appender) isDuplicateKey(local *appendProposal) bool {
-	if a.conds.Once == (dedup.OnceKey{}) {
+	if a.conds.DedupKey == (dedup.Key{}) {
 		return false
 	}
-	first, ok := a.s.once.Find(a.e.Now, a.part.id, a.conds.Once)
-	if !ok || fault.On(fault.SkipOnce) {
+	first, ok := a.s.once.Find(a.e.Now, a.part.id, a.conds.DedupKey)
+	if !ok || fault.On(fault.SkipDedupKey) {
 		return false
 	}
 	a.flush()

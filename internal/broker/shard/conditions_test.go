@@ -23,7 +23,7 @@ func (p *recordingPublisher) Finish(err error) { p.err, p.n = errors.Join(p.err,
 func (x *fixture) publish(id record.PartitionID, batch []byte, key byte) *Publication {
 	a := &Publication{}
 	if key != 0 {
-		a.Conditions.Once = dedup.OnceKey{key}
+		a.Conditions.DedupKey = dedup.Key{key}
 	}
 	a.proposal = appendProposal{partition: x.s.parts[id], batch: batch, publishState: publishState{
 		publisher: &recordingPublisher{}, info: BatchInfo{TTL: -1, Bytes: 3}, conds: a.Conditions, targets: []Target{{Partition: id}},
@@ -62,11 +62,11 @@ func TestOnceInsideAnEntry(t *testing.T) {
 	x.checkBytes(x.store.runs[0], b, b)
 	x.checkBytes(x.store.runs[1], b)
 
-	x.now += dedup.OnceMs - 1
+	x.now += dedup.KeyWindowMs - 1
 	late, key := x.publish(1, b, 1), x.publish(1, b, 3)
 	x.publishAll(late, key)
 	if !late.Answer().Repeat || key.Answer().Base != 8 {
-		t.Errorf("after %d ms: %+v, another key: %+v", dedup.OnceMs-1, late.Answer(), key.Answer())
+		t.Errorf("after %d ms: %+v, another key: %+v", dedup.KeyWindowMs-1, late.Answer(), key.Answer())
 	}
 	x.now++
 	late = x.publish(1, b, 1)

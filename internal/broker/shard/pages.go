@@ -29,8 +29,8 @@ const (
 	PageMember    = KindMember
 	PageSetting   = KindSetting
 
-	PageOnce    PageKind = 10
-	PageSenders          = KindSequenced
+	PageDedupKeys PageKind = 10
+	PageSenders            = KindSequenced
 )
 
 // Pages combines the pages of a state machine's sections.
@@ -75,7 +75,7 @@ func (p *Pages) Restore(source replica.PageSource) error {
 		if len(key) == 0 {
 			return fmt.Errorf("a page without a key")
 		}
-		if fault.On(fault.ForgetDedup) && PageKind(key[0]) == PageProducers || fault.On(fault.ForgetOnce) && PageKind(key[0]) == PageOnce {
+		if fault.On(fault.ForgetDedup) && PageKind(key[0]) == PageProducers || fault.On(fault.ForgetDedupKey) && PageKind(key[0]) == PageDedupKeys {
 			return nil
 		}
 		i := slices.Index(p.kinds, PageKind(key[0]))
@@ -122,11 +122,11 @@ func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value [
 
 // reset clears the state and registers its sections again.
 func (s *Shard) reset() {
-	s.topics, s.producers, s.once = topic.NewPartitions(), dedup.New(), dedup.NewOnce()
+	s.topics, s.producers, s.once = topic.NewPartitions(), dedup.New(), dedup.NewKeys()
 	s.pages = Pages{}
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
-	s.pages.Add(PageOnce, s.once)
+	s.pages.Add(PageDedupKeys, s.once)
 	s.pages.Add(PageSenders, s.ResetSenders())
 	for _, c := range s.components {
 		c.Reset()

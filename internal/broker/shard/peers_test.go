@@ -30,7 +30,7 @@ func TestPeerMessages(t *testing.T) {
 func TestForwardedPublishRoundTrip(t *testing.T) {
 	batch := testBatch(t)
 	pub := &appendProposal{batch: batch, publishState: publishState{
-		targets: []Target{{7, 2}, {9, 0}}, info: BatchInfo{TTL: 5, Delay: 6, Bytes: 7}, conds: Conditions{Once: dedup.OnceKey{1, 2, 3}},
+		targets: []Target{{7, 2}, {9, 0}}, info: BatchInfo{TTL: 5, Delay: 6, Bytes: 7}, conds: Conditions{DedupKey: dedup.Key{1, 2, 3}},
 	}}
 	l := &proposalQueue{attachment: 4}
 	x := l.commandMessage(&sequencedCommand{seq: 3, incarnation: 2, pub: pub})

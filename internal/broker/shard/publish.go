@@ -125,7 +125,7 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 	if err := s.node.health.get().refusal(); err != nil {
 		return err
 	}
-	if a.conds.Once != (dedup.OnceKey{}) && s.node.dedupKeys.Load() >= maxDedupKeys {
+	if a.conds.DedupKey != (dedup.Key{}) && s.node.dedupKeys.Load() >= maxDedupKeys {
 		return fmt.Errorf("%w: too many messages are deduplicated", replica.ErrBusy)
 	}
 	return s.node.Admit(a.Size())

@@ -19,7 +19,7 @@ type Shard struct {
 
 	topics    *topic.Partitions
 	producers *dedup.Table
-	once      *dedup.Once
+	once      *dedup.Keys
 	dedupKeys int64 // the size of once, as last added to Node.keys
 	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice

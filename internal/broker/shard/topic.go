@@ -21,8 +21,8 @@ type Topic struct {
 	UUID [16]byte
 	// Created is when it was created, in ms since the Unix epoch.
 	Created int64
-	// Notes are protocol-specific metadata, nil if there is none.
-	Notes []byte
+	// ProtocolAttributes are protocol-specific metadata, nil if there is none.
+	ProtocolAttributes []byte
 	// Config holds the settings that differ from the defaults, sorted by name.
 	Config []topic.Config
 	// Settings is Config over the defaults, typed.
@@ -44,30 +44,30 @@ type Topic struct {
 	// Resharded is the lineage, nil if the topic was never resharded; see Lineage.
 	Resharded *topic.Lineage
 
-	evenLineage atomic.Pointer[topic.Lineage] // Lineage's cached result if never resharded
-	applied     atomic.Bool                   // see Writable
-	notes       [notesReaders]atomic.Value    // ReadNotes' cache
+	evenLineage        atomic.Pointer[topic.Lineage]           // Lineage's cached result if never resharded
+	applied            atomic.Bool                             // see Writable
+	protocolAttributes [protocolAttributesReaders]atomic.Value // ReadProtocolAttributes' cache
 }
 
 // InheritsDefaults reports whether the defaults that were set for the brokers hold for the
 // topic. They do not for queues and streams.
 func (t *Topic) InheritsDefaults() bool { return t.Settings.Lease == "" && t.Attributes == nil }
 
-// NotesReader is a protocol that keeps notes on topics.
-type NotesReader int
+// AttributeOwner is a protocol that keeps notes on topics.
+type AttributeOwner int
 
 // The protocols that keep notes.
 const (
-	NotesOfSQS NotesReader = iota
-	NotesOfKinesis
-	notesOfSizeLimit // the write check reads one attribute of SQS
-	notesReaders
+	SQSAttributes AttributeOwner = iota
+	KinesisAttributes
+	protocolAttributesOfSizeLimit // the write check reads one attribute of SQS
+	protocolAttributesReaders
 )
 
-// ReadNotes returns the parsed notes and caches them in the view. parse is called once,
+// ReadProtocolAttributes returns the parsed notes and caches them in the view. parse is called once,
 // or a few times if the first calls race. A reader always passes the same function.
-func (t *Topic) ReadNotes(by NotesReader, parse func(*Topic) any) any {
-	kept := &t.notes[by]
+func (t *Topic) ReadProtocolAttributes(by AttributeOwner, parse func(*Topic) any) any {
+	kept := &t.protocolAttributes[by]
 	if v := kept.Load(); v != nil {
 		return v
 	}

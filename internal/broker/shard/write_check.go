@@ -72,19 +72,19 @@ func (p *Partition) limitsSize(s *topic.Settings, published bool) bool {
 // or math.MaxInt.
 func (p *Partition) maxBodyBytes() int {
 	t := p.Topic()
-	if t == nil || t.Definition == nil || len(t.Notes) == 0 {
+	if t == nil || t.Definition == nil || len(t.ProtocolAttributes) == 0 {
 		return math.MaxInt
 	}
-	return t.ReadNotes(notesOfSizeLimit, readSizeLimit).(int)
+	return t.ReadProtocolAttributes(protocolAttributesOfSizeLimit, readSizeLimit).(int)
 }
 
 // readSizeLimit reads one attribute of the notes that SQS keeps on a queue.
 func readSizeLimit(t *Topic) any {
-	var notes struct {
+	var protocolAttributes struct {
 		Attributes map[string]string `json:"attributes"`
 	}
-	if json.Unmarshal(t.Notes, &notes) == nil {
-		if limit, err := strconv.Atoi(notes.Attributes["MaximumMessageSize"]); err == nil {
+	if json.Unmarshal(t.ProtocolAttributes, &protocolAttributes) == nil {
+		if limit, err := strconv.Atoi(protocolAttributes.Attributes["MaximumMessageSize"]); err == nil {
 			return limit
 		}
 	}

@@ -34,7 +34,7 @@ type transfer struct {
 
 // sendLetters begins the next transfer, unless one is under way. c.mu is held.
 func (h *handle) sendLetters() {
-	if h.sending || h.share == nil || h.share.Set().Dying() == 0 || h.c.Node.Closed() {
+	if h.sending || h.share == nil || h.share.Set().DeadLettering() == 0 || h.c.Node.Closed() {
 		return
 	}
 	h.sending = true

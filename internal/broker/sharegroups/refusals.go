@@ -46,12 +46,12 @@ func (x *Shares) ShareRefusals(done func([]Refusal)) {
 // oldest one, which must not be run. It is called on the shard's loop.
 func (c *component) oldestLetters() (waiting []Refusal, transfers []*transfer) {
 	for _, x := range c.state.All() {
-		if x.Set().Dying() == 0 {
+		if x.Set().DeadLettering() == 0 {
 			continue
 		}
 		h := &handle{c: c, group: x.Key().Group, part: c.shard.Partition(x.Key().Partition)}
 		if t := kafkaTopic(h.part); t != nil {
-			waiting = append(waiting, Refusal{Group: h.group, Topic: t.Name, Waiting: x.Set().Dying()})
+			waiting = append(waiting, Refusal{Group: h.group, Topic: t.Name, Waiting: x.Set().DeadLettering()})
 			transfers = append(transfers, &transfer{
 				handle: h, settings: x.Settings(), deaths: slices.Clone(x.Set().Deaths(0, 1)), records: map[record.Offset]*record.Record{},
 			})

@@ -38,8 +38,8 @@ type Broker interface {
 	Received(from record.NodeID, body []byte) error
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
-	// EndLife deletes the resources tied to another node's process.
-	EndLife(node record.NodeID, done func(error))
+	// EndIncarnation deletes the resources tied to another node's process.
+	EndIncarnation(node record.NodeID, done func(error))
 	// CutOff reports whether this node has lost contact with the majority.
 	CutOff() bool
 	Health() broker.Health

@@ -157,10 +157,10 @@ const (
 	IgnoreDivergence
 	// SkipFence appends batches for a stretch that is closed (broker).
 	SkipFence
-	// SkipOnce appends batches again whose key the partition has taken (broker).
-	SkipOnce
-	// ForgetOnce restores shards without the keys that were taken (broker).
-	ForgetOnce
+	// SkipDedupKey appends batches again whose key the partition has taken (broker).
+	SkipDedupKey
+	// ForgetDedupKey restores shards without the keys that were taken (broker).
+	ForgetDedupKey
 	// DeliverTaken delivers entries that another consumer of the group has taken
 	// meanwhile (state/cursor).
 	DeliverTaken

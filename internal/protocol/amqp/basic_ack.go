@@ -26,7 +26,7 @@ func basicReject(ch *channel, m *wire.BasicReject) error {
 }
 
 // verdictOf maps a nack's requeue flag to a counted return or a rejection.
-func verdictOf(requeue bool) broker.Verdict {
+func verdictOf(requeue bool) broker.Outcome {
 	if requeue {
 		return broker.ReleaseCounted
 	}

@@ -171,7 +171,7 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 		p.send(1, &wire.QueueUnbind{Queue: []byte(c.queue), Exchange: []byte("in")})
 		expect[wire.QueueUnbindOk](p, 1)
 		if q := p.s.server.opts.Broker.Queue("/", c.queue); q != nil { // its dead letters are on their way
-			for q.Stats().Dying+q.Stats().Unacked > 0 {
+			for q.Stats().DeadLettering+q.Stats().Unacked > 0 {
 				runtime.Gosched()
 			}
 		}

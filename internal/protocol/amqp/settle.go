@@ -12,7 +12,7 @@ type settling [verdicts][]broker.LeaseID
 const verdicts = 4
 
 // add notes a verdict.
-func (s *settling) add(v broker.Verdict, l broker.LeaseID) { s[v] = append(s[v], l) }
+func (s *settling) add(v broker.Outcome, l broker.LeaseID) { s[v] = append(s[v], l) }
 
 // flushSettles submits the settlements. Acks are not awaited: their durability is
 // observable only after a crash.
@@ -23,7 +23,7 @@ func (ch *channel) flushSettles() {
 			continue
 		}
 		ch.settling[v] = leases[:0]
-		if broker.Verdict(v) == broker.Accept {
+		if broker.Outcome(v) == broker.Accept {
 			ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Accept, leases, nil)
 			continue
 		}
@@ -31,7 +31,7 @@ func (ch *channel) flushSettles() {
 			ch.mayDeadLetter(l.Partition)
 		}
 		ch.begin(0)
-		ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Verdict(v), leases, ch.settleDone)
+		ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Outcome(v), leases, ch.settleDone)
 	}
 }
 
@@ -46,7 +46,7 @@ func (s *session) settleDone(err error) {
 
 // settle applies a verdict to one delivery tag, or all up to it. In a transaction it is
 // deferred until commit, except for basic.recover's Release, as in RabbitMQ.
-func (ch *channel) settle(tag uint64, multiple bool, v broker.Verdict) error {
+func (ch *channel) settle(tag uint64, multiple bool, v broker.Outcome) error {
 	waits := ch.tx != nil && v != broker.Release
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -77,7 +77,7 @@ func (ch *channel) settle(tag uint64, multiple bool, v broker.Verdict) error {
 }
 
 // settledLocked records a delivery's verdict and frees its prefetch slot.
-func (ch *channel) settledLocked(d delivery, v broker.Verdict) {
+func (ch *channel) settledLocked(d delivery, v broker.Outcome) {
 	if v == broker.Accept {
 		ch.counts.count(acknowledged)
 	}

@@ -27,7 +27,7 @@ type returned struct{ exchange, key, properties, body []byte }
 type deferredSettle struct {
 	tag      uint64
 	delivery delivery
-	verdict  broker.Verdict
+	verdict  broker.Outcome
 }
 
 func txSelect(ch *channel, _ *wire.TxSelect) error {
@@ -77,7 +77,7 @@ func (t *transaction) addReturn(ch *channel, body []byte) {
 }
 
 // settle defers a settlement.
-func (t *transaction) settle(tag uint64, d delivery, v broker.Verdict) {
+func (t *transaction) settle(tag uint64, d delivery, v broker.Outcome) {
 	t.settles = append(t.settles, deferredSettle{tag, d, v})
 	t.count++
 }

@@ -31,7 +31,7 @@ type outcome struct {
 type batch struct {
 	broker.Append
 	builder record.Builder
-	shard   *topic.Stretch
+	shard   *topic.KinesisShard
 	entries []int // their places in the request
 }
 
@@ -90,7 +90,7 @@ func (r *request) pack(p *put, entries []entry) {
 	}
 }
 
-func (r *request) shardFor(e *entry) *topic.Stretch {
+func (r *request) shardFor(e *entry) *topic.KinesisShard {
 	switch l := r.stream.Lineage(); {
 	case len(l.Open) == 1:
 		return l.Open[0]
@@ -105,7 +105,7 @@ func (r *request) shardFor(e *entry) *topic.Stretch {
 }
 
 // begin returns an empty batch for a shard.
-func (p *put) begin(s *topic.Stretch) *batch {
+func (p *put) begin(s *topic.KinesisShard) *batch {
 	if p.used == len(p.batches) {
 		p.batches = append(p.batches, &batch{Append: broker.Append{Done: func(*broker.Append) { p.pending.Done() }}})
 	}

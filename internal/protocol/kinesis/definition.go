@@ -45,7 +45,7 @@ type consumerDefinition struct {
 // to create it again.
 func DefinitionOf(t *broker.Topic) (d *Definition, whole bool) {
 	var members struct{ Kinesis json.RawMessage }
-	if !isStream(t) || json.Unmarshal(t.Notes, &members) != nil || members.Kinesis == nil {
+	if !isStream(t) || json.Unmarshal(t.ProtocolAttributes, &members) != nil || members.Kinesis == nil {
 		return nil, false
 	}
 	s := streamOf(t)
@@ -144,7 +144,7 @@ func (d *Definition) Create(b *broker.Broker) error {
 	t := broker.NewTopic{
 		Tenant: d.Tenant, Name: d.Name, Partitions: int32(shards), Replication: -1, Config: streamConfig(cmp.Or(d.RetentionHours, minRetentionHours)),
 	}
-	if t.Notes, err = n.encode(nil); err != nil {
+	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return err
 	}
 	err = createTopic(b, t)
@@ -194,8 +194,8 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	if err != nil {
 		return err
 	}
-	c := &broker.QueueChange{Was: t.Notes}
-	if c.Notes, err = n.encode(t.Notes); err != nil {
+	c := &broker.QueueChange{Was: t.ProtocolAttributes}
+	if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 		return err
 	}
 	return aws.Await(func(done func(error)) { b.AnnotateTopic(t, c, done) })

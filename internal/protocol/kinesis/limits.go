@@ -54,7 +54,7 @@ const (
 
 // Our own.
 const (
-	// maxOpenShards bounds one stream, so that a scaling fits in topic.MaxStretches.
+	// maxOpenShards bounds one stream, so that a scaling fits in topic.MaxKinesisShards.
 	maxOpenShards = 2000
 	// maxBatch is max.message.bytes of a stream that is created here, and batchSlack what
 	// a record may take in a batch beside its key and data.

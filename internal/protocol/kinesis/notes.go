@@ -97,8 +97,8 @@ func (n *notes) encode(old []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding the notes of a stream: %w", err)
 	}
-	if len(b) > topic.MaxNotesLen {
-		return nil, errLimit.Say("The tags and policies of a stream and its consumers have at most %d bytes together.", topic.MaxNotesLen)
+	if len(b) > topic.MaxProtocolAttributesLen {
+		return nil, errLimit.Say("The tags and policies of a stream and its consumers have at most %d bytes together.", topic.MaxProtocolAttributesLen)
 	}
 	return b, nil
 }
@@ -113,9 +113,9 @@ type stream struct {
 }
 
 func streamOf(t *broker.Topic) *stream {
-	return t.ReadNotes(broker.NotesOfKinesis, func(t *broker.Topic) any {
+	return t.ReadProtocolAttributes(broker.KinesisAttributes, func(t *broker.Topic) any {
 		s := &stream{Topic: t}
-		s.notes, _ = decodeNotes(t.Notes) // those of a later release count as none, and change refuses them
+		s.notes, _ = decodeNotes(t.ProtocolAttributes) // those of a later release count as none, and change refuses them
 		if s.notes.Tags[throttleTag] == "on" {
 			s.throttle = &throttle{shards: map[int32]*allowance{}}
 		}
@@ -128,15 +128,15 @@ func streamOf(t *broker.Topic) *stream {
 func (r *request) change(edit func(*notes) error) error {
 	for {
 		t := r.stream.Topic
-		n, err := decodeNotes(t.Notes)
+		n, err := decodeNotes(t.ProtocolAttributes)
 		if err != nil {
 			return err
 		}
 		if err := edit(&n); err != nil {
 			return err
 		}
-		c := &broker.QueueChange{Was: t.Notes}
-		if c.Notes, err = n.encode(t.Notes); err != nil {
+		c := &broker.QueueChange{Was: t.ProtocolAttributes}
+		if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 			return err
 		}
 		err = aws.Await(func(done func(error)) { r.Broker.AnnotateTopic(t, c, done) })

@@ -26,9 +26,9 @@ type position struct {
 // shard returns a shard of the stream to read. One that this node does not know may be a
 // child that another node has already told of, and KCL takes a missing shard for an ended
 // one: so that is said only by the latest lineage.
-func (r *request) shard(number int32) (*topic.Stretch, error) {
+func (r *request) shard(number int32) (*topic.KinesisShard, error) {
 	for number >= r.stream.Lineage().Next() {
-		next, err := aws.AwaitValue(func(done func(int32, error)) { r.Broker.NextStretch(r.stream.Topic, done) })
+		next, err := aws.AwaitValue(func(done func(int32, error)) { r.Broker.NextKinesisShard(r.stream.Topic, done) })
 		if err != nil {
 			return nil, err
 		}
@@ -39,14 +39,14 @@ func (r *request) shard(number int32) (*topic.Stretch, error) {
 			return nil, err
 		}
 	}
-	if s := r.stream.Lineage().Stretch(number); s != nil {
+	if s := r.stream.Lineage().KinesisShard(number); s != nil {
 		return s, nil
 	}
 	return nil, errNotFound.Say("Shard %s in stream %s does not exist", shardID(number), r.under(r.stream.Name))
 }
 
 // fresh waits until this node has all records of a shard that any node has acknowledged.
-func (r *request) fresh(s *topic.Stretch) error {
+func (r *request) fresh(s *topic.KinesisShard) error {
 	if s.Partition == topic.NoPartition {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 	return c, err
 }
 
-func (r *request) offsetOfSequence(s *topic.Stretch, digits aws.Text, after bool) (record.Offset, error) {
+func (r *request) offsetOfSequence(s *topic.KinesisShard, digits aws.Text, after bool) (record.Offset, error) {
 	const invalid = "StartingSequenceNumber %s used in GetShardIterator on shard %s in stream %s is invalid%s."
 	switch q, ok := parseSequence(digits); {
 	case !ok:
@@ -101,7 +101,7 @@ func (r *request) offsetOfSequence(s *topic.Stretch, digits aws.Text, after bool
 	}
 }
 
-func (r *request) offsetOfTime(s *topic.Stretch, t *aws.Timestamp) (record.Offset, error) {
+func (r *request) offsetOfTime(s *topic.KinesisShard, t *aws.Timestamp) (record.Offset, error) {
 	x := r.stream.Extent(s)
 	switch now := r.now(); {
 	case t == nil:

@@ -11,7 +11,7 @@ import (
 
 // cursor is a reader's place in a shard.
 type cursor struct {
-	shard *topic.Stretch
+	shard *topic.KinesisShard
 	// next is the offset to read from. It may lie below the shard's first.
 	next record.Offset
 }

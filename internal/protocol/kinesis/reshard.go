@@ -38,9 +38,9 @@ func (r *request) noShard(id string) error {
 }
 
 // openShard returns a shard that may be split or merged.
-func (r *request) openShard(id aws.Text) (*topic.Stretch, error) {
+func (r *request) openShard(id aws.Text) (*topic.KinesisShard, error) {
 	number, ok := parseShardID(string(id))
-	switch s := r.stream.Lineage().Stretch(number); {
+	switch s := r.stream.Lineage().KinesisShard(number); {
 	case !ok:
 		return nil, r.noShard(string(id))
 	case s == nil:
@@ -55,7 +55,7 @@ func (r *request) openShard(id aws.Text) (*topic.Stretch, error) {
 
 // mayRest refuses to merge shards that other protocols write to: Kafka's producers would
 // fail at the partition that is left resting.
-func (r *request) mayRest(shards ...*topic.Stretch) error {
+func (r *request) mayRest(shards ...*topic.KinesisShard) error {
 	for _, s := range shards {
 		if err := r.fresh(s); err != nil {
 			return err
@@ -100,7 +100,7 @@ func (r *request) splitShard(in *splitShardInput) (*nothing, error) {
 		case len(r.stream.Lineage().Open) >= maxOpenShards:
 			return nil, errTooManyShards
 		}
-		return []topic.Step{{Stretch: s.Number, At: at}}, nil
+		return []topic.Step{{KinesisShard: s.Number, At: at}}, nil
 	})
 }
 
@@ -130,7 +130,7 @@ func (r *request) mergeShards(in *mergeShardsInput) (*nothing, error) {
 			return nil, errArgument.Say("Shards %s and %s in stream %s are not an adjacent pair of shards eligible for merging",
 				shardID(a.Number), shardID(b.Number), r.under(r.stream.Name))
 		}
-		return []topic.Step{{Stretch: a.Number, Merge: true, With: b.Number}}, r.mayRest(a, b)
+		return []topic.Step{{KinesisShard: a.Number, Merge: true, With: b.Number}}, r.mayRest(a, b)
 	})
 }
 

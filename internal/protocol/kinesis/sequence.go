@@ -108,7 +108,7 @@ const (
 )
 
 // sequenceAt returns the sequence number with an index in a shard.
-func sequenceAt(s *topic.Stretch, index record.Offset, at record.LogTime) sequence {
+func sequenceAt(s *topic.KinesisShard, index record.Offset, at record.LogTime) sequence {
 	return sequence{opened: s.Second, index: index, second: int64(at) / 1000, shard: s.Number}
 }
 

@@ -26,11 +26,11 @@ type sequenceRange struct {
 	Last  string `aws:"EndingSequenceNumber"`
 }
 
-func keysOf(s *topic.Stretch) hashKeyRange {
+func keysOf(s *topic.KinesisShard) hashKeyRange {
 	return hashKeyRange{formatHashKey(s.First), formatHashKey(s.Last)}
 }
 
-func describeShard(s *topic.Stretch) shardDescription {
+func describeShard(s *topic.KinesisShard) shardDescription {
 	d := shardDescription{ID: shardID(s.Number), Keys: keysOf(s)}
 	d.Sequences.First = sequenceAt(s, 0, record.LogTime(s.Second*1000)).String()
 	if s.Closed != 0 {
@@ -51,7 +51,7 @@ type childShard struct {
 	Keys    hashKeyRange `aws:"HashKeyRange"`
 }
 
-func (s *stream) childrenOf(parent *topic.Stretch) (children []childShard) {
+func (s *stream) childrenOf(parent *topic.KinesisShard) (children []childShard) {
 	for _, child := range s.Lineage().Children(parent.Number) {
 		c := childShard{ID: shardID(child.Number), Keys: keysOf(child)}
 		for _, p := range child.Parents {
@@ -83,23 +83,23 @@ const (
 )
 
 // passes reports whether a filter of a type and a time lets a shard pass.
-func passes(l *topic.Lineage, s *topic.Stretch, filter string, at record.LogTime) bool {
+func passes(l *topic.Lineage, s *topic.KinesisShard, filter string, at record.LogTime) bool {
 	switch {
 	case s.Closed != 0 && (s.Closed < at || filter == atLatest):
 		return false
 	case filter == atTrimHorizon || filter == atTimestamp: // the shards that were open then, or the oldest that are known
-		return s.Opened < at || len(s.Parents) == 0 || l.Stretch(s.Parents[0]) == nil
+		return s.Opened < at || len(s.Parents) == 0 || l.KinesisShard(s.Parents[0]) == nil
 	}
 	return true
 }
 
 // shardPage describes up to limit shards from where a token says, by its filter. next is
 // the first one that is left out, nil if there is none.
-func (r *request) shardPage(from token, limit int) (page []shardDescription, next *topic.Stretch) {
+func (r *request) shardPage(from token, limit int) (page []shardDescription, next *topic.KinesisShard) {
 	at := max(record.LogTime(from.at), r.horizon())
 	l := r.stream.Lineage()
-	for i := range l.Stretches {
-		s := &l.Stretches[i]
+	for i := range l.KinesisShards {
+		s := &l.KinesisShards[i]
 		if s.Number < from.shard || !passes(l, s, from.word, at) {
 			continue
 		}

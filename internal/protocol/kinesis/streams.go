@@ -85,7 +85,7 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 		return nil, err
 	}
 	t := broker.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: streamConfig(minRetentionHours)}
-	if t.Notes, err = n.encode(nil); err != nil {
+	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return nil, err
 	}
 	if !r.Broker.Tenant(r.tenant) {

@@ -38,7 +38,7 @@ func xclaim(s *session, args [][]byte) {
 			return
 		}
 	}
-	list, err := propose[[]redisstream.Loan](s, st, c)
+	list, err := propose[[]redisstream.PendingEntry](s, st, c)
 	if err != nil {
 		s.groupError(err, args[1], args[2])
 		return
@@ -131,7 +131,7 @@ func noKeyOrGroup(key, group []byte) string {
 }
 
 // writeClaimed answers with the entries that were claimed, or their ids.
-func (s *session) writeClaimed(st *stream, list []redisstream.Loan, justID bool) {
+func (s *session) writeClaimed(st *stream, list []redisstream.PendingEntry, justID bool) {
 	mark := len(s.B)
 	if justID {
 		s.Array(len(list))
@@ -140,7 +140,7 @@ func (s *session) writeClaimed(st *stream, list []redisstream.Loan, justID bool)
 		}
 		return
 	}
-	if err := s.writeLoans(st, list); err != nil {
+	if err := s.writePendingEntries(st, list); err != nil {
 		s.B = s.B[:mark]
 		s.Error(errorText(err))
 	}

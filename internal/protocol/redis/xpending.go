@@ -8,7 +8,7 @@ import (
 
 // pending is a loan as XPENDING tells of it.
 type pending struct {
-	redisstream.Loan
+	redisstream.PendingEntry
 	consumer string
 }
 

@@ -201,29 +201,29 @@ func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, 
 	if err != nil {
 		return 0, err
 	}
-	return len(got.Loans), s.walkLoans(st, got.Loans, func(l *redisstream.Loan, r *record.Record) {
+	return len(got.PendingEntries), s.walkPendingEntries(st, got.PendingEntries, func(l *redisstream.PendingEntry, r *record.Record) {
 		s.writeRedelivered(l.ID, r, int64(got.At-l.Delivered), l.Count)
 	})
 }
 
 // writeHistory writes the entries after an id that the consumer has, and returns how many.
 func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (int, error) {
-	list, err := propose[[]redisstream.Loan](s, st, &redisstream.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
+	list, err := propose[[]redisstream.PendingEntry](s, st, &redisstream.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
 	if err != nil {
 		return 0, err
 	}
-	return len(list), s.writeLoans(st, list)
+	return len(list), s.writePendingEntries(st, list)
 }
 
-// writeLoans writes the entries of loans as an array.
-func (s *session) writeLoans(st *stream, list []redisstream.Loan) error {
+// writePendingEntries writes the entries of loans as an array.
+func (s *session) writePendingEntries(st *stream, list []redisstream.PendingEntry) error {
 	s.Array(len(list))
-	return s.walkLoans(st, list, func(l *redisstream.Loan, r *record.Record) { s.writeEntry(l.ID, r) })
+	return s.walkPendingEntries(st, list, func(l *redisstream.PendingEntry, r *record.Record) { s.writeEntry(l.ID, r) })
 }
 
-// walkLoans calls write for each loan with its record, nil if the log does not have it any
+// walkPendingEntries calls write for each loan with its record, nil if the log does not have it any
 // more. errMuch.
-func (s *session) walkLoans(st *stream, list []redisstream.Loan, write func(*redisstream.Loan, *record.Record)) error {
+func (s *session) walkPendingEntries(st *stream, list []redisstream.PendingEntry, write func(*redisstream.PendingEntry, *record.Record)) error {
 	for len(list) > 0 {
 		n, at := 1, 0 // neighbours are read at once
 		for n < len(list) && list[n].Offset == list[n-1].Offset+1 {

@@ -73,7 +73,7 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	asked := broker.DefaultQueueSettings()
 	c.ask(&asked, new(Config))
 	done := make(chan answer, 1)
-	e.b.DeclareQueue(&broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, Notes: notes}, func(q *broker.Queue, created bool, err error) {
+	e.b.DeclareQueue(&broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *broker.Queue, created bool, err error) {
 		done <- answer{q, created, err}
 	})
 	a := <-done
@@ -125,14 +125,14 @@ func (q *queue) ID() record.PartitionID { return q.q.ID() }
 func (q *queue) IsTopic() bool { return q.q.Definition() == nil }
 
 func (q *queue) Config() *Config {
-	c, _ := q.q.Topic().ReadNotes(broker.NotesOfSQS, readConfig).(*Config)
+	c, _ := q.q.Topic().ReadProtocolAttributes(broker.SQSAttributes, readConfig).(*Config)
 	return c
 }
 
 // readConfig returns the *Config in the notes of a topic. Those that cannot be read are of
 // a newer version: it is as if another protocol had made the queue.
 func readConfig(t *broker.Topic) any {
-	c, err := DecodeConfig(t.Notes)
+	c, err := DecodeConfig(t.ProtocolAttributes)
 	if err != nil {
 		c = new(Config)
 	}
@@ -145,14 +145,14 @@ func readConfig(t *broker.Topic) any {
 func (q *queue) Change(fn func(*Config) error) error {
 	for {
 		t := q.q.Topic()
-		was := t.ReadNotes(broker.NotesOfSQS, readConfig).(*Config)
-		change := &broker.QueueChange{Was: t.Notes}
+		was := t.ReadProtocolAttributes(broker.SQSAttributes, readConfig).(*Config)
+		change := &broker.QueueChange{Was: t.ProtocolAttributes}
 		c := was.Clone()
 		if err := fn(c); err != nil {
 			return err
 		}
 		var err error
-		if change.Notes, err = c.Encode(); err != nil {
+		if change.ProtocolAttributes, err = c.Encode(); err != nil {
 			return err
 		}
 		switch {
@@ -217,7 +217,7 @@ func (q *queue) Send(all []Outgoing) []Sent {
 		left.Add(1)
 		q.e.b.PublishQuietly(&broker.Publish{
 			Batch: batch, Targets: []*broker.Queue{q.q}, Client: m.Client,
-			Info: broker.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: broker.Conditions{Once: m.Once},
+			Info: broker.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: broker.Conditions{DedupKey: m.DedupKey},
 			Done: func(p *broker.Publish) {
 				sent[i] = Sent{p.Base, p.Err}
 				left.Done()
@@ -300,7 +300,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 		for i := range a.got {
 			leases[i] = a.got[i].Lease
 		}
-		q.q.SettleLent(broker.Release, true, leases, func([]error, error) {})
+		q.q.SettleTimedLease(broker.Release, true, leases, func([]error, error) {})
 	}
 	return nil, denied
 }
@@ -308,7 +308,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 func (q *queue) Accept(leases []broker.LeaseID, strict bool) []error {
 	errs := make([]error, len(leases))
 	var left sync.WaitGroup
-	q.q.SettleLent(broker.Accept, strict, leases, collect(errs, &left))
+	q.q.SettleTimedLease(broker.Accept, strict, leases, collect(errs, &left))
 	left.Wait()
 	return errs
 }

@@ -26,7 +26,7 @@ type Definition struct {
 // SQS created it, so that the definition is all that is needed to create it again.
 func DefinitionOf(q *broker.Queue) (d *Definition, whole bool) {
 	t := q.Topic()
-	c, err := DecodeConfig(t.Notes)
+	c, err := DecodeConfig(t.ProtocolAttributes)
 	if err != nil || c.Created == 0 {
 		return nil, false
 	}

@@ -82,9 +82,9 @@ type Outgoing struct {
 	Record record.Record
 	// Delay is for how many ms it is held back, negative if the queue decides.
 	Delay int64
-	// Once, if it is not zero, keeps out another message with the same key for five
+	// DedupKey, if it is not zero, keeps out another message with the same key for five
 	// minutes.
-	Once [16]byte
+	DedupKey [16]byte
 	// Client is the request that sends it, nil for the server's own messages.
 	Client broker.Client
 }

@@ -150,7 +150,7 @@ func (q *memoryQueue) Send(all []Outgoing) []Sent {
 	defer q.mu.Unlock()
 	sent := make([]Sent, len(all))
 	for i, m := range all {
-		if o, known := q.once[m.Once]; known && m.Once != [16]byte{} {
+		if o, known := q.once[m.DedupKey]; known && m.DedupKey != [16]byte{} {
 			sent[i].Offset = o
 			continue
 		}
@@ -161,7 +161,7 @@ func (q *memoryQueue) Send(all []Outgoing) []Sent {
 			delay = q.config.Number(delaySeconds) * 1000
 		}
 		q.messages = append(q.messages, &memoryMessage{record: r, visible: q.e.now().Add(time.Duration(delay) * time.Millisecond)})
-		q.once[m.Once] = r.Offset
+		q.once[m.DedupKey] = r.Offset
 		sent[i].Offset = r.Offset
 	}
 	close(q.arrived)

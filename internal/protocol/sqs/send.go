@@ -118,7 +118,7 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	}
 	m.Record = toRecord(e, id, header, r.Caller.Name, r.now())
 	if id != nil {
-		m.Once = onceKey(c, e.GroupID, id)
+		m.DedupKey = onceKey(c, e.GroupID, id)
 	}
 	return m, nil
 }

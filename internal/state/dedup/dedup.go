@@ -42,8 +42,8 @@ type Batch struct {
 	First, Last int32
 }
 
-// Verdict is what a table says of a batch.
-type Verdict struct {
+// Outcome is what a table says of a batch.
+type Outcome struct {
 	// Duplicate says that the very batch was appended before: it must not be
 	// again, and is answered with Base and Time.
 	Duplicate bool
@@ -113,30 +113,30 @@ func (t *Table) Len() int { return len(t.index) }
 // Check judges a batch and changes nothing: a duplicate, a batch to append, or
 // ErrOutOfOrder or ErrFenced. A producer that is unknown in the partition may
 // begin with any sequence.
-func (t *Table) Check(b *Batch) (Verdict, error) {
+func (t *Table) Check(b *Batch) (Outcome, error) {
 	slot, ok := t.index[key{b.Partition, b.Producer}]
 	if !ok {
-		return Verdict{}, nil
+		return Outcome{}, nil
 	}
 	p := t.at(slot)
 	switch {
 	case b.Epoch < p.epoch:
-		return Verdict{}, fmt.Errorf("%w: producer %d sent epoch %d after %d", ErrFenced, b.Producer, b.Epoch, p.epoch)
+		return Outcome{}, fmt.Errorf("%w: producer %d sent epoch %d after %d", ErrFenced, b.Producer, b.Epoch, p.epoch)
 	case b.Epoch > p.epoch:
 		if b.First != 0 {
-			return Verdict{}, fmt.Errorf("%w: producer %d began epoch %d with %d", ErrOutOfOrder, b.Producer, b.Epoch, b.First)
+			return Outcome{}, fmt.Errorf("%w: producer %d began epoch %d with %d", ErrOutOfOrder, b.Producer, b.Epoch, b.First)
 		}
-		return Verdict{producer: p, slot: slot}, nil
+		return Outcome{producer: p, slot: slot}, nil
 	}
 	for i := range p.count {
 		if p.first[i] == b.First && p.last[i] == b.Last {
-			return Verdict{Duplicate: true, Base: p.base[i], Time: p.time[i], producer: p, slot: slot}, nil
+			return Outcome{Duplicate: true, Base: p.base[i], Time: p.time[i], producer: p, slot: slot}, nil
 		}
 	}
 	if last := p.last[p.head]; !follows(last, b.First) {
-		return Verdict{}, fmt.Errorf("%w: producer %d sent %d after %d", ErrOutOfOrder, b.Producer, b.First, last)
+		return Outcome{}, fmt.Errorf("%w: producer %d sent %d after %d", ErrOutOfOrder, b.Producer, b.First, last)
 	}
-	return Verdict{producer: p, slot: slot}, nil
+	return Outcome{producer: p, slot: slot}, nil
 }
 
 // follows reports whether next comes right after last; MaxInt32 wraps to 0.
@@ -150,7 +150,7 @@ func follows(last, next int32) bool {
 // Record remembers that a batch was appended at base. The verdict must be what
 // Check said of it, with nothing recorded in between. It allocates nothing for
 // a producer that is known.
-func (t *Table) Record(now record.LogTime, b *Batch, v Verdict, base record.Offset) {
+func (t *Table) Record(now record.LogTime, b *Batch, v Outcome, base record.Offset) {
 	p := v.producer
 	if p == nil {
 		p = t.add(now, key{b.Partition, b.Producer})

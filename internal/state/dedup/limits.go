@@ -25,8 +25,8 @@ const (
 	pageVersion  = 2
 	firstVersion = 1
 
-	// OnceMs is for how long a key of Once keeps others out, in ms.
-	OnceMs = 5 * 60 * 1000
+	// KeyWindowMs is for how long a key of Once keeps others out, in ms.
+	KeyWindowMs = 5 * 60 * 1000
 	// onceLookMs is how finely it is judged when the memory of keys is freed, in ms.
 	onceLookMs = 10_000
 	// keysPerBlock is the number of keys in a page of Once, some 3 KB.

@@ -22,8 +22,8 @@ type Senders struct {
 
 // Sender is where a node's stands.
 type Sender struct {
-	Life uint64 // the latest that commands have come from
-	Last uint64 // the number of the latest one applied
+	Incarnation uint64 // the latest that commands have come from
+	Last        uint64 // the number of the latest one applied
 }
 
 // NewSenders returns lanes without commands.
@@ -31,7 +31,7 @@ func NewSenders() *Senders {
 	l := &Senders{byNode: map[record.NodeID]Sender{}}
 	l.pages = page.New(func(dst []byte, n record.NodeID) ([]byte, bool) {
 		is := l.byNode[n]
-		return codec.AppendUvarint(codec.AppendUvarint(append(dst, senderPageVersion), is.Life), is.Last), true
+		return codec.AppendUvarint(codec.AppendUvarint(append(dst, senderPageVersion), is.Incarnation), is.Last), true
 	})
 	return l
 }
@@ -54,9 +54,9 @@ func (l *Senders) Take(node record.NodeID, life, number uint64) bool {
 // Next returns the number of the next command of a node's life, 0 if that has ended.
 func (l *Senders) Next(node record.NodeID, life uint64) uint64 {
 	switch is := l.byNode[node]; {
-	case life < is.Life:
+	case life < is.Incarnation:
 		return 0
-	case life > is.Life:
+	case life > is.Incarnation:
 		return 1
 	default:
 		return is.Last + 1

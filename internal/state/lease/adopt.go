@@ -51,7 +51,7 @@ func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
 	d.leases.add(h, o, x.Priority, x.Size)
 	d.adopted[o], l.skip[o] = adoption{x.ID, h.first}, true
 	d.leasedBytes += int64(x.Size)
-	d.forgetLoan(o)
+	d.forgetTimedLease(o)
 	d.groupAcquire(x.Group, o)
 	return true
 }

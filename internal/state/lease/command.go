@@ -28,14 +28,14 @@ type Change struct {
 	// Returned are counted returns. Each adds an attempt; the settings decide whether
 	// the record is redelivered, delayed or dead-lettered.
 	Returned []Return
-	// Died are to be dead-lettered, or settled if there is no target.
-	Died []Death
+	// DeadLettered are to be dead-lettered, or settled if there is no target.
+	DeadLettered []Death
 	// Marks raise how far deliveries may go. One that follows directly on a higher one of
 	// its level lowers it: deliveries have ended there.
 	Marks []Mark
-	// Loans are the loan changes, in order; Term is the reporting leader's.
-	Loans []LoanChange
-	Term  record.Term
+	// TimedLeases are the loan changes, in order; Term is the reporting leader's.
+	TimedLeases []TimedLeaseChange
+	Term        record.Term
 
 	records int64 // the records that the dispatcher counts as pending for it
 }
@@ -62,15 +62,15 @@ type Open struct {
 	Settings  *Settings
 }
 
-// LoanChange changes a record's loan. Except for Lend, it identifies the loan by Term
+// TimedLeaseChange changes a record's loan. Except for Lend, it identifies the loan by Term
 // and Counter, and is ignored if that loan is no longer current.
-type LoanChange struct {
-	What    LoanOp
+type TimedLeaseChange struct {
+	What    TimedLeaseOp
 	Offset  record.Offset
 	Term    record.Term
 	Counter uint64
-	// Verdict is that of Settle.
-	Verdict Verdict
+	// Outcome is that of Settle.
+	Outcome Outcome
 	// New, Owner and For are the number, owner and duration in ms (negative: until
 	// claimed) of the loan that Lend or Claim creates. For Extend, For is the new
 	// remaining time, and 0 releases the record.
@@ -86,20 +86,20 @@ type LoanChange struct {
 	Attempts int32
 }
 
-// LoanOp is what a LoanChange does. The numbers are logged.
-type LoanOp uint8
+// TimedLeaseOp is what a TimedLeaseChange does. The numbers are logged.
+type TimedLeaseOp uint8
 
 // The changes of loans.
 const (
-	Lend LoanOp = iota
+	TimedGrant TimedLeaseOp = iota
 	Settle
 	Extend
 	Claim
 	Forget // the record was given to a session
-	loanOps
+	timedLeaseOps
 )
 
-// Special values of LoanChange.Attempts.
+// Special values of TimedLeaseChange.Attempts.
 const (
 	CountUp   int32 = -1
 	CountKeep int32 = -2
@@ -107,9 +107,9 @@ const (
 
 // The first byte of a logged command. They never change their meaning.
 const (
-	kindReport = 1
-	kindOpen   = 2
-	kindLoans  = 3 // a report in which a part about loans ends every change
+	kindReport      = 1
+	kindOpen        = 2
+	kindTimedLeases = 3 // a report in which a part about loans ends every change
 )
 
 // AppendTo implements Command.
@@ -122,13 +122,13 @@ func (c *Open) AppendTo(dst []byte) []byte {
 func (c *Report) AppendTo(dst []byte) []byte {
 	kind := byte(kindReport)
 	if c.lends() {
-		kind = kindLoans
+		kind = kindTimedLeases
 	}
 	dst = codec.AppendUvarint(append(dst, kind), uint(len(c.Changes)))
 	for i := range c.Changes {
 		dst = c.Changes[i].appendTo(dst)
-		if kind == kindLoans {
-			dst = c.Changes[i].appendLoans(dst)
+		if kind == kindTimedLeases {
+			dst = c.Changes[i].appendTimedLeases(dst)
 		}
 	}
 	return dst
@@ -136,7 +136,7 @@ func (c *Report) AppendTo(dst []byte) []byte {
 
 // lends reports whether the report has loan changes.
 func (c *Report) lends() bool {
-	return slices.ContainsFunc(c.Changes, func(x Change) bool { return len(x.Loans) > 0 })
+	return slices.ContainsFunc(c.Changes, func(x Change) bool { return len(x.TimedLeases) > 0 })
 }
 
 // appendTo writes offsets as distances from the one before.
@@ -153,8 +153,8 @@ func (c *Change) appendTo(dst []byte) []byte {
 		dst = append(codec.AppendVarint(dst, x.Offset-at), x.Priority)
 		at = x.Offset
 	}
-	dst = codec.AppendUvarint(dst, uint(len(c.Died)))
-	for _, d := range c.Died {
+	dst = codec.AppendUvarint(dst, uint(len(c.DeadLettered)))
+	for _, d := range c.DeadLettered {
 		dst = appendRange(dst, d.Range, &at)
 		dst = codec.AppendVarint(append(dst, byte(d.Reason)), d.Deadline)
 	}
@@ -176,15 +176,15 @@ func Decode(b []byte) (Command, error) {
 	r := reader{codec.NewReader(b)}
 	var cmd Command
 	switch kind := r.Byte(); kind {
-	case kindReport, kindLoans:
+	case kindReport, kindTimedLeases:
 		c := &Report{Changes: make([]Change, r.Count(maxChanges, 6))}
 		for i := range c.Changes {
 			r.change(&c.Changes[i])
-			if kind == kindLoans {
-				r.loans(&c.Changes[i])
+			if kind == kindTimedLeases {
+				r.timedLeases(&c.Changes[i])
 			}
 		}
-		if (kind == kindLoans) != c.lends() {
+		if (kind == kindTimedLeases) != c.lends() {
 			r.Fail("report kind %d", kind)
 		}
 		cmd = c
@@ -247,9 +247,9 @@ func (r *reader) change(c *Change) {
 	for i := range c.Returned {
 		c.Returned[i] = Return{r.step(&at), r.Byte()}
 	}
-	c.Died = make([]Death, r.Count(maxItems, 4))
-	for i := range c.Died {
-		d := &c.Died[i]
+	c.DeadLettered = make([]Death, r.Count(maxItems, 4))
+	for i := range c.DeadLettered {
+		d := &c.DeadLettered[i]
 		d.Range, d.Reason, d.Deadline = r.span(&at), Reason(r.Byte()), record.LogTime(r.long())
 		if d.Reason >= reasons || d.Last-d.First >= maxDeaths {
 			r.Fail("a death of %d records for reason %d", d.Last-d.First+1, d.Reason)

@@ -86,7 +86,7 @@ func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 		}
 		d.rescan(uint8(i))
 	}
-	set.Loans(0, func(l *Loan) bool {
+	set.TimedLeases(0, func(l *TimedLease) bool {
 		if !l.Over {
 			d.groupAcquire(l.Group, l.Offset)
 		}
@@ -110,7 +110,7 @@ func (d *Dispatcher) Set() *Set { return d.set }
 func (d *Dispatcher) Priorities() int { return len(d.levels) }
 
 // Leased returns how many records are leased, including loans.
-func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.Lent() + d.lends }
+func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.TimedLeaseCount() + d.lends }
 
 // LeasesGranted returns how many leases the dispatcher has given, ever.
 func (d *Dispatcher) LeasesGranted() uint64 { return d.leases.given }
@@ -126,7 +126,7 @@ func (d *Dispatcher) Ready() int64 {
 
 // ReadyBytes returns the total body size of the ready records.
 func (d *Dispatcher) ReadyBytes() int64 {
-	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.lendingBytes - d.set.loans.bytes
+	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.lendingBytes - d.set.timedLeases.bytes
 }
 
 // Consumers returns the dispatcher's consumers. The result is shared: read
@@ -349,7 +349,7 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 		d.consumers.served(g.Consumer)
 	}
 	d.advancePast(w, f)
-	d.forgetLoan(f.Offset)
+	d.forgetTimedLease(f.Offset)
 	if g.Consumer.NoAck && !d.Strict() {
 		d.settleRange(Range{f.Offset, f.Offset}, f.Size)
 		return g, true
@@ -466,14 +466,14 @@ func (d *Dispatcher) rememberLevel(n uint8, o record.Offset) {
 func (d *Dispatcher) die(f Found, why Reason, deadline record.LogTime) {
 	d.addPendingBytes(f.Size)
 	d.pending++
-	if n := len(d.unreported.Died); n > 0 {
-		last := &d.unreported.Died[n-1]
+	if n := len(d.unreported.DeadLettered); n > 0 {
+		last := &d.unreported.DeadLettered[n-1]
 		if last.Reason == why && last.Last+1 == f.Offset && last.Last-last.First < maxDeaths-1 {
 			last.Last, last.Deadline = f.Offset, max(last.Deadline, deadline)
 			return
 		}
 	}
-	d.unreported.Died = append(d.unreported.Died, Death{Range{f.Offset, f.Offset}, why, deadline})
+	d.unreported.DeadLettered = append(d.unreported.DeadLettered, Death{Range{f.Offset, f.Offset}, why, deadline})
 }
 
 func (d *Dispatcher) addPendingBytes(size int32) {
@@ -494,16 +494,16 @@ func (d *Dispatcher) settleRange(r Range, size int32) {
 // Settle carries out a verdict of a holder, and reports whether it held the
 // lease. Leases end with the leadership that gave them, unless they are
 // adopted.
-func (d *Dispatcher) Settle(h *Holder, id ID, v Verdict) bool {
+func (d *Dispatcher) Settle(h *Holder, id ID, v Outcome) bool {
 	at := d.slotOf(h, id)
 	if at == 0 {
 		return false
 	}
-	d.applyVerdict(d.leases.remove(at), v)
+	d.applyOutcome(d.leases.remove(at), v)
 	return true
 }
 
-func (d *Dispatcher) applyVerdict(l lease, v Verdict) {
+func (d *Dispatcher) applyOutcome(l lease, v Outcome) {
 	d.leasedBytes -= int64(l.size)
 	delete(d.adopted, l.offset)
 	f := Found{Offset: l.offset, Size: l.size}
@@ -550,7 +550,7 @@ func (d *Dispatcher) RetainOnly(h *Holder, ids []ID) {
 		l := &d.leases.table[at-1]
 		next := l.next
 		if !kept[at] {
-			d.applyVerdict(d.leases.remove(at), Release)
+			d.applyOutcome(d.leases.remove(at), Release)
 		}
 		at = next
 	}
@@ -567,6 +567,6 @@ func (d *Dispatcher) End(h *Holder) {
 			d.leases.remove(h.first)
 			continue
 		}
-		d.applyVerdict(d.leases.remove(h.first), ReleaseCounted)
+		d.applyOutcome(d.leases.remove(h.first), ReleaseCounted)
 	}
 }

@@ -12,13 +12,13 @@ type ID struct {
 	Counter uint64
 }
 
-// Verdict is what becomes of a leased record.
-type Verdict uint8
+// Outcome is what becomes of a leased record.
+type Outcome uint8
 
 // The verdicts.
 const (
 	// Accept: the work is done, the record is settled.
-	Accept Verdict = iota
+	Accept Outcome = iota
 	// Release requeues the record at its original position, flagged as redelivered.
 	Release
 	// ReleaseCounted does so and counts the attempt: the delivery limit and the

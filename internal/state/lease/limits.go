@@ -24,10 +24,10 @@ const (
 	// ttlsPerPage and deadPerPage bound what a page holds.
 	ttlsPerPage = 512
 	deadPerPage = 512
-	// loansPerPage is how many consecutive offsets a page of loans covers,
+	// timedLeasesPerPage is how many consecutive offsets a page of loans covers,
 	// maxOwner bounds the name of an owner, in bytes.
-	loansPerPage = 512
-	maxOwner     = 255
+	timedLeasesPerPage = 512
+	maxOwner           = 255
 	// endsPerTick bounds the loans that end in one entry. minEndsToPurge is the
 	// smallest number of deadlines at which stale ones are purged.
 	endsPerTick    = 4096

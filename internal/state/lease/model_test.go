@@ -162,7 +162,7 @@ func (r *modelRun) die() {
 	if o >= r.m.next {
 		return
 	}
-	r.report(Change{Died: []Death{{Range: Range{o, o}, Reason: Rejected}}})
+	r.report(Change{DeadLettered: []Death{{Range: Range{o, o}, Reason: Rejected}}})
 	r.m.kill(r.set, o)
 	if deaths := r.set.Deaths(0, 10); len(deaths) > 3 && r.rng.IntN(2) == 0 {
 		d := deaths[r.rng.IntN(len(deaths))]
@@ -232,7 +232,7 @@ func (r *modelRun) describe(set *Set) string {
 	for _, p := range set.ttls.pages {
 		ttls += fmt.Sprint(" ", p.number, p.first, p.from, p.changes)
 	}
-	return fmt.Sprint(set.firstUnsettled, set.next, set.settled, set.held, set.bytes, set.marks, ttls, set.dying.list, set.dying.next, chunks)
+	return fmt.Sprint(set.firstUnsettled, set.next, set.settled, set.held, set.bytes, set.marks, ttls, set.deadLettering.list, set.deadLettering.next, chunks)
 }
 
 func (r *modelRun) reload() *State {
@@ -294,12 +294,12 @@ func FuzzDecode(f *testing.F) {
 	f.Add((&Open{Partition: 3, Settings: &settings}).AppendTo(nil))
 	f.Add((&Report{Changes: []Change{{
 		Partition: 1, Bytes: 5, Settled: []Range{{1, 4}, {9, 9}}, Returned: []Return{{3, 1}},
-		Died: []Death{{Range{5, 6}, Expired, 77}}, Marks: []Mark{{0, 1024}},
+		DeadLettered: []Death{{Range{5, 6}, Expired, 77}}, Marks: []Mark{{0, 1024}},
 	}}}).AppendTo(nil))
 	f.Add((&Report{Changes: []Change{{
-		Partition: 1, Term: 3, Loans: []LoanChange{
-			{What: Lend, Offset: 7, New: 5, Owner: "o", For: 30_000, Priority: 1, Group: 9, Size: 3},
-			{What: Settle, Offset: 9, Term: 2, Counter: 8, Verdict: Reject},
+		Partition: 1, Term: 3, TimedLeases: []TimedLeaseChange{
+			{What: TimedGrant, Offset: 7, New: 5, Owner: "o", For: 30_000, Priority: 1, Group: 9, Size: 3},
+			{What: Settle, Offset: 9, Term: 2, Counter: 8, Outcome: Reject},
 			{What: Extend, Offset: 2, Term: 2, Counter: 8, For: 5},
 			{What: Claim, Offset: 3, Term: 1, Counter: 1, New: 6, Owner: "p", For: -1, Idle: 4, Attempts: CountKeep},
 			{What: Forget, Offset: 1, Term: 1, Counter: 2},
@@ -323,7 +323,7 @@ func FuzzPages(f *testing.F) {
 	set := s.Define(7, 0, &settings)
 	s.Append(set, Batch{Range: Range{0, 99}, TTL: 5})
 	s.settle(set, 3, 9)
-	s.putLoan(set, Loan{ID: ID{Offset: 12, Term: 1, Counter: 4}, Owner: "o", Until: 9})
+	s.putTimedLease(set, TimedLease{ID: ID{Offset: 12, Term: 1, Counter: 4}, Owner: "o", Until: 9})
 	s.hold(set, 12)
 	s.Freeze()
 	s.EncodePages(func(k, v []byte) { f.Add(k, v) }, func() bool { return true })

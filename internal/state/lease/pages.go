@@ -23,12 +23,12 @@ type pageKey struct {
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot     = 's' // a set without what follows
-	pageChunk    = 'c' // what is settled, held and returned of chunkSize offsets
-	pageTTLs     = 't' // up to ttlsPerPage changes of the time to live
-	pageArrivals = 'm' // dead-letter arrivals at a partition without a set
-	pageDying    = 'd' // up to deadPerPage records that wait for their dead-letter target
-	pageLoans    = 'l' // the loans of loansPerPage offsets
+	pageRoot          = 's' // a set without what follows
+	pageChunk         = 'c' // what is settled, held and returned of chunkSize offsets
+	pageTTLs          = 't' // up to ttlsPerPage changes of the time to live
+	pageArrivals      = 'm' // dead-letter arrivals at a partition without a set
+	pageDeadLettering = 'd' // up to deadPerPage records that wait for their dead-letter target
+	pageTimedLeases   = 'l' // the loans of timedLeasesPerPage offsets
 )
 
 func (k pageKey) appendKey(dst []byte) []byte {
@@ -75,8 +75,8 @@ func (s *State) dropEmpty(set *Set, k uint64) {
 	}
 }
 
-func (s *State) touchDying(set *Set, number uint64) {
-	s.pages.Touch(pageKey{pageDying, set.id, number / deadPerPage})
+func (s *State) touchDeadLettering(set *Set, number uint64) {
+	s.pages.Touch(pageKey{pageDeadLettering, set.id, number / deadPerPage})
 }
 
 // Durable reports that the latest cut is durable, so that its full TTL pages can be
@@ -118,10 +118,10 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		}
 	case pageTTLs:
 		return set.ttls.encode(dst, k.chunk)
-	case pageDying:
-		return set.dying.encode(dst, k.chunk)
-	case pageLoans:
-		if p := set.loans.pages[k.chunk]; p != nil {
+	case pageDeadLettering:
+		return set.deadLettering.encode(dst, k.chunk)
+	case pageTimedLeases:
+		if p := set.timedLeases.pages[k.chunk]; p != nil {
 			return p.encode(dst), true
 		}
 	}
@@ -133,7 +133,7 @@ func (s *Set) encode(dst []byte) []byte {
 	dst = codec.AppendVarint(dst, s.firstUnsettled)
 	dst = codec.AppendVarint(dst, s.next)
 	dst = codec.AppendVarint(dst, s.bytes)
-	dst = codec.AppendUvarint(dst, s.dying.next)
+	dst = codec.AppendUvarint(dst, s.deadLettering.next)
 	dst = codec.AppendUvarint(dst, uint(len(s.marks)))
 	for _, m := range s.marks {
 		dst = codec.AppendVarint(append(dst, m.Priority), m.Below)
@@ -169,7 +169,7 @@ func (s *offsets) encode(dst []byte) []byte {
 	return dst
 }
 
-func (d *dying) encode(dst []byte, chunk uint64) ([]byte, bool) {
+func (d *deadLettering) encode(dst []byte, chunk uint64) ([]byte, bool) {
 	from, _ := d.find(chunk * deadPerPage)
 	to, _ := d.find((chunk + 1) * deadPerPage)
 	for _, x := range d.list[from:to] {
@@ -181,11 +181,11 @@ func (d *dying) encode(dst []byte, chunk uint64) ([]byte, bool) {
 
 // restoring holds a checkpoint's pages until the last one is read.
 type restoring struct {
-	chunks map[pageKey]*container
-	ttls   map[pageKey]ttlPage
-	latest map[pageKey]int64 // of their last change
-	dying  map[record.PartitionID][]Dead
-	loans  map[pageKey]*loanPage
+	chunks        map[pageKey]*container
+	ttls          map[pageKey]ttlPage
+	latest        map[pageKey]int64 // of their last change
+	deadLettering map[record.PartitionID][]Dead
+	timedLeases   map[pageKey]*timedLeasePage
 }
 
 // RestorePage takes a page of a checkpoint, in any order, into a new State. It
@@ -197,7 +197,7 @@ func (s *State) RestorePage(key, value []byte) error {
 			map[pageKey]ttlPage{},
 			map[pageKey]int64{},
 			map[record.PartitionID][]Dead{},
-			map[pageKey]*loanPage{},
+			map[pageKey]*timedLeasePage{},
 		}
 	}
 	r := &reader{codec.NewReader(value)}
@@ -214,17 +214,17 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.restoring.chunks[k] = r.container()
 	case pageTTLs:
 		s.restoring.ttls[k], s.restoring.latest[k] = s.restoreTTLs(k, r)
-	case pageDying:
+	case pageDeadLettering:
 		for n := 0; r.Len() > 0 && n < deadPerPage; n++ {
 			d := Dead{Number: r.Uvarint(math.MaxUint64), Offset: r.offset(), Reason: Reason(r.Byte())}
 			d.Attempts = int32(r.Varint(0, math.MaxInt32))
 			if d.Reason >= reasons {
 				r.Fail("reason %d", d.Reason)
 			}
-			s.restoring.dying[k.id] = append(s.restoring.dying[k.id], d)
+			s.restoring.deadLettering[k.id] = append(s.restoring.deadLettering[k.id], d)
 		}
-	case pageLoans:
-		s.restoring.loans[k] = r.loanPage(k.chunk)
+	case pageTimedLeases:
+		s.restoring.timedLeases[k] = r.timedLeasePage(k.chunk)
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("page %q of the lease sets: %w", key, err)
@@ -239,7 +239,7 @@ func parseKey(key []byte) (k pageKey, ok bool) {
 	k.kind = key[0]
 	switch {
 	case (k.kind == pageRoot || k.kind == pageArrivals) && len(key) == 9:
-	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDying || k.kind == pageLoans) && len(key) == 17:
+	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering || k.kind == pageTimedLeases) && len(key) == 17:
 		k.chunk = binary.BigEndian.Uint64(key[9:])
 	default:
 		return k, false
@@ -252,7 +252,7 @@ func (s *State) restoreRoot(id record.PartitionID, r *reader) {
 	set := &Set{id: id, chunks: map[uint64]*container{}}
 	set.settings = r.settings()
 	set.firstUnsettled, set.next, set.bytes = r.offset(), r.offset(), r.Varint(0, math.MaxInt64)
-	set.dying.next = r.Uvarint(math.MaxUint64)
+	set.deadLettering.next = r.Uvarint(math.MaxUint64)
 	set.marks = make([]Mark, r.Count(256, 2))
 	for i := range set.marks {
 		set.marks[i] = Mark{Priority: r.Byte(), Below: r.offset()}
@@ -337,21 +337,21 @@ func (s *State) Restored() error {
 			return fmt.Errorf("restoring the lease sets: %w: times of partition %d", codec.ErrMalformed, k.id)
 		}
 	}
-	for id, list := range r.dying {
+	for id, list := range r.deadLettering {
 		set := s.sets[id]
 		if set == nil {
 			return fmt.Errorf("restoring the lease sets: %w: dead letters of partition %d", codec.ErrMalformed, id)
 		}
-		set.dying.restore(list)
+		set.deadLettering.restore(list)
 	}
-	for _, k := range sortedPages(r.loans) {
+	for _, k := range sortedPages(r.timedLeases) {
 		set := s.sets[k.id]
 		if set == nil {
 			return fmt.Errorf("restoring the lease sets: %w: loans of partition %d", codec.ErrMalformed, k.id)
 		}
-		set.restoreLoans(k.chunk, r.loans[k])
-		for i := range r.loans[k].list {
-			s.watchLoan(set, &r.loans[k].list[i])
+		set.restoreTimedLeases(k.chunk, r.timedLeases[k])
+		for i := range r.timedLeases[k].list {
+			s.watchTimedLease(set, &r.timedLeases[k].list[i])
 		}
 	}
 	s.restoring = restoring{}

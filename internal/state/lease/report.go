@@ -25,8 +25,8 @@ func (d *Dispatcher) Take(limit int) Change {
 	c := Change{
 		Partition: d.set.id, Bytes: d.unreported.Bytes,
 		Settled: cut(&d.unreported.Settled, limit), Returned: cut(&d.unreported.Returned, limit),
-		Died: cut(&d.unreported.Died, limit), Marks: cut(&d.unreported.Marks, limit),
-		Loans: cut(&d.unreported.Loans, limit), Term: d.term,
+		DeadLettered: cut(&d.unreported.DeadLettered, limit), Marks: cut(&d.unreported.Marks, limit),
+		TimedLeases: cut(&d.unreported.TimedLeases, limit), Term: d.term,
 	}
 	d.unreported.Bytes = 0
 	d.marksInFlight += len(c.Marks)
@@ -54,11 +54,11 @@ func (c *Change) count() int64 {
 	for _, r := range c.Settled {
 		n += r.Len()
 	}
-	for _, d := range c.Died {
+	for _, d := range c.DeadLettered {
 		n += d.Len()
 	}
-	for i := range c.Loans {
-		if c.Loans[i].What == Lend {
+	for i := range c.TimedLeases {
+		if c.TimedLeases[i].What == TimedGrant {
 			n++
 		}
 	}
@@ -67,7 +67,7 @@ func (c *Change) count() int64 {
 
 // Items returns how long the lists are together.
 func (c *Change) Items() int {
-	return len(c.Settled) + len(c.Returned) + len(c.Died) + len(c.Marks) + len(c.Loans)
+	return len(c.Settled) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases)
 }
 
 // mergeSettled sorts and merges the settled ranges.
@@ -94,10 +94,10 @@ func (d *Dispatcher) Refused(c *Change) {
 	out.Bytes += c.Bytes
 	out.Settled = append(c.Settled, out.Settled...)
 	out.Returned = append(c.Returned, out.Returned...)
-	out.Died = append(c.Died, out.Died...)
+	out.DeadLettered = append(c.DeadLettered, out.DeadLettered...)
 	out.Marks = append(c.Marks, out.Marks...)
 	d.marksInFlight -= len(c.Marks)
-	out.Loans = append(c.Loans, out.Loans...)
+	out.TimedLeases = append(c.TimedLeases, out.TimedLeases...)
 	d.pending += c.count()
 }
 
@@ -108,14 +108,14 @@ func (d *Dispatcher) Applied(c *Change) {
 	d.pendingBytes -= c.Bytes
 	d.marksInFlight -= len(c.Marks)
 	d.shrinking = d.shrinking && d.marksInFlight+len(d.unreported.Marks) > 0
-	for i := range c.Loans {
-		d.loanApplied(&c.Loans[i])
+	for i := range c.TimedLeases {
+		d.timedLeaseApplied(&c.TimedLeases[i])
 	}
 	maps.DeleteFunc(d.discarding, func(o record.Offset, _ struct{}) bool { return d.set.Settled(o) })
 	if len(d.pendingLevels) == 0 {
 		return
 	}
-	for _, x := range c.Died {
+	for _, x := range c.DeadLettered {
 		for o := x.First; o <= x.Last; o++ {
 			delete(d.pendingLevels, o)
 		}

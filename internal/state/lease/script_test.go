@@ -28,19 +28,19 @@ func TestScripts(t *testing.T) {
 }
 
 type harness struct {
-	t         *testing.T
-	s         *State
-	set       *Set
-	d         *Dispatcher
-	term      record.Term
-	now       record.LogTime
-	levels    map[record.Offset]uint8 // of the records there are
-	consumers map[string]*Consumer
-	holders   map[string]*Holder
-	leases    map[string]ID // the latest by record and holder
-	fx        Effects
-	keys      map[record.Offset]string
-	loans     map[string]ID // the latest by owner and record
+	t           *testing.T
+	s           *State
+	set         *Set
+	d           *Dispatcher
+	term        record.Term
+	now         record.LogTime
+	levels      map[record.Offset]uint8 // of the records there are
+	consumers   map[string]*Consumer
+	holders     map[string]*Holder
+	leases      map[string]ID // the latest by record and holder
+	fx          Effects
+	keys        map[record.Offset]string
+	timedLeases map[string]ID // the latest by owner and record
 }
 
 // number reads name=n of the words, or returns a default.
@@ -104,7 +104,7 @@ func (h *harness) run(w []string) string {
 	case "state":
 		return h.state()
 	case "lend", "settle", "extend", "claim", "tick", "loans", "reload":
-		return h.loan(w)
+		return h.timedLease(w)
 	default:
 		h.t.Fatalf("no such command: %v", w)
 	}
@@ -140,7 +140,7 @@ func (h *harness) begin(w []string) {
 	s.InFlightLimit = int32(number(w, "inflight", 0))
 	s.Retry = Retry{First: number(w, "retry", 0), Factor: 2000, Cap: 1000}
 	s.MessageTTL = number(w, "ttl", -1)
-	*h = harness{t: h.t, s: New(nil), now: 1000, levels: map[record.Offset]uint8{}, keys: map[record.Offset]string{}, loans: map[string]ID{}}
+	*h = harness{t: h.t, s: New(nil), now: 1000, levels: map[record.Offset]uint8{}, keys: map[record.Offset]string{}, timedLeases: map[string]ID{}}
 	h.set = h.s.Define(1, 0, &s)
 	h.open()
 }
@@ -231,7 +231,7 @@ func (h *harness) deliver(most int) string {
 }
 
 func (h *harness) verdict(w []string) string {
-	v := map[string]Verdict{"accept": Accept, "release": Release, "count": ReleaseCounted, "reject": Reject}[w[0]]
+	v := map[string]Outcome{"accept": Accept, "release": Release, "count": ReleaseCounted, "reject": Reject}[w[0]]
 	out := ""
 	for _, o := range w[2:] {
 		if !h.d.Settle(h.holders[w[1]], h.leases[w[1]+o], v) {

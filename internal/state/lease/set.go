@@ -21,12 +21,12 @@ type Set struct {
 	chunks        map[uint64]*container
 	settled, held int64
 
-	bytes   int64 // of the bodies of unsettled records, as reported by publishers
-	marks   []Mark
-	ttls    ttls
-	dying   dying
-	loans   loans
-	arrived arrivals
+	bytes         int64 // of the bodies of unsettled records, as reported by publishers
+	marks         []Mark
+	ttls          ttls
+	deadLettering deadLettering
+	timedLeases   timedLeases
+	arrived       arrivals
 
 	cut uint32 // since which the root page is marked as changed
 }
@@ -54,8 +54,8 @@ func (s *Set) Next() record.Offset { return s.next }
 // included.
 func (s *Set) Unsettled() int64 { return int64(s.next-s.firstUnsettled) - s.settled }
 
-// Dying returns how many records wait for their dead-letter target.
-func (s *Set) Dying() int64 { return int64(len(s.dying.list)) }
+// DeadLettering returns how many records wait for their dead-letter target.
+func (s *Set) DeadLettering() int64 { return int64(len(s.deadLettering.list)) }
 
 // Bytes returns the size of the bodies of unsettled records.
 func (s *Set) Bytes() int64 { return s.bytes }
@@ -166,7 +166,7 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 		return 0
 	}
 	s.touch(set)
-	s.dropLoans(set, lo, hi)
+	s.dropTimedLeases(set, lo, hi)
 	if lo == set.firstUnsettled {
 		return s.raiseFirstUnsettled(set, hi+1)
 	}

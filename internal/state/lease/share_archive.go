@@ -16,8 +16,8 @@ func (s *Shares) archive(x *Share, o record.Offset) {
 
 // settleDead settles the dying records up to a number, whose dead letters have arrived.
 func (s *Shares) settleDead(x *Share, through uint64) {
-	for x.set.Dying() > 0 && x.set.dying.list[0].Number <= through {
-		d := x.set.dying.list[0]
+	for x.set.DeadLettering() > 0 && x.set.deadLettering.list[0].Number <= through {
+		d := x.set.deadLettering.list[0]
 		s.sets.SettleDead(x.set, d.Number, 0)
 		s.archive(x, d.Offset)
 	}

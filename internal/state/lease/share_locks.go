@@ -37,7 +37,7 @@ func (x *Share) Available(from, limit record.Offset) iter.Seq[Acquired] {
 			}
 			o = x.firstAvailable(end)
 		}
-		if o < limit && int64(len(x.retryAt))+x.set.Dying() < maxSetAside {
+		if o < limit && int64(len(x.retryAt))+x.set.DeadLettering() < maxSetAside {
 			yield(Acquired{Range{o, limit - 1}, 1})
 		}
 	}
@@ -218,7 +218,7 @@ func (s *Shares) retry(x *Share, o record.Offset, at record.LogTime) {
 		x.retryAt = map[record.Offset]record.LogTime{}
 	}
 	x.retryAt[o] = at
-	heap.Push(&s.retries, loanEnd{at, record.PartitionID(x.id), o})
+	heap.Push(&s.retries, timedLeaseEnd{at, record.PartitionID(x.id), o})
 }
 
 func (s *Shares) reject(x *Share, r Range) {

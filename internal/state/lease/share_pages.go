@@ -13,7 +13,7 @@ import (
 const (
 	pageLastShare = 'N' // the latest ShareID
 	pageShare     = 'S' // a share's key and locks
-	pageRetries   = 'R' // the backoffs of loansPerPage offsets
+	pageRetries   = 'R' // the backoffs of timedLeasesPerPage offsets
 
 	shareKeySize = 1 + 8 + 8
 )
@@ -23,7 +23,7 @@ func (s *Shares) touch(x *Share) {
 }
 
 func (s *Shares) touchRetry(x *Share, o record.Offset) {
-	s.pages.Touch(pageKey{pageRetries, record.PartitionID(x.id), loanPageOf(o)})
+	s.pages.Touch(pageKey{pageRetries, record.PartitionID(x.id), timedLeasePageOf(o)})
 }
 
 // Freeze makes the present state the cut of a checkpoint.
@@ -51,8 +51,8 @@ func (s *Shares) encodePage(dst []byte, k pageKey) (_ []byte, exists bool) {
 	case x == nil:
 		return dst, false
 	case k.kind == pageRetries:
-		for i := range uint64(loansPerPage) {
-			if at, ok := x.retryAt[record.Offset(k.chunk*loansPerPage+i)]; ok {
+		for i := range uint64(timedLeasesPerPage) {
+			if at, ok := x.retryAt[record.Offset(k.chunk*timedLeasesPerPage+i)]; ok {
 				dst, exists = codec.AppendVarint(codec.AppendUvarint(dst, i), at), true
 			}
 		}
@@ -89,7 +89,7 @@ func (s *Shares) RestorePage(key, value []byte) error {
 		}
 	case pageRetries:
 		for r.Len() > 0 {
-			s.retry(x, record.Offset(number*loansPerPage+r.Uvarint(loansPerPage-1)), record.LogTime(r.Varint(0, math.MaxInt64)))
+			s.retry(x, record.Offset(number*timedLeasesPerPage+r.Uvarint(timedLeasesPerPage-1)), record.LogTime(r.Varint(0, math.MaxInt64)))
 		}
 	}
 	if err := r.Close(); err != nil {

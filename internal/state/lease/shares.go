@@ -28,7 +28,7 @@ type Shares struct {
 	// locking are the shares that may have locks, by when the first one may end.
 	locking deadline.Queue[*Share]
 	// retries is when records that wait for their next attempt may be acquired again.
-	retries loanEnds
+	retries timedLeaseEnds
 
 	pages *page.Set[pageKey]
 }
@@ -119,7 +119,7 @@ type Progress struct {
 	Lag   int64
 	// Of the lag, Locked are with members, Retrying wait for their next attempt and Dying
 	// for the dead-letter topic.
-	Locked, Retrying, Dying int64
+	Locked, Retrying, DeadLettering int64
 	// Archived were given up and can be redriven.
 	Archived int64
 }
@@ -130,7 +130,7 @@ func (s *Shares) Progress(x *Share) Progress {
 	start = max(start, x.set.firstUnsettled)
 	return Progress{
 		Start: start, Lag: max(0, min(int64(end-start), int64(end-x.set.next)+x.set.Unsettled())),
-		Locked: x.locked, Retrying: int64(len(x.retryAt)), Dying: x.set.Dying(), Archived: x.archive.held,
+		Locked: x.locked, Retrying: int64(len(x.retryAt)), DeadLettering: x.set.DeadLettering(), Archived: x.archive.held,
 	}
 }
 
@@ -284,7 +284,7 @@ func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 		}
 	}
 	for n := 0; n < endsPerTick && len(s.retries) > 0 && s.retries[0].at <= now; {
-		end := heap.Pop(&s.retries).(loanEnd)
+		end := heap.Pop(&s.retries).(timedLeaseEnd)
 		err := s.update(s.byID[ShareID(end.set)], changed, func(x *Share) {
 			s.touchRetry(x, end.offset)
 			delete(x.retryAt, end.offset)

@@ -14,13 +14,13 @@ import (
 
 // modelRecord is what the rules of share groups say of one record.
 type modelRecord struct {
-	member            string         // who has its lock
-	until             record.LogTime // of the lock, or of the backoff
-	failures          int32
-	done, dying, dead bool
+	member                    string         // who has its lock
+	until                     record.LogTime // of the lock, or of the backoff
+	failures                  int32
+	done, deadLettering, dead bool
 }
 
-func (r *modelRecord) available() bool { return !r.done && !r.dying && r.until == 0 }
+func (r *modelRecord) available() bool { return !r.done && !r.deadLettering && r.until == 0 }
 
 // shareModel holds a share against a table of records. One replica runs all the time, the
 // other is restored from its checkpoints.
@@ -72,7 +72,7 @@ func (m *shareModel) fail(r *modelRecord, rejected bool) {
 	switch r.failures++; {
 	case r.done:
 	case rejected || r.failures > m.settings.DeliveryLimit:
-		r.dying, r.done, r.dead = m.settings.DeadLetter, !m.settings.DeadLetter, !m.settings.DeadLetter
+		r.deadLettering, r.done, r.dead = m.settings.DeadLetter, !m.settings.DeadLetter, !m.settings.DeadLetter
 	case m.settings.Retry.First > 0:
 		r.until = m.now + record.LogTime(m.settings.Retry.First<<(r.failures-1))
 	}
@@ -148,7 +148,7 @@ func (m *shareModel) step() {
 		m.each(func(r *modelRecord) bool { return r.member == member }, func(r *modelRecord) { m.fail(r, false) })
 	case n < 91:
 		m.apply(&BuryLetters{m.share().id, 1 << 40})
-		m.each(func(r *modelRecord) bool { return r.dying }, func(r *modelRecord) { r.dying, r.dead, r.done = false, !r.done, true })
+		m.each(func(r *modelRecord) bool { return r.deadLettering }, func(r *modelRecord) { r.deadLettering, r.dead, r.done = false, !r.done, true })
 	case n < 92:
 		want := m.each(func(r *modelRecord) bool { return r.dead }, func(r *modelRecord) { *r = modelRecord{} })
 		if got := m.apply(&RedriveShares{"g"}).Redriven; got != want {
@@ -189,12 +189,12 @@ func (m *shareModel) checkpoint() {
 func (m *shareModel) checkProgress() {
 	count := func(is func(*modelRecord) bool) int64 { return m.each(is, func(*modelRecord) {}) }
 	want := Progress{
-		Start:    modelBase,
-		Lag:      count(func(r *modelRecord) bool { return !r.done }),
-		Locked:   count(func(r *modelRecord) bool { return r.member != "" }),
-		Retrying: count(func(r *modelRecord) bool { return r.member == "" && r.until > 0 }),
-		Dying:    count(func(r *modelRecord) bool { return r.dying }),
-		Archived: count(func(r *modelRecord) bool { return r.dead }),
+		Start:         modelBase,
+		Lag:           count(func(r *modelRecord) bool { return !r.done }),
+		Locked:        count(func(r *modelRecord) bool { return r.member != "" }),
+		Retrying:      count(func(r *modelRecord) bool { return r.member == "" && r.until > 0 }),
+		DeadLettering: count(func(r *modelRecord) bool { return r.deadLettering }),
+		Archived:      count(func(r *modelRecord) bool { return r.dead }),
 	}
 	for i := 0; i < len(m.records) && m.records[i].done; i++ {
 		want.Start++
@@ -246,7 +246,7 @@ func FuzzShareCommand(f *testing.F) {
 		s := NewShares(func(record.PartitionID) (record.Offset, record.Offset, bool) { return 0, 10_000, true })
 		for _, c := range []ShareCommand{&OpenShare{ShareKey: modelKey}, take, c} {
 			s.Apply(1, c, func(x *Share) {
-				if p := s.Progress(x); p.Locked+p.Retrying+p.Dying != x.set.held {
+				if p := s.Progress(x); p.Locked+p.Retrying+p.DeadLettering != x.set.held {
 					t.Fatalf("%+v, but %d are held", p, x.set.held)
 				}
 			})

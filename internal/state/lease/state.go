@@ -21,7 +21,7 @@ type State struct {
 	cut uint32
 	// ends are the deadlines of loans; endsKept is how many there may be before
 	// stale ones are purged.
-	ends     loanEnds
+	ends     timedLeaseEnds
 	endsKept int
 
 	restoring restoring
@@ -64,8 +64,8 @@ type Effects struct {
 	Delayed []Delayed
 	// Changed are the sets whose floor or number of records changed, each once.
 	Changed []*Set
-	// Dying are the sets that got records to dead-letter, each once.
-	Dying []*Set
+	// DeadLettering are the sets that got records to dead-letter, each once.
+	DeadLettering []*Set
 	// Gone are records of grouped and fair sets that were in flight and will
 	// not be delivered again: they are settled or dying.
 	Gone []Gone
@@ -104,10 +104,10 @@ func (e *Effects) Reset() {
 	clear(e.Requeued)
 	clear(e.Delayed)
 	clear(e.Changed)
-	clear(e.Dying)
+	clear(e.DeadLettering)
 	clear(e.Gone)
 	e.Delayed, e.Gone = e.Delayed[:0], e.Gone[:0]
-	e.Requeued, e.Changed, e.Dying = e.Requeued[:0], e.Changed[:0], e.Dying[:0]
+	e.Requeued, e.Changed, e.DeadLettering = e.Requeued[:0], e.Changed[:0], e.DeadLettering[:0]
 }
 
 func addOnce(list []*Set, set *Set) []*Set {
@@ -151,11 +151,11 @@ func (s *State) Drop(id record.PartitionID) {
 		s.touchTTL(set, &set.ttls.pages[i])
 	}
 	delete(s.fullTTLs, set)
-	for i := range set.dying.list {
-		s.touchDying(set, set.dying.list[i].Number)
+	for i := range set.deadLettering.list {
+		s.touchDeadLettering(set, set.deadLettering.list[i].Number)
 	}
-	for _, k := range slices.Sorted(maps.Keys(set.loans.pages)) {
-		s.touchLoans(set, k)
+	for _, k := range slices.Sorted(maps.Keys(set.timedLeases.pages)) {
+		s.touchTimedLeases(set, k)
 	}
 	delete(s.sets, id)
 }
@@ -206,13 +206,13 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 	for i, m := range c.Marks {
 		set.mark(m, i > 0 && c.Marks[i-1].Priority == m.Priority && m.Below < c.Marks[i-1].Below)
 	}
-	for i := range c.Loans {
-		s.applyLoanChange(now, c.Term, set, &c.Loans[i], fx)
+	for i := range c.TimedLeases {
+		s.applyTimedLeaseChange(now, c.Term, set, &c.TimedLeases[i], fx)
 	}
 	for _, x := range c.Returned {
 		s.countReturn(set, x, fx)
 	}
-	for _, d := range c.Died {
+	for _, d := range c.DeadLettered {
 		for o := d.First; o <= min(d.Last, set.next-1); o++ {
 			switch {
 			case set.Settled(o):
@@ -220,7 +220,7 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 				fx.Requeued = append(fx.Requeued, Returned{Set: set, Offset: o, Attempts: set.Attempts(o)})
 			default:
 				if s.markDead(set, o, d.Reason) {
-					fx.Dying = addOnce(fx.Dying, set)
+					fx.DeadLettering = addOnce(fx.DeadLettering, set)
 				}
 				fx.gone(set, o)
 			}
@@ -250,7 +250,7 @@ func (s *State) countReturn(set *Set, x Return, fx *Effects) {
 	n := int32(c.countReturn(low(o)))
 	if limit := set.settings.ReturnLimit(); limit >= 0 && n > limit {
 		if s.markDead(set, o, DeliveryLimit) {
-			fx.Dying = addOnce(fx.Dying, set)
+			fx.DeadLettering = addOnce(fx.DeadLettering, set)
 		}
 		fx.gone(set, o)
 		return

@@ -75,10 +75,10 @@ type Node struct {
 	// Key is its public key.
 	Key []byte
 	Info
-	// Life counts its starts as far as the log knows them, 0 before the first.
+	// Incarnation counts its starts as far as the log knows them, 0 before the first.
 	// Started is when the latest was logged.
-	Life    uint64
-	Started record.LogTime
+	Incarnation uint64
+	Started     record.LogTime
 	// Replaces is the node whose place it takes, 0 if none.
 	Replaces record.NodeID
 	// Retired: it has left for good.

@@ -89,14 +89,14 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 
 func (n *Node) appendTo(dst []byte) []byte {
 	dst = n.Info.appendTo(codec.AppendBytes(dst, n.Key))
-	dst = codec.AppendVarint(codec.AppendUvarint(dst, n.Life), n.Started)
+	dst = codec.AppendVarint(codec.AppendUvarint(dst, n.Incarnation), n.Started)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, n.Replaces), n.Retired)
 	return codec.AppendUvarint(codec.AppendUvarint(dst, n.count), n.nonce)
 }
 
 func readMember(id record.NodeID, r *codec.Reader) *Node {
 	return &Node{
-		ID: id, Key: readKey(r), Info: readInfo(r), Life: r.Uvarint(math.MaxUint64),
+		ID: id, Key: readKey(r), Info: readInfo(r), Incarnation: r.Uvarint(math.MaxUint64),
 		Started: record.LogTime(r.Varint(math.MinInt64, math.MaxInt64)), Replaces: readNode(r), Retired: r.Bool(),
 		count: r.Uvarint(math.MaxUint64), nonce: r.Uvarint(math.MaxUint64),
 	}

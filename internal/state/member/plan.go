@@ -46,7 +46,7 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 		return places, nil
 	}
 	for _, n := range s.Nodes() {
-		if (s.heir(n.ID) != n.ID || !slices.Contains(placed, s.position(n.ID))) && s.free(n.ID) {
+		if (s.successor(n.ID) != n.ID || !slices.Contains(placed, s.position(n.ID))) && s.free(n.ID) {
 			retire = append(retire, n.ID)
 		}
 	}
@@ -82,9 +82,9 @@ func (s *Snapshot) position(id record.NodeID) record.NodeID {
 	return slices.Min(append(s.line(id), id))
 }
 
-// heir returns who is to have a node's place in the end: the latest that replaces it,
+// successor returns who is to have a node's place in the end: the latest that replaces it,
 // or itself.
-func (s *Snapshot) heir(id record.NodeID) record.NodeID {
+func (s *Snapshot) successor(id record.NodeID) record.NodeID {
 	return slices.Max(append(s.line(id), id))
 }
 
@@ -120,7 +120,7 @@ func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
 	for _, id := range f.Shards {
 		p := s.Placement(id)
 		for _, position := range positions {
-			if heir := s.heir(position); !slices.Contains(p.Voters, heir) && !(slices.Contains(p.Learners, heir) && f.Holds(id, heir)) {
+			if successor := s.successor(position); !slices.Contains(p.Voters, successor) && !(slices.Contains(p.Learners, successor) && f.Holds(id, successor)) {
 				return false
 			}
 		}
@@ -132,13 +132,13 @@ func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
 func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.NodeID) (next Placement) {
 	now := s.Placement(id)
 	take := func(position record.NodeID) record.NodeID {
-		heir := s.heir(position)
-		if heir == position || slices.Contains(now.Voters, heir) || slices.Contains(now.Learners, heir) && f.Holds(id, heir) {
-			return heir
+		successor := s.successor(position)
+		if successor == position || slices.Contains(now.Voters, successor) || slices.Contains(now.Learners, successor) && f.Holds(id, successor) {
+			return successor
 		}
-		next.Learners = append(next.Learners, heir)
+		next.Learners = append(next.Learners, successor)
 		for _, n := range slices.Concat(now.Voters, now.Learners) {
-			if n != heir && s.position(n) == position {
+			if n != successor && s.position(n) == position {
 				return n
 			}
 		}

@@ -104,7 +104,7 @@ func (w *world) apply(cmd Command) string {
 	case *Join:
 		return fmt.Sprintf("node %d", result.Node)
 	case *Start:
-		return fmt.Sprintf("life %d", result.Life)
+		return fmt.Sprintf("life %d", result.Incarnation)
 	case *Place:
 		return fmt.Sprintf("revision %d", result.Revision)
 	}
@@ -161,7 +161,7 @@ func (w *world) String() string {
 	out := []string{fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s", s.founder, s.FeatureLevel(), s.revision, s.authority.Certificate, s.authority.Key)}
 	for id := range s.last + 1 {
 		if n := s.Node(id); n != nil {
-			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d", n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Life, n.Started))
+			out = append(out, fmt.Sprintf("node %d key %s at %s rack %q kafka %s level %d, life %d since %d", n.ID, n.Key, n.Peers, n.Rack, n.Address("kafka"), n.Info.Level, n.Incarnation, n.Started))
 			if n.Replaces != 0 || n.Retired {
 				out = append(out, fmt.Sprintf("  replaces %d, retired %v", n.Replaces, n.Retired))
 			}

@@ -26,8 +26,8 @@ type invitation struct {
 type Result struct {
 	// Node is who has joined.
 	Node record.NodeID
-	// Life is what Start has begun.
-	Life uint64
+	// Incarnation is what Start has begun.
+	Incarnation uint64
 	// Revision is that of a Place.
 	Revision uint32
 }
@@ -106,7 +106,7 @@ func (s *State) found(cmd *Found) error {
 	s.root(func(next *Snapshot) {
 		next.authority, next.founder, next.last, next.level = cmd.Authority, cmd.Node, cmd.Node, max(cmd.Level, 1)
 	})
-	s.put(&Node{ID: cmd.Node, Key: cmd.Key, Info: cmd.Info, Life: 1}) // it has begun before it was founded
+	s.put(&Node{ID: cmd.Node, Key: cmd.Key, Info: cmd.Info, Incarnation: 1}) // it has begun before it was founded
 	return nil
 }
 
@@ -199,16 +199,16 @@ func (s *State) start(now record.LogTime, cmd *Start) (Result, error) {
 		return Result{}, err
 	case old.Outdates(cmd.Count, cmd.Nonce):
 		return Result{}, fmt.Errorf("%w: it counts %d starts, the log %d", ErrOldFolder, cmd.Count, old.count)
-	case cmd.Count == old.count && old.Life > 0: // the answer was lost
-		return Result{Life: old.Life}, nil
+	case cmd.Count == old.count && old.Incarnation > 0: // the answer was lost
+		return Result{Incarnation: old.Incarnation}, nil
 	}
 	if err := cmd.Info.check(); err != nil {
 		return Result{}, err
 	}
 	n := *old
-	n.Info, n.count, n.nonce, n.Started, n.Life = cmd.Info, cmd.Count, cmd.Nonce, now, old.Life+1
+	n.Info, n.count, n.nonce, n.Started, n.Incarnation = cmd.Info, cmd.Count, cmd.Nonce, now, old.Incarnation+1
 	s.put(&n)
-	return Result{Life: n.Life}, nil
+	return Result{Incarnation: n.Incarnation}, nil
 }
 
 func (s *State) place(cmd *Place) (Result, error) {

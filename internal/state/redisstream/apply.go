@@ -52,7 +52,7 @@ func (x *Join) apply(s *State, now record.LogTime, _ Log) (any, error) {
 	c := g.byName[x.Consumer]
 	switch {
 	case x.Leave && c != nil:
-		had := c.loans
+		had := c.pendingEntries
 		g.leave(c)
 		return had, nil
 	case x.Leave, c != nil:
@@ -90,8 +90,8 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 	if g := s.Group(x.Partition, x.Group); g != nil && g.position.ID.Compare(x.After) < 0 {
 		return nil, ErrMoved
 	}
-	if !x.Settled && s.loans >= MaxLoans {
-		return nil, fmt.Errorf("%w entries are not acknowledged: a shard has room for %d", ErrTooMany, MaxLoans)
+	if !x.Settled && s.pendingEntries >= MaxPendingEntries {
+		return nil, fmt.Errorf("%w entries are not acknowledged: a shard has room for %d", ErrTooMany, MaxPendingEntries)
 	}
 	g, c, err := s.meet(now, &x.In, x.Consumer)
 	if err != nil {
@@ -108,7 +108,7 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 			}
 			t.N++
 			if g.position.advance(&e, id, o); !x.Settled {
-				g.lend(c, Loan{ID: id, Offset: o, Delivered: now, Count: 1})
+				g.lend(c, PendingEntry{ID: id, Offset: o, Delivered: now, Count: 1})
 				c.active = now
 			}
 		}
@@ -144,7 +144,7 @@ func recount(was, how int64) int64 {
 }
 
 // redeliver gives a loan to a consumer, and returns it as it is then.
-func (g *Group) redeliver(now record.LogTime, c *Consumer, l Loan, how Redelivery) Loan {
+func (g *Group) redeliver(now record.LogTime, c *Consumer, l PendingEntry, how Redelivery) PendingEntry {
 	l.Delivered, l.Count = max(now-record.LogTime(how.Idle), 0), recount(l.Count, how.Count)
 	return g.lend(c, l)
 }
@@ -157,16 +157,16 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 	if x.Last.ID.Compare(g.position.ID) > 0 {
 		g.position.ID, g.position.Next = x.Last.ID, x.Last.Next
 	}
-	var claimed []Loan
+	var claimed []PendingEntry
 	for _, e := range x.Entries {
-		l, lent := g.loans.get(e.ID)
-		if !lent {
-			l = Loan{ID: e.ID, Offset: e.Offset, Count: 1}
+		l, pending := g.pendingEntries.get(e.ID)
+		if !pending {
+			l = PendingEntry{ID: e.ID, Offset: e.Offset, Count: 1}
 		}
 		switch {
 		case !log.Has(l.Offset):
 			g.settle(e.ID)
-		case !lent && (!x.Force || s.loans >= MaxLoans):
+		case !pending && (!x.Force || s.pendingEntries >= MaxPendingEntries):
 		case l.idle(now, x.MinIdle):
 			claimed = append(claimed, g.redeliver(now, c, l, x.Redelivery))
 			c.active = now
@@ -176,7 +176,7 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 }
 
 // idle reports whether a loan is released, or was delivered at least so many ms ago.
-func (l *Loan) idle(now record.LogTime, ms int64) bool {
+func (l *PendingEntry) idle(now record.LogTime, ms int64) bool {
 	return l.Consumer == 0 || int64(now-l.Delivered) >= ms
 }
 
@@ -190,7 +190,7 @@ func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
 		return nil, err
 	}
 	swept, looks := &Swept{}, sweepLooks*x.Most
-	for l := range g.loans.all(Filter{From: x.From}) {
+	for l := range g.pendingEntries.all(Filter{From: x.From}) {
 		if looks == 0 || len(swept.Missing)+len(swept.Claimed) == x.Most {
 			swept.Next = l.ID
 			break
@@ -231,8 +231,8 @@ func (x *Reclaim) apply(s *State, now record.LogTime, log Log) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := Reclaimed{At: now, Loans: g.loans.oldest(log, now-record.LogTime(x.MinIdle), max(x.Most, 1))}
-	for _, l := range r.Loans {
+	r := Reclaimed{At: now, PendingEntries: g.pendingEntries.oldest(log, now-record.LogTime(x.MinIdle), max(x.Most, 1))}
+	for _, l := range r.PendingEntries {
 		g.redeliver(now, c, l, Redelivery{Count: CountUp})
 		c.active = now
 	}
@@ -247,12 +247,12 @@ func (x *Release) apply(s *State, _ record.LogTime, log Log) (any, error) {
 	g.touch()
 	n := 0
 	for _, e := range x.Entries {
-		l, lent := g.loans.get(e.ID)
-		if !lent {
-			if !log.Has(e.Offset) || s.loans >= MaxLoans {
+		l, pending := g.pendingEntries.get(e.ID)
+		if !pending {
+			if !log.Has(e.Offset) || s.pendingEntries >= MaxPendingEntries {
 				continue
 			}
-			l = Loan{ID: e.ID, Offset: e.Offset}
+			l = PendingEntry{ID: e.ID, Offset: e.Offset}
 		}
 		l.Delivered, l.Count = 0, recount(l.Count, x.Count)
 		g.lend(nil, l)

@@ -117,8 +117,8 @@ type Reclaim struct {
 
 // Reclaimed is the loans that a Reclaim took at some time, as they were before.
 type Reclaimed struct {
-	At    record.LogTime
-	Loans []Loan
+	At             record.LogTime
+	PendingEntries []PendingEntry
 }
 
 // Release takes loans from their consumers, so that any can claim them at once. The result
@@ -144,7 +144,7 @@ type Sweep struct {
 
 // Swept is what a Sweep has done.
 type Swept struct {
-	Claimed []Loan
+	Claimed []PendingEntry
 	Missing []record.EntryID // are gone from the log, and are not lent any more
 	Next    record.EntryID   // where to go on; zero: that was all
 }

@@ -94,7 +94,7 @@ func unrefer(groups []*Group, refs Refs, id record.EntryID) bool {
 	for _, g := range groups {
 		if refs == DropRefs {
 			g.settle(id)
-		} else if _, lent := g.loans.get(id); lent || g.position.ID.Compare(id) < 0 {
+		} else if _, pending := g.pendingEntries.get(id); pending || g.position.ID.Compare(id) < 0 {
 			return false
 		}
 	}

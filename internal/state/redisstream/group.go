@@ -10,17 +10,17 @@ import (
 
 // Group is a group of one partition. It belongs to the loop of the shard.
 type Group struct {
-	number    uint64 // within the shard, never reused
-	partition record.PartitionID
-	name      string
-	position  Position
-	consumers []*Consumer // by number
-	byName    map[string]*Consumer
-	last      uint32 // number of the newest consumer
-	loans     loans
-	turns     int64 // see Loan.turn
-	state     *State
-	whole     bool // its own page was restored
+	number         uint64 // within the shard, never reused
+	partition      record.PartitionID
+	name           string
+	position       Position
+	consumers      []*Consumer // by number
+	byName         map[string]*Consumer
+	last           uint32 // number of the newest consumer
+	pendingEntries pendingEntries
+	turns          int64 // see Loan.turn
+	state          *State
+	whole          bool // its own page was restored
 }
 
 // Position is how far a group has read.
@@ -35,11 +35,11 @@ type Position struct {
 
 // Consumer is somebody who reads for a group.
 type Consumer struct {
-	number uint32
-	name   string
-	seen   record.LogTime // when it last asked
-	active record.LogTime // when it last got something, 0: never
-	loans  int
+	number         uint32
+	name           string
+	seen           record.LogTime // when it last asked
+	active         record.LogTime // when it last got something, 0: never
+	pendingEntries int
 }
 
 // Name returns the group's name.
@@ -49,7 +49,7 @@ func (g *Group) Name() string { return g.name }
 func (g *Group) Position() Position { return g.position }
 
 // Pending returns how many entries are lent.
-func (g *Group) Pending() int { return g.loans.n }
+func (g *Group) Pending() int { return g.pendingEntries.n }
 
 // Consumers returns the consumers by name.
 func (g *Group) Consumers() []*Consumer {
@@ -72,26 +72,26 @@ func (c *Consumer) Seen() record.LogTime { return c.seen }
 func (c *Consumer) Active() record.LogTime { return c.active }
 
 // Pending returns how many entries the consumer has.
-func (c *Consumer) Pending() int { return c.loans }
+func (c *Consumer) Pending() int { return c.pendingEntries }
 
 // Released returns how many loans no consumer has.
 func (g *Group) Released() int {
-	n := g.loans.n
+	n := g.pendingEntries.n
 	for _, c := range g.consumers {
-		n -= c.loans
+		n -= c.pendingEntries
 	}
 	return n
 }
 
 // List returns the first n loans that a filter selects, by id.
-func (g *Group) List(f Filter, n int) (list []Loan) {
+func (g *Group) List(f Filter, n int) (list []PendingEntry) {
 	if f.Of != nil {
-		n = min(n, f.Of.loans)
+		n = min(n, f.Of.pendingEntries)
 	}
 	if n <= 0 {
 		return nil
 	}
-	for l := range g.loans.all(f) {
+	for l := range g.pendingEntries.all(f) {
 		if list = append(list, *l); len(list) == n {
 			break
 		}
@@ -100,7 +100,7 @@ func (g *Group) List(f Filter, n int) (list []Loan) {
 }
 
 // Owner returns the name of the consumer that has a loan, "" if it is released.
-func (g *Group) Owner(l *Loan) string {
+func (g *Group) Owner(l *PendingEntry) string {
 	if c := g.numbered(l.Consumer); c != nil {
 		return c.name
 	}
@@ -110,7 +110,7 @@ func (g *Group) Owner(l *Loan) string {
 // IdleSince returns when the loan was delivered that Reclaim would take first, and false if
 // there is none.
 func (g *Group) IdleSince(log Log) (record.LogTime, bool) {
-	if list := g.loans.oldest(log, math.MaxInt64, 1); len(list) > 0 {
+	if list := g.pendingEntries.oldest(log, math.MaxInt64, 1); len(list) > 0 {
 		return list[0].Delivered, true
 	}
 	return 0, false
@@ -127,20 +127,20 @@ func (g *Group) numbered(n uint32) *Consumer {
 
 // lend makes a loan a consumer's, or nobody's for nil, whoever had the entry before, and
 // returns it. The group's own page must have been touched.
-func (g *Group) lend(c *Consumer, l Loan) Loan {
+func (g *Group) lend(c *Consumer, l PendingEntry) PendingEntry {
 	g.turns++
 	if l.turn, l.Consumer = g.turns, 0; c != nil {
 		l.Consumer = c.number
-		c.loans++
+		c.pendingEntries++
 	}
-	was, _ := g.loans.put(l)
+	was, _ := g.pendingEntries.put(l)
 	g.disown(was.Consumer)
 	return l
 }
 
 // settle ends the loan of an entry, and returns it; ok is false if there was none.
-func (g *Group) settle(id record.EntryID) (was Loan, ok bool) {
-	was, ok = g.loans.remove(id)
+func (g *Group) settle(id record.EntryID) (was PendingEntry, ok bool) {
+	was, ok = g.pendingEntries.remove(id)
 	g.disown(was.Consumer)
 	return was, ok
 }
@@ -148,23 +148,23 @@ func (g *Group) settle(id record.EntryID) (was Loan, ok bool) {
 // disown counts one loan less for the consumer of a number, unless that is 0.
 func (g *Group) disown(consumer uint32) {
 	if consumer != 0 {
-		g.numbered(consumer).loans--
+		g.numbered(consumer).pendingEntries--
 	}
 }
 
 // First returns the lowest id that is lent, Last the highest; zero if nothing is.
 func (g *Group) First() record.EntryID {
-	if g.loans.n == 0 {
+	if g.pendingEntries.n == 0 {
 		return record.EntryID{}
 	}
-	return g.loans.pages[0].firstID
+	return g.pendingEntries.pages[0].firstID
 }
 
 // Last is described at First.
 func (g *Group) Last() record.EntryID {
-	if g.loans.n == 0 {
+	if g.pendingEntries.n == 0 {
 		return record.EntryID{}
 	}
-	list := g.loans.open(len(g.loans.pages) - 1)
+	list := g.pendingEntries.open(len(g.pendingEntries.pages) - 1)
 	return list[len(list)-1].ID
 }

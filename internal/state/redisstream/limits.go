@@ -7,8 +7,8 @@ const (
 	// MaxGroups bounds the groups of a partition, MaxConsumers the consumers of a group.
 	MaxGroups    = 1 << 16
 	MaxConsumers = 1 << 16
-	// MaxLoans bounds the loans of all groups of a shard.
-	MaxLoans = 1 << 25
+	// MaxPendingEntries bounds the loans of all groups of a shard.
+	MaxPendingEntries = 1 << 25
 	// MaxIDs bounds the entries that one command names.
 	MaxIDs = 1 << 16
 
@@ -18,10 +18,10 @@ const (
 	// maxRemembered bounds the messages of idempotent producers that a shard remembers.
 	maxRemembered = 1 << 19
 
-	// loansPerPage is how many loans a page has at most, maxUnpacked how many pages of a
+	// pendingEntriesPerPage is how many loans a page has at most, maxUnpacked how many pages of a
 	// shard are unpacked at a time: under 2 MB.
-	loansPerPage = 256
-	maxUnpacked  = 128
+	pendingEntriesPerPage = 256
+	maxUnpacked           = 128
 
 	// maxSifted bounds the entries after the first pending one that a trim looks at one by
 	// one, and with that for how long it holds up its shard.

@@ -20,10 +20,10 @@ type world struct {
 	now  record.LogTime
 	disk map[string]string
 	// model is what is lent, by group and id.
-	model map[string]map[record.EntryID]modelLoan
+	model map[string]map[record.EntryID]modelPendingEntry
 }
 
-type modelLoan struct {
+type modelPendingEntry struct {
 	consumer string
 	at       record.LogTime
 	count    int64
@@ -75,7 +75,7 @@ func (w *world) read(in In, consumer string) {
 	}
 	for _, r := range c.Entries {
 		for i := range r.N {
-			w.model[in.Group][idAt(r.Offset+record.Offset(i))] = modelLoan{consumer, w.now, 1}
+			w.model[in.Group][idAt(r.Offset+record.Offset(i))] = modelPendingEntry{consumer, w.now, 1}
 		}
 	}
 	if r, err := w.apply(c); err != nil || r.(Taken).N != 0 {
@@ -90,9 +90,9 @@ func (w *world) read(in In, consumer string) {
 // reclaim checks that those loans are taken that have been idle longest.
 func (w *world) reclaim(in In, consumer string) {
 	c := &Reclaim{In: in, Consumer: consumer, MinIdle: int64(w.rng.IntN(200)), Most: 1 + w.rng.IntN(30)}
-	lent := w.model[in.Group]
+	pending := w.model[in.Group]
 	var want, got []record.LogTime
-	for id, l := range lent {
+	for id, l := range pending {
 		if int64(w.now-l.at) >= c.MinIdle && id.Compare(idAt(w.log.Start)) >= 0 {
 			want = append(want, l.at)
 		}
@@ -102,9 +102,9 @@ func (w *world) reclaim(in In, consumer string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	for _, l := range r.(Reclaimed).Loans {
-		got = append(got, lent[l.ID].at)
-		lent[l.ID] = modelLoan{consumer, w.now, lent[l.ID].count + 1}
+	for _, l := range r.(Reclaimed).PendingEntries {
+		got = append(got, pending[l.ID].at)
+		pending[l.ID] = modelPendingEntry{consumer, w.now, pending[l.ID].count + 1}
 	}
 	if want = want[:min(len(want), c.Most)]; !slices.Equal(got, want) {
 		w.t.Fatalf("reclaimed deliveries of %v, want %v", got, want)
@@ -112,15 +112,15 @@ func (w *world) reclaim(in In, consumer string) {
 }
 
 func (w *world) ack(in In) {
-	lent := w.model[in.Group]
+	pending := w.model[in.Group]
 	c := &Ack{In: in}
 	want := 0
 	for range w.rng.IntN(60) {
 		id := idAt(record.Offset(w.rng.IntN(int(w.log.End) + 1)))
 		c.IDs = append(c.IDs, id)
-		if _, ok := lent[id]; ok {
+		if _, ok := pending[id]; ok {
 			want++
-			delete(lent, id)
+			delete(pending, id)
 		}
 	}
 	if got, err := w.apply(c); err != nil || got != want {
@@ -135,16 +135,16 @@ func (w *world) sweep(in In, consumer string) {
 		w.t.Fatal(err)
 	}
 	swept := r.(*Swept)
-	lent := w.model[in.Group]
+	pending := w.model[in.Group]
 	for _, id := range swept.Missing {
-		delete(lent, id)
+		delete(pending, id)
 	}
 	for _, l := range swept.Claimed {
-		was := lent[l.ID]
+		was := pending[l.ID]
 		if int64(w.now-was.at) < c.MinIdle || l.Count != was.count+1 {
 			w.t.Fatalf("claimed %+v, which was %+v", l, was)
 		}
-		lent[l.ID] = modelLoan{consumer, w.now, l.Count}
+		pending[l.ID] = modelPendingEntry{consumer, w.now, l.Count}
 	}
 	if len(swept.Claimed)+len(swept.Missing) > c.Most {
 		w.t.Fatalf("claimed %d and missed %d of %d", len(swept.Claimed), len(swept.Missing), c.Most)
@@ -163,16 +163,16 @@ func (w *world) claim(in In, consumer string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	lent := w.model[in.Group]
-	_, was := lent[idAt(o)]
-	claimed := len(r.([]Loan)) == 1
+	pending := w.model[in.Group]
+	_, was := pending[idAt(o)]
+	claimed := len(r.([]PendingEntry)) == 1
 	switch {
 	case claimed != (at >= 0 && (was || c.Force)):
 		w.t.Fatalf("claiming %d of %+v: %v", o, w.log, claimed)
 	case claimed:
-		lent[idAt(o)] = modelLoan{consumer, w.now, 3}
+		pending[idAt(o)] = modelPendingEntry{consumer, w.now, 3}
 	case at < 0:
-		delete(lent, idAt(o))
+		delete(pending, idAt(o))
 	}
 }
 
@@ -181,31 +181,31 @@ func (w *world) leave(in In, consumer string) {
 	if _, err := w.apply(&Join{In: in, Consumer: consumer, Leave: true}); err != nil {
 		w.t.Fatal(err)
 	}
-	maps.DeleteFunc(w.model[in.Group], func(_ record.EntryID, l modelLoan) bool { return l.consumer == consumer })
+	maps.DeleteFunc(w.model[in.Group], func(_ record.EntryID, l modelPendingEntry) bool { return l.consumer == consumer })
 }
 
 // check holds the state against the model.
 func (w *world) check() {
-	for name, lent := range w.model {
+	for name, pending := range w.model {
 		g := w.s.Group(1, name)
-		got := map[record.EntryID]modelLoan{}
+		got := map[record.EntryID]modelPendingEntry{}
 		var last record.EntryID
-		for _, l := range g.List(Filter{}, MaxLoans) {
+		for _, l := range g.List(Filter{}, MaxPendingEntries) {
 			if l.ID.Compare(last) <= 0 {
 				w.t.Fatalf("%v comes after %v", l.ID, last)
 			}
 			last = l.ID
-			got[l.ID] = modelLoan{g.Owner(&l), l.Delivered, l.Count}
+			got[l.ID] = modelPendingEntry{g.Owner(&l), l.Delivered, l.Count}
 		}
-		if !maps.Equal(got, lent) || g.Pending() != len(lent) {
-			w.t.Fatalf("group %s has %d loans, %d by its count; want %d", name, len(got), g.Pending(), len(lent))
+		if !maps.Equal(got, pending) || g.Pending() != len(pending) {
+			w.t.Fatalf("group %s has %d loans, %d by its count; want %d", name, len(got), g.Pending(), len(pending))
 		}
 		sum := 0
 		for _, c := range g.Consumers() {
 			sum += c.Pending()
 		}
-		if sum != len(lent) {
-			w.t.Fatalf("the consumers of %s have %d loans, want %d", name, sum, len(lent))
+		if sum != len(pending) {
+			w.t.Fatalf("the consumers of %s have %d loans, want %d", name, sum, len(pending))
 		}
 	}
 }
@@ -241,8 +241,8 @@ func (w *world) restart() {
 		for _, c := range g.consumers {
 			g.touchConsumer(c)
 		}
-		for _, p := range g.loans.pages {
-			g.loans.touch(p.number)
+		for _, p := range g.pendingEntries.pages {
+			g.pendingEntries.touch(p.number)
 		}
 	}
 	w.save()
@@ -255,13 +255,13 @@ func TestGroupsKeepTheirLoans(t *testing.T) {
 	for seed := range uint64(12) {
 		w := &world{
 			t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), log: &plainLog{}, now: 1, disk: map[string]string{},
-			model: map[string]map[record.EntryID]modelLoan{},
+			model: map[string]map[record.EntryID]modelPendingEntry{},
 		}
 		for _, name := range []string{"a", "b"} {
 			if _, err := w.apply(&Create{In: In{1, name}, At: Position{Read: -1}}); err != nil {
 				t.Fatal(err)
 			}
-			w.model[name] = map[record.EntryID]modelLoan{}
+			w.model[name] = map[record.EntryID]modelPendingEntry{}
 		}
 		for range 400 {
 			w.now += record.LogTime(w.rng.IntN(5))

@@ -21,12 +21,12 @@ type pageKey struct {
 }
 
 const (
-	pageState    = 's' // what there is once
-	pageGroup    = 'g'
-	pageConsumer = 'c'
-	pageLoans    = 'l'
-	pageStream   = 't'
-	pageProducer = 'p'
+	pageState          = 's' // what there is once
+	pageGroup          = 'g'
+	pageConsumer       = 'c'
+	pagePendingEntries = 'l'
+	pageStream         = 't'
+	pageProducer       = 'p'
 )
 
 const keySize = 1 + 8 + 8
@@ -93,7 +93,7 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageGroup:
 		dst = codec.AppendBytes(codec.AppendUvarint(dst, uint64(g.partition)), g.name)
-		dst = codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.loans.last)
+		dst = codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.pendingEntries.last)
 		return codec.AppendVarint(dst, g.turns), true
 	case pageConsumer:
 		c := g.numbered(uint32(k.number))
@@ -102,14 +102,14 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		}
 		return codec.AppendVarint(codec.AppendVarint(codec.AppendBytes(dst, c.name), int64(c.seen)), int64(c.active)), true
 	}
-	p := g.loans.byNumber[k.number]
+	p := g.pendingEntries.byNumber[k.number]
 	switch {
 	case p == nil, fault.On(fault.ForgetPending):
 		return nil, false
 	case p.packed != nil:
 		return append(dst, p.packed...), true
 	}
-	return appendLoans(dst, p.list), true
+	return appendPendingEntries(dst, p.list), true
 }
 
 // RestorePage takes in a page of a checkpoint, in any order. Restored ends that.
@@ -144,19 +144,19 @@ func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 	switch k.kind {
 	case pageGroup:
 		g.partition, g.name = record.PartitionID(r.Uvarint(math.MaxUint64)), r.String(MaxNameLen)
-		g.position, g.last, g.loans.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
+		g.position, g.last, g.pendingEntries.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
 		g.turns, g.whole = r.Varint(0, math.MaxInt64), true
 	case pageConsumer:
 		c := &Consumer{number: uint32(k.number), name: r.String(MaxNameLen)}
 		c.seen, c.active = readTime(r), readTime(r)
 		g.consumers = append(g.consumers, c)
-	case pageLoans:
-		if list := readLoans(r); r.Err() == nil {
-			p := &loanPage{number: k.number}
+	case pagePendingEntries:
+		if list := readPendingEntries(r); r.Err() == nil {
+			p := &pendingEntryPage{number: k.number}
 			p.set(list)
 			p.pack()
-			g.loans.pages, g.loans.byNumber[p.number] = append(g.loans.pages, p), p
-			g.loans.count(p.n)
+			g.pendingEntries.pages, g.pendingEntries.byNumber[p.number] = append(g.pendingEntries.pages, p), p
+			g.pendingEntries.count(p.n)
 		}
 	default:
 		r.Fail("a page of kind %q", k.kind)
@@ -174,10 +174,10 @@ func (s *State) Restored() error {
 		for _, c := range g.consumers {
 			g.byName[c.name] = c
 		}
-		slices.SortFunc(g.loans.pages, func(a, b *loanPage) int { return a.firstID.Compare(b.firstID) })
-		for l := range g.loans.all(Filter{}) {
+		slices.SortFunc(g.pendingEntries.pages, func(a, b *pendingEntryPage) int { return a.firstID.Compare(b.firstID) })
+		for l := range g.pendingEntries.all(Filter{}) {
 			if c := g.numbered(l.Consumer); c != nil {
-				c.loans++
+				c.pendingEntries++
 			} else if l.Consumer != 0 {
 				return fmt.Errorf("%w: group %d has a loan of the unknown consumer %d", codec.ErrMalformed, n, l.Consumer)
 			}

@@ -11,11 +11,11 @@ import (
 
 // State is the groups of a shard. It belongs to the shard's loop.
 type State struct {
-	groups      map[uint64]*Group // by number
-	byPartition map[record.PartitionID]map[string]*Group
-	last        uint64 // number of the newest group or producer
-	loans       int    // of all groups
-	unpacked    unpacked
+	groups         map[uint64]*Group // by number
+	byPartition    map[record.PartitionID]map[string]*Group
+	last           uint64 // number of the newest group or producer
+	pendingEntries int    // of all groups
+	unpacked       unpacked
 
 	streams    map[record.PartitionID]*stream
 	expiring   deadline.Queue[*stream]
@@ -73,7 +73,7 @@ func (s *State) Drop(p record.PartitionID) {
 
 func (s *State) newGroup(number uint64) *Group {
 	g := &Group{number: number, byName: map[string]*Consumer{}, state: s}
-	g.loans = loans{group: g, byNumber: map[uint64]*loanPage{}}
+	g.pendingEntries = pendingEntries{group: g, byNumber: map[uint64]*pendingEntryPage{}}
 	return g
 }
 
@@ -101,10 +101,10 @@ func (s *State) remove(g *Group) {
 	for _, c := range g.consumers {
 		g.touchConsumer(c)
 	}
-	for _, p := range g.loans.pages {
-		g.loans.touch(p.number)
+	for _, p := range g.pendingEntries.pages {
+		g.pendingEntries.touch(p.number)
 	}
-	s.loans -= g.loans.n
+	s.pendingEntries -= g.pendingEntries.n
 	delete(s.groups, g.number)
 	delete(s.byPartition[g.partition], g.name)
 	if len(s.byPartition[g.partition]) == 0 {
@@ -114,7 +114,7 @@ func (s *State) remove(g *Group) {
 
 // leave ends a consumer and what it has.
 func (g *Group) leave(c *Consumer) {
-	for f := (Filter{Of: c}); c.loans > 0; {
+	for f := (Filter{Of: c}); c.pendingEntries > 0; {
 		for _, l := range g.List(f, MaxIDs) {
 			g.settle(l.ID)
 			f.From = l.ID

@@ -50,8 +50,8 @@ func TestPendingEntriesArePacked(t *testing.T) {
 	}
 	first := w.must(ack)
 	w.restart()
-	if again := w.must(ack); first != len(ack.IDs) || again != 0 || w.s.loans != entries-len(ack.IDs) {
-		t.Errorf("acknowledged %d, then %d; %d are left", first, again, w.s.loans)
+	if again := w.must(ack); first != len(ack.IDs) || again != 0 || w.s.pendingEntries != entries-len(ack.IDs) {
+		t.Errorf("acknowledged %d, then %d; %d are left", first, again, w.s.pendingEntries)
 	}
 }
 
@@ -122,7 +122,7 @@ func FuzzCommands(f *testing.F) {
 		f.Add(c.AppendTo(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, kind := range []byte{pageState, pageGroup, pageConsumer, pageLoans, pageStream, pageProducer} {
+		for _, kind := range []byte{pageState, pageGroup, pageConsumer, pagePendingEntries, pageStream, pageProducer} {
 			_ = New().RestorePage(pageKey{kind: kind}.append(nil), b)
 		}
 		if c, err := DecodeCommand(b); err == nil {

@@ -87,7 +87,7 @@ func (s *State) Trim(p record.PartitionID, log Log, t *Trim) {
 		return
 	}
 	for _, g := range groups {
-		for l, ok := g.loans.next(e.Start); ok && l.Offset < to; l, ok = g.loans.next(l.Offset + 1) {
+		for l, ok := g.pendingEntries.next(e.Start); ok && l.Offset < to; l, ok = g.pendingEntries.next(l.Offset + 1) {
 			if log.Has(l.Offset) {
 				g.settle(l.ID)
 			}
@@ -124,8 +124,8 @@ func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 			unread = min(unread, g.position.Next)
 		}
 	}
-	lent := nextLent(groups, e.Start)
-	log.Trim(min(to, unread, lent))
+	pending := nextPending(groups, e.Start)
+	log.Trim(min(to, unread, pending))
 	e = log.Ends()
 	surplus := e.Len
 	if t.By == TrimByCount && t.Step == 0 {
@@ -133,10 +133,10 @@ func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 	}
 	var doomed []record.Offset
 	for o, n := e.Start, 0; o < min(to, unread) && int64(len(doomed)) < surplus && n < maxSifted; o, n = log.Skip(o, 1), n+1 {
-		if lent < o {
-			lent = nextLent(groups, o)
+		if pending < o {
+			pending = nextPending(groups, o)
 		}
-		if o < lent || fault.On(fault.TrimPending) {
+		if o < pending || fault.On(fault.TrimPending) {
 			doomed = append(doomed, o)
 		}
 	}
@@ -145,11 +145,11 @@ func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 	}
 }
 
-// nextLent returns the first offset from o on that one of the groups has lent.
-func nextLent(groups []*Group, o record.Offset) record.Offset {
+// nextPending returns the first offset from o on that one of the groups has lent.
+func nextPending(groups []*Group, o record.Offset) record.Offset {
 	first := record.Offset(math.MaxInt64)
 	for _, g := range groups {
-		if l, ok := g.loans.next(o); ok {
+		if l, ok := g.pendingEntries.next(o); ok {
 			first = min(first, l.Offset)
 		}
 	}

@@ -49,9 +49,9 @@ type Topic struct {
 	// Attributes are what a protocol keeps beside a queue or a stream, opaque; nil
 	// of a topic that is neither.
 	Attributes []byte
-	// Notes are what one protocol alone must know of the topic, opaque; nil for none. It
+	// ProtocolAttributes are what one protocol alone must know of the topic, opaque; nil for none. It
 	// may change them, see Annotate.
-	Notes []byte
+	ProtocolAttributes []byte
 	// Lineage is nil until the first Reshard; see EvenLineage.
 	Lineage *Lineage
 	// Deleted marks a tombstone: the topic is gone, but shards may hold data

@@ -139,7 +139,7 @@ func (c *Catalog) checkCreate(cmd *CreateTopic) error {
 	if _, _, err := c.configured(cmd); err != nil {
 		return err
 	}
-	if err := checkNotes(cmd.Notes); err != nil {
+	if err := checkProtocolAttributes(cmd.ProtocolAttributes); err != nil {
 		return err
 	}
 	if len(c.topics) >= MaxTopics {
@@ -184,10 +184,10 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	t := &Topic{
 		ID: c.lastTopic, UUID: cmd.UUID, Tenant: cmd.Tenant, Name: cmd.Name, Alias: c.aliasFor(cmd), Created: now,
 		Revision: revision, Config: config, Settings: settings,
-		Lease: cmd.Lease, Attributes: cmd.Attributes, Notes: cmd.Notes,
+		Lease: cmd.Lease, Attributes: cmd.Attributes, ProtocolAttributes: cmd.ProtocolAttributes,
 	}
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
-	c.touchNotes(t)
+	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
 	t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
 	c.put(t)
@@ -221,9 +221,9 @@ func (c *Catalog) alterQueue(cmd *AlterQueue) *Topic {
 	return &t
 }
 
-func checkNotes(notes []byte) error {
-	if len(notes) > MaxNotesLen {
-		return fmt.Errorf("%w: the notes of a topic have at most %d bytes", ErrInvalidConfig, MaxNotesLen)
+func checkProtocolAttributes(protocolAttributes []byte) error {
+	if len(protocolAttributes) > MaxProtocolAttributesLen {
+		return fmt.Errorf("%w: the notes of a topic have at most %d bytes", ErrInvalidConfig, MaxProtocolAttributesLen)
 	}
 	return nil
 }
@@ -240,13 +240,13 @@ func (c *Catalog) checkAnnotate(cmd *Annotate) error {
 	case len(cmd.Lease) > MaxLeaseLen || len(cmd.Attributes) > MaxAttributesLen:
 		return fmt.Errorf("%w: the settings of the queue are too large", ErrInvalidConfig)
 	}
-	return checkNotes(cmd.Notes)
+	return checkProtocolAttributes(cmd.ProtocolAttributes)
 }
 
 func (c *Catalog) annotate(cmd *Annotate) *Topic {
 	old := c.byUUID[cmd.UUID]
 	t := *old
-	t.Notes, t.Revision = cmd.Notes, c.change()
+	t.ProtocolAttributes, t.Revision = cmd.ProtocolAttributes, c.change()
 	if cmd.Lease != nil {
 		t.Lease, t.Settings = cmd.Lease, old.Settings.withLease(cmd.Lease)
 	}
@@ -254,17 +254,17 @@ func (c *Catalog) annotate(cmd *Annotate) *Topic {
 		t.Attributes = cmd.Attributes
 	}
 	c.touchTopic(t.ID, 0, 0)
-	c.touchNotes(old)
-	c.touchNotes(&t)
+	c.touchProtocolAttributes(old)
+	c.touchProtocolAttributes(&t)
 	c.put(&t)
 	c.announce(&t)
 	return &t
 }
 
-// touchNotes marks the page of a topic's notes, if it has any.
-func (c *Catalog) touchNotes(t *Topic) {
-	if len(t.Notes) > 0 {
-		c.pages.Touch(catalogPage{kind: pageNotes, topic: t.ID})
+// touchProtocolAttributes marks the page of a topic's notes, if it has any.
+func (c *Catalog) touchProtocolAttributes(t *Topic) {
+	if len(t.ProtocolAttributes) > 0 {
+		c.pages.Touch(catalogPage{kind: pageProtocolAttributes, topic: t.ID})
 	}
 }
 

@@ -129,7 +129,7 @@ func (w *courier) actions() map[string]func(*rapid.T) {
 				cmd.After = topic.Revision
 			}
 			if n := rapid.IntRange(0, 9).Draw(t, "notes"); n > 0 {
-				cmd.Notes = []byte(strconv.Itoa(n))
+				cmd.ProtocolAttributes = []byte(strconv.Itoa(n))
 			}
 			w.apply(t, cmd)
 		},

@@ -24,13 +24,13 @@ type catalogPage struct {
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot       = 'r' // revision, counters, shards with what they confirmed
-	pageSlots      = 's' // slot → shard
-	pageTopic      = 't' // a topic without its partitions
-	pagePlacements = 'p' // up to partitionsPerPage partitions of a topic
-	pageNotes      = 'n' // the notes of a topic that has some
-	pageLineage    = 'h' // the lineage of a topic that was resharded
-	pageAlias      = 'k' // the alias of a topic that has one
+	pageRoot               = 'r' // revision, counters, shards with what they confirmed
+	pageSlots              = 's' // slot → shard
+	pageTopic              = 't' // a topic without its partitions
+	pagePlacements         = 'p' // up to partitionsPerPage partitions of a topic
+	pageProtocolAttributes = 'n' // the notes of a topic that has some
+	pageLineage            = 'h' // the lineage of a topic that was resharded
+	pageAlias              = 'k' // the alias of a topic that has one
 )
 
 var (
@@ -87,8 +87,8 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 	if k.kind == pageAlias {
 		return codec.AppendBytes(dst, t.Alias), t.Alias != ""
 	}
-	if k.kind == pageNotes {
-		return codec.AppendBytes(dst, t.Notes), len(t.Notes) > 0
+	if k.kind == pageProtocolAttributes {
+		return codec.AppendBytes(dst, t.ProtocolAttributes), len(t.ProtocolAttributes) > 0
 	}
 	from := int(k.chunk) * partitionsPerPage
 	for _, p := range t.Partitions[from:min(from+partitionsPerPage, len(t.Partitions))] {
@@ -132,16 +132,16 @@ func encodeTopic(dst []byte, t *Topic) []byte {
 
 // restoring is what waits for the last page of a checkpoint.
 type restoring struct {
-	partitions map[ID]int // how many each topic has
-	placements map[catalogPage][]Placement
-	notes      map[ID][]byte
-	lineages   map[ID]*Lineage
-	aliases    map[ID]string
+	partitions         map[ID]int // how many each topic has
+	placements         map[catalogPage][]Placement
+	protocolAttributes map[ID][]byte
+	lineages           map[ID]*Lineage
+	aliases            map[ID]string
 }
 
 func newRestoring() restoring {
 	return restoring{
-		partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, notes: map[ID][]byte{},
+		partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, protocolAttributes: map[ID][]byte{},
 		lineages: map[ID]*Lineage{}, aliases: map[ID]string{},
 	}
 }
@@ -167,8 +167,8 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.restorePlacements(k, &r)
 	case pageLineage:
 		c.restoring.lineages[k.topic] = readLineage(&r)
-	case pageNotes:
-		c.restoring.notes[k.topic] = readBlob(&r)
+	case pageProtocolAttributes:
+		c.restoring.protocolAttributes[k.topic] = readBlob(&r)
 	case pageAlias:
 		c.restoring.aliases[k.topic] = r.String(MaxNameLen)
 	}
@@ -188,7 +188,7 @@ func openPage(value []byte) codec.Reader {
 }
 
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
-	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageNotes: 9, pageLineage: 9, pageAlias: 9}
+	length := map[byte]int{pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
 	}
@@ -274,7 +274,7 @@ func (c *Catalog) Restored() error {
 			return fmt.Errorf("restoring the catalog: %w", err)
 		}
 	}
-	if n := len(c.restoring.placements) + len(c.restoring.notes) + len(c.restoring.lineages) + len(c.restoring.aliases); n > 0 {
+	if n := len(c.restoring.placements) + len(c.restoring.protocolAttributes) + len(c.restoring.lineages) + len(c.restoring.aliases); n > 0 {
 		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, notes, lineages or aliases without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
@@ -293,8 +293,8 @@ func (c *Catalog) assemble(t *Topic) error {
 		t.Partitions = append(t.Partitions, c.restoring.placements[k]...)
 		delete(c.restoring.placements, k)
 	}
-	t.Notes = c.restoring.notes[t.ID]
-	delete(c.restoring.notes, t.ID)
+	t.ProtocolAttributes = c.restoring.protocolAttributes[t.ID]
+	delete(c.restoring.protocolAttributes, t.ID)
 	t.Alias = c.restoring.aliases[t.ID]
 	delete(c.restoring.aliases, t.ID)
 	t.Lineage = c.restoring.lineages[t.ID]

@@ -31,8 +31,8 @@ type CreateTopic struct {
 	// Attributes of a queue; see Topic.Attributes. Without Lease they make the
 	// topic a stream, with one partition and a name like a queue's too.
 	Attributes []byte
-	// Notes are what one protocol alone must know of the topic; see Topic.Notes.
-	Notes []byte
+	// ProtocolAttributes are what one protocol alone must know of the topic; see Topic.Notes.
+	ProtocolAttributes []byte
 	// Affinity, if not empty, puts the topic into the shard of all others that have the same.
 	Affinity string
 	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
@@ -43,10 +43,10 @@ type CreateTopic struct {
 // lease set and other attributes, all or nothing. ErrUnknownTopic, ErrStale if the topic
 // has changed since revision After, ErrInvalidConfig for settings of what is no queue.
 type Annotate struct {
-	UUID              UUID
-	After             Revision
-	Notes             []byte
-	Lease, Attributes []byte
+	UUID               UUID
+	After              Revision
+	ProtocolAttributes []byte
+	Lease, Attributes  []byte
 }
 
 // AlterQueue gives a queue other settings of its lease set. ErrUnknownTopic,

@@ -53,8 +53,8 @@ func (c *CreateTopic) AppendTo(dst []byte) []byte {
 	if c.Affinity != "" {
 		dst = codec.AppendBytes(append(dst, kindCreatePlaced), c.Affinity)
 	}
-	if len(c.Notes) > 0 {
-		dst = codec.AppendBytes(append(dst, kindCreateNoted), c.Notes)
+	if len(c.ProtocolAttributes) > 0 {
+		dst = codec.AppendBytes(append(dst, kindCreateNoted), c.ProtocolAttributes)
 	}
 	if c.Lease != nil {
 		dst = codec.AppendBytes(append(dst, kindCreateQueue), c.Lease)
@@ -78,7 +78,7 @@ func (c *AlterQueue) AppendTo(dst []byte) []byte {
 // AppendTo implements CatalogCommand.
 func (c *Annotate) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(append(append(dst, kindAnnotate), c.UUID[:]...), c.After)
-	return codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, c.Notes), c.Lease), c.Attributes)
+	return codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, c.ProtocolAttributes), c.Lease), c.Attributes)
 }
 
 // AppendTo implements CatalogCommand.
@@ -127,7 +127,7 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateNoted, kindCreatePlaced, kindCreateDistinct:
 		cmd = readCreateTopic(&r, kind)
 	case kindAnnotate:
-		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), Notes: readSome(&r)}
+		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), ProtocolAttributes: readSome(&r)}
 		c.Lease, c.Attributes = readSome(&r), readSome(&r)
 		cmd = c
 	case kindReshard:
@@ -164,7 +164,7 @@ func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 		c.Affinity, kind = string(readSome(r)), r.Byte()
 	}
 	if kind == kindCreateNoted {
-		c.Notes, kind = readSome(r), r.Byte()
+		c.ProtocolAttributes, kind = readSome(r), r.Byte()
 	}
 	switch kind {
 	case kindCreateTopic:

@@ -206,7 +206,7 @@ func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 // forget removes a tombstone that every shard has confirmed.
 func (c *Catalog) forget(t *Topic) {
 	c.touchTopic(t.ID, 0, len(t.Partitions))
-	c.touchNotes(t)
+	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
 	c.touchLineage(t)
 	delete(c.topics, t.ID)

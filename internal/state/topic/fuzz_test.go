@@ -17,8 +17,8 @@ func FuzzCatalogCommand(f *testing.F) {
 	for _, cmd := range []CatalogCommand{
 		&Bootstrap{Shards: []record.ShardID{1, 2}},
 		&CreateTopic{UUID: uuid("t", 1), Tenant: "x", Name: "t", Partitions: 3, Config: sampleConfig()},
-		&CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 1, Lease: []byte("l"), Attributes: []byte("a"), Notes: []byte("n")},
-		&Annotate{UUID: uuid("t", 1), After: 2, Notes: []byte("n"), Lease: []byte("l")},
+		&CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 1, Lease: []byte("l"), Attributes: []byte("a"), ProtocolAttributes: []byte("n")},
+		&Annotate{UUID: uuid("t", 1), After: 2, ProtocolAttributes: []byte("n"), Lease: []byte("l")},
 		&DeleteTopic{UUID: uuid("t", 1)},
 		&AlterConfigs{UUID: uuid("t", 1), Replace: true, Changes: []ConfigChange{{Op: ConfigAppend, Name: "cleanup.policy", Value: "delete"}}},
 		&CreatePartitions{UUID: uuid("t", 1), Count: 5},

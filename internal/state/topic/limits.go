@@ -15,18 +15,18 @@ const (
 	// MaxLeaseLen and MaxAttributesLen bound what a queue carries, in bytes.
 	MaxLeaseLen      = 4096
 	MaxAttributesLen = 1 << 16
-	// MaxNotesLen bounds the notes of a topic, in bytes.
-	MaxNotesLen = 1 << 16
+	// MaxProtocolAttributesLen bounds the notes of a topic, in bytes.
+	MaxProtocolAttributesLen = 1 << 16
 	// MaxTopics bounds the topics of a cluster, tombstones included.
 	MaxTopics = 1 << 18
 	// MaxPartitionsPerTopic bounds one topic.
 	MaxPartitionsPerTopic = 100_000
 	// MaxPartitions bounds the partitions of a cluster.
 	MaxPartitions = 1 << 20
-	// MaxStretches bounds the open and closed stretches of a resharded topic, and
-	// maxStretchNumber their numbers.
-	MaxStretches     = 1 << 14
-	maxStretchNumber = 1 << 30
+	// MaxKinesisShards bounds the open and closed stretches of a resharded topic, and
+	// maxKinesisShardNumber their numbers.
+	MaxKinesisShards      = 1 << 14
+	maxKinesisShardNumber = 1 << 30
 	// MaxShards bounds the data shards of a cluster.
 	MaxShards = 4096
 	// MaxProducerIDBlock bounds one allocation of producer ids.

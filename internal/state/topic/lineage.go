@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Stretch is what Kinesis calls a shard (a shard, here, is a Raft group): the records of
+// KinesisShard is what Kinesis calls a shard (a shard, here, is a Raft group): the records of
 // one partition from one offset to another, for a range of hash keys. The offsets are
 // known to the partition alone; see Boundaries and ADR 26.
-type Stretch struct {
+type KinesisShard struct {
 	// Number is never reused within a topic. A child's is above its parents'.
 	Number int32
 	// Partition is the number of the partition, NoPartition if one Reshard opened and
@@ -31,7 +31,7 @@ type Stretch struct {
 const NoPartition = -1
 
 // Generation returns the generation that the partition has while the stretch is open.
-func (s *Stretch) Generation() Generation {
+func (s *KinesisShard) Generation() Generation {
 	if len(s.Parents) == 0 {
 		return 0
 	}
@@ -41,22 +41,22 @@ func (s *Stretch) Generation() Generation {
 // Lineage is the stretches of a topic. It never changes, and may be handed to any
 // goroutine; nothing that it holds or returns may be written.
 type Lineage struct {
-	// Stretches are ordered by number. Closed ones are missing once they have expired.
-	Stretches []Stretch
+	// KinesisShards are ordered by number. Closed ones are missing once they have expired.
+	KinesisShards []KinesisShard
 	// Generations is indexed by partition number.
 	Generations []Generation
 	// Open are the open stretches in the order of their keys, which they cover without gaps.
-	Open []*Stretch
+	Open []*KinesisShard
 }
 
 // EvenLineage returns the lineage of a topic that was never resharded: stretch i is
 // partition i, and the ranges are equal.
 func EvenLineage(partitions int, created record.LogTime) *Lineage {
-	l := &Lineage{Stretches: make([]Stretch, partitions), Generations: make([]Generation, partitions)}
-	for i := range l.Stretches {
-		s := Stretch{Number: int32(i), Partition: int32(i), Opened: created, Second: int64(created) / 1000}
+	l := &Lineage{KinesisShards: make([]KinesisShard, partitions), Generations: make([]Generation, partitions)}
+	for i := range l.KinesisShards {
+		s := KinesisShard{Number: int32(i), Partition: int32(i), Opened: created, Second: int64(created) / 1000}
 		s.First, s.Last = evenRange(i, partitions)
-		l.Stretches[i] = s
+		l.KinesisShards[i] = s
 	}
 	l.index()
 	return l
@@ -64,35 +64,35 @@ func EvenLineage(partitions int, created record.LogTime) *Lineage {
 
 // index derives Open.
 func (l *Lineage) index() {
-	for i := range l.Stretches {
-		if s := &l.Stretches[i]; s.Closed == 0 {
+	for i := range l.KinesisShards {
+		if s := &l.KinesisShards[i]; s.Closed == 0 {
 			l.Open = append(l.Open, s)
 		}
 	}
-	slices.SortFunc(l.Open, func(a, b *Stretch) int { return a.First.Compare(b.First) })
+	slices.SortFunc(l.Open, func(a, b *KinesisShard) int { return a.First.Compare(b.First) })
 }
 
 // Next returns the number that the next stretch gets.
-func (l *Lineage) Next() int32 { return l.Stretches[len(l.Stretches)-1].Number + 1 }
+func (l *Lineage) Next() int32 { return l.KinesisShards[len(l.KinesisShards)-1].Number + 1 }
 
-// Stretch returns the stretch of a number, nil if there is none.
-func (l *Lineage) Stretch(number int32) *Stretch {
-	i, ok := slices.BinarySearchFunc(l.Stretches, number, func(s Stretch, n int32) int { return cmp.Compare(s.Number, n) })
+// KinesisShard returns the stretch of a number, nil if there is none.
+func (l *Lineage) KinesisShard(number int32) *KinesisShard {
+	i, ok := slices.BinarySearchFunc(l.KinesisShards, number, func(s KinesisShard, n int32) int { return cmp.Compare(s.Number, n) })
 	if !ok {
 		return nil
 	}
-	return &l.Stretches[i]
+	return &l.KinesisShards[i]
 }
 
 // Owner returns the open stretch whose range has a key.
-func (l *Lineage) Owner(k HashKey) *Stretch {
+func (l *Lineage) Owner(k HashKey) *KinesisShard {
 	return l.Open[sort.Search(len(l.Open), func(i int) bool { return l.Open[i].Last.Compare(k) >= 0 })]
 }
 
 // Children returns the stretches that continue a closed one.
-func (l *Lineage) Children(parent int32) (children []*Stretch) {
-	for i := range l.Stretches {
-		if s := &l.Stretches[i]; slices.Contains(s.Parents, parent) {
+func (l *Lineage) Children(parent int32) (children []*KinesisShard) {
+	for i := range l.KinesisShards {
+		if s := &l.KinesisShards[i]; slices.Contains(s.Parents, parent) {
 			children = append(children, s)
 		}
 	}
@@ -114,13 +114,13 @@ func (l *Lineage) Scale(n int) (steps []Step) {
 			}
 			if order > 0 {
 				first, _ := evenRange(i+1, n)
-				steps = append(steps, Step{Stretch: piece, At: first})
+				steps = append(steps, Step{KinesisShard: piece, At: first})
 				taken, piece, next = next, next+1, next+2
 			} else if at++; at < len(l.Open) {
 				piece = l.Open[at].Number
 			}
 			if whole >= 0 {
-				steps = append(steps, Step{Stretch: whole, Merge: true, With: taken})
+				steps = append(steps, Step{KinesisShard: whole, Merge: true, With: taken})
 				taken, next = next, next+1
 			}
 			whole = taken

@@ -88,8 +88,8 @@ func dumpCatalog(c *Catalog) dump {
 	keys := []catalogPage{rootPage, slotsPage}
 	for id, t := range c.topics {
 		keys = append(keys, catalogPage{kind: pageTopic, topic: id}, catalogPage{kind: pageLineage, topic: id})
-		if len(t.Notes) > 0 {
-			keys = append(keys, catalogPage{kind: pageNotes, topic: id})
+		if len(t.ProtocolAttributes) > 0 {
+			keys = append(keys, catalogPage{kind: pageProtocolAttributes, topic: id})
 		}
 		for chunk := 0; chunk*partitionsPerPage < len(t.Partitions); chunk++ {
 			keys = append(keys, catalogPage{pagePlacements, id, uint32(chunk)})

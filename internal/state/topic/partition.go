@@ -70,8 +70,8 @@ type Batch struct {
 	Fenced bool
 }
 
-// Verdict is what a batch gets.
-type Verdict struct {
+// Outcome is what a batch gets.
+type Outcome struct {
 	Base    record.Offset
 	Epoch   record.Epoch
 	FirstID record.EntryID // the batch's records get consecutive sequences from it
@@ -80,7 +80,7 @@ type Verdict struct {
 // Append takes a batch into partition p, which must not be dropped, at the
 // shard's term. It allocates nothing in the steady state and cannot fail: what
 // can be refused is refused before (Settings.Check, dedup).
-func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, b Batch) Verdict {
+func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, b Batch) Outcome {
 	s.touch(p)
 	s.noteProducer(now, p, b.Fenced)
 	ts := b.MaxTimestamp
@@ -99,7 +99,7 @@ func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, 
 	p.active.stamp = max(p.active.stamp, ts)
 	p.bytes += int64(b.Size)
 
-	v := Verdict{Base: p.next, Epoch: p.Epoch(term), FirstID: nextID(p.lastID, now, b.Offsets)}
+	v := Outcome{Base: p.next, Epoch: p.Epoch(term), FirstID: nextID(p.lastID, now, b.Offsets)}
 	if b.ID != (record.EntryID{}) {
 		v.FirstID = b.ID
 	}

@@ -24,10 +24,10 @@ func (*Reshard) catalog() {}
 // Step splits an open stretch so that the second child begins At or, with Merge, merges it
 // With an adjacent one.
 type Step struct {
-	Stretch int32
-	At      HashKey
-	Merge   bool
-	With    int32
+	KinesisShard int32
+	At           HashKey
+	Merge        bool
+	With         int32
 }
 
 // resharded returns the lineage that a command gives its topic.
@@ -46,7 +46,7 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 	if old.Next() != cmd.Next {
 		return nil, fmt.Errorf("%w: %q has been resharded since", ErrStale, t.Name)
 	}
-	l := &Lineage{Stretches: slices.DeleteFunc(slices.Clone(old.Stretches), func(s Stretch) bool {
+	l := &Lineage{KinesisShards: slices.DeleteFunc(slices.Clone(old.KinesisShards), func(s KinesisShard) bool {
 		return s.Closed != 0 && s.Closed < cmd.Expired
 	})}
 	for _, step := range cmd.Steps {
@@ -54,8 +54,8 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 			return nil, err
 		}
 	}
-	if len(l.Stretches) > MaxStretches || l.Next() > maxStretchNumber {
-		return nil, fmt.Errorf("%w: a stream has at most %d open and closed shards", ErrTooMany, MaxStretches)
+	if len(l.KinesisShards) > MaxKinesisShards || l.Next() > maxKinesisShardNumber {
+		return nil, fmt.Errorf("%w: a stream has at most %d open and closed shards", ErrTooMany, MaxKinesisShards)
 	}
 	l.index()
 	l.place(old)
@@ -66,12 +66,12 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 // stays on the parent's partition, that of a merge on the lower one: so partition 0 never
 // rests.
 func (l *Lineage) step(now record.LogTime, step Step) error {
-	child := Stretch{Number: l.Next(), Partition: NoPartition, Parents: []int32{step.Stretch}, Opened: now, Second: int64(now) / 1000}
+	child := KinesisShard{Number: l.Next(), Partition: NoPartition, Parents: []int32{step.KinesisShard}, Opened: now, Second: int64(now) / 1000}
 	if step.Merge {
 		child.Parents = append(child.Parents, step.With)
 	}
 	for _, number := range child.Parents {
-		p := l.Stretch(number)
+		p := l.KinesisShard(number)
 		if p == nil || p.Closed != 0 {
 			return fmt.Errorf("%w: shard %d is not open", ErrInvalidPartitions, number)
 		}
@@ -80,7 +80,7 @@ func (l *Lineage) step(now record.LogTime, step Step) error {
 			child.Partition = p.Partition
 		}
 	}
-	a := l.Stretch(step.Stretch)
+	a := l.KinesisShard(step.KinesisShard)
 	if !step.Merge {
 		if step.At.Compare(a.First) <= 0 || step.At.Compare(a.Last) > 0 {
 			return fmt.Errorf("%w: the key does not divide shard %d", ErrInvalidPartitions, a.Number)
@@ -88,10 +88,10 @@ func (l *Lineage) step(now record.LogTime, step Step) error {
 		second := child
 		second.Number, second.Partition = child.Number+1, NoPartition
 		child.First, child.Last, second.First, second.Last = a.First, step.At.Previous(), step.At, a.Last
-		l.Stretches = append(l.Stretches, child, second)
+		l.KinesisShards = append(l.KinesisShards, child, second)
 		return nil
 	}
-	b := l.Stretch(step.With)
+	b := l.KinesisShard(step.With)
 	if b.Precedes(a) {
 		a, b = b, a
 	}
@@ -99,12 +99,12 @@ func (l *Lineage) step(now record.LogTime, step Step) error {
 		return fmt.Errorf("%w: shards %d and %d are not adjacent", ErrInvalidPartitions, a.Number, b.Number)
 	}
 	child.First, child.Last = a.First, b.Last
-	l.Stretches = append(l.Stretches, child)
+	l.KinesisShards = append(l.KinesisShards, child)
 	return nil
 }
 
 // Precedes reports whether the range of o begins right after that of s.
-func (s *Stretch) Precedes(o *Stretch) bool {
+func (s *KinesisShard) Precedes(o *KinesisShard) bool {
 	return o.First != HashKey{} && o.First.Previous() == s.Last
 }
 
@@ -116,8 +116,8 @@ func (l *Lineage) place(old *Lineage) {
 	for i := range l.Generations {
 		l.Generations[i] |= 1
 	}
-	for i := range l.Stretches {
-		switch s := &l.Stretches[i]; {
+	for i := range l.KinesisShards {
+		switch s := &l.KinesisShards[i]; {
 		case s.Closed != 0 && s.Number >= old.Next():
 			s.Partition = NoPartition
 		case s.Closed == 0 && s.Partition != NoPartition:

@@ -14,7 +14,7 @@ func (c *Reshard) AppendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(append(append(dst, kindReshard), c.UUID[:]...), c.Next)
 	dst = codec.AppendUvarint(codec.AppendVarint(dst, c.Expired), uint(len(c.Steps)))
 	for _, s := range c.Steps {
-		dst = appendHashKey(codec.AppendVarint(dst, s.Stretch), s.At)
+		dst = appendHashKey(codec.AppendVarint(dst, s.KinesisShard), s.At)
 		dst = codec.AppendVarint(codec.AppendBool(dst, s.Merge), s.With)
 	}
 	return dst
@@ -24,7 +24,7 @@ func readReshard(r *codec.Reader) *Reshard {
 	c := &Reshard{UUID: readUUID(r), Next: readInt32(r), Expired: readTime(r)}
 	c.Steps = make([]Step, r.Count(math.MaxInt32, 5))
 	for i := range c.Steps {
-		c.Steps[i] = Step{Stretch: readInt32(r), At: readHashKey(r), Merge: r.Bool(), With: readInt32(r)}
+		c.Steps[i] = Step{KinesisShard: readInt32(r), At: readHashKey(r), Merge: r.Bool(), With: readInt32(r)}
 	}
 	return c
 }
@@ -61,9 +61,9 @@ func (l *Lineage) encode(dst []byte) ([]byte, bool) {
 	for _, g := range l.Generations {
 		dst = codec.AppendUvarint(dst, g)
 	}
-	dst = codec.AppendUvarint(dst, uint(len(l.Stretches)))
-	for i := range l.Stretches {
-		s := &l.Stretches[i]
+	dst = codec.AppendUvarint(dst, uint(len(l.KinesisShards)))
+	for i := range l.KinesisShards {
+		s := &l.KinesisShards[i]
 		dst = codec.AppendVarint(codec.AppendVarint(dst, s.Number), s.Partition)
 		dst = appendHashKey(appendHashKey(dst, s.First), s.Last)
 		dst = codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(dst, s.Opened), s.Closed), s.Second)
@@ -80,17 +80,17 @@ func readLineage(r *codec.Reader) *Lineage {
 	for i := range l.Generations {
 		l.Generations[i] = readGeneration(r)
 	}
-	l.Stretches = make([]Stretch, r.Count(MaxStretches, 10))
+	l.KinesisShards = make([]KinesisShard, r.Count(MaxKinesisShards, 10))
 	least := int64(0)
-	for i := range l.Stretches {
-		s := Stretch{
-			Number: int32(r.Varint(least, maxStretchNumber)), Partition: int32(r.Varint(NoPartition, int64(len(l.Generations))-1)),
+	for i := range l.KinesisShards {
+		s := KinesisShard{
+			Number: int32(r.Varint(least, maxKinesisShardNumber)), Partition: int32(r.Varint(NoPartition, int64(len(l.Generations))-1)),
 			First: readHashKey(r), Last: readHashKey(r), Opened: readTime(r), Closed: readTime(r), Second: r.Varint(0, math.MaxInt64),
 		}
 		for range r.Count(2, 1) {
 			s.Parents = append(s.Parents, readInt32(r))
 		}
-		l.Stretches[i], least = s, int64(s.Number)+1
+		l.KinesisShards[i], least = s, int64(s.Number)+1
 	}
 	if l.index(); !l.covers() {
 		r.Fail("the open stretches do not cover all keys")

@@ -39,7 +39,7 @@ func (w *resharding) lineage() *Lineage {
 	return w.topic().Lineage
 }
 
-func (w *resharding) partition(s *Stretch) *Partition {
+func (w *resharding) partition(s *KinesisShard) *Partition {
 	return w.shard.Lookup(w.topic().Partitions[s.Partition].ID)
 }
 
@@ -93,18 +93,18 @@ func TestEvenRanges(t *testing.T) {
 func TestImpossibleReshards(t *testing.T) {
 	w := newResharding(t, 3)
 	for name, steps := range map[string][]Step{
-		"no such stretch":  {{Stretch: 3, At: HashKey{Low: 1}}},
-		"an empty child":   {{Stretch: 0}},
-		"a key of another": {{Stretch: 0, At: HashKey{High: math.MaxUint64}}},
-		"around the end":   {{Stretch: 2, Merge: true, With: 0}},
-		"with itself":      {{Stretch: 1, Merge: true, With: 1}},
-		"a closed stretch": {{Stretch: 0, At: HashKey{Low: 1}}, {Stretch: 0, Merge: true, With: 1}},
+		"no such stretch":  {{KinesisShard: 3, At: HashKey{Low: 1}}},
+		"an empty child":   {{KinesisShard: 0}},
+		"a key of another": {{KinesisShard: 0, At: HashKey{High: math.MaxUint64}}},
+		"around the end":   {{KinesisShard: 2, Merge: true, With: 0}},
+		"with itself":      {{KinesisShard: 1, Merge: true, With: 1}},
+		"a closed stretch": {{KinesisShard: 0, At: HashKey{Low: 1}}, {KinesisShard: 0, Merge: true, With: 1}},
 	} {
 		if err := w.reshard(steps...); !errors.Is(err, ErrInvalidPartitions) || w.topic().Lineage != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := w.reshard(Step{Stretch: 1, Merge: true, With: 0}); err != nil {
+	if err := w.reshard(Step{KinesisShard: 1, Merge: true, With: 0}); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.catalog.Check(&Reshard{UUID: UUID{1}, Next: 3}); !errors.Is(err, ErrStale) {
@@ -113,7 +113,7 @@ func TestImpossibleReshards(t *testing.T) {
 	if err := w.catalog.Check(&CreatePartitions{UUID: UUID{1}, Count: 9}); !errors.Is(err, ErrInvalidPartitions) {
 		t.Errorf("more partitions after a reshard: %v", err)
 	}
-	if _, err := w.catalog.Apply(w.now, &Reshard{UUID: UUID{1}, Next: 4, Expired: w.now + 1}); err != nil || len(w.lineage().Stretches) != 2 {
+	if _, err := w.catalog.Apply(w.now, &Reshard{UUID: UUID{1}, Next: 4, Expired: w.now + 1}); err != nil || len(w.lineage().KinesisShards) != 2 {
 		t.Errorf("expired stretches are kept: %v", err)
 	}
 }
@@ -133,13 +133,13 @@ func TestStretchesKeepTheirRecords(t *testing.T) {
 			var err error
 			switch what := rapid.IntRange(0, 6).Draw(t, "what"); {
 			case what == 0:
-				err = w.reshard(Step{Stretch: s.Number, At: HashKey{High: s.First.High/2 + s.Last.High/2}})
+				err = w.reshard(Step{KinesisShard: s.Number, At: HashKey{High: s.First.High/2 + s.Last.High/2}})
 			case what == 1 && i > 0:
-				err = w.reshard(Step{Stretch: s.Number, Merge: true, With: l.Open[i-1].Number})
+				err = w.reshard(Step{KinesisShard: s.Number, Merge: true, With: l.Open[i-1].Number})
 			case what == 2:
 				even := EvenLineage(rapid.IntRange(1, 7).Draw(t, "count"), 0).Open
 				err = w.reshard(l.Scale(len(even))...)
-				if !slices.EqualFunc(w.lineage().Open, even, func(a, b *Stretch) bool { return a.First.near(b.First) }) {
+				if !slices.EqualFunc(w.lineage().Open, even, func(a, b *KinesisShard) bool { return a.First.near(b.First) }) {
 					t.Fatalf("not %d equal ranges: %v", len(even), err)
 				}
 			case what == 3:
@@ -175,7 +175,7 @@ func TestStretchesKeepTheirRecords(t *testing.T) {
 
 func (w *resharding) checkSpans(t failer, written map[int32][]record.Offset) {
 	l := w.lineage()
-	for _, s := range l.Stretches {
+	for _, s := range l.KinesisShards {
 		for _, child := range l.Children(s.Number) {
 			if child.Second <= s.Second {
 				t.Fatalf("stretch %d is not later than its parent", child.Number)

@@ -111,8 +111,8 @@ func topicLine(t *Topic) string {
 	for _, c := range t.Config {
 		fmt.Fprintf(&b, " %s=%q", c.Name, c.Value)
 	}
-	if t.Notes != nil || t.Lease != nil {
-		fmt.Fprintf(&b, " notes=%q lease=%q attributes=%q", t.Notes, t.Lease, t.Attributes)
+	if t.ProtocolAttributes != nil || t.Lease != nil {
+		fmt.Fprintf(&b, " notes=%q lease=%q attributes=%q", t.ProtocolAttributes, t.Lease, t.Attributes)
 	}
 	b.WriteString(" partitions")
 	for _, p := range t.Partitions {
@@ -163,7 +163,7 @@ func (w *world) create(c *script.Command) string {
 	_, out := w.apply(&CreateTopic{
 		UUID: uuid(c.Args[0], c.Int("life", 1)), Tenant: c.Str("tenant", ""), Name: c.Str("name", c.Args[0]),
 		Partitions: int32(c.Int("partitions", 1)), Config: config(c),
-		Notes: some(c, "notes"), Lease: some(c, "lease"), Attributes: some(c, "attributes"),
+		ProtocolAttributes: some(c, "notes"), Lease: some(c, "lease"), Attributes: some(c, "attributes"),
 	})
 	return out
 }
@@ -179,7 +179,7 @@ func some(c *script.Command, name string) []byte {
 func (w *world) annotate(c *script.Command) string {
 	_, out := w.apply(&Annotate{
 		UUID: w.uuidOf(c), After: Revision(c.Int("after", 0)),
-		Notes: some(c, "notes"), Lease: some(c, "lease"), Attributes: some(c, "attributes"),
+		ProtocolAttributes: some(c, "notes"), Lease: some(c, "lease"), Attributes: some(c, "attributes"),
 	})
 	return out
 }
@@ -376,7 +376,7 @@ func (w *world) append(c *script.Command) string {
 	if p == nil {
 		return "no such partition"
 	}
-	var v Verdict
+	var v Outcome
 	for i := range c.Int("times", 1) {
 		if i > 0 {
 			w.now += record.LogTime(c.Int("every", 0))

@@ -95,7 +95,7 @@ func TestDeadLetters(t *testing.T) {
 	w.settle(broker.ReleaseCounted, 0, 1)
 	want(t, "given back too often", history(t, n, dead), "a3 q3/delivery_limit/1/q3")
 	for _, i := range []int{0, 1} {
-		if s := sources[i].Stats(); s.Ready+s.Unacked+s.Dying != 0 {
+		if s := sources[i].Stats(); s.Ready+s.Unacked+s.DeadLettering != 0 {
 			t.Errorf("queue %d still has %+v", i, s)
 		}
 	}

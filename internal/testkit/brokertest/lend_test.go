@@ -83,9 +83,9 @@ func (l *lent) answers(ask func([]broker.LeaseID, func([]error, error)), values 
 	return out
 }
 
-func (l *lent) settle(q *broker.Queue, v broker.Verdict, values ...string) string {
+func (l *lent) settle(q *broker.Queue, v broker.Outcome, values ...string) string {
 	l.t.Helper()
-	return l.answers(func(ids []broker.LeaseID, done func([]error, error)) { q.SettleLent(v, false, ids, done) }, values...)
+	return l.answers(func(ids []broker.LeaseID, done func([]error, error)) { q.SettleTimedLease(v, false, ids, done) }, values...)
 }
 
 func (l *lent) extend(q *broker.Queue, ms int64, values ...string) string {
@@ -344,7 +344,7 @@ func TestClaim(t *testing.T) {
 	n.Advance(10 * time.Second)
 	list := func() string {
 		out := ""
-		q.ListLent(0, 10, nil, func(all []broker.Lent, err error) {
+		q.ListTimedLease(0, 10, nil, func(all []broker.TimedLease, err error) {
 			for _, x := range all {
 				out += fmt.Sprintf("%d %s %d s %d, ", x.Lease.Offset, x.Owner, x.Idle/1000, x.Attempts)
 			}

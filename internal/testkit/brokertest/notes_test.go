@@ -15,24 +15,24 @@ func changed(n *Node, q *broker.Queue, c broker.QueueChange) error {
 // step, and outlives a crash.
 func TestNotes(t *testing.T) {
 	n := Start(t, Options{})
-	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), Notes: []byte("one")})
-	if err != nil || !created || string(q.Topic().Notes) != "one" {
-		t.Fatalf("declared with %q: %v %v", q.Topic().Notes, created, err)
+	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
+	if err != nil || !created || string(q.Topic().ProtocolAttributes) != "one" {
+		t.Fatalf("declared with %q: %v %v", q.Topic().ProtocolAttributes, created, err)
 	}
-	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), Notes: []byte("other")}); created || err != nil {
+	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), ProtocolAttributes: []byte("other")}); created || err != nil {
 		t.Errorf("declared again with other notes: %v %v", created, err)
 	}
-	parsed := q.Topic().ReadNotes(broker.NotesOfSQS, func(t *broker.Topic) any { return string(t.Notes) + "!" })
-	if again := q.Topic().ReadNotes(broker.NotesOfSQS, func(*broker.Topic) any { return "?" }); parsed != "one!" || again != parsed {
+	parsed := q.Topic().ReadProtocolAttributes(broker.SQSAttributes, func(t *broker.Topic) any { return string(t.ProtocolAttributes) + "!" })
+	if again := q.Topic().ReadProtocolAttributes(broker.SQSAttributes, func(*broker.Topic) any { return "?" }); parsed != "one!" || again != parsed {
 		t.Errorf("parsed as %v, then %v", parsed, again)
 	}
 
 	s := q.OwnSettings()
 	s.MaxLength = 7
-	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), Notes: []byte("two"), Settings: &s}); err != nil {
+	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("two"), Settings: &s}); err != nil {
 		t.Fatal(err)
 	}
-	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), Notes: []byte("late")}); !errors.Is(err, broker.ErrChanged) {
+	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("late")}); !errors.Is(err, broker.ErrChanged) {
 		t.Errorf("a change of what was there before: %v", err)
 	}
 	s.MaxLength = -2
@@ -42,8 +42,8 @@ func TestNotes(t *testing.T) {
 	n = n.Crash(true)
 	n.Settle()
 	q = n.Queue("", "jobs")
-	if got := q.Topic(); string(got.Notes) != "two" || q.Settings().MaxLength != 7 || q.OwnSettings().MaxLength != 7 || got.Created == 0 {
-		t.Errorf("after a crash: notes %q, at most %d messages, created at %d", got.Notes, q.Settings().MaxLength, got.Created)
+	if got := q.Topic(); string(got.ProtocolAttributes) != "two" || q.Settings().MaxLength != 7 || q.OwnSettings().MaxLength != 7 || got.Created == 0 {
+		t.Errorf("after a crash: notes %q, at most %d messages, created at %d", got.ProtocolAttributes, q.Settings().MaxLength, got.Created)
 	}
 
 	// Policies hold over what the queue itself asks for, and leave that alone.
@@ -53,8 +53,8 @@ func TestNotes(t *testing.T) {
 	}
 	s = q.OwnSettings()
 	s.MaxLength = 2
-	if err := changed(n, q, broker.QueueChange{Was: []byte("two"), Settings: &s}); err != nil || q.Settings().MaxLength != 2 || q.Topic().Notes != nil {
-		t.Errorf("%v: at most %d messages, notes %q", err, q.Settings().MaxLength, q.Topic().Notes)
+	if err := changed(n, q, broker.QueueChange{Was: []byte("two"), Settings: &s}); err != nil || q.Settings().MaxLength != 2 || q.Topic().ProtocolAttributes != nil {
+		t.Errorf("%v: at most %d messages, notes %q", err, q.Settings().MaxLength, q.Topic().ProtocolAttributes)
 	}
 
 	// A topic can have notes too, but no settings of a queue.
@@ -63,8 +63,8 @@ func TestNotes(t *testing.T) {
 	if err := changed(n, log, broker.QueueChange{Settings: &s}); !errors.Is(err, broker.ErrNotQueue) {
 		t.Errorf("settings for a topic: %v", err)
 	}
-	if err := changed(n, log, broker.QueueChange{Notes: []byte("x")}); err != nil || string(log.Topic().Notes) != "x" {
-		t.Errorf("notes of a topic: %q, %v", log.Topic().Notes, err)
+	if err := changed(n, log, broker.QueueChange{ProtocolAttributes: []byte("x")}); err != nil || string(log.Topic().ProtocolAttributes) != "x" {
+		t.Errorf("notes of a topic: %q, %v", log.Topic().ProtocolAttributes, err)
 	}
 	if err := n.Delete("log"); err != nil {
 		t.Fatal(err)

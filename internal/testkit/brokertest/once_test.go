@@ -11,7 +11,7 @@ import (
 func once(t *testing.T, n *Node, q *broker.Queue, key byte, value string) broker.Answer {
 	t.Helper()
 	p := &broker.Publish{Batch: Batch(value), Targets: []*broker.Queue{q}, Info: broker.BatchInfo{Bytes: int64(len(value))}, Done: func(*broker.Publish) {}}
-	p.Conditions.Once[0] = key
+	p.Conditions.DedupKey[0] = key
 	n.Publish(p)
 	n.Settle()
 	if p.Err != nil {

@@ -106,7 +106,7 @@ func (w *worker) take() string {
 }
 
 // settle settles the leases from i to j.
-func (w *worker) settle(v broker.Verdict, i, j int) {
+func (w *worker) settle(v broker.Outcome, i, j int) {
 	w.t.Helper()
 	answered := false
 	w.n.Broker.Settle(w.session, v, w.leases[i:j], func(err error) {

@@ -85,7 +85,7 @@ func (p *publisher) publish(n *node) {
 func (p *publisher) send(n *node, id int, batch []byte, facts broker.BatchInfo, times int) {
 	x := &broker.Publish{Batch: slices.Clone(batch), Info: facts}
 	if p.queue.once {
-		binary.LittleEndian.PutUint64(x.Conditions.Once[:], uint64(id+1)*0x9e3779b97f4a7c15)
+		binary.LittleEndian.PutUint64(x.Conditions.DedupKey[:], uint64(id+1)*0x9e3779b97f4a7c15)
 	}
 	answer := func(err error) {
 		p.w.note("message %d at %d: %v", id, x.Base, err)
@@ -181,8 +181,8 @@ func (k *worker) busy() string {
 	if q == nil {
 		return "the queue is not there"
 	}
-	if s := q.Stats(); s.Ready+s.Unacked+s.Dying+s.Scheduled > 0 || len(k.held)+k.under > 0 {
-		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dying; %d held, %d verdicts under way", k.name, s.Ready, s.Unacked, s.Dying, len(k.held), k.under)
+	if s := q.Stats(); s.Ready+s.Unacked+s.DeadLettering+s.Scheduled > 0 || len(k.held)+k.under > 0 {
+		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dying; %d held, %d verdicts under way", k.name, s.Ready, s.Unacked, s.DeadLettering, len(k.held), k.under)
 	}
 	return ""
 }
@@ -337,11 +337,11 @@ func (k *worker) settle() {
 }
 
 // verdict chooses what becomes of messages.
-func (h *queueHistory) verdict(p *queuePlan, ending bool) broker.Verdict {
+func (h *queueHistory) verdict(p *queuePlan, ending bool) broker.Outcome {
 	if ending {
 		return broker.Accept
 	}
-	v := []broker.Verdict{broker.Accept, broker.Accept, broker.Accept, broker.Release, broker.Reject}[h.w.clients.IntN(5)]
+	v := []broker.Outcome{broker.Accept, broker.Accept, broker.Accept, broker.Release, broker.Reject}[h.w.clients.IntN(5)]
 	if v == broker.Release && (p.delays || p.lends > 0) {
 		v = broker.ReleaseCounted
 	}
@@ -349,7 +349,7 @@ func (h *queueHistory) verdict(p *queuePlan, ending bool) broker.Verdict {
 }
 
 // asked notes that a worker says what becomes of messages.
-func (h *queueHistory) asked(v broker.Verdict, some []*ownership) (ids []broker.LeaseID) {
+func (h *queueHistory) asked(v broker.Outcome, some []*ownership) (ids []broker.LeaseID) {
 	for _, o := range some {
 		ids = append(ids, o.lease)
 		m := &h.messages[o.id]
@@ -361,7 +361,7 @@ func (h *queueHistory) asked(v broker.Verdict, some []*ownership) (ids []broker.
 }
 
 // confirmed notes that what a worker said at a time is so.
-func (h *queueHistory) confirmed(v broker.Verdict, some []*ownership, asked time.Duration) {
+func (h *queueHistory) confirmed(v broker.Outcome, some []*ownership, asked time.Duration) {
 	for _, o := range some {
 		m := &h.messages[o.id]
 		term := max(o.lease.Term, h.w.leadingTerm(m.queue)) // a later leader may have adopted the lease

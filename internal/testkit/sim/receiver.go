@@ -134,7 +134,7 @@ func (k *receiver) settle() {
 			reply(func() { k.under-- })
 			return
 		}
-		q.SettleLent(v, false, ids, func(each []error, err error) {
+		q.SettleTimedLease(v, false, ids, func(each []error, err error) {
 			reply(func() {
 				k.under--
 				k.w.note("%s: verdict %d on %d messages from %d on: %v %v", k.name, v, len(some), some[0].id, each, err)

@@ -106,7 +106,7 @@ func (h *streamHistory) verify(at *streamCall, v broker.CursorView, asked int, l
 		return
 	}
 	pending := map[*streamJob]bool{}
-	for _, l := range g.List(redisstream.Filter{}, redisstream.MaxLoans) {
+	for _, l := range g.List(redisstream.Filter{}, redisstream.MaxPendingEntries) {
 		j := h.byID[l.ID]
 		if pending[j] = true; j.acked > 0 && j.acked < asked || !v.Log.Has(l.Offset) {
 			h.w.fail("job %d is pending, and was acknowledged or is gone from the stream", j.number)

@@ -241,7 +241,7 @@ func (c *streamClient) reclaim() streamStep {
 	return func(at *streamCall) {
 		at.b.ProposeCursor(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
 			at.end(err, func() {
-				for _, l := range r.(redisstream.Reclaimed).Loans {
+				for _, l := range r.(redisstream.Reclaimed).PendingEntries {
 					j := c.h.byID[l.ID]
 					c.h.delivered(j, l.Count+1, asked)
 					c.held = append(c.held, j)

@@ -16,7 +16,7 @@ func describeQueue(q *broker.Queue) apitypes.Queue {
 	s, p := q.Stats(), q.Partition()
 	out := apitypes.Queue{
 		Tenant: q.Tenant(), Name: q.Name(), Durable: true,
-		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.Dying, Bytes: s.Bytes, Consumers: s.Consumers,
+		Ready: s.Ready, Unacked: s.Unacked, Scheduled: s.Scheduled, Dying: s.DeadLettering, Bytes: s.Bytes, Consumers: s.Consumers,
 		Published: s.Published, Delivered: s.Delivered, Redelivered: s.Redelivered, Settled: s.Settled,
 		FirstOffset: int64(p.LogStartOffset()), NextOffset: int64(p.HighWatermark()),
 	}

@@ -181,7 +181,7 @@ func (w *world) kill(q *broker.Queue, n int) {
 			w.t.Fatal(err)
 		}
 	}
-	for again := true; again; again = q.Stats().Dying > 0 {
+	for again := true; again; again = q.Stats().DeadLettering > 0 {
 		moved := make(chan struct{})
 		b.DeadLettersMoved([]record.PartitionID{q.ID()}, func() { close(moved) })
 		<-moved

@@ -168,7 +168,7 @@ func alter(q *request) (*view, error) {
 		if target := q.b.QueuesOf(q.vhost, s.DeadLetterKey); k.name == "dead" && s.DeadLetter && s.DeadLetterExchange == "" && !s.KeepKeys && len(target) == 0 {
 			return nil, missing("queue", s.DeadLetterKey)
 		}
-		c := &broker.QueueChange{Was: x.Topic().Notes, Notes: x.Topic().Notes, Settings: &s}
+		c := &broker.QueueChange{Was: x.Topic().ProtocolAttributes, ProtocolAttributes: x.Topic().ProtocolAttributes, Settings: &s}
 		if err := wait(q, func(done func(error)) { q.b.AlterQueue(x, c, done) }); err != nil {
 			return nil, err
 		}

@@ -112,7 +112,7 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *broker.Queue) 
 		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
 	}
 	if state.Type != "classic" {
-		state.replicas = &replicas{state.Node, []string{state.Node}, []string{state.Node}, s.Dying}
+		state.replicas = &replicas{state.Node, []string{state.Node}, []string{state.Node}, s.DeadLettering}
 	}
 	state.add(s)
 	state.placed = placed{Persistent: s.Ready + s.Unacked, PersistentBytes: s.Bytes, PagedOut: s.Ready + s.Unacked, PagedOutBytes: s.Bytes}

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-func dumpOnce(t *Once) map[uint64]string {
+func dumpOnce(t *Keys) map[uint64]string {
 	d := map[uint64]string{}
 	for i := range t.blocks {
 		n := t.first + uint64(i)
@@ -21,9 +21,9 @@ func dumpOnce(t *Once) map[uint64]string {
 	return d
 }
 
-func restoredOnce(t failer, d map[uint64]string) *Once {
+func restoredOnce(t failer, d map[uint64]string) *Keys {
 	t.Helper()
-	o := NewOnce()
+	o := NewKeys()
 	keys := slices.Sorted(maps.Keys(d))
 	slices.Reverse(keys)
 	for _, n := range keys {
@@ -39,12 +39,12 @@ func restoredOnce(t failer, d map[uint64]string) *Once {
 
 type onceID struct {
 	partition record.PartitionID
-	key       OnceKey
+	key       Key
 }
 
 // onceTwin is a table, a replica that restarts, and a model that keeps everything.
 type onceTwin struct {
-	a, b  *Once
+	a, b  *Keys
 	model map[onceID]First
 	now   record.LogTime
 	next  record.Offset
@@ -60,8 +60,8 @@ func (w *onceTwin) send(t *rapid.T) {
 		binary.LittleEndian.PutUint32(id.key[:], uint32(n%50)) // of which the fingerprint is made
 		binary.LittleEndian.PutUint32(id.key[4:], uint32(n))
 		first, known := w.model[id]
-		known = known && w.now-first.Time < OnceMs
-		for _, tab := range []*Once{w.a, w.b} {
+		known = known && w.now-first.Time < KeyWindowMs
+		for _, tab := range []*Keys{w.a, w.b} {
 			got, ok := tab.Find(w.now, id.partition, id.key)
 			if ok != known || ok && got != first {
 				t.Fatalf("key %d at %d: %+v %v, the model says %+v %v", n, w.now, got, ok, first, known)
@@ -78,7 +78,7 @@ func (w *onceTwin) send(t *rapid.T) {
 }
 
 func (w *onceTwin) tick(t *rapid.T) {
-	w.now += record.LogTime(rapid.SampledFrom([]int64{1, 1000, OnceMs / 2, OnceMs - 1, OnceMs, 2 * OnceMs}).Draw(t, "plus"))
+	w.now += record.LogTime(rapid.SampledFrom([]int64{1, 1000, KeyWindowMs / 2, KeyWindowMs - 1, KeyWindowMs, 2 * KeyWindowMs}).Draw(t, "plus"))
 	hold := rapid.IntRange(0, 4).Draw(t, "hold") == 0
 	w.a.Tick(w.now, hold)
 	w.b.Tick(w.now, hold)
@@ -118,7 +118,7 @@ func (w *onceTwin) cut(t *rapid.T) {
 
 func TestOnceAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := &onceTwin{a: NewOnce(), b: NewOnce(), model: map[onceID]First{}, now: 1, disk: map[uint64]string{}}
+		w := &onceTwin{a: NewKeys(), b: NewKeys(), model: map[onceID]First{}, now: 1, disk: map[uint64]string{}}
 		rt.Repeat(map[string]func(*rapid.T){
 			"send": w.send, "send2": w.send, "tick": w.tick, "forget": w.forget, "cut": w.cut, "write": w.cut,
 			"restart": func(t *rapid.T) { w.b = restoredOnce(t, dumpOnce(w.b)) },
@@ -136,15 +136,15 @@ func TestOnceAgainstModel(t *testing.T) {
 
 // TestOncePlacesPassTheirLowHalf: the index keeps 32 bits of a place.
 func TestOncePlacesPassTheirLowHalf(t *testing.T) {
-	o := NewOnce()
+	o := NewKeys()
 	o.first = 1<<32/keysPerBlock - 1
 	for i := range uint32(3 * keysPerBlock) {
-		key := OnceKey{15: 1}
+		key := Key{15: 1}
 		binary.LittleEndian.PutUint32(key[:], i)
 		o.Add(1000, 1, key, record.Offset(i))
 	}
 	for i := range uint32(3 * keysPerBlock) {
-		key := OnceKey{15: 1}
+		key := Key{15: 1}
 		binary.LittleEndian.PutUint32(key[:], i)
 		if f, ok := o.Find(1000, 1, key); !ok || f.Base != record.Offset(i) {
 			t.Fatalf("key %d: %+v %v", i, f, ok)
@@ -153,15 +153,15 @@ func TestOncePlacesPassTheirLowHalf(t *testing.T) {
 }
 
 func FuzzRestoreOnce(f *testing.F) {
-	o := NewOnce()
+	o := NewKeys()
 	for i := range byte(keysPerBlock + 5) {
-		o.Add(1000+record.LogTime(i), 1, OnceKey{i, 15: 1}, record.Offset(i))
+		o.Add(1000+record.LogTime(i), 1, Key{i, 15: 1}, record.Offset(i))
 	}
 	for n, page := range dumpOnce(o) {
 		f.Add(binary.BigEndian.AppendUint64(nil, n), []byte(page))
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		o := NewOnce()
+		o := NewKeys()
 		if o.RestorePage(key, value) != nil || o.Restored() != nil {
 			return
 		}
@@ -172,12 +172,12 @@ func FuzzRestoreOnce(f *testing.F) {
 }
 
 func BenchmarkOnce(b *testing.B) {
-	o, n := NewOnce(), uint64(0)
+	o, n := NewKeys(), uint64(0)
 	b.ReportAllocs()
 	for b.Loop() {
 		n++
 		now := record.LogTime(n / 30) // 30,000 a second
-		var key OnceKey
+		var key Key
 		binary.LittleEndian.PutUint64(key[:], n*0x9E3779B97F4A7C15)
 		binary.LittleEndian.PutUint64(key[8:], n)
 		if _, ok := o.Find(now, 1, key); ok {

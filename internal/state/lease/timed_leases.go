@@ -13,9 +13,9 @@ import (
 // Never is the deadline of a loan that does not end by time.
 const Never = record.LogTime(1<<63 - 1)
 
-// Loan is a logged lease without a session. It lasts for a set time or until it is
+// TimedLease is a logged lease without a session. It lasts for a set time or until it is
 // claimed, and survives leader changes.
-type Loan struct {
+type TimedLease struct {
 	ID
 	// Owner is the receiver's name.
 	Owner    string
@@ -32,39 +32,39 @@ type Loan struct {
 	Over bool
 }
 
-// loanPage is the loans of loansPerPage consecutive offsets, ascending.
-type loanPage struct{ list []Loan }
+// timedLeasePage is the loans of timedLeasesPerPage consecutive offsets, ascending.
+type timedLeasePage struct{ list []TimedLease }
 
-func (p *loanPage) find(o record.Offset) (int, bool) {
-	return slices.BinarySearchFunc(p.list, o, func(l Loan, o record.Offset) int { return cmp.Compare(l.Offset, o) })
+func (p *timedLeasePage) find(o record.Offset) (int, bool) {
+	return slices.BinarySearchFunc(p.list, o, func(l TimedLease, o record.Offset) int { return cmp.Compare(l.Offset, o) })
 }
 
-// loans are those of a set.
-type loans struct {
-	pages map[uint64]*loanPage
+// timedLeases are those of a set.
+type timedLeases struct {
+	pages map[uint64]*timedLeasePage
 	// all counts them, live those that are not over, and bytes the bodies of
 	// these.
 	all, live int
 	bytes     int64
 }
 
-func loanPageOf(o record.Offset) uint64 { return uint64(o) / loansPerPage }
+func timedLeasePageOf(o record.Offset) uint64 { return uint64(o) / timedLeasesPerPage }
 
-// Loan returns the loan of the record at o, nil if there is none. It is valid until the
+// TimedLease returns the loan of the record at o, nil if there is none. It is valid until the
 // next command.
-func (s *Set) Loan(o record.Offset) *Loan {
-	if l := s.loans.at(o); l != nil && !l.isPlaceholder() {
+func (s *Set) TimedLease(o record.Offset) *TimedLease {
+	if l := s.timedLeases.at(o); l != nil && !l.isPlaceholder() {
 		return l
 	}
 	return nil
 }
 
 // at returns the loan or placeholder of the record at o, nil if there is none.
-func (t *loans) at(o record.Offset) *Loan {
+func (t *timedLeases) at(o record.Offset) *TimedLease {
 	if t.all == 0 {
 		return nil
 	}
-	p := t.pages[loanPageOf(o)]
+	p := t.pages[timedLeasePageOf(o)]
 	if p == nil {
 		return nil
 	}
@@ -74,18 +74,18 @@ func (t *loans) at(o record.Offset) *Loan {
 	return nil
 }
 
-// Lent returns how many records are lent, and not over.
-func (s *Set) Lent() int64 { return int64(s.loans.live) }
+// TimedLeaseCount returns how many records are lent, and not over.
+func (s *Set) TimedLeaseCount() int64 { return int64(s.timedLeases.live) }
 
-// Loans yields the loans of records at or above from, in their order. What it yields is
+// TimedLeases yields the loans of records at or above from, in their order. What it yields is
 // valid until the next command.
-func (s *Set) Loans(from record.Offset, yield func(*Loan) bool) {
-	for _, k := range slices.Sorted(maps.Keys(s.loans.pages)) {
-		if k < loanPageOf(from) {
+func (s *Set) TimedLeases(from record.Offset, yield func(*TimedLease) bool) {
+	for _, k := range slices.Sorted(maps.Keys(s.timedLeases.pages)) {
+		if k < timedLeasePageOf(from) {
 			continue
 		}
-		list := s.loans.pages[k].list
-		i, _ := s.loans.pages[k].find(from)
+		list := s.timedLeases.pages[k].list
+		i, _ := s.timedLeases.pages[k].find(from)
 		for ; i < len(list); i++ {
 			if !list[i].isPlaceholder() && !yield(&list[i]) {
 				return
@@ -94,42 +94,44 @@ func (s *Set) Loans(from record.Offset, yield func(*Loan) bool) {
 	}
 }
 
-func (s *State) touchLoans(set *Set, k uint64) { s.pages.Touch(pageKey{pageLoans, set.id, k}) }
+func (s *State) touchTimedLeases(set *Set, k uint64) {
+	s.pages.Touch(pageKey{pageTimedLeases, set.id, k})
+}
 
-// putLoan lends a record, in place of the loan it may have.
-func (s *State) putLoan(set *Set, l Loan) {
-	s.dropLoan(set, l.Offset)
+// putTimedLease lends a record, in place of the loan it may have.
+func (s *State) putTimedLease(set *Set, l TimedLease) {
+	s.dropTimedLease(set, l.Offset)
 	l.Partition = set.id
-	k := loanPageOf(l.Offset)
-	s.touchLoans(set, k)
-	p := set.loans.pages[k]
+	k := timedLeasePageOf(l.Offset)
+	s.touchTimedLeases(set, k)
+	p := set.timedLeases.pages[k]
 	if p == nil {
-		p = &loanPage{}
-		if set.loans.pages == nil {
-			set.loans.pages = map[uint64]*loanPage{}
+		p = &timedLeasePage{}
+		if set.timedLeases.pages == nil {
+			set.timedLeases.pages = map[uint64]*timedLeasePage{}
 		}
-		set.loans.pages[k] = p
+		set.timedLeases.pages[k] = p
 	}
 	i, _ := p.find(l.Offset)
 	p.list = slices.Insert(p.list, i, l)
-	set.loans.count(&l, 1)
-	s.watchLoan(set, &l)
+	set.timedLeases.count(&l, 1)
+	s.watchTimedLease(set, &l)
 }
 
-// restoreLoans takes in a page of a checkpoint.
-func (s *Set) restoreLoans(number uint64, p *loanPage) {
-	if s.loans.pages == nil {
-		s.loans.pages = map[uint64]*loanPage{}
+// restoreTimedLeases takes in a page of a checkpoint.
+func (s *Set) restoreTimedLeases(number uint64, p *timedLeasePage) {
+	if s.timedLeases.pages == nil {
+		s.timedLeases.pages = map[uint64]*timedLeasePage{}
 	}
-	s.loans.pages[number] = p
+	s.timedLeases.pages[number] = p
 	for i := range p.list {
 		p.list[i].Partition = s.id
-		s.loans.count(&p.list[i], 1)
+		s.timedLeases.count(&p.list[i], 1)
 	}
 }
 
 // count adds a loan to the sums, or with n = -1 takes it out.
-func (t *loans) count(l *Loan, n int) {
+func (t *timedLeases) count(l *TimedLease, n int) {
 	t.all += n
 	if !l.Over {
 		t.live += n
@@ -137,47 +139,47 @@ func (t *loans) count(l *Loan, n int) {
 	}
 }
 
-// dropLoan forgets the loan of a record, if it has one. The record stays held.
-func (s *State) dropLoan(set *Set, o record.Offset) {
-	if set.loans.all == 0 {
+// dropTimedLease forgets the loan of a record, if it has one. The record stays held.
+func (s *State) dropTimedLease(set *Set, o record.Offset) {
+	if set.timedLeases.all == 0 {
 		return
 	}
-	k := loanPageOf(o)
-	p := set.loans.pages[k]
+	k := timedLeasePageOf(o)
+	p := set.timedLeases.pages[k]
 	if p == nil {
 		return
 	}
 	if i, ok := p.find(o); ok {
-		s.touchLoans(set, k)
-		set.loans.count(&p.list[i], -1)
+		s.touchTimedLeases(set, k)
+		set.timedLeases.count(&p.list[i], -1)
 		if p.list = slices.Delete(p.list, i, i+1); len(p.list) == 0 {
-			delete(set.loans.pages, k)
+			delete(set.timedLeases.pages, k)
 		}
 	}
 }
 
-// dropLoans forgets the loans of records that are being settled.
-func (s *State) dropLoans(set *Set, lo, hi record.Offset) {
-	if set.loans.all == 0 {
+// dropTimedLeases forgets the loans of records that are being settled.
+func (s *State) dropTimedLeases(set *Set, lo, hi record.Offset) {
+	if set.timedLeases.all == 0 {
 		return
 	}
 	var gone []record.Offset
-	if uint64(hi-lo)/loansPerPage < uint64(len(set.loans.pages)) {
-		for k := loanPageOf(lo); k <= loanPageOf(hi); k++ {
-			gone = set.loans.pages[k].within(gone, lo, hi)
+	if uint64(hi-lo)/timedLeasesPerPage < uint64(len(set.timedLeases.pages)) {
+		for k := timedLeasePageOf(lo); k <= timedLeasePageOf(hi); k++ {
+			gone = set.timedLeases.pages[k].within(gone, lo, hi)
 		}
 	} else {
-		for _, k := range slices.Sorted(maps.Keys(set.loans.pages)) {
-			gone = set.loans.pages[k].within(gone, lo, hi)
+		for _, k := range slices.Sorted(maps.Keys(set.timedLeases.pages)) {
+			gone = set.timedLeases.pages[k].within(gone, lo, hi)
 		}
 	}
 	for _, o := range gone {
-		s.dropLoan(set, o)
+		s.dropTimedLease(set, o)
 	}
 }
 
 // within appends the offsets of the loans in [lo, hi]. p may be nil.
-func (p *loanPage) within(dst []record.Offset, lo, hi record.Offset) []record.Offset {
+func (p *timedLeasePage) within(dst []record.Offset, lo, hi record.Offset) []record.Offset {
 	if p == nil {
 		return dst
 	}
@@ -187,23 +189,23 @@ func (p *loanPage) within(dst []record.Offset, lo, hi record.Offset) []record.Of
 	return dst
 }
 
-// applyLoanChange carries out a change of a loan.
-func (s *State) applyLoanChange(now record.LogTime, term record.Term, set *Set, c *LoanChange, fx *Effects) {
+// applyTimedLeaseChange carries out a change of a loan.
+func (s *State) applyTimedLeaseChange(now record.LogTime, term record.Term, set *Set, c *TimedLeaseChange, fx *Effects) {
 	o := c.Offset
 	if o >= set.next || set.Settled(o) {
 		return
 	}
-	was := set.Loan(o)
-	if c.What == Lend {
+	was := set.TimedLease(o)
+	if c.What == TimedGrant {
 		if was != nil && !was.Over || set.isHeld(o) {
 			return
 		}
 		set.mark(Mark{c.Priority, o + 1}, false)
-		l := c.loan(now, term)
+		l := c.timedLease(now, term)
 		if was != nil {
 			l.First = was.First
 		}
-		s.putLoan(set, l)
+		s.putTimedLease(set, l)
 		s.hold(set, o)
 		return
 	}
@@ -212,30 +214,30 @@ func (s *State) applyLoanChange(now record.LogTime, term record.Term, set *Set, 
 	}
 	switch c.What {
 	case Settle:
-		s.endLoan(set, *was, c.Verdict, fx)
+		s.endTimedLease(set, *was, c.Outcome, fx)
 	case Extend:
 		switch {
 		case was.Over:
 		case c.For == 0:
-			s.expireLoan(set, was, fx)
+			s.expireTimedLease(set, was, fx)
 		default:
 			l := *was
 			l.Until = until(now, c.For)
-			s.putLoan(set, l)
+			s.putTimedLease(set, l)
 		}
 	case Claim:
 		s.claim(now, term, set, *was, c)
 	case Forget:
 		if was.Over {
-			s.dropLoan(set, o)
+			s.dropTimedLease(set, o)
 		}
-	case Lend: // done above
+	case TimedGrant: // done above
 	}
 }
 
-// loan returns what Lend makes.
-func (c *LoanChange) loan(now record.LogTime, term record.Term) Loan {
-	return Loan{
+// timedLease returns what Lend makes.
+func (c *TimedLeaseChange) timedLease(now record.LogTime, term record.Term) TimedLease {
+	return TimedLease{
 		ID:    ID{Offset: c.Offset, Term: term, Counter: c.New},
 		Owner: c.Owner, Priority: c.Priority, Group: c.Group, Size: c.Size, Since: now, Until: until(now, c.For), First: now,
 	}
@@ -252,10 +254,10 @@ func until(now record.LogTime, ms int64) record.LogTime {
 	return now + record.LogTime(min(ms, MaxTime))
 }
 
-// endLoan carries out a verdict on a record that is lent.
-func (s *State) endLoan(set *Set, l Loan, v Verdict, fx *Effects) {
+// endTimedLease carries out a verdict on a record that is lent.
+func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 	o := l.Offset
-	s.dropLoan(set, o)
+	s.dropTimedLease(set, o)
 	switch v {
 	case Accept:
 		s.settle(set, o, o)
@@ -263,7 +265,7 @@ func (s *State) endLoan(set *Set, l Loan, v Verdict, fx *Effects) {
 		fx.gone(set, o)
 	case Reject:
 		if s.markDead(set, o, Rejected) {
-			fx.Dying = addOnce(fx.Dying, set)
+			fx.DeadLettering = addOnce(fx.DeadLettering, set)
 		}
 		fx.gone(set, o)
 		set.subtractBytes(int64(l.Size))
@@ -288,7 +290,7 @@ func (s *Set) subtractBytes(bytes int64) {
 }
 
 // claim hands a loan to another owner.
-func (s *State) claim(now record.LogTime, term record.Term, set *Set, l Loan, c *LoanChange) {
+func (s *State) claim(now record.LogTime, term record.Term, set *Set, l TimedLease, c *TimedLeaseChange) {
 	free := l.Over
 	l.ID = ID{Offset: l.Offset, Term: term, Counter: c.New}
 	l.Owner, l.Until, l.Over = c.Owner, until(now, c.For), false
@@ -299,32 +301,32 @@ func (s *State) claim(now record.LogTime, term record.Term, set *Set, l Loan, c 
 	case c.Attempts == CountUp:
 		s.chunk(set, chunkOf(l.Offset)).countReturn(low(l.Offset))
 	}
-	s.putLoan(set, l)
+	s.putTimedLease(set, l)
 	if free {
 		s.hold(set, l.Offset)
 	}
 }
 
-// loanEnd is an entry in the deadline heap, possibly stale.
-type loanEnd struct {
+// timedLeaseEnd is an entry in the deadline heap, possibly stale.
+type timedLeaseEnd struct {
 	at     record.LogTime
 	set    record.PartitionID
 	offset record.Offset
 }
 
-// watchLoan adds a loan's deadline to the heap. Stale entries are purged whenever the
+// watchTimedLease adds a loan's deadline to the heap. Stale entries are purged whenever the
 // heap has doubled.
-func (s *State) watchLoan(set *Set, l *Loan) {
+func (s *State) watchTimedLease(set *Set, l *TimedLease) {
 	if l.Until == Never || l.Over {
 		return
 	}
-	heap.Push(&s.ends, loanEnd{l.Until, set.id, l.Offset})
+	heap.Push(&s.ends, timedLeaseEnd{l.Until, set.id, l.Offset})
 	live := 0
 	if len(s.ends) < s.endsKept {
 		return
 	}
 	for _, x := range s.ends {
-		if l := s.loanDue(x); l != nil {
+		if l := s.timedLeaseDue(x); l != nil {
 			s.ends[live] = x
 			live++
 		}
@@ -334,13 +336,13 @@ func (s *State) watchLoan(set *Set, l *Loan) {
 	s.endsKept = max(minEndsToPurge, 2*live)
 }
 
-// loanDue returns the loan that ends as noted, nil if it has ended or will later.
-func (s *State) loanDue(x loanEnd) *Loan {
+// timedLeaseDue returns the loan that ends as noted, nil if it has ended or will later.
+func (s *State) timedLeaseDue(x timedLeaseEnd) *TimedLease {
 	set := s.sets[x.set]
 	if set == nil {
 		return nil
 	}
-	l := set.Loan(x.offset)
+	l := set.TimedLease(x.offset)
 	if l == nil || l.Over || l.Until != x.at {
 		return nil
 	}
@@ -362,45 +364,45 @@ func (s *State) Tick(now record.LogTime, fx *Effects) {
 		if len(s.ends) == 0 || s.ends[0].at > now {
 			return
 		}
-		x := heap.Pop(&s.ends).(loanEnd)
-		l := s.loanDue(x)
+		x := heap.Pop(&s.ends).(timedLeaseEnd)
+		l := s.timedLeaseDue(x)
 		if l == nil {
 			continue
 		}
 		set := s.sets[x.set]
 		s.touch(set)
 		fx.Changed = addOnce(fx.Changed, set)
-		s.expireLoan(set, l, fx)
+		s.expireTimedLease(set, l, fx)
 	}
 }
 
-// expireLoan ends a loan whose time is over, which counts as a return. It is kept until the
+// expireTimedLease ends a loan whose time is over, which counts as a return. It is kept until the
 // record is given again.
-func (s *State) expireLoan(set *Set, l *Loan, fx *Effects) {
+func (s *State) expireTimedLease(set *Set, l *TimedLease, fx *Effects) {
 	back := Return{l.Offset, l.Priority}
-	s.touchLoans(set, loanPageOf(l.Offset))
-	set.loans.count(l, -1)
+	s.touchTimedLeases(set, timedLeasePageOf(l.Offset))
+	set.timedLeases.count(l, -1)
 	l.Over = true
-	set.loans.count(l, 1)
+	set.timedLeases.count(l, 1)
 	s.free(set, back.Offset)
 	s.countReturn(set, back, fx)
 }
 
-// loanEnds has the loan that ends first on top.
-type loanEnds []loanEnd
+// timedLeaseEnds has the loan that ends first on top.
+type timedLeaseEnds []timedLeaseEnd
 
-func (h loanEnds) Len() int { return len(h) }
-func (h loanEnds) Less(i, j int) bool {
+func (h timedLeaseEnds) Len() int { return len(h) }
+func (h timedLeaseEnds) Less(i, j int) bool {
 	a, b := h[i], h[j]
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.set, b.set), cmp.Compare(a.offset, b.offset)) < 0
 }
-func (h loanEnds) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h timedLeaseEnds) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 
 // Push implements heap.Interface.
-func (h *loanEnds) Push(x any) { *h = append(*h, x.(loanEnd)) }
+func (h *timedLeaseEnds) Push(x any) { *h = append(*h, x.(timedLeaseEnd)) }
 
 // Pop implements heap.Interface.
-func (h *loanEnds) Pop() any {
+func (h *timedLeaseEnds) Pop() any {
 	old := *h
 	x := old[len(old)-1]
 	*h = old[:len(old)-1]

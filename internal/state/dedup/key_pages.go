@@ -12,14 +12,14 @@ import (
 )
 
 // Freeze makes the present state the cut of a checkpoint.
-func (t *Once) Freeze() {
+func (t *Keys) Freeze() {
 	t.pages.Freeze()
 	t.cut++
 }
 
 // EncodePages emits pages as Table.EncodePages does. A key is the number of the page,
 // 8 bytes, big endian.
-func (t *Once) EncodePages(emit func(key, value []byte), more func() bool) bool {
+func (t *Keys) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
 		if !t.pages.Next(func(n uint64, value []byte) { emit(binary.BigEndian.AppendUint64(nil, n), value) }) {
 			return true
@@ -29,7 +29,7 @@ func (t *Once) EncodePages(emit func(key, value []byte), more func() bool) bool 
 }
 
 // encodePage appends the version, when the block began, and its keys.
-func (t *Once) encodePage(dst []byte, n uint64) ([]byte, bool) {
+func (t *Keys) encodePage(dst []byte, n uint64) ([]byte, bool) {
 	if n < t.first || n-t.first >= uint64(len(t.blocks)) {
 		return dst, false
 	}
@@ -51,7 +51,7 @@ const leastTaken = 16 + 3
 
 // RestorePage takes one page of a checkpoint into an empty table, in any order. Key and
 // value are not kept.
-func (t *Once) RestorePage(key, value []byte) error {
+func (t *Keys) RestorePage(key, value []byte) error {
 	if len(key) != 8 || binary.BigEndian.Uint64(key) >= maxBlock {
 		return fmt.Errorf("%w: %q is not a page of keys", codec.ErrMalformed, key)
 	}
@@ -86,7 +86,7 @@ type restoring struct {
 }
 
 // Restored ends a restore and rebuilds what is derived.
-func (t *Once) Restored() error {
+func (t *Keys) Restored() error {
 	slices.SortFunc(t.restoring, func(a, b restoring) int { return cmp.Compare(a.number, b.number) })
 	for i, x := range t.restoring {
 		if i == 0 {

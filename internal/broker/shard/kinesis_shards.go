@@ -36,7 +36,7 @@ func (t *Topic) Resting(partition int32) bool {
 
 // AppendTo is Partition.AppendAnywhere for an open stretch of the topic's lineage. It
 // sets the conditions of a. ErrResharded.
-func (t *Topic) AppendTo(s *topic.Stretch, a *Append) {
+func (t *Topic) AppendTo(s *topic.KinesisShard, a *Append) {
 	if !t.Writable() {
 		a.Base, a.Err = -1, ErrResharded
 		a.Done(a)
@@ -75,7 +75,7 @@ type Extent struct {
 }
 
 // Extent returns what can be read of a stretch of the topic's lineage on this node.
-func (t *Topic) Extent(s *topic.Stretch) Extent {
+func (t *Topic) Extent(s *topic.KinesisShard) Extent {
 	if s.Partition == topic.NoPartition {
 		return Extent{Final: true}
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// OnceKey names a batch that a partition takes once. Its bytes look random: whoever has
+// Key names a batch that a partition takes once. Its bytes look random: whoever has
 // something longer, or chosen by somebody, takes its hash. The zero key names nothing.
-type OnceKey [16]byte
+type Key [16]byte
 
 // First is the first batch that had a key.
 type First struct {
@@ -18,13 +18,13 @@ type First struct {
 	Time record.LogTime // at which it was appended
 }
 
-// Once is which keys the partitions of a shard have taken in the last OnceMs of log
+// Keys is which keys the partitions of a shard have taken in the last KeyWindowMs of log
 // time, whatever has become of their records since.
 //
 // The keys lie in blocks in the order of their arrival, which is also that of their
 // end: so a block, which is a page of the checkpoint, is written while it is the last
 // one, and then never again. Like a Table it belongs to the loop of its shard.
-type Once struct {
+type Keys struct {
 	// index has the newest place of every fingerprint, as the low half of its number.
 	// Each place knows the one before it.
 	index map[uint32]uint32
@@ -52,7 +52,7 @@ type block struct {
 // taken is a key that a partition has taken. The zero key says that the partition has
 // forgotten those before.
 type taken struct {
-	key       OnceKey
+	key       Key
 	partition record.PartitionID
 	base      record.Offset
 	after     uint32 // ms since the block began
@@ -61,24 +61,24 @@ type taken struct {
 	back uint32
 }
 
-// NewOnce returns an empty table.
-func NewOnce() *Once {
-	t := &Once{index: map[uint32]uint32{}, forgotten: map[record.PartitionID]uint64{}, cut: 1}
+// NewKeys returns an empty table.
+func NewKeys() *Keys {
+	t := &Keys{index: map[uint32]uint32{}, forgotten: map[record.PartitionID]uint64{}, cut: 1}
 	t.pages = page.New(t.encodePage)
 	return t
 }
 
 // Len returns how many keys are remembered, to within those whose time has passed.
-func (t *Once) Len() int {
+func (t *Keys) Len() int {
 	if len(t.blocks) == 0 {
 		return 0
 	}
 	return (len(t.blocks)-1)*keysPerBlock + t.blocks[len(t.blocks)-1].used
 }
 
-// Find returns the batch of a key that the partition has taken less than OnceMs ago,
+// Find returns the batch of a key that the partition has taken less than KeyWindowMs ago,
 // and false if there is none.
-func (t *Once) Find(now record.LogTime, partition record.PartitionID, key OnceKey) (First, bool) {
+func (t *Keys) Find(now record.LogTime, partition record.PartitionID, key Key) (First, bool) {
 	low, ok := t.index[fingerprint(partition, key)]
 	if !ok {
 		return First{}, false
@@ -88,7 +88,7 @@ func (t *Once) Find(now record.LogTime, partition record.PartitionID, key OnceKe
 		b, k := t.at(place)
 		at := b.began + record.LogTime(k.after)
 		switch {
-		case now-at >= OnceMs:
+		case now-at >= KeyWindowMs:
 			return First{}, false
 		case k.key == key && k.partition == partition:
 			return First{k.base, at}, true
@@ -102,18 +102,18 @@ func (t *Once) Find(now record.LogTime, partition record.PartitionID, key OnceKe
 
 // Add remembers that a partition has taken the batch of a key, which Find has not
 // found, at base.
-func (t *Once) Add(now record.LogTime, partition record.PartitionID, key OnceKey, base record.Offset) {
+func (t *Keys) Add(now record.LogTime, partition record.PartitionID, key Key, base record.Offset) {
 	t.add(now, taken{key: key, partition: partition, base: base})
 }
 
 // Forget lets a partition take all keys anew.
-func (t *Once) Forget(now record.LogTime, partition record.PartitionID) {
+func (t *Keys) Forget(now record.LogTime, partition record.PartitionID) {
 	if t.Len() > 0 {
 		t.add(now, taken{partition: partition})
 	}
 }
 
-func (t *Once) add(now record.LogTime, k taken) {
+func (t *Keys) add(now record.LogTime, k taken) {
 	n := len(t.blocks)
 	if n == 0 || t.blocks[n-1].used == keysPerBlock {
 		t.pages.Touch(t.first + uint64(n))
@@ -132,8 +132,8 @@ func (t *Once) add(now record.LogTime, k taken) {
 }
 
 // link puts the newest key into what is derived.
-func (t *Once) link(place uint64, k *taken) {
-	if k.key == (OnceKey{}) {
+func (t *Keys) link(place uint64, k *taken) {
+	if k.key == (Key{}) {
 		t.forgotten[k.partition] = place
 		return
 	}
@@ -146,18 +146,18 @@ func (t *Once) link(place uint64, k *taken) {
 }
 
 // whole returns the number of a place of which the low half is known.
-func (t *Once) whole(low uint32) uint64 {
+func (t *Keys) whole(low uint32) uint64 {
 	next := (t.first + uint64(len(t.blocks))) * keysPerBlock
 	return next - uint64(uint32(next)-low)
 }
 
-func (t *Once) at(place uint64) (*block, *taken) {
+func (t *Keys) at(place uint64) (*block, *taken) {
 	b := t.blocks[place/keysPerBlock-t.first]
 	return b, &b.taken[place%keysPerBlock]
 }
 
 // fingerprint is what a key is looked up by.
-func fingerprint(partition record.PartitionID, key OnceKey) uint32 {
+func fingerprint(partition record.PartitionID, key Key) uint32 {
 	return binary.LittleEndian.Uint32(key[:]) ^ uint32(partition)*0x9E3779B1
 }
 
@@ -165,12 +165,12 @@ func fingerprint(partition record.PartitionID, key OnceKey) uint32 {
 // share a tick.
 func (b *block) end() record.LogTime {
 	last := b.began + record.LogTime(b.taken[b.used-1].after)
-	return ((last+OnceMs)/onceLookMs + 1) * onceLookMs
+	return ((last+KeyWindowMs)/onceLookMs + 1) * onceLookMs
 }
 
 // NextDeadline returns the log time at which Tick has work to do, and false if the table
 // is empty.
-func (t *Once) NextDeadline() (record.LogTime, bool) {
+func (t *Keys) NextDeadline() (record.LogTime, bool) {
 	if len(t.blocks) == 0 {
 		return 0, false
 	}
@@ -179,7 +179,7 @@ func (t *Once) NextDeadline() (record.LogTime, bool) {
 
 // Tick frees the memory of keys that have had their time, of a bounded number at a time.
 // With hold it does nothing.
-func (t *Once) Tick(now record.LogTime, hold bool) {
+func (t *Keys) Tick(now record.LogTime, hold bool) {
 	if hold {
 		t.later = now + onceLookMs
 		return
@@ -190,12 +190,12 @@ func (t *Once) Tick(now record.LogTime, hold bool) {
 }
 
 // drop forgets the oldest block.
-func (t *Once) drop() {
+func (t *Keys) drop() {
 	b := t.blocks[0]
 	t.pages.Touch(t.first)
 	for i := range b.used {
 		place, k := t.first*keysPerBlock+uint64(i), &b.taken[i]
-		if k.key == (OnceKey{}) {
+		if k.key == (Key{}) {
 			if t.forgotten[k.partition] == place {
 				delete(t.forgotten, k.partition)
 			}

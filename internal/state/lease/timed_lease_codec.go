@@ -7,13 +7,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// appendLoans encodes the loan changes, with delta-encoded offsets.
-func (c *Change) appendLoans(dst []byte) []byte {
+// appendTimedLeases encodes the loan changes, with delta-encoded offsets.
+func (c *Change) appendTimedLeases(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, c.Term)
-	dst = codec.AppendUvarint(dst, uint(len(c.Loans)))
+	dst = codec.AppendUvarint(dst, uint(len(c.TimedLeases)))
 	at := record.Offset(0)
-	for i := range c.Loans {
-		x := &c.Loans[i]
+	for i := range c.TimedLeases {
+		x := &c.TimedLeases[i]
 		dst = codec.AppendVarint(append(dst, byte(x.What)), x.Offset-at)
 		at = x.Offset
 		dst = x.appendTo(dst)
@@ -21,19 +21,19 @@ func (c *Change) appendLoans(dst []byte) []byte {
 	return dst
 }
 
-func (c *LoanChange) appendTo(dst []byte) []byte {
-	if c.What != Lend {
+func (c *TimedLeaseChange) appendTo(dst []byte) []byte {
+	if c.What != TimedGrant {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, c.Term), c.Counter)
 	}
 	switch c.What {
-	case Lend:
+	case TimedGrant:
 		dst = codec.AppendUvarint(dst, c.New)
 		dst = codec.AppendBytes(dst, c.Owner)
 		dst = codec.AppendVarint(dst, c.For)
 		dst = codec.AppendUvarint(append(dst, c.Priority), c.Group)
 		dst = codec.AppendVarint(dst, c.Size)
 	case Settle:
-		dst = append(dst, byte(c.Verdict))
+		dst = append(dst, byte(c.Outcome))
 	case Extend:
 		dst = codec.AppendVarint(dst, c.For)
 	case Claim:
@@ -46,32 +46,32 @@ func (c *LoanChange) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// loans reads what appendLoans wrote.
-func (r *reader) loans(c *Change) {
+// timedLeases reads what appendTimedLeases wrote.
+func (r *reader) timedLeases(c *Change) {
 	c.Term = record.Term(r.Uvarint(math.MaxUint64))
-	c.Loans = make([]LoanChange, r.Count(maxItems, 3))
+	c.TimedLeases = make([]TimedLeaseChange, r.Count(maxItems, 3))
 	at := record.Offset(0)
-	for i := range c.Loans {
-		x := &c.Loans[i]
-		x.What, x.Offset = LoanOp(r.Byte()), r.step(&at)
-		if x.What >= loanOps {
+	for i := range c.TimedLeases {
+		x := &c.TimedLeases[i]
+		x.What, x.Offset = TimedLeaseOp(r.Byte()), r.step(&at)
+		if x.What >= timedLeaseOps {
 			r.Fail("change %d of a loan", x.What)
 		}
-		r.loanChange(x)
+		r.timedLeaseChange(x)
 	}
 }
 
-func (r *reader) loanChange(x *LoanChange) {
-	if x.What != Lend {
+func (r *reader) timedLeaseChange(x *TimedLeaseChange) {
+	if x.What != TimedGrant {
 		x.Term, x.Counter = record.Term(r.Uvarint(math.MaxUint64)), r.Uvarint(math.MaxUint64)
 	}
 	switch x.What {
-	case Lend:
+	case TimedGrant:
 		x.New, x.Owner, x.For = r.Uvarint(math.MaxUint64), r.String(maxOwner), r.long()
 		x.Priority, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
 	case Settle:
-		if x.Verdict = Verdict(r.Byte()); x.Verdict >= verdicts {
-			r.Fail("verdict %d", x.Verdict)
+		if x.Outcome = Outcome(r.Byte()); x.Outcome >= verdicts {
+			r.Fail("verdict %d", x.Outcome)
 		}
 	case Extend:
 		x.For = r.long()
@@ -83,7 +83,7 @@ func (r *reader) loanChange(x *LoanChange) {
 }
 
 // encode writes a page of loans.
-func (p *loanPage) encode(dst []byte) []byte {
+func (p *timedLeasePage) encode(dst []byte) []byte {
 	at := record.Offset(0)
 	for i := range p.list {
 		l := &p.list[i]
@@ -101,35 +101,35 @@ func (p *loanPage) encode(dst []byte) []byte {
 
 // The bits that end a loan on a page.
 const (
-	loanOver    = 1 << iota
-	loanEarlier // it was lent before, and First follows
-	loanFlags   = 1<<iota - 1
+	timedLeaseOver    = 1 << iota
+	timedLeaseEarlier // it was lent before, and First follows
+	timedLeaseFlags   = 1<<iota - 1
 )
 
-func (l *Loan) appendEnd(dst []byte) []byte {
+func (l *TimedLease) appendEnd(dst []byte) []byte {
 	flags := byte(0)
 	if l.Over {
-		flags = loanOver
+		flags = timedLeaseOver
 	}
 	if l.First == l.Since {
 		return append(dst, flags)
 	}
-	return codec.AppendVarint(append(dst, flags|loanEarlier), l.First)
+	return codec.AppendVarint(append(dst, flags|timedLeaseEarlier), l.First)
 }
 
-// loanPage reads what encode wrote.
-func (r *reader) loanPage(number uint64) *loanPage {
-	p := &loanPage{}
+// timedLeasePage reads what encode wrote.
+func (r *reader) timedLeasePage(number uint64) *timedLeasePage {
+	p := &timedLeasePage{}
 	at := record.Offset(0)
-	for r.Len() > 0 && len(p.list) < loansPerPage {
+	for r.Len() > 0 && len(p.list) < timedLeasesPerPage {
 		before := at
-		l := Loan{ID: ID{Offset: r.step(&at)}}
+		l := TimedLease{ID: ID{Offset: r.step(&at)}}
 		l.Term, l.Counter = record.Term(r.Uvarint(math.MaxUint64)), r.Uvarint(math.MaxUint64)
 		l.Owner, l.Priority, l.Group = r.String(maxOwner), r.Byte(), r.Uvarint(math.MaxUint64)
 		l.Size = int32(r.Varint(0, math.MaxInt32))
 		l.Since, l.Until = record.LogTime(r.long()), record.LogTime(r.long())
-		r.loanEnd(&l)
-		if loanPageOf(at) != number || len(p.list) > 0 && at <= before {
+		r.timedLeaseEnd(&l)
+		if timedLeasePageOf(at) != number || len(p.list) > 0 && at <= before {
 			r.Fail("a loan of offset %d", at)
 		}
 		p.list = append(p.list, l)
@@ -137,13 +137,13 @@ func (r *reader) loanPage(number uint64) *loanPage {
 	return p
 }
 
-func (r *reader) loanEnd(l *Loan) {
+func (r *reader) timedLeaseEnd(l *TimedLease) {
 	flags := r.Byte()
-	if flags > loanFlags {
+	if flags > timedLeaseFlags {
 		r.Fail("a loan with flags %#x", flags)
 	}
-	l.Over, l.First = flags&loanOver != 0, l.Since
-	if flags&loanEarlier != 0 {
+	l.Over, l.First = flags&timedLeaseOver != 0, l.Since
+	if flags&timedLeaseEarlier != 0 {
 		l.First = record.LogTime(r.long())
 	}
 }

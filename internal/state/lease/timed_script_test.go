@@ -8,10 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// loan runs the commands about loans: lend OWNER ms= most=, settle OWNER verdict= RECORD,
+// timedLease runs the commands about loans: lend OWNER ms= most=, settle OWNER verdict= RECORD,
 // extend OWNER ms= RECORD, claim FROM OWNER ms= RECORD, tick ms=, loans, and reload,
 // which takes the state out of its pages.
-func (h *harness) loan(w []string) string {
+func (h *harness) timedLease(w []string) string {
 	switch w[0] {
 	case "lend":
 		return h.lend(w)
@@ -22,7 +22,7 @@ func (h *harness) loan(w []string) string {
 		return h.effects()
 	case "loans":
 		var out strings.Builder
-		h.set.Loans(0, func(l *Loan) bool {
+		h.set.TimedLeases(0, func(l *TimedLease) bool {
 			fmt.Fprintf(&out, "%d of %s since %d", l.Offset, l.Owner, l.Since)
 			switch {
 			case l.Over:
@@ -38,7 +38,7 @@ func (h *harness) loan(w []string) string {
 		h.reload()
 		return ""
 	}
-	return h.judgeLoans(w)
+	return h.judgeTimedLeases(w)
 }
 
 func (h *harness) lend(w []string) string {
@@ -56,8 +56,8 @@ func (h *harness) lend(w []string) string {
 			if !found {
 				continue
 			}
-			g := h.d.Lend(want, h.found(o), w[1], number(w, "ms", -1))
-			h.loans[fmt.Sprint(w[1], o)] = g.Lease
+			g := h.d.GrantTimed(want, h.found(o), w[1], number(w, "ms", -1))
+			h.timedLeases[fmt.Sprint(w[1], o)] = g.Lease
 			if slices.Contains(w, "quiet") {
 				break
 			}
@@ -72,7 +72,7 @@ func (h *harness) lend(w []string) string {
 	return out.String()
 }
 
-func (h *harness) judgeLoans(w []string) string {
+func (h *harness) judgeTimedLeases(w []string) string {
 	outcomes := []string{"", "was settled", "is over", "is lost"}
 	out := ""
 	for _, word := range w[2:] {
@@ -80,21 +80,21 @@ func (h *harness) judgeLoans(w []string) string {
 		if n, _ := fmt.Sscan(word, &o); n == 0 {
 			continue
 		}
-		id, was := h.loans[w[1]+word], Valid
+		id, was := h.timedLeases[w[1]+word], Valid
 		switch w[0] {
 		case "settle":
 			i := slices.Index([]string{"accept", "release", "count", "reject"}, word1(w, "verdict", "accept"))
-			was = h.d.SettleLoan(id, Verdict(i), slices.Contains(w, "strict"))
+			was = h.d.SettleTimedLease(id, Outcome(i), slices.Contains(w, "strict"))
 		case "extend":
-			was = h.d.ExtendLoan(id, number(w, "ms", -1))
+			was = h.d.ExtendTimedLease(id, number(w, "ms", -1))
 		case "claim":
-			g, ok := h.d.Claim(h.set.Loan(o), LoanChange{
+			g, ok := h.d.Claim(h.set.TimedLease(o), TimedLeaseChange{
 				Owner: w[2], For: number(w, "ms", -1), Idle: number(w, "idle", 0), Attempts: int32(number(w, "count", int64(CountUp))),
 			})
 			if !ok {
 				out += word + " cannot be claimed\n"
 			}
-			h.loans[w[2]+word] = g.Lease
+			h.timedLeases[w[2]+word] = g.Lease
 		}
 		if was != Valid {
 			out += word + " " + outcomes[was] + "\n"

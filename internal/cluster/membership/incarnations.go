@@ -13,7 +13,7 @@ import (
 // absence is a node that no other one reaches, as the leader of the metadata group sees it.
 type absence struct {
 	since time.Time
-	// ended is set once EndLife is proposed for the node, and cleared if that fails.
+	// ended is set once EndIncarnation is proposed for the node, and cleared if that fails.
 	ended atomic.Bool
 }
 
@@ -31,9 +31,9 @@ func (m *Manager) endLives() {
 			m.absent[id] = a
 		}
 		silent := time.Since(a.since)
-		if (silent > broker.LifeTime || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
+		if (silent > broker.IncarnationTimeout || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
 			m.o.Logger.Info("a node is taken for dead: its exclusive queues are deleted", "node", uint64(id))
-			m.broker.EndLife(id, func(err error) { a.ended.Store(err == nil) })
+			m.broker.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })
 		}
 	}
 }

@@ -48,34 +48,34 @@ type Dead struct {
 	Attempts int32
 }
 
-// dying is the records of a set that wait to be dead-lettered.
-type dying struct {
+// deadLettering is the records of a set that wait to be dead-lettered.
+type deadLettering struct {
 	list []Dead // ascending by number
 	next uint64 // the next number, from 1
 }
 
-func (d *dying) find(number uint64) (int, bool) {
+func (d *deadLettering) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(d.list, number, func(a Dead, n uint64) int { return cmp.Compare(a.Number, n) })
 }
 
 // Letters returns how many records have left for their dead-letter target, ever.
-func (s *Set) Letters() int64 { return int64(s.dying.next) - s.Dying() }
+func (s *Set) Letters() int64 { return int64(s.deadLettering.next) - s.DeadLettering() }
 
 // Deaths returns up to n records that wait to be dead-lettered, from the given number
 // on. The result aliases the state: it is valid until the next command.
 func (s *Set) Deaths(from uint64, n int) []Dead {
-	i, _ := s.dying.find(from)
-	return s.dying.list[i:min(i+n, len(s.dying.list))]
+	i, _ := s.deadLettering.find(from)
+	return s.deadLettering.list[i:min(i+n, len(s.deadLettering.list))]
 }
 
 // Dead returns the record that died under this number, and false if it no longer
 // waits.
 func (s *Set) Dead(number uint64) (Dead, bool) {
-	i, ok := s.dying.find(number)
+	i, ok := s.deadLettering.find(number)
 	if !ok {
 		return Dead{}, false
 	}
-	return s.dying.list[i], true
+	return s.deadLettering.list[i], true
 }
 
 // SettleDead settles a record that was dead-lettered; bytes is the size of its body, if
@@ -96,15 +96,15 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 		return false
 	}
 	s.touch(set)
-	set.dying.next++
-	d := Dead{Number: set.dying.next, Offset: o, Reason: why, Attempts: set.Attempts(o)}
+	set.deadLettering.next++
+	d := Dead{Number: set.deadLettering.next, Offset: o, Reason: why, Attempts: set.Attempts(o)}
 	first := set.FirstLent(o)
-	s.dropLoan(set, o)
+	s.dropTimedLease(set, o)
 	if why == ReceiveLimit && first > 0 {
-		s.putLoan(set, placeholder(o, first))
+		s.putTimedLease(set, placeholder(o, first))
 	}
-	s.touchDying(set, d.Number)
-	set.dying.list = append(set.dying.list, d)
+	s.touchDeadLettering(set, d.Number)
+	set.deadLettering.list = append(set.deadLettering.list, d)
 	s.hold(set, o)
 	return true
 }
@@ -113,16 +113,16 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 // loan until its dead letter is written. A loan page has a field for that time at every feature
 // level, and a page of dying records has none. No command names a placeholder, so replicas of
 // commit 2fcfbc7, which create none, apply the log alike.
-func placeholder(o record.Offset, first record.LogTime) Loan {
-	return Loan{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
+func placeholder(o record.Offset, first record.LogTime) TimedLease {
+	return TimedLease{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
 }
 
-func (l *Loan) isPlaceholder() bool { return l.Over && l.Term == 0 && l.Counter == 0 }
+func (l *TimedLease) isPlaceholder() bool { return l.Over && l.Term == 0 && l.Counter == 0 }
 
 // FirstLent returns when the record at o was first lent, 0 if that is not known. The time remains
 // known while a record that has reached the receive limit waits to be dead-lettered.
 func (s *Set) FirstLent(o record.Offset) record.LogTime {
-	if l := s.loans.at(o); l != nil {
+	if l := s.timedLeases.at(o); l != nil {
 		return l.First
 	}
 	return 0
@@ -130,22 +130,22 @@ func (s *Set) FirstLent(o record.Offset) record.LogTime {
 
 // settleDead settles a record that was dead-lettered.
 func (s *State) settleDead(set *Set, number uint64) {
-	i, ok := set.dying.find(number)
+	i, ok := set.deadLettering.find(number)
 	if !ok {
 		return
 	}
-	s.touchDying(set, number)
-	o := set.dying.list[i].Offset
+	s.touchDeadLettering(set, number)
+	o := set.deadLettering.list[i].Offset
 	if i == 0 {
-		set.dying.list = set.dying.list[1:]
+		set.deadLettering.list = set.deadLettering.list[1:]
 	} else {
-		set.dying.list = slices.Delete(set.dying.list, i, i+1)
+		set.deadLettering.list = slices.Delete(set.deadLettering.list, i, i+1)
 	}
 	s.settle(set, o, o)
 }
 
 // restore keeps the list in order; pages come in any order.
-func (d *dying) restore(list []Dead) {
+func (d *deadLettering) restore(list []Dead) {
 	d.list = append(d.list, list...)
 	slices.SortFunc(d.list, func(a, b Dead) int { return cmp.Compare(a.Number, b.Number) })
 }

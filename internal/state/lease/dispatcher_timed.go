@@ -2,13 +2,13 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// Outcome is the result of a verdict on a loan.
-type Outcome uint8
+// SettleResult is the result of a verdict on a loan.
+type SettleResult uint8
 
 // The outcomes.
 const (
 	// Valid: the verdict counts, if it gets into the log.
-	Valid Outcome = iota
+	Valid SettleResult = iota
 	// WasSettled: the record was settled before.
 	WasSettled
 	// WasExpired: the loan has expired, and the verdict needs an active one.
@@ -18,18 +18,18 @@ const (
 	WasLost
 )
 
-// Lend leases the record to an owner without a session, for ms or, if ms is
+// GrantTimed leases the record to an owner without a session, for ms or, if ms is
 // negative, until it is claimed. The loan is valid once the Change is applied
 // and Holds confirms it.
-func (d *Dispatcher) Lend(w Want, f Found, owner string, ms int64) Grant {
+func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 	g := d.grant(w, f)
-	if l := d.set.Loan(f.Offset); l != nil {
+	if l := d.set.TimedLease(f.Offset); l != nil {
 		g.First = l.First
 	}
 	d.advancePast(w, f)
 	g.Lease.Counter = d.leases.number()
-	d.unreported.Loans = append(d.unreported.Loans, LoanChange{
-		What: Lend, Offset: f.Offset, New: g.Lease.Counter, Owner: owner, For: ms, Priority: w.Priority, Group: f.Group, Size: f.Size,
+	d.unreported.TimedLeases = append(d.unreported.TimedLeases, TimedLeaseChange{
+		What: TimedGrant, Offset: f.Offset, New: g.Lease.Counter, Owner: owner, For: ms, Priority: w.Priority, Group: f.Group, Size: f.Size,
 	})
 	d.pending++
 	d.lends++
@@ -39,10 +39,10 @@ func (d *Dispatcher) Lend(w Want, f Found, owner string, ms int64) Grant {
 	return g
 }
 
-// loanApplied notes that a change of a loan was applied.
-func (d *Dispatcher) loanApplied(c *LoanChange) {
+// timedLeaseApplied notes that a change of a loan was applied.
+func (d *Dispatcher) timedLeaseApplied(c *TimedLeaseChange) {
 	switch c.What {
-	case Lend:
+	case TimedGrant:
 		d.lends--
 		d.lendingBytes -= int64(c.Size)
 		delete(d.lending, c.Offset)
@@ -54,18 +54,18 @@ func (d *Dispatcher) loanApplied(c *LoanChange) {
 	}
 }
 
-// forgetLoan logs the removal of a record's expired loan when a session gets the
+// forgetTimedLease logs the removal of a record's expired loan when a session gets the
 // record.
-func (d *Dispatcher) forgetLoan(o record.Offset) {
-	if l := d.set.Loan(o); l != nil {
-		d.unreported.Loans = append(d.unreported.Loans, LoanChange{What: Forget, Offset: o, Term: l.Term, Counter: l.Counter})
+func (d *Dispatcher) forgetTimedLease(o record.Offset) {
+	if l := d.set.TimedLease(o); l != nil {
+		d.unreported.TimedLeases = append(d.unreported.TimedLeases, TimedLeaseChange{What: Forget, Offset: o, Term: l.Term, Counter: l.Counter})
 		d.forgetting[o] = struct{}{}
 	}
 }
 
-// loan returns the loan of an id, and Valid or the reason why it is not active.
-func (d *Dispatcher) loan(id ID) (*Loan, Outcome) {
-	l := d.set.Loan(id.Offset)
+// timedLease returns the loan of an id, and Valid or the reason why it is not active.
+func (d *Dispatcher) timedLease(id ID) (*TimedLease, SettleResult) {
+	l := d.set.TimedLease(id.Offset)
 	_, lending := d.lending[id.Offset]
 	_, forgetting := d.forgetting[id.Offset]
 	switch {
@@ -84,32 +84,32 @@ func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	if h != nil {
 		return d.slotOf(h, id) != 0
 	}
-	l := d.set.Loan(id.Offset)
+	l := d.set.TimedLease(id.Offset)
 	return l != nil && !l.Over && l.Term == id.Term && l.Counter == id.Counter
 }
 
-// SettleLoan carries out a verdict on a loan. Accept and Reject also apply to
+// SettleTimedLease carries out a verdict on a loan. Accept and Reject also apply to
 // an expired loan, unless strict is set or the record was given to another
 // receiver.
-func (d *Dispatcher) SettleLoan(id ID, v Verdict, strict bool) Outcome {
-	_, o := d.loan(id)
+func (d *Dispatcher) SettleTimedLease(id ID, v Outcome, strict bool) SettleResult {
+	_, o := d.timedLease(id)
 	if o == WasExpired && !strict && (v == Accept || v == Reject) {
 		o = Valid
 	}
 	if o == Valid {
-		d.unreported.Loans = append(d.unreported.Loans, LoanChange{
-			What: Settle, Offset: id.Offset, Term: id.Term, Counter: id.Counter, Verdict: v,
+		d.unreported.TimedLeases = append(d.unreported.TimedLeases, TimedLeaseChange{
+			What: Settle, Offset: id.Offset, Term: id.Term, Counter: id.Counter, Outcome: v,
 		})
 	}
 	return o
 }
 
-// ExtendLoan lets a loan last so many ms from when it is applied, negative until it is
+// ExtendTimedLease lets a loan last so many ms from when it is applied, negative until it is
 // claimed; 0 requeues the record and counts a return.
-func (d *Dispatcher) ExtendLoan(id ID, ms int64) Outcome {
-	_, o := d.loan(id)
+func (d *Dispatcher) ExtendTimedLease(id ID, ms int64) SettleResult {
+	_, o := d.timedLease(id)
 	if o == Valid {
-		d.unreported.Loans = append(d.unreported.Loans, LoanChange{
+		d.unreported.TimedLeases = append(d.unreported.TimedLeases, TimedLeaseChange{
 			What: Extend, Offset: id.Offset, Term: id.Term, Counter: id.Counter, For: ms,
 		})
 	}
@@ -119,13 +119,13 @@ func (d *Dispatcher) ExtendLoan(id ID, ms int64) Outcome {
 // Claim transfers a loan, even an expired one, to another owner, using c's
 // Owner, For, Idle and Attempts. It reports false if the record is being given
 // to another receiver, or if the loan has expired in a grouped set.
-func (d *Dispatcher) Claim(l *Loan, c LoanChange) (Grant, bool) {
+func (d *Dispatcher) Claim(l *TimedLease, c TimedLeaseChange) (Grant, bool) {
 	_, busy := d.lending[l.Offset]
 	if _, forgetting := d.forgetting[l.Offset]; busy || forgetting || l.Over && d.set.settings.Grouped {
 		return Grant{}, false
 	}
 	c.What, c.Offset, c.Term, c.Counter, c.New = Claim, l.Offset, l.Term, l.Counter, d.leases.number()
-	d.unreported.Loans = append(d.unreported.Loans, c)
+	d.unreported.TimedLeases = append(d.unreported.TimedLeases, c)
 	d.lending[l.Offset] = struct{}{}
 	g := Grant{Lease: ID{d.set.id, l.Offset, d.term, c.New}, Redelivered: true, Attempts: d.set.Attempts(l.Offset)}
 	switch {

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Loan is an entry that was delivered and not acknowledged.
-type Loan struct {
+// PendingEntry is an entry that was delivered and not acknowledged.
+type PendingEntry struct {
 	ID        record.EntryID
 	Offset    record.Offset
 	Delivered record.LogTime // the last time; 0 once it is released
@@ -26,7 +26,7 @@ type age struct {
 	turn      int64
 }
 
-func (l *Loan) age() age { return age{l.Delivered, l.turn} }
+func (l *PendingEntry) age() age { return age{l.Delivered, l.turn} }
 
 func (a age) compare(b age) int {
 	if a.delivered != b.delivered {
@@ -35,34 +35,36 @@ func (a age) compare(b age) int {
 	return cmp.Compare(a.turn, b.turn)
 }
 
-// loans are those of a group, in pages, by id and so by offset.
-type loans struct {
+// pendingEntries are those of a group, in pages, by id and so by offset.
+type pendingEntries struct {
 	group    *Group
-	pages    []*loanPage
-	byNumber map[uint64]*loanPage
+	pages    []*pendingEntryPage
+	byNumber map[uint64]*pendingEntryPage
 	n        int
 	last     uint64 // number of the newest page
 }
 
 // open returns the loans of the page at a place.
-func (l *loans) open(at int) []Loan { return l.group.state.unpacked.open(l.pages[at]) }
+func (l *pendingEntries) open(at int) []PendingEntry { return l.group.state.unpacked.open(l.pages[at]) }
 
 // touch must be called before a page changes.
-func (l *loans) touch(number uint64) { l.group.state.touch(pageKey{pageLoans, l.group.number, number}) }
+func (l *pendingEntries) touch(number uint64) {
+	l.group.state.touch(pageKey{pagePendingEntries, l.group.number, number})
+}
 
 // count notes that there are so many loans more.
-func (l *loans) count(more int) {
+func (l *pendingEntries) count(more int) {
 	l.n += more
-	l.group.state.loans += more
+	l.group.state.pendingEntries += more
 }
 
 // pageOf returns which page has, or would have, a loan.
-func (l *loans) pageOf(id record.EntryID) int {
+func (l *pendingEntries) pageOf(id record.EntryID) int {
 	return max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstID.Compare(id) > 0 })-1, 0)
 }
 
 // find returns where in a list, which is not empty, a loan is or would be.
-func find(list []Loan, id record.EntryID) (i int, found bool) {
+func find(list []PendingEntry, id record.EntryID) (i int, found bool) {
 	switch { // deliveries add to the end, and most acknowledgements take from the front
 	case list[0].ID == id:
 		return 0, true
@@ -74,20 +76,20 @@ func find(list []Loan, id record.EntryID) (i int, found bool) {
 }
 
 // get returns the loan of an entry.
-func (l *loans) get(id record.EntryID) (Loan, bool) {
+func (l *pendingEntries) get(id record.EntryID) (PendingEntry, bool) {
 	if len(l.pages) > 0 {
 		list := l.open(l.pageOf(id))
 		if i, ok := find(list, id); ok {
 			return list[i], true
 		}
 	}
-	return Loan{}, false
+	return PendingEntry{}, false
 }
 
 // put adds a loan, or replaces that of the same entry and returns it.
-func (l *loans) put(x Loan) (was Loan, replaced bool) {
+func (l *pendingEntries) put(x PendingEntry) (was PendingEntry, replaced bool) {
 	if len(l.pages) == 0 {
-		l.insertPage(0, []Loan{x})
+		l.insertPage(0, []PendingEntry{x})
 		l.count(1)
 		return was, false
 	}
@@ -100,31 +102,31 @@ func (l *loans) put(x Loan) (was Loan, replaced bool) {
 		was, list[i] = list[i], x
 		p.set(list)
 		return was, true
-	case len(list) < loansPerPage:
+	case len(list) < pendingEntriesPerPage:
 		p.set(slices.Insert(list, i, x))
-	case i == loansPerPage && at == len(l.pages)-1:
-		l.insertPage(at+1, append(make([]Loan, 0, loansPerPage), x))
+	case i == pendingEntriesPerPage && at == len(l.pages)-1:
+		l.insertPage(at+1, append(make([]PendingEntry, 0, pendingEntriesPerPage), x))
 	default:
 		list = slices.Insert(list, i, x)
-		p.set(slices.Clone(list[:loansPerPage/2]))
-		l.insertPage(at+1, slices.Clone(list[loansPerPage/2:]))
+		p.set(slices.Clone(list[:pendingEntriesPerPage/2]))
+		l.insertPage(at+1, slices.Clone(list[pendingEntriesPerPage/2:]))
 	}
 	l.count(1)
 	return was, false
 }
 
-func (l *loans) insertPage(at int, list []Loan) {
+func (l *pendingEntries) insertPage(at int, list []PendingEntry) {
 	l.group.touch()
 	l.last++
 	l.touch(l.last)
-	p := &loanPage{number: l.last}
+	p := &pendingEntryPage{number: l.last}
 	p.set(list)
 	l.group.state.unpacked.admit(p)
 	l.byNumber[p.number] = p
 	l.pages = slices.Insert(l.pages, at, p)
 }
 
-func (l *loans) dropPage(at int) {
+func (l *pendingEntries) dropPage(at int) {
 	p := l.pages[at]
 	l.touch(p.number)
 	delete(l.byNumber, p.number)
@@ -143,7 +145,7 @@ func without[T any](list []T, i int) []T {
 }
 
 // remove ends a loan, and returns it; ok is false if there is none.
-func (l *loans) remove(id record.EntryID) (was Loan, ok bool) {
+func (l *pendingEntries) remove(id record.EntryID) (was PendingEntry, ok bool) {
 	if len(l.pages) == 0 {
 		return was, false
 	}
@@ -167,8 +169,8 @@ func (l *loans) remove(id record.EntryID) (was Loan, ok bool) {
 }
 
 // merge joins a page with the next if both have few loans.
-func (l *loans) merge(at int) {
-	if at < 0 || at+1 >= len(l.pages) || l.pages[at].n+l.pages[at+1].n > loansPerPage/2 {
+func (l *pendingEntries) merge(at int) {
+	if at < 0 || at+1 >= len(l.pages) || l.pages[at].n+l.pages[at+1].n > pendingEntriesPerPage/2 {
 		return
 	}
 	next := l.open(at + 1)
@@ -189,9 +191,9 @@ type Filter struct {
 }
 
 // all iterates over the loans that a filter selects, by id. None may change meanwhile.
-func (l *loans) all(f Filter) iter.Seq[*Loan] {
+func (l *pendingEntries) all(f Filter) iter.Seq[*PendingEntry] {
 	before := cmp.Or(f.Before, math.MaxInt64)
-	return func(yield func(*Loan) bool) {
+	return func(yield func(*PendingEntry) bool) {
 		for at := l.pageOf(f.From); at < len(l.pages); at++ {
 			p := l.pages[at]
 			if p.summarize(); f.Of != nil && p.owners&ownerBit(f.Of.number) == 0 || p.oldest.delivered >= before {
@@ -212,7 +214,7 @@ func (l *loans) all(f Filter) iter.Seq[*Loan] {
 }
 
 // next returns the first loan from an offset on.
-func (l *loans) next(o record.Offset) (Loan, bool) {
+func (l *pendingEntries) next(o record.Offset) (PendingEntry, bool) {
 	at := max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstOffset > o })-1, 0)
 	for ; at < len(l.pages); at++ {
 		list := l.open(at)
@@ -220,14 +222,14 @@ func (l *loans) next(o record.Offset) (Loan, bool) {
 			return list[i], true
 		}
 	}
-	return Loan{}, false
+	return PendingEntry{}, false
 }
 
 // oldest returns the loans that were delivered longest ago and no later than until, the
 // oldest first: at most n, which is positive, and only those whose entries the log has.
-func (l *loans) oldest(log Log, until record.LogTime, n int) (best []Loan) {
+func (l *pendingEntries) oldest(log Log, until record.LogTime, n int) (best []PendingEntry) {
 	start, limit := log.Ends().Start, age{until, math.MaxInt64}
-	byAge := func(a, b Loan) int { return a.age().compare(b.age()) }
+	byAge := func(a, b PendingEntry) int { return a.age().compare(b.age()) }
 	for at, p := range l.pages {
 		if p.summarize(); p.lastOffset < start || p.oldest.compare(limit) > 0 {
 			continue

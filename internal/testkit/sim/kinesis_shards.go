@@ -116,7 +116,7 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 
 // sawEnds checks that a stretch which has ended does so at one offset, always and everywhere.
 func (r *resharding) sawEnds(t *broker.Topic) {
-	for _, s := range t.Lineage().Stretches {
+	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
 		if !x.Final {
 			continue
@@ -185,7 +185,7 @@ func (r *resharding) verify() {
 // it was put to, and those of a key that were acknowledged in order.
 func (r *resharding) verifyRecords(n *node, t *broker.Topic) {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
-	for _, s := range t.Lineage().Stretches {
+	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
 		if x.Final != (s.Closed != 0) {
 			r.w.fail("node %d: stretch %d is closed and does not end", n.id, s.Number)

@@ -8,18 +8,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// loanPage is up to loansPerPage loans with neighbouring ids. Only the pages used last have
+// pendingEntryPage is up to pendingEntriesPerPage loans with neighbouring ids. Only the pages used last have
 // them as a list. The others keep the form that checkpoints have, in which entries that
 // were appended and delivered together take a few bytes in all.
-type loanPage struct {
+type pendingEntryPage struct {
 	number uint64
 	n      int
 	// firstID and firstOffset are those of the first loan.
 	firstID     record.EntryID
 	firstOffset record.Offset
 
-	list   []Loan // nil while it is packed
-	packed []byte // nil if list has changed since
+	list   []PendingEntry // nil while it is packed
+	packed []byte         // nil if list has changed since
 
 	// What lets a search pass over the page unopened; see summarize.
 	summarized bool
@@ -28,17 +28,17 @@ type loanPage struct {
 	lastOffset record.Offset
 }
 
-// ownerBit is the bit of a consumer in loanPage.owners, which several may share.
+// ownerBit is the bit of a consumer in pendingEntryPage.owners, which several may share.
 func ownerBit(consumer uint32) uint64 { return 1 << (consumer % 64) }
 
 // set makes list, which is not empty, the page's loans.
-func (p *loanPage) set(list []Loan) {
+func (p *pendingEntryPage) set(list []PendingEntry) {
 	p.list, p.packed, p.summarized = list, nil, false
 	p.n, p.firstID, p.firstOffset = len(list), list[0].ID, list[0].Offset
 }
 
 // summarize brings owners, oldest and lastOffset up to date.
-func (p *loanPage) summarize() {
+func (p *pendingEntryPage) summarize() {
 	if p.summarized {
 		return
 	}
@@ -54,12 +54,12 @@ func (p *loanPage) summarize() {
 }
 
 // pack gives up the list. Slices of it that callers hold stay readable.
-func (p *loanPage) pack() {
+func (p *pendingEntryPage) pack() {
 	if p.list == nil {
 		return
 	}
 	if p.summarize(); p.packed == nil {
-		p.packed = bytes.Clone(appendLoans(nil, p.list))
+		p.packed = bytes.Clone(appendPendingEntries(nil, p.list))
 	}
 	p.list = nil
 }
@@ -67,12 +67,12 @@ func (p *loanPage) pack() {
 // unpacked is the pages of a shard that have their lists, first in, first out. Which they
 // are has no effect on what a command does.
 type unpacked struct {
-	ring [maxUnpacked]*loanPage
+	ring [maxUnpacked]*pendingEntryPage
 	next int
 }
 
 // admit takes in a page that has got its list, and packs the oldest.
-func (u *unpacked) admit(p *loanPage) {
+func (u *unpacked) admit(p *pendingEntryPage) {
 	if old := u.ring[u.next]; old != nil {
 		old.pack()
 	}
@@ -80,18 +80,18 @@ func (u *unpacked) admit(p *loanPage) {
 }
 
 // open returns the loans of a page.
-func (u *unpacked) open(p *loanPage) []Loan {
+func (u *unpacked) open(p *pendingEntryPage) []PendingEntry {
 	if p.list == nil {
 		u.admit(p)
 		r := codec.NewReader(p.packed)
-		p.list = readLoans(&r)
+		p.list = readPendingEntries(&r)
 	}
 	return p.list
 }
 
 // successor returns the loan of the next entry, if both were appended and delivered
 // together.
-func (l *Loan) successor() Loan {
+func (l *PendingEntry) successor() PendingEntry {
 	next := *l
 	next.ID.Seq++
 	next.Offset++
@@ -99,11 +99,11 @@ func (l *Loan) successor() Loan {
 	return next
 }
 
-// appendLoans appends loans as runs of successors, each run by what differs from the loan
+// appendPendingEntries appends loans as runs of successors, each run by what differs from the loan
 // before it.
-func appendLoans(dst []byte, list []Loan) []byte {
+func appendPendingEntries(dst []byte, list []PendingEntry) []byte {
 	dst = codec.AppendUvarint(dst, uint64(len(list)))
-	var was Loan
+	var was PendingEntry
 	for len(list) > 0 {
 		l, n := list[0], 1
 		for n < len(list) && list[n] == list[n-1].successor() {
@@ -119,11 +119,11 @@ func appendLoans(dst []byte, list []Loan) []byte {
 	return dst
 }
 
-func readLoans(r *codec.Reader) []Loan {
-	n := int(r.Uvarint(loansPerPage))
-	list := make([]Loan, 0, n)
+func readPendingEntries(r *codec.Reader) []PendingEntry {
+	n := int(r.Uvarint(pendingEntriesPerPage))
+	list := make([]PendingEntry, 0, n)
 	delta := func() int64 { return r.Varint(math.MinInt64, math.MaxInt64) }
-	var l Loan
+	var l PendingEntry
 	for len(list) < n && r.Err() == nil {
 		l.ID.Time += record.LogTime(delta())
 		l.ID.Seq = r.Uvarint(math.MaxUint64)
