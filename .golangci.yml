@@ -1,4 +1,4 @@
-# golangci-lint v2. Floors, lengths and bans are internal/testkit/tidy's business: it
+# golangci-lint v2. Layers, lengths and bans are internal/testkit/tidy's business: it
 # runs with the tests and needs no tool.
 version: "2"
 
@@ -64,7 +64,7 @@ linters:
     exhaustive:
       default-signifies-exhaustive: true
       ignore-types: ['/wire\.(ID|FrameType)$', '/kafkaclient\.Code$', '^net/http\.ConnState$'] # the protocols have many; each place wants a few
-      ignore-constants: ['\.loanOps$'] # how many there are
+      ignore-constants: ['\.timedLeaseOps$'] # how many there are
     forbidigo:
       forbid:
         - pattern: ^fmt\.Print.*$
@@ -125,9 +125,6 @@ linters:
       - path: internal/web/rabbitapi/|internal/bridge/shovel/
         text: error strings should not # RabbitMQ's words are kept as they are
         linters: [revive, staticcheck]
-      - path: internal/broker/aliases\.go
-        text: should have comment # aliases, documented where they are defined
-        linters: [revive]
       - path: internal/testkit/tidy/
         linters: [noctx]
 

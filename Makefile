@@ -19,7 +19,7 @@ COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 500 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
-RACED := $(addprefix ./internal/,budget store/... replica membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen link shovel federation server)
+RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
 # The file system in memory is not what is tested: to have the detector follow
 # every byte in it takes longer than all the rest. The linker may then take that package's
 # copy of sync.Map for all, which hides from the detector what TLS synchronizes by it: so

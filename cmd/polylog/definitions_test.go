@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/cli"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -80,7 +80,7 @@ func (p *polylog) publishLater(queue, value string, delay int64) {
 	}
 	done := make(chan error, 1) // it may be answered before Publish returns
 	to := p.s.Broker().Queue("/", queue)
-	p.s.Broker().Publish(&broker.Publish{Batch: batch, Targets: []*broker.Queue{to}, Info: broker.BatchInfo{Delay: delay}, Done: func(x *broker.Publish) { done <- x.Err }})
+	p.s.Broker().Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{to}, Info: queues.BatchInfo{Delay: delay}, Done: func(x *queues.Publish) { done <- x.Err }})
 	if err := <-done; err != nil {
 		p.t.Fatal(err)
 	}
@@ -133,11 +133,11 @@ func TestDefinitionsByCommandLine(t *testing.T) {
 	p.want("permission set app --vhost acme --configure ^app-", "", "permissions of user app set in vhost acme")
 	p.want("permission list", "", "app     acme    ^app-       .*      .*")
 	p.want("user list", "", "app     monitoring      acme")
-	if !p.s.Broker().Authenticate("app", "secret", false) {
+	if !p.s.Broker().Metadata.Authenticate("app", "secret", false) {
 		t.Error("the user cannot log in")
 	}
 	p.want("user create app", "\xff\xfeg\x00e\x00h\x00\r\x00\n\x00", "user app changed")
-	if !p.s.Broker().Authenticate("app", "geh", false) {
+	if !p.s.Broker().Metadata.Authenticate("app", "geh", false) {
 		t.Error("a password that PowerShell has saved is another one")
 	}
 	if _, errs, code := p.run("gr\xfcn\n", "user", "create", "app"); code != 2 || !strings.Contains(errs, "not UTF-8") {
@@ -239,7 +239,7 @@ func TestRedriveInSteps(t *testing.T) {
 	}
 	done := make(chan error, 1) // it may be answered before Publish returns
 	for range 250 {
-		p.s.Broker().Publish(&broker.Publish{Batch: bytes.Clone(batch), Targets: []*broker.Queue{p.s.Broker().Queue("/", "dead")}, Done: func(x *broker.Publish) { done <- x.Err }})
+		p.s.Broker().Queues.Publish(&queues.Publish{Batch: bytes.Clone(batch), Targets: []*queues.Queue{p.s.Broker().Queue("/", "dead")}, Done: func(x *queues.Publish) { done <- x.Err }})
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,7 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 	if found = find(); found || !b.Replicated(record.MetadataShard) {
 		return found, nil
 	}
-	if err := b.AwaitDefinitions(); err != nil {
+	if err := b.Metadata.AwaitDefinitions(); err != nil {
 		return false, err
 	}
 	return find(), nil
@@ -45,11 +45,11 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 // have continued at another node. A node that is OutOfContact first waits for current
 // definitions. ErrUnavailable, ErrClosed. It blocks like Lookup.
 func (b *Broker) AdmitRequest(gone func() bool) (err error) {
-	if !b.Delayed() {
+	if !b.Metadata.Delayed() {
 		return nil
 	}
-	if b.OutOfContact() {
-		err = b.AwaitDefinitions()
+	if b.Metadata.OutOfContact() {
+		err = b.Metadata.AwaitDefinitions()
 	}
 	if gone() {
 		return ErrAbandoned
@@ -67,7 +67,7 @@ func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	}
 	began := b.node.Clock.Mono()
 	if id == record.MetadataShard {
-		err = b.AwaitDefinitions()
+		err = b.Metadata.AwaitDefinitions()
 	} else {
 		answer := make(chan error, 1)
 		b.ReadBarrier(id, func(err error) { answer <- err })

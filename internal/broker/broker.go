@@ -18,25 +18,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// The parts whose methods a Broker exposes by embedding them.
-type (
-	queueEngine  = queues.Queues
-	definitions  = metadata.Metadata
-	groups       = coordinator.Coordinator
-	cursorGroups = redisgroups.Cursors
-	shareGroups  = sharegroups.Shares
-	itemStore    = items.Items
-)
-
-// Broker is the state of one node. All methods may be called from any
-// goroutine.
+// Broker is the state of one node. Callers take the part that they need; Broker's own methods
+// are the operations that span several parts. All methods, those of the parts included, may be
+// called from any goroutine.
 type Broker struct {
-	*queueEngine
-	*definitions
-	*groups
-	*cursorGroups
-	*shareGroups
-	*itemStore
+	// Metadata holds the definitions: topics, exchanges, policies, users and cluster members.
+	Metadata *metadata.Metadata
+	// Queues routes, publishes, delivers and settles the messages of queues.
+	Queues *queues.Queues
+	// Groups coordinates Kafka's consumer groups and transactions.
+	Groups *coordinator.Coordinator
+	// ShareGroups leases records to the members of Kafka's share groups.
+	ShareGroups *sharegroups.Shares
+	// RedisGroups holds the consumer groups of Redis streams.
+	RedisGroups *redisgroups.Cursors
+	// Items holds Redis strings and DynamoDB items.
+	Items *items.Items
 
 	opts    Options
 	cluster [16]byte
@@ -65,18 +62,18 @@ func Open(opts Options) (*Broker, error) {
 		InFlight: opts.InFlight, Memory: opts.Memory, Background: opts.Background, LeaderChanged: b.leaderChanged,
 		Observer: opts.Observer,
 	})
-	b.definitions, b.metadataHooks = metadata.New(metadata.Options{
+	b.Metadata, b.metadataHooks = metadata.New(metadata.Options{
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.Nodes()) }, DefaultPartitions: opts.DefaultPartitions,
 		Started: func() { b.ready.update(incarnationStep, 0, true) },
 	})
-	b.queueEngine, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
+	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
-	b.groups, groups = coordinator.New(b.node, b.metadataHooks, b.definitions, opts.Groups)
+	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
 	b.node.Transactions = groups
 	cursorComponent, itemComponent := b.openState()
 	var shareComponent func(*shard.Shard) shard.Component
-	b.shareGroups, shareComponent = sharegroups.New(sharegroups.Options{
-		Node: b.node, Definitions: b.definitions, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
+	b.ShareGroups, shareComponent = sharegroups.New(sharegroups.Options{
+		Node: b.node, Definitions: b.Metadata, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
 	})
 	b.node.Components = func(s *shard.Shard) []shard.Component {
 		return append(groups.Components(s), b.queueHooks.Component(s), cursorComponent(s), itemComponent(s), shareComponent(s))
@@ -100,8 +97,8 @@ func Open(opts Options) (*Broker, error) {
 // openState creates the cursor groups and the items, and returns the
 // constructors of their shard components.
 func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Component) {
-	b.cursorGroups, ofCursors = redisgroups.New(b.node, b.DeleteStream)
-	b.itemStore, ofItems = items.New(b.node)
+	b.RedisGroups, ofCursors = redisgroups.New(b.node, b.DeleteStream)
+	b.Items, ofItems = items.New(b.node)
 	return ofCursors, ofItems
 }
 
@@ -138,7 +135,7 @@ func (b *Broker) Close(ctx context.Context) error {
 // closed once those under way are answered.
 func (b *Broker) Drain() <-chan struct{} {
 	drained := b.node.Close()
-	b.EndWaits()
+	b.Groups.EndWaits()
 	return drained
 }
 
@@ -150,7 +147,7 @@ func (b *Broker) NodeID() record.NodeID { return b.opts.Node }
 
 // Nodes returns the members, ordered by id. The result is shared: read only.
 func (b *Broker) Nodes() []Node {
-	members := b.Members()
+	members := b.Metadata.Members()
 	if !members.Founded() {
 		return b.opts.Nodes
 	}
@@ -181,10 +178,10 @@ type nodeCache struct {
 // Shards returns the ids of the data shards, in order.
 func (b *Broker) Shards() []record.ShardID { return b.node.Shards() }
 
-// Coordinator returns the node that leads the shard which a group, a
+// CoordinatorNode returns the node that leads the shard which a group, a
 // transactional id or the like lives in. ErrNotLeader while there is none.
-func (b *Broker) Coordinator(key string) (Node, error) {
-	leader := b.CoordinatorOf(key)
+func (b *Broker) CoordinatorNode(key string) (Node, error) {
+	leader := b.Groups.CoordinatorOf(key)
 	nodes := b.Nodes()
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == leader })
 	if leader == 0 || i < 0 {
@@ -226,7 +223,7 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 	if who.Name == "" {
 		return b.opts.Policy.Authorize(who, a, r)
 	}
-	return b.AuthorizeUser(who, a, r)
+	return b.Metadata.AuthorizeUser(who, a, r)
 }
 
 // Accepting reports whether a connection that has just submitted records should
@@ -243,12 +240,12 @@ func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume)
 func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 
 // Health returns the state of this node's store and memory.
-func (b *Broker) Health() Health { return b.node.Health() }
+func (b *Broker) Health() shard.Health { return b.node.Health() }
 
 // NewWaiter returns a waiter that calls wake once per Wait that ends by itself.
 // Wake runs on a shard's loop, on a timer or inside Wait; it must not block and
 // must not call the waiter's methods.
-func (b *Broker) NewWaiter(wake func()) *Waiter { return b.node.NewWaiter(wake) }
+func (b *Broker) NewWaiter(wake func()) *shard.Waiter { return b.node.NewWaiter(wake) }
 
 // WatchRoutes returns a channel that is closed by the next change of exchanges,
 // bindings, policies, queues or topics.

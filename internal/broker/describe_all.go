@@ -11,5 +11,5 @@ func (b *Broker) DescribesAll(who access.Principal, tenant string) bool {
 	if who.Name == "" {
 		return b.opts.Policy.Trusts(who)
 	}
-	return b.AccessSnapshot().DescribesAll(who, shard.TenantKey(tenant))
+	return b.Metadata.AccessSnapshot().DescribesAll(who, shard.TenantKey(tenant))
 }

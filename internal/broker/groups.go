@@ -15,13 +15,13 @@ func (b *Broker) DeleteGroup(id string, done func(error)) {
 			done(err)
 			return
 		}
-		b.groups.DeleteGroup(id, done)
+		b.Groups.DeleteGroup(id, done)
 	}
-	b.CheckShareGroupEmpty(id, func(err error) {
+	b.Groups.CheckShareGroupEmpty(id, func(err error) {
 		if err != nil {
 			deleteGroup(err)
 			return
 		}
-		b.DeleteShareOffsets(id, nil, deleteGroup)
+		b.ShareGroups.DeleteShareOffsets(id, nil, deleteGroup)
 	})
 }

@@ -18,7 +18,7 @@ func (b *Broker) LiveNodes() []Node {
 	if len(live) == len(all) || len(live) <= len(all)/2 {
 		return all
 	}
-	listed := map[record.NodeID]bool{b.Controller(): true}
+	listed := map[record.NodeID]bool{b.Metadata.Controller(): true}
 	for _, id := range b.Shards() {
 		listed[b.node.Shard(id).Leader()] = true
 	}

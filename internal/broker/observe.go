@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
@@ -16,4 +17,4 @@ type (
 func (b *Broker) ElectionsWon() int64 { return b.node.ElectionsWon() }
 
 // QueueOf returns a partition as a queue, which can be browsed. It takes no lock.
-func (b *Broker) QueueOf(p *Partition) *Queue { return b.queueHooks.Of(p) }
+func (b *Broker) QueueOf(p *shard.Partition) *queues.Queue { return b.queueHooks.Of(p) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -61,7 +62,7 @@ type Options struct {
 	// Memory reports the process's use of the machine's memory; it must be
 	// cheap and callable at any time. By default the use is unknown and causes
 	// no refusals.
-	Memory func() Memory
+	Memory func() shard.Memory
 	// Budget is the memory that queues reserve for deliveries to waiting consumers and long
 	// polls. By default they reserve none.
 	Budget *budget.Budget

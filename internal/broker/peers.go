@@ -26,7 +26,7 @@ const IncarnationTimeout = metadata.IncarnationTimeout
 // context that ends when it stops leading. It returns when ctx is done and run has returned.
 func (b *Broker) WhileController(ctx context.Context, run func(context.Context)) {
 	await := func(leads bool) {
-		for changed := b.controller.Watch(); ctx.Err() == nil && (b.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
+		for changed := b.controller.Watch(); ctx.Err() == nil && (b.Metadata.Controller() == b.NodeID()) != leads; changed = b.controller.Watch() {
 			select {
 			case <-changed:
 			case <-ctx.Done():

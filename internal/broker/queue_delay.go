@@ -3,17 +3,19 @@ package broker
 import (
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // alterDelay is AlterQueue for a queue with message groups whose delay changes. As in SQS,
 // the new delay also applies to the messages that are still delayed, except in a cluster
 // whose upgrade is not final. A single node raises its feature level only if there are any.
-func (b *Broker) alterDelay(q *Queue, c *QueueChange, done func(error)) {
+func (b *Broker) alterDelay(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	alter := func(retroactive bool) {
 		change, settings := *c, *c.Settings
 		change.Settings, settings.RetroactiveDelay = &settings, retroactive
-		b.definitions.AlterQueue(q.Topic(), &change, done)
+		b.Metadata.AlterQueue(q.Topic(), &change, done)
 	}
 	if b.FeatureLevel() >= member.Level2 {
 		alter(true)

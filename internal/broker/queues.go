@@ -5,7 +5,10 @@ import (
 	"iter"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // QueueSpec describes a queue to declare.
@@ -16,12 +19,12 @@ type QueueSpec struct {
 	// Exclusive is the session that alone may use the queue and whose end
 	// deletes it (AMQP: one per connection, beside those of its channels); nil:
 	// any session may use it.
-	Exclusive *Session
+	Exclusive *queues.Session
 	// Arguments are those of the declaration, kept byte for byte and compared when it is
 	// declared again. They must not be modified afterwards.
-	Arguments Table
+	Arguments route.Table
 	// Settings are the queue settings derived from the arguments.
-	Settings QueueSettings
+	Settings queues.QueueSettings
 	// ProtocolAttributes are protocol-specific data about the queue, at most 64 KiB. They
 	// are kept if this declaration creates it, and not compared if it exists.
 	ProtocolAttributes []byte
@@ -40,13 +43,13 @@ type QueueSpec struct {
 // any stream if it has one partition; one of its partitions is answered (QueuesOf
 // has all). It answers when the queue can be used. ErrUnknownTenant, ErrLocked,
 // ErrNotQueue, ErrInvalidTopic, ErrInvalidArgument, ErrPolicy.
-func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, err error)) {
+func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *queues.Queue, created bool, err error)) {
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
 		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
 	}
-	b.definitions.DeclareQueue(spec, func(t *Topic, created bool, err error) {
+	b.Metadata.DeclareQueue(spec, func(t *shard.Topic, created bool, err error) {
 		if err != nil {
 			done(nil, false, err)
 			return
@@ -65,12 +68,12 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *Queue, created bool, er
 // settings, in one step; it answers when the queue's shard has applied the
 // change. ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for
 // settings of a topic that was not declared as a queue, ErrNotLeader, ErrBusy.
-func (b *Broker) AlterQueue(q *Queue, c *QueueChange, done func(error)) {
+func (b *Broker) AlterQueue(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	if s := c.Settings; s != nil && s.Grouped && s.Delay != q.OwnSettings().Delay {
 		b.alterDelay(q, c, done)
 		return
 	}
-	b.definitions.AlterQueue(q.Topic(), c, done)
+	b.Metadata.AlterQueue(q.Topic(), c, done)
 }
 
 // DeleteQueue deletes a queue, its messages and its bindings, and answers, when
@@ -78,7 +81,7 @@ func (b *Broker) AlterQueue(q *Queue, c *QueueChange, done func(error)) {
 // has been deleted already, ErrInUse if ifUnused is set and it has consumers,
 // ErrNotEmpty if ifEmpty is set and it has messages, ErrNotQueue for a topic that
 // was not declared as a queue, which is deleted as a topic.
-func (b *Broker) DeleteQueue(q *Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
+func (b *Broker) DeleteQueue(q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {
 		done(0, ErrNotQueue)
@@ -94,7 +97,7 @@ func (b *Broker) DeleteQueue(q *Queue, ifUnused, ifEmpty bool, done func(message
 		case ifEmpty && stats.Ready > 0:
 			done(0, &deleteQueueError{t, "not empty", ErrNotEmpty})
 		default:
-			b.definitions.DeleteQueue(t, func(err error) { done(stats.Ready, err) })
+			b.Metadata.DeleteQueue(t, func(err error) { done(stats.Ready, err) })
 		}
 	})
 }
@@ -102,7 +105,7 @@ func (b *Broker) DeleteQueue(q *Queue, ifUnused, ifEmpty bool, done func(message
 // EmptyQueue deletes all messages of a queue, also those in flight or scheduled. For a topic
 // that was not declared as a queue it is Queue.Purge: no queue operation removes records
 // from a log that other protocols read.
-func (b *Broker) EmptyQueue(q *Queue, done func(error)) {
+func (b *Broker) EmptyQueue(q *queues.Queue, done func(error)) {
 	if d := q.Definition(); d == nil || d.IsStream() {
 		q.Purge(func(_ int64, err error) { done(err) })
 		return
@@ -112,7 +115,7 @@ func (b *Broker) EmptyQueue(q *Queue, done func(error)) {
 
 // deleteQueueError says in RabbitMQ's words why a queue is not deleted.
 type deleteQueueError struct {
-	t        *Topic
+	t        *shard.Topic
 	reason   string
 	sentinel error
 }
@@ -125,11 +128,13 @@ func (e *deleteQueueError) Unwrap() error { return e.sentinel }
 
 // EndExclusive deletes the queues that are exclusive to a session. A protocol
 // that declared exclusive queues calls it when the session has ended.
-func (b *Broker) EndExclusive(s *Session, done func()) { b.definitions.EndExclusive(s.Number(), done) }
+func (b *Broker) EndExclusive(s *queues.Session, done func()) {
+	b.Metadata.EndExclusive(s.Number(), done)
+}
 
 // Queue returns the queue, or the topic of one partition, of this name in a
 // tenant, nil if there is none. It takes no lock.
-func (b *Broker) Queue(tenant, name string) *Queue {
+func (b *Broker) Queue(tenant, name string) *queues.Queue {
 	t := b.node.Topics.ByName(tenant, name)
 	if t == nil || len(t.Partitions) > 1 {
 		return nil
@@ -140,22 +145,22 @@ func (b *Broker) Queue(tenant, name string) *Queue {
 // QueuesOf returns what a name of a tenant stands for when it is consumed: a
 // queue, or each partition of a topic as one; none if there is neither. It takes
 // no lock.
-func (b *Broker) QueuesOf(tenant, name string) []*Queue {
+func (b *Broker) QueuesOf(tenant, name string) []*queues.Queue {
 	t := b.node.Topics.ByName(tenant, name)
 	if t == nil {
 		return nil
 	}
-	list := make([]*Queue, len(t.Partitions))
+	list := make([]*queues.Queue, len(t.Partitions))
 	for i, p := range t.Partitions {
 		list[i] = b.queueHooks.Of(p)
 	}
 	return list
 }
 
-// Queues iterates over a tenant's queues and streams (not over topics that were
+// ListQueues iterates over a tenant's queues and streams (not over topics that were
 // not declared as one), sorted by name, as they are at the call.
-func (b *Broker) Queues(tenant string) iter.Seq[*Queue] {
-	return func(yield func(*Queue) bool) {
+func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
+	return func(yield func(*queues.Queue) bool) {
 		for t := range b.node.Topics.Of(tenant) {
 			if t.Definition != nil && !yield(b.queueHooks.Of(t.Partitions[0])) {
 				return
@@ -169,22 +174,22 @@ func (b *Broker) Queues(tenant string) iter.Seq[*Queue] {
 // ErrReserved for the default exchange, ErrInvalidArgument for a binding that
 // the exchange's type does not accept. An exclusive queue is bound by its
 // session alone (by may be nil): ErrLocked.
-func (b *Broker) Bind(x *Binding, by *Session, done func(err error)) {
-	b.definitions.Bind(x, by.Number(), done)
+func (b *Broker) Bind(x *metadata.Binding, by *queues.Session, done func(err error)) {
+	b.Metadata.Bind(x, by.Number(), done)
 }
 
 // Unbind removes a binding; one that does not exist is no error. Errors as for
 // Bind.
-func (b *Broker) Unbind(x *Binding, by *Session, done func(err error)) {
-	b.definitions.Unbind(x, by.Number(), done)
+func (b *Broker) Unbind(x *metadata.Binding, by *queues.Session, done func(err error)) {
+	b.Metadata.Unbind(x, by.Number(), done)
 }
 
 // PoliciesOf passes done, for each of the given queues, the policy and the operator's
 // policy that apply to it, nil for none.
-func (b *Broker) PoliciesOf(queues []*Queue, done func(user, operator []*Policy)) {
-	topics := make([]*Topic, len(queues))
+func (b *Broker) PoliciesOf(queues []*queues.Queue, done func(user, operator []*metadata.Policy)) {
+	topics := make([]*shard.Topic, len(queues))
 	for i, q := range queues {
 		topics[i] = q.Topic()
 	}
-	b.definitions.PoliciesOf(topics, done)
+	b.Metadata.PoliciesOf(topics, done)
 }

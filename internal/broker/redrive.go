@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -14,9 +15,9 @@ const redriveChains = 64
 // publish, settle.
 type redrive struct {
 	b       *Broker
-	from    *Queue
-	to      *Queue
-	session *Session
+	from    *queues.Queue
+	to      *queues.Queue
+	session *queues.Session
 	done    func(moved int64, err error)
 
 	mu     sync.Mutex
@@ -33,8 +34,8 @@ type redrive struct {
 // target, so that a crash in between leaves it in both, never in neither.
 // Several are in flight at a time, and their order is not kept. Errors as for
 // Get and Publish.
-func (b *Broker) Redrive(from, to *Queue, max int64, done func(moved int64, err error)) {
-	r := &redrive{b: b, from: from, to: to, session: b.OpenSession(), done: done, left: max}
+func (b *Broker) Redrive(from, to *queues.Queue, max int64, done func(moved int64, err error)) {
+	r := &redrive{b: b, from: from, to: to, session: b.Queues.OpenSession(), done: done, left: max}
 	if ready := from.Stats().Ready; max <= 0 || max > ready {
 		r.left = ready
 	}
@@ -56,7 +57,7 @@ func (r *redrive) next() {
 		r.end(nil)
 		return
 	}
-	r.from.Get(r.session, false, func(d *Delivery, _ int64, ok bool, err error) {
+	r.from.Get(r.session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
 		if err != nil || !ok {
 			r.end(err)
 			return
@@ -66,7 +67,7 @@ func (r *redrive) next() {
 }
 
 // move publishes a message, whose bytes are only lent.
-func (r *redrive) move(d *Delivery) {
+func (r *redrive) move(d *queues.Delivery) {
 	var batch record.Builder
 	batch.Reset(record.Template(record.None))
 	batch.Add(d.Record)
@@ -76,14 +77,14 @@ func (r *redrive) move(d *Delivery) {
 		return
 	}
 	lease := d.Lease
-	r.b.Publish(&Publish{
-		Batch: bytes, Targets: []*Queue{r.b.TargetOf(r.to, &d.Record)}, Info: BatchInfo{Priority: deadletter.PriorityOf(&d.Record, d.Priority), Bytes: int64(len(d.Record.Value))},
-		Done: func(p *Publish) {
+	r.b.Queues.Publish(&queues.Publish{
+		Batch: bytes, Targets: []*queues.Queue{r.b.TargetOf(r.to, &d.Record)}, Info: queues.BatchInfo{Priority: deadletter.PriorityOf(&d.Record, d.Priority), Bytes: int64(len(d.Record.Value))},
+		Done: func(p *queues.Publish) {
 			if p.Err != nil {
 				r.requeue(lease, p.Err)
 				return
 			}
-			r.b.Settle(r.session, Accept, []LeaseID{lease}, func(err error) {
+			r.b.Queues.Settle(r.session, queues.Accept, []queues.LeaseID{lease}, func(err error) {
 				if err != nil {
 					r.end(err)
 					return
@@ -100,7 +101,7 @@ func (r *redrive) move(d *Delivery) {
 // TargetOf returns the target of a record sent to a queue or topic. For a topic
 // it is the partition chosen by the routing key or, without one, by the
 // record's key.
-func (b *Broker) TargetOf(to *Queue, rec *record.Record) *Queue {
+func (b *Broker) TargetOf(to *queues.Queue, rec *record.Record) *queues.Queue {
 	key, ok := rec.Headers.Get(deadletter.HeaderRoutingKey)
 	if !ok {
 		key = rec.Key
@@ -109,8 +110,8 @@ func (b *Broker) TargetOf(to *Queue, rec *record.Record) *Queue {
 }
 
 // requeue ends the chain with an error; the message stays where it was.
-func (r *redrive) requeue(lease LeaseID, err error) {
-	r.b.Settle(r.session, Release, []LeaseID{lease}, nil)
+func (r *redrive) requeue(lease queues.LeaseID, err error) {
+	r.b.Queues.Settle(r.session, queues.Release, []queues.LeaseID{lease}, nil)
 	r.end(err)
 }
 

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -12,10 +15,10 @@ var streamArguments = route.AppendText(nil, "x-queue-type", "stream")
 // name exists, it is returned unchanged. It answers when the stream can be used.
 // ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy; ErrUpgradeUnfinished
 // if its Kafka name is taken, see QueueSpec.NeedsKafkaName.
-func (b *Broker) CreateStream(tenant, name string, done func(*Topic, error)) {
+func (b *Broker) CreateStream(tenant, name string, done func(*shard.Topic, error)) {
 	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
-	b.DeclareQueue(spec, func(_ *Queue, _ bool, err error) {
-		if t := b.TopicOf(tenant, name); t != nil {
+	b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) {
+		if t := b.Metadata.TopicOf(tenant, name); t != nil {
 			done(t, nil) // perhaps a queue: then the declaration was refused
 			return
 		}
@@ -28,12 +31,12 @@ func (b *Broker) CreateStream(tenant, name string, done func(*Topic, error)) {
 
 // DeleteStream deletes a topic that is no queue, and answers when its shards have dropped
 // it. ErrUnknownQueue if it has been deleted already.
-func (b *Broker) DeleteStream(t *Topic, done func(error)) { b.definitions.DeleteQueue(t, done) }
+func (b *Broker) DeleteStream(t *shard.Topic, done func(error)) { b.Metadata.DeleteQueue(t, done) }
 
 // NewBundle returns an empty bundle of changes to one shard.
-func (b *Broker) NewBundle(id record.ShardID) *Bundle { return b.node.Shard(id).NewBundle() }
+func (b *Broker) NewBundle(id record.ShardID) *shard.Bundle { return b.node.Shard(id).NewBundle() }
 
 // AnnotateTopic is AlterQueue for the notes of any topic.
-func (b *Broker) AnnotateTopic(t *Topic, c *QueueChange, done func(error)) {
-	b.definitions.AlterQueue(t, c, done)
+func (b *Broker) AnnotateTopic(t *shard.Topic, c *metadata.QueueChange, done func(error)) {
+	b.Metadata.AlterQueue(t, c, done)
 }

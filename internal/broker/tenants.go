@@ -1,6 +1,9 @@
 package broker
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // DeleteTenant deletes a tenant with everything in it, and answers when the shards have
 // dropped its queues. Its items are deleted first, so that after a failure the tenant is
@@ -8,14 +11,14 @@ import "github.com/polylog-mq/polylog/internal/record"
 func (b *Broker) DeleteTenant(name string, done func(error)) {
 	deleteTenant := then(done, func() {
 		// Its clients may have written more items until now.
-		b.definitions.DeleteTenant(name, then(done, func() { b.DeleteItemsOf(name, done) }))
+		b.Metadata.DeleteTenant(name, then(done, func() { b.Items.DeleteItemsOf(name, done) }))
 	})
 	b.node.ReadBarrier(record.MetadataShard, then(done, func() {
-		if name == "" || name == DefaultTenant || !b.Tenant(name) || b.TenantProtected(name) {
+		if name == "" || name == metadata.DefaultTenant || !b.Metadata.Tenant(name) || b.Metadata.TenantProtected(name) {
 			deleteTenant(nil) // which is refused, so the items stay
 			return
 		}
-		b.DeleteItemsOf(name, deleteTenant)
+		b.Items.DeleteItemsOf(name, deleteTenant)
 	}))
 }
 

@@ -24,8 +24,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // App is what the command line runs in.

@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -20,7 +20,7 @@ type txnProducer struct {
 func (s *served) txnProducer(id string) *txnProducer {
 	p := &txnProducer{s: s, id: id}
 	p.await(func(done func(txn.Reply, error)) {
-		s.server.Broker().InitTransactions(&txn.Init{ID: id, Timeout: 600_000, Producer: -1, Epoch: -1}, done)
+		s.server.Broker().Groups.InitTransactions(&txn.Init{ID: id, Timeout: 600_000, Producer: -1, Epoch: -1}, done)
 	})
 	return p
 }
@@ -48,15 +48,15 @@ func (p *txnProducer) write(value string) {
 	}
 	state := p.state
 	p.await(func(done func(txn.Reply, error)) {
-		a := &broker.Append{Batch: batch, Done: func(a *broker.Append) { done(state, a.Err) }}
-		p.s.server.Broker().Topic("t").Partitions[0].AppendIn(a, p.id)
+		a := &shard.Append{Batch: batch, Done: func(a *shard.Append) { done(state, a.Err) }}
+		p.s.server.Broker().Metadata.Topic("t").Partitions[0].AppendIn(a, p.id)
 	})
 }
 
 func (p *txnProducer) end(commit bool) {
 	p.s.t.Helper()
 	c := &txn.End{ID: p.id, Producer: p.state.Producer, Epoch: p.state.Epoch, Commit: commit, Bumps: true}
-	p.await(func(done func(txn.Reply, error)) { p.s.server.Broker().EndTransaction(c, done) })
+	p.await(func(done func(txn.Reply, error)) { p.s.server.Broker().Groups.EndTransaction(c, done) })
 	p.sequence = 0
 }
 

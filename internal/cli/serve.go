@@ -15,8 +15,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 func (a *App) serveCommand() *cobra.Command {

@@ -6,21 +6,24 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
 // come from.
-func DeadLetterQueues(ctx context.Context, b *broker.Broker) map[*broker.Queue][]*broker.Queue {
+func DeadLetterQueues(ctx context.Context, b *broker.Broker) map[*queues.Queue][]*queues.Queue {
 	type way struct {
 		exchange, key string
 		keepKeys      bool
 	}
-	found := map[*broker.Queue][]*broker.Queue{}
-	for tenant := range b.Tenants() {
-		router := b.NewRouter(tenant)
+	found := map[*queues.Queue][]*queues.Queue{}
+	for tenant := range b.Metadata.Tenants() {
+		router := b.Queues.NewRouter(tenant)
 		router.Inside()
-		known := map[way][]*broker.Queue{}
-		for q := range b.Queues(tenant) {
+		known := map[way][]*queues.Queue{}
+		for q := range b.ListQueues(tenant) {
 			s := q.Settings()
 			if s == nil || !s.DeadLetter {
 				continue
@@ -39,7 +42,7 @@ func DeadLetterQueues(ctx context.Context, b *broker.Broker) map[*broker.Queue][
 
 // deadLetterTargets returns where the dead letters of a queue with these settings go. If
 // they keep their routing keys, that may be every queue that the exchange leads to.
-func deadLetterTargets(ctx context.Context, b *broker.Broker, r *broker.Router, tenant string, s *broker.QueueSettings) []*broker.Queue {
+func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, tenant string, s *queues.QueueSettings) []*queues.Queue {
 	if !s.KeepKeys {
 		routes, err := r.Route([]byte(s.DeadLetterExchange), []byte(s.DeadLetterKey), nil)
 		if err != nil {
@@ -50,14 +53,14 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *broker.Router, 
 	if s.DeadLetterExchange == "" {
 		return nil // back to where they came from
 	}
-	bindings, err := Await(ctx, func(done func(iter.Seq[broker.Binding], error)) {
-		b.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[broker.Binding]) { done(all, nil) })
+	bindings, err := Await(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
+		b.Metadata.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
 	})
 	if err != nil {
 		return nil
 	}
-	var all []*broker.Queue
-	seen := map[*broker.Queue]bool{}
+	var all []*queues.Queue
+	seen := map[*queues.Queue]bool{}
 	for x := range bindings {
 		if q := b.Queue(tenant, x.Destination); q != nil && !x.ToExchange && !seen[q] {
 			seen[q], all = true, append(all, q)
@@ -68,7 +71,7 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *broker.Router, 
 
 // ParkingQueues returns the queues in which dead letters wait for a person. That leaves
 // out those that dead-letter in turn: they are steps of a retry loop.
-func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*broker.Queue) {
+func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*queues.Queue) {
 	for q := range DeadLetterQueues(ctx, b) {
 		if s := q.Settings(); s == nil || !s.DeadLetter {
 			all = append(all, q)
@@ -87,7 +90,7 @@ const (
 // countDeadLetters returns how many of a queue's ready messages were dead-lettered, since clients
 // may also write to a dead-letter target. If it reads only dead letters, it takes the unread
 // messages for dead letters too; otherwise it leaves them out.
-func countDeadLetters(q *broker.Queue) (int64, error) {
+func countDeadLetters(q *queues.Queue) (int64, error) {
 	ready := q.Stats().Ready
 	if ready <= 0 {
 		return 0, nil
@@ -106,7 +109,7 @@ func countDeadLetters(q *broker.Queue) (int64, error) {
 		bytes += r.Buffered()
 		for rec := r.Take(); rec != nil; rec = r.Take() {
 			records++
-			if _, is := rec.Headers.Get(broker.HeaderDeaths); is {
+			if _, is := rec.Headers.Get(deadletter.HeaderDeaths); is {
 				letters++
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -74,7 +75,7 @@ type Member struct {
 type Position struct {
 	Topic  string
 	Number int32
-	Log    *broker.Partition
+	Log    *shard.Partition
 	// Start is the oldest offset kept, At the next one for the group, End the next one written.
 	Start, At, End int64
 	// Lag is the records that wait, and Behind how long the oldest of them has waited.
@@ -97,7 +98,7 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading consumer groups: %w", err)
 	}
-	for _, p := range b.CursorPartitions() {
+	for _, p := range b.RedisGroups.CursorPartitions() {
 		some, err := m.redisGroups(ctx, b, p)
 		if err != nil {
 			return nil, fmt.Errorf("reading the groups of streams: %w", err)
@@ -115,7 +116,7 @@ func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID) (g Grou
 	var some []Group
 	if id.Stream == "" {
 		some, err = m.kafkaGroups(ctx, b, id.Name)
-	} else if t := b.TopicOf(id.Tenant, id.Stream); t != nil {
+	} else if t := b.Metadata.TopicOf(id.Tenant, id.Stream); t != nil {
 		some, err = m.redisGroups(ctx, b, t.Partitions[0])
 	}
 	if i := slices.IndexFunc(some, func(g Group) bool { return g.GroupID == id }); i >= 0 {

@@ -9,14 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
 // kafkaGroups measures the group of a name, or all for "".
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
-	shares := sync.OnceValues(func() (map[string][]broker.ShareOffset, error) { return sharesByGroup(ctx, b, name) })
+	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
 	for _, shard := range b.Shards() {
-		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.SurveyGroups(shard, name, done) })
+		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(shard, name, done) })
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +40,7 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) 
 
 func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	g := Group{
-		GroupID: GroupID{Tenant: broker.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.CoordinatorOf(s.Group),
+		GroupID: GroupID{Tenant: metadata.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.Groups.CoordinatorOf(s.Group),
 		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
 	}
 	owners := map[string]string{}
@@ -51,7 +53,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	}
 	g.Positions = make([]Position, 0, len(s.Offsets))
 	for _, o := range s.Offsets {
-		t := b.Topic(o.Name)
+		t := b.Metadata.Topic(o.Name)
 		if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
 			continue
 		}
@@ -67,9 +69,9 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 
 // sharesByGroup reads the progress of one share group, or of all for "". It is kept with the
 // partitions, so asking for each group in turn would visit every shard once per group.
-func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]broker.ShareOffset, error) {
-	all, err := Await(ctx, func(done func([]broker.ShareOffset, error)) { b.SurveyShares(name, done) })
-	byGroup := map[string][]broker.ShareOffset{}
+func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]sharegroups.Offset, error) {
+	all, err := Await(ctx, func(done func([]sharegroups.Offset, error)) { b.ShareGroups.SurveyShares(name, done) })
+	byGroup := map[string][]sharegroups.Offset{}
 	for _, s := range all {
 		byGroup[s.Group] = append(byGroup[s.Group], s)
 	}
@@ -77,7 +79,7 @@ func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[stri
 }
 
 // addShares gives a share group its positions.
-func (g *Group) addShares(shares []broker.ShareOffset) {
+func (g *Group) addShares(shares []sharegroups.Offset) {
 	g.Kind = Share
 	for _, s := range shares {
 		log := s.Partition

@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // redisGroups measures the groups of a stream.
-func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *broker.Partition) ([]Group, error) {
+func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Partition) ([]Group, error) {
 	if log.Topic() == nil {
 		return nil, nil
 	}
 	all, err := Await(ctx, func(done func([]Group, error)) {
 		var found []Group
-		b.LookAtCursors(log, func(groups []*redisstream.Group, ends broker.Ends) {
+		b.RedisGroups.LookAtCursors(log, func(groups []*redisstream.Group, ends shard.Ends) {
 			for _, g := range groups {
 				found = append(found, redisGroup(log, g, ends))
 			}
@@ -45,7 +46,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *broker.P
 }
 
 // redisGroup copies a group without its lag, on its shard's loop.
-func redisGroup(log *broker.Partition, from *redisstream.Group, ends broker.Ends) Group {
+func redisGroup(log *shard.Partition, from *redisstream.Group, ends shard.Ends) Group {
 	t, next := log.Topic(), max(from.Position().Next, ends.LogStartOffset)
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name(), Stream: t.Name}, Kind: Redis, Leader: log.Leader()}
 	g.Positions = []Position{{

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -47,7 +48,7 @@ var checks = []struct {
 	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.server.Broker().Health()) }},
 	{"memory", func(_ context.Context, c *checkup) (string, string) {
 		status, message := checkMemoryAndBudget(c.server)
-		if used, limit := c.server.Broker().ItemMemory(); limit > 0 && used >= limit-limit/10 {
+		if used, limit := c.server.Broker().Items.ItemMemory(); limit > 0 && used >= limit-limit/10 {
 			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
 			if status == ok {
 				status = warning
@@ -99,7 +100,7 @@ func (m *Meter) Health(ctx context.Context, s *server.Server, asked Checkup) (ap
 	return report, nil
 }
 
-func checkDisk(h broker.Health) (status, message string) {
+func checkDisk(h shard.Health) (status, message string) {
 	free := size(h.Free) + " free of " + size(h.Total)
 	switch {
 	case h.State == store.Dead:
@@ -118,7 +119,7 @@ func checkDisk(h broker.Health) (status, message string) {
 	return ok, free
 }
 
-func checkMemory(h broker.Health) (status, message string) {
+func checkMemory(h shard.Health) (status, message string) {
 	message = size(h.Memory.Used) + " used"
 	if h.Memory.Limit > 0 {
 		message += " of " + size(h.Memory.Limit)
@@ -196,17 +197,17 @@ func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) 
 	if err != nil {
 		return warning, "checking dead letters: " + err.Error()
 	}
-	queues := ParkingQueues(ctx, c.server.Broker())
+	parking := ParkingQueues(ctx, c.server.Broker())
 	if c.Name != "" {
-		if queues = slices.DeleteFunc(queues, func(q *broker.Queue) bool { return q.Name() != c.Name }); len(queues)+len(found) == 0 {
+		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found) == 0 {
 			return warning, fmt.Sprintf("there is no dead-letter queue %q", c.Name)
 		}
 	}
-	if err := Recount(ctx, queues); err != nil {
+	if err := Recount(ctx, parking); err != nil {
 		return warning, "counting dead letters: " + err.Error()
 	}
 	var total int64
-	for _, q := range queues {
+	for _, q := range parking {
 		n, err := countDeadLetters(q)
 		if err != nil {
 			return warning, "counting dead letters: " + err.Error()

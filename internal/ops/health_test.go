@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -19,7 +19,7 @@ import (
 func TestVerdicts(t *testing.T) {
 	line := func(status, message string) string { return status + ": " + message }
 	disk := func(state store.HealthState) string {
-		return line(checkDisk(broker.Health{Health: store.Health{State: state, Err: errors.New("EIO"), Free: 5 << 20, Total: 3 << 30, FullBelow: 1 << 20}}))
+		return line(checkDisk(shard.Health{Health: store.Health{State: state, Err: errors.New("EIO"), Free: 5 << 20, Total: 3 << 30, FullBelow: 1 << 20}}))
 	}
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	certificates := func(days int) string {
@@ -40,7 +40,7 @@ func TestVerdicts(t *testing.T) {
 		{disk(store.DiskWarn), "warning: 5 MiB free of 3.0 GiB: messages will be refused below 1 MiB"},
 		{disk(store.DiskFull), "critical: 5 MiB free"},
 		{disk(store.Dead), "critical: the storage has failed: EIO"},
-		{line(checkMemory(broker.Health{Memory: broker.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}})), "critical: 2.0 GiB used of 1.0 GiB"},
+		{line(checkMemory(shard.Health{Memory: shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}})), "critical: 2.0 GiB used of 1.0 GiB"},
 		{certificates(31), "ok: all are valid until 2030-02-01"},
 		{certificates(29), "warning: the certificate of kafka at :9093 expires on 2030-01-30"},
 		{certificates(-1), "critical: the certificate of kafka at :9093 expired on 2029-12-31"},

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -36,7 +36,7 @@ const (
 )
 
 // age returns how long ago the first record from an offset on was appended, 0 if there is none.
-func (m *Meter) age(q *broker.Queue, o record.Offset) time.Duration {
+func (m *Meter) age(q *queues.Queue, o record.Offset) time.Duration {
 	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
 }
 
@@ -66,14 +66,14 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 
 // OldestMessage returns how long ago the oldest message of a queue that is ready, or held
 // by a connected consumer, was appended; 0 if there is none or the queue does not answer.
-func (m *Meter) OldestMessage(ctx context.Context, q *broker.Queue) time.Duration {
+func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duration {
 	floor, end := q.Partition().LogStartOffset(), q.Partition().LastStable()
 	s := q.Stats()
 	if floor >= end || s.Ready+s.Unacked == 0 {
 		return 0
 	}
 	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {
-		spans, err := Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
+		spans, err := Await(ctx, func(done func([]queues.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
 		if err != nil || len(spans) == 0 {
 			return 0
 		}
@@ -83,7 +83,7 @@ func (m *Meter) OldestMessage(ctx context.Context, q *broker.Queue) time.Duratio
 
 // AppendTime returns when the first record from an offset on was appended, in ms since
 // the Unix epoch; 0 if none can be read. It may read the disk.
-func AppendTime(q *broker.Queue, o record.Offset) int64 {
+func AppendTime(q *queues.Queue, o record.Offset) int64 {
 	r := q.Browse(o)
 	defer r.Close()
 	if more, err := r.Fill(); err != nil || !more {
@@ -119,7 +119,7 @@ const recountWindow = 256
 
 // Recount brings the Stats of queues up to date where another node leads them. The only
 // error is that of ctx.
-func Recount(ctx context.Context, queues []*broker.Queue) error {
+func Recount(ctx context.Context, queues []*queues.Queue) error {
 	counted := make(chan struct{}, recountWindow)
 	done := func() { counted <- struct{}{} }
 	for some := range slices.Chunk(queues, recountWindow) {

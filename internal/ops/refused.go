@@ -6,6 +6,8 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 )
 
 // refusedLetters returns a finding for each queue and share group whose dead letters stay
@@ -26,7 +28,7 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 			answers <- []finding{refused(fmt.Sprintf("queue %q", q.Name()), waiting, reason)}
 		})
 	}
-	b.ShareRefusals(func(all []broker.ShareRefusal) {
+	b.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal) {
 		var found []finding
 		for _, r := range all {
 			if name == "" || name == r.Group {
@@ -49,9 +51,9 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 
 // deadLetterSources returns the queues, and the partitions consumed as queues, that have a
 // dead-letter target. name, if not "", selects those of one name.
-func deadLetterSources(b *broker.Broker, name string) (all []*broker.Queue) {
-	for tenant := range b.Tenants() {
-		for t := range b.TopicsOf(tenant) {
+func deadLetterSources(b *broker.Broker, name string) (all []*queues.Queue) {
+	for tenant := range b.Metadata.Tenants() {
+		for t := range b.Metadata.TopicsOf(tenant) {
 			if name != "" && name != t.Name {
 				continue
 			}

@@ -3,8 +3,8 @@ package replica
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // The memory of large entries is used again, and overwritten here, while nobody

@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // testStore is a store that can crash.

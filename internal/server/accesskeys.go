@@ -17,9 +17,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // Access keys sign requests to Amazon's services, and verifying a signature needs the
@@ -133,11 +134,11 @@ func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
 }
 
 // Any implements aws.Keys.
-func (v *AccessKeys) Any() bool { return v.broker.HasAccessKeys() }
+func (v *AccessKeys) Any() bool { return v.broker.Metadata.HasAccessKeys() }
 
 // Key implements aws.Keys.
 func (v *AccessKeys) Key(id string) (k aws.Key, ok bool) {
-	known := v.broker.AccessKey(id)
+	known := v.broker.Metadata.AccessKey(id)
 	if known == nil {
 		return k, false
 	}
@@ -181,9 +182,9 @@ func (v *AccessKeys) Create(k access.AccessKey, text string, done func(id, secre
 		text = base64.RawStdEncoding.EncodeToString(random[8:38])
 	}
 	nonce := random[38:]
-	if k.Tenant == broker.DefaultTenant {
+	if k.Tenant == metadata.DefaultTenant {
 		k.Tenant = ""
 	}
 	k.Sealed = v.seal.Seal(slices.Clip(nonce), nonce, []byte(text), about(&k))
-	v.broker.PutAccessKey(k, func(err error) { done(k.ID, text, err) })
+	v.broker.Metadata.PutAccessKey(k, func(err error) { done(k.ID, text, err) })
 }

@@ -47,7 +47,7 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	if random.err != nil || given.err != nil || len(random.secret) < 40 || !strings.HasPrefix(random.id, "AKIA") || given.id != "mine" {
 		t.Fatalf("made were %+v, %+v", random, given)
 	}
-	if sealed := s.Broker().AccessKey("mine").Sealed; strings.Contains(string(sealed), "own secret") {
+	if sealed := s.Broker().Metadata.AccessKey("mine").Sealed; strings.Contains(string(sealed), "own secret") {
 		t.Error("the secret is stored as it is")
 	}
 	s.Stop()

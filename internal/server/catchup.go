@@ -23,7 +23,7 @@ func (s *Server) awaitShards(ctx context.Context) error {
 		s.log.Warn("the node serves, though not every shard has a leader: is a majority of the nodes up?")
 		return nil
 	}
-	if err != nil || !s.Broker().Members().Founded() {
+	if err != nil || !s.Broker().Metadata.Members().Founded() {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // The protocols' names, which are also the prefixes of their settings.

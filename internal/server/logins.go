@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/security/oauth"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -93,11 +93,11 @@ func (s *Server) localHosts() []string {
 func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 	who := s.Caller(r)
 	owner := func(token string) string {
-		return s.Broker().UserSnapshot().TokenUser(token, s.opts.Clock.Now().UnixMilli(), who.Loopback)
+		return s.Broker().Metadata.UserSnapshot().TokenUser(token, s.opts.Clock.Now().UnixMilli(), who.Loopback)
 	}
 	if name, password, ok := r.BasicAuth(); ok {
 		who.Name = name
-		return who, s.concludeLogin(r, who, "Basic", name != "" && owner(password) == name || s.Broker().Authenticate(name, password, who.Loopback))
+		return who, s.concludeLogin(r, who, "Basic", name != "" && owner(password) == name || s.Broker().Metadata.Authenticate(name, password, who.Loopback))
 	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
 		who.Name = owner(strings.TrimSpace(token))
@@ -111,7 +111,7 @@ func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 func (s *Server) CheckPassword(r *http.Request, name, password string) error {
 	who := s.Caller(r)
 	who.Name = name
-	return s.concludeLogin(r, who, "form", s.Broker().Authenticate(name, password, who.Loopback))
+	return s.concludeLogin(r, who, "form", s.Broker().Metadata.Authenticate(name, password, who.Loopback))
 }
 
 func (s *Server) concludeLogin(r *http.Request, who access.Principal, mechanism string, ok bool) error {

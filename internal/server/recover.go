@@ -83,13 +83,13 @@ func (s *Server) goOnAlone(ctx context.Context, st *store.Store, folder *members
 		return ctx.Err()
 	}
 	done := make(chan error, 1)
-	b.ChangeMembers(&member.Abandon{Keeper: node}, func(_ member.Result, err error) { done <- err })
+	b.Metadata.ChangeMembers(&member.Abandon{Keeper: node}, func(_ member.Result, err error) { done <- err })
 	if err := <-done; err != nil {
 		return fmt.Errorf("giving up the other nodes: %w", err)
 	}
 	if err := host.Checkpoint(ctx); err != nil { // from now on the groups have one member also without Alone
 		return err
 	}
-	members, _ := b.WatchMembers()
+	members, _ := b.Metadata.WatchMembers()
 	return folder.Alone(members.Authority())
 }

@@ -263,7 +263,7 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	if s.keys, err = openVault(s.opts.FS, c.Data.Dir, c.AWS.SecretsKey, b); err != nil {
 		return nil, &Refusal{Setting: "aws.secrets-key", Err: err, Way: "name a file with 64 hexadecimal digits, or none"}
 	}
-	if err := s.members.Attach(s.host, b, e.listener); err != nil {
+	if err := s.members.Attach(s.host, b, b.Metadata, e.listener); err != nil {
 		return nil, fmt.Errorf("becoming a member of the cluster: %w", err)
 	}
 	s.broker.Store(b)
@@ -459,7 +459,7 @@ func (s *Server) close() {
 func (s *Server) shutdown(drain context.Context) {
 	s.haltLinks(drain)
 	if b := s.Broker(); b != nil {
-		b.EndWaits()
+		b.Groups.EndWaits()
 		// Without a majority, requests end only when the broker gives them up.
 		defer context.AfterFunc(drain, func() { b.Drain() })()
 	}

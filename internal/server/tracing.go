@@ -2,8 +2,8 @@ package server
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // observer makes the tracer, or returns nil if tracing is off.

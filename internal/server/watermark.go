@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -39,7 +39,7 @@ type watermark struct {
 
 	mu    sync.Mutex // held during look
 	again time.Time  // the earliest time for the next giveBack
-	last  atomic.Pointer[broker.Memory]
+	last  atomic.Pointer[shard.Memory]
 	waits int64 // of the budget, when the last overload ended
 	quiet int   // consecutive checks that found the budget unused
 }
@@ -49,13 +49,13 @@ func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached
 	if n := uint64(containerMemory(readFile)); n > 0 && (w.total == 0 || n < w.total) {
 		w.total = n
 	}
-	w.last.Store(new(broker.Memory))
+	w.last.Store(new(shard.Memory))
 	w.budget = budget.New(budget.DefaultLimit, log)
 	return w
 }
 
 // now returns the latest measurement. Safe from any goroutine.
-func (w *watermark) now() broker.Memory { return *w.last.Load() }
+func (w *watermark) now() shard.Memory { return *w.last.Load() }
 
 // set changes the limit, which holds at once.
 func (w *watermark) set(to config.Amount) error {
@@ -141,7 +141,7 @@ func (w *watermark) look() {
 }
 
 // exceeded reports whether usage is above the limit, with hysteresis against flapping.
-func (w *watermark) exceeded(m broker.Memory) bool {
+func (w *watermark) exceeded(m shard.Memory) bool {
 	limit := m.Limit
 	if m.Low {
 		limit -= limit / memorySlack

@@ -13,10 +13,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/testkit/script"
 	"github.com/polylog-mq/polylog/internal/store/wal"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
+	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
 // rest is a data directory at rest, with every kind of file in it, and what

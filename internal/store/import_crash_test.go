@@ -15,9 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // This file crashes a store at every change of its files while a snapshot is

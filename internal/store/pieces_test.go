@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // readAll reads a partition from the beginning, by so many bytes at a time, and

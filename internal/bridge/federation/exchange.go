@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -103,7 +103,7 @@ func (x *exchangeEnd) declare(c link.End, queue string) error {
 		return fmt.Errorf("declaring the upstream's queue: %w", err)
 	}
 	there, err := exists(c, x.key.remote)
-	if here := x.opts.Broker.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
+	if here := x.opts.Broker.Metadata.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
 		err = c.Call(&wire.ExchangeDeclare{
 			Exchange: []byte(x.key.remote), Type: []byte(here.Type), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: wire.Table(here.Arguments),
 		}, &wire.ExchangeDeclareOk{})
@@ -185,8 +185,8 @@ func (x *exchangeEnd) reconcile(ctx context.Context) {
 	if r == nil {
 		return
 	}
-	answered := make(chan []broker.Binding, 1)
-	x.opts.Broker.BindingsFrom(x.key.vhost, x.key.name, func(all iter.Seq[broker.Binding]) { answered <- slices.Collect(all) })
+	answered := make(chan []metadata.Binding, 1)
+	x.opts.Broker.Metadata.BindingsFrom(x.key.vhost, x.key.name, func(all iter.Seq[metadata.Binding]) { answered <- slices.Collect(all) })
 	wanted := map[binding]struct{}{}
 	select {
 	case all := <-answered:
@@ -226,7 +226,7 @@ const boundFrom = "x-bound-from"
 // beyond returns the upstream form of a local binding, or false if it is not
 // propagated. A binding from another server is propagated only if it has hops left and
 // did not come from this upstream.
-func (r *relay) beyond(b *broker.Binding, hops int64) (there binding, ok bool) {
+func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool) {
 	arguments := wire.Table(b.Arguments)
 	before, _ := arguments.Get(boundFrom)
 	for last := range before.Elements() {

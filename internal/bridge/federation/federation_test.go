@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -37,12 +37,12 @@ func TestCheck(t *testing.T) {
 
 // A policy names upstreams one by one, by a set, by a pattern, or all of them.
 func TestPolicyNamesUpstreams(t *testing.T) {
-	all := upstreamsOf([]broker.Parameter{
-		{Key: broker.ParameterKey{Component: UpstreamSet, Name: "set"}, Value: []byte(`[{"upstream":"b1","exchange":"y"},{"upstream":"gone"}]`)},
-		{Key: broker.ParameterKey{Component: Upstream, Name: "a1"}, Value: []byte(`{"uri":"amqp://a"}`)},
-		{Key: broker.ParameterKey{Component: Upstream, Name: "b1"}, Value: []byte(`{"uri":"amqp://b"}`)},
-		{Key: broker.ParameterKey{Component: Upstream, Name: "b2"}, Value: []byte(`{"uri":"amqp://b"}`)},
-		{Key: broker.ParameterKey{Component: Upstream, Name: "b1", Tenant: "other"}, Value: []byte(`{"uri":"amqp://b"}`)},
+	all := upstreamsOf([]metadata.Parameter{
+		{Key: metadata.ParameterKey{Component: UpstreamSet, Name: "set"}, Value: []byte(`[{"upstream":"b1","exchange":"y"},{"upstream":"gone"}]`)},
+		{Key: metadata.ParameterKey{Component: Upstream, Name: "a1"}, Value: []byte(`{"uri":"amqp://a"}`)},
+		{Key: metadata.ParameterKey{Component: Upstream, Name: "b1"}, Value: []byte(`{"uri":"amqp://b"}`)},
+		{Key: metadata.ParameterKey{Component: Upstream, Name: "b2"}, Value: []byte(`{"uri":"amqp://b"}`)},
+		{Key: metadata.ParameterKey{Component: Upstream, Name: "b1", Tenant: "other"}, Value: []byte(`{"uri":"amqp://b"}`)},
 	})
 	for _, c := range []struct{ setting, value, want string }{
 		{"federation-upstream", "a1", "a1 x"},
@@ -53,7 +53,7 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 		{"max-length", "5", ""},
 	} {
 		links := map[key]terms{}
-		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &broker.Policy{Definition: route.AppendText(nil, c.setting, c.value)})
+		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{Definition: route.AppendText(nil, c.setting, c.value)})
 		var got []string
 		for k := range links {
 			got = append(got, k.upstream+" "+k.remote)
@@ -69,9 +69,9 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 // is another server.
 func TestLinksOfChangedUpstream(t *testing.T) {
 	keyed := func(value string) key {
-		all := upstreamsOf([]broker.Parameter{{Key: broker.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
+		all := upstreamsOf([]metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
 		links := map[key]terms{}
-		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &broker.Policy{Definition: route.AppendText(nil, "federation-upstream", "u")})
+		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{Definition: route.AppendText(nil, "federation-upstream", "u")})
 		for k := range links {
 			return k
 		}
@@ -107,9 +107,9 @@ func TestBindingsGoOn(t *testing.T) {
 	}{
 		{nil, 1, 1}, {nil, 3, 3}, {[]string{"down"}, 3, 1}, {[]string{"down"}, 1, 1}, {[]string{"down", "up"}, 3, 0}, {nil, 0, 0},
 	} {
-		b := &broker.Binding{Key: "k"}
+		b := &metadata.Binding{Key: "k"}
 		if c.from != nil {
-			b.Arguments = broker.Table(wire.Table(nil).AppendArray(boundFrom, hops("cluster-name", c.from...)))
+			b.Arguments = route.Table(wire.Table(nil).AppendArray(boundFrom, hops("cluster-name", c.from...)))
 		}
 		there, goes := r.beyond(b, c.hops)
 		var left int64

@@ -9,10 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/regex"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -56,7 +58,7 @@ func (l *Links) Run(ctx context.Context) {
 	defer l.fleet.Wait()
 	for {
 		routes := l.opts.Broker.WatchRoutes() // first: no change is missed
-		parameters, changed := l.opts.Broker.WatchParameters()
+		parameters, changed := l.opts.Broker.Metadata.WatchParameters()
 		began := time.Now()
 		servers := upstreamsOf(parameters)
 		l.fleet.Adjust(ctx, l.wanted(ctx, servers), l.build)
@@ -126,7 +128,7 @@ type servers struct {
 
 // upstreamsOf returns the upstreams by vhost. It skips unreadable parameters, such as
 // those of a newer version.
-func upstreamsOf(parameters []broker.Parameter) map[string]*servers {
+func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 	all := map[string]*servers{}
 	for _, p := range parameters {
 		if p.Component != Upstream {
@@ -151,7 +153,7 @@ func upstreamsOf(parameters []broker.Parameter) map[string]*servers {
 }
 
 // of returns the upstreams that a policy names: each as the member of a set.
-func (s *servers) of(p *broker.Policy) []link.Fields {
+func (s *servers) of(p *metadata.Policy) []link.Fields {
 	if p == nil {
 		return nil
 	}
@@ -174,17 +176,17 @@ func (s *servers) of(p *broker.Policy) []link.Fields {
 
 // wanted returns the links that there should be.
 func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]terms {
-	links, cluster := map[key]terms{}, l.opts.Broker.ClusterName()
+	links, cluster := map[key]terms{}, l.opts.Broker.Metadata.ClusterName()
 	for vhost, s := range all {
-		for x := range l.opts.Broker.Exchanges(vhost) {
+		for x := range l.opts.Broker.Metadata.Exchanges(vhost) {
 			if x.Name != "" && !x.Internal {
 				s.add(links, key{cluster: cluster, vhost: vhost, exchange: x.ID, name: x.Name}, x.Policy)
 			}
 		}
-		queues := slices.Collect(l.opts.Broker.Queues(vhost))
+		queues := slices.Collect(l.opts.Broker.ListQueues(vhost))
 		for some := range slices.Chunk(slices.DeleteFunc(queues, alone), policiesAtOnce) {
-			answered := make(chan []*broker.Policy, 1)
-			l.opts.Broker.PoliciesOf(some, func(user, _ []*broker.Policy) { answered <- user })
+			answered := make(chan []*metadata.Policy, 1)
+			l.opts.Broker.PoliciesOf(some, func(user, _ []*metadata.Policy) { answered <- user })
 			select {
 			case policies := <-answered:
 				for i, q := range some {
@@ -200,13 +202,13 @@ func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]ter
 
 // alone reports whether a queue is never federated: a stream, one of a single
 // connection, or one that is federation's own.
-func alone(q *broker.Queue) bool {
+func alone(q *queues.Queue) bool {
 	d := q.Definition()
 	return d == nil || d.IsStream() || d.Exclusive || d.Arguments.Text("x-internal-purpose") != ""
 }
 
 // add adds the links of an exchange or queue.
-func (s *servers) add(links map[key]terms, k key, p *broker.Policy) {
+func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
 	for _, member := range s.of(p) {
 		k.upstream, _ = member["upstream"].(string)
 		fields, there := s.upstreams[k.upstream]

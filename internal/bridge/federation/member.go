@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -21,7 +21,7 @@ type key struct {
 	vhost string
 	// exchange is 0 for the link of a queue, and queue nil for that of an exchange.
 	exchange route.ID
-	queue    *broker.Queue
+	queue    *queues.Queue
 	// name is that of the exchange or queue here, remote at the upstream.
 	name, remote string
 	upstream     string

@@ -8,8 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -20,7 +21,7 @@ type shovel struct {
 	*link.Runner
 	opts  *Options
 	log   *slog.Logger
-	key   broker.ParameterKey
+	key   metadata.ParameterKey
 	value string
 	moved atomic.Uint64 // messages
 
@@ -28,7 +29,7 @@ type shovel struct {
 	status Status
 }
 
-func newShovel(o *Options, k broker.ParameterKey, value string, r *link.Runner) *shovel {
+func newShovel(o *Options, k metadata.ParameterKey, value string, r *link.Runner) *shovel {
 	vhost := route.TenantName(k.Tenant)
 	return &shovel{
 		Runner: r, opts: o, log: o.Logger.With("shovel", k.Name, "vhost", vhost), key: k, value: value, status: Status{Vhost: vhost, Name: k.Name},
@@ -97,7 +98,7 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 
 // hop builds this shovel's entry for the x-shovelled header.
 func (sh *shovel) hop(config *Config, from, to *client.URI) wire.Table {
-	t := wire.Table(nil).AppendString("shovelled-by", sh.opts.Broker.ClusterName()).AppendString("shovel-type", "dynamic")
+	t := wire.Table(nil).AppendString("shovelled-by", sh.opts.Broker.Metadata.ClusterName()).AppendString("shovel-type", "dynamic")
 	t = t.AppendString("shovel-name", sh.key.Name).AppendString("shovel-vhost", route.TenantName(sh.key.Tenant))
 	t = t.AppendString("src-uri", from.String()).AppendString("dest-uri", to.String())
 	if source := &config.Source; source.Exchange != "" {
@@ -121,12 +122,12 @@ func (sh *shovel) hop(config *Config, from, to *client.URI) wire.Table {
 // remove deletes a finished shovel's parameter, unless its value has changed.
 func (sh *shovel) remove() error {
 	sh.log.Info("the shovel is done")
-	for _, p := range sh.opts.Broker.Parameters() {
+	for _, p := range sh.opts.Broker.Metadata.Parameters() {
 		if p.Key != sh.key || string(p.Value) != sh.value {
 			continue
 		}
 		answered := make(chan error, 1)
-		sh.opts.Broker.DeleteParameter(sh.key, func(err error) { answered <- err })
+		sh.opts.Broker.Metadata.DeleteParameter(sh.key, func(err error) { answered <- err })
 		if err := <-answered; err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
 			return fmt.Errorf("deleting the parameter of a shovel that is done: %w", err)
 		}

@@ -6,8 +6,9 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -24,7 +25,7 @@ type Options struct {
 // Shovels runs this node's shovels. It is safe for concurrent use.
 type Shovels struct {
 	opts  Options
-	fleet link.Fleet[broker.ParameterKey, string, *shovel] // configured by the parameters' values
+	fleet link.Fleet[metadata.ParameterKey, string, *shovel] // configured by the parameters' values
 }
 
 // Status describes a shovel.
@@ -48,14 +49,14 @@ func New(o Options) *Shovels { return &Shovels{opts: o} }
 func (s *Shovels) Run(ctx context.Context) {
 	defer s.fleet.Wait()
 	for {
-		parameters, changed := s.opts.Broker.WatchParameters()
-		wanted := map[broker.ParameterKey]string{}
+		parameters, changed := s.opts.Broker.Metadata.WatchParameters()
+		wanted := map[metadata.ParameterKey]string{}
 		for _, p := range parameters {
 			if p.Component == Component {
 				wanted[p.Key] = string(p.Value)
 			}
 		}
-		s.fleet.Adjust(ctx, wanted, func(k broker.ParameterKey, value string, r *link.Runner) *shovel {
+		s.fleet.Adjust(ctx, wanted, func(k metadata.ParameterKey, value string, r *link.Runner) *shovel {
 			return newShovel(&s.opts, k, value, r)
 		})
 		select {

@@ -111,12 +111,12 @@ func (m *Manager) try(ctx context.Context, cmd member.Command) (member.Result, e
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	done := make(chan answer, 1)
-	leader := m.broker.Controller()
+	leader := m.metadata.Controller()
 	switch leader {
 	case 0:
 		return member.Result{}, replica.NotLeaderError{}
 	case m.broker.NodeID():
-		m.broker.ChangeMembers(cmd, func(r member.Result, err error) { done <- answerOf(r, err) })
+		m.metadata.ChangeMembers(cmd, func(r member.Result, err error) { done <- answerOf(r, err) })
 	default:
 		id := m.asks.begin(done)
 		defer m.asks.end(id)
@@ -210,7 +210,7 @@ func (m *Manager) carryOut(from record.NodeID, id, command []byte) error {
 	if err != nil {
 		return err
 	}
-	m.broker.ChangeMembers(cmd, func(r member.Result, err error) {
+	m.metadata.ChangeMembers(cmd, func(r member.Result, err error) {
 		a := answerOf(r, err)
 		text, err := json.Marshal(&a)
 		if err == nil { // encoding numbers and text cannot fail

@@ -21,7 +21,7 @@ type absence struct {
 // without a process.
 func (m *Manager) endLives() {
 	for id := range m.told {
-		if m.reports.get(id) != nil || m.reports.reached(id) || m.broker.CutOff() {
+		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
 			delete(m.absent, id)
 			continue
 		}
@@ -33,7 +33,7 @@ func (m *Manager) endLives() {
 		silent := time.Since(a.since)
 		if (silent > broker.IncarnationTimeout || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
 			m.o.Logger.Info("a node is taken for dead: its exclusive queues are deleted", "node", uint64(id))
-			m.broker.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })
+			m.metadata.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })
 		}
 	}
 }

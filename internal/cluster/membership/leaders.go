@@ -135,7 +135,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 		m.missingSince = time.Now()
 	}
 	c.Partial = !whole && time.Since(m.missingSince) >= partialAfter
-	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.broker.CutOff() {
+	if c.Full || c.Partial || c.Unreadable || m.host.Stalled() >= slowDisk || m.metadata.CutOff() {
 		m.troubledAt = time.Now()
 	}
 	c.Steady = time.Since(m.troubledAt) > steadyAfter

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -21,28 +22,32 @@ import (
 type Broker interface {
 	ClusterID() [16]byte
 	NodeID() record.NodeID
-	// Controller returns the metadata group's leader, 0 if none is known.
-	Controller() record.NodeID
-	// WatchMembers returns the members, and a channel that is closed when they change.
-	WatchMembers() (*member.Snapshot, <-chan struct{})
-	// ChangeMembers proposes a command; this node must lead the metadata group.
-	ChangeMembers(cmd member.Command, done func(member.Result, error))
 	// RequireLevel logs a feature level on a node that is in no cluster.
 	RequireLevel(level uint32, done func(error))
 	// Shards returns the data shards.
 	Shards() []record.ShardID
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
 	// changes, and Received delivers their messages.
-	Connect(l broker.Links, life uint64)
+	Connect(l broker.Links, incarnation uint64)
 	Linked(node record.NodeID, session uint64)
 	Received(from record.NodeID, body []byte) error
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
+	Health() shard.Health
+}
+
+// Metadata is what the manager needs of the metadata group. *metadata.Metadata implements it.
+type Metadata interface {
+	// Controller returns the metadata group's leader, 0 if none is known.
+	Controller() record.NodeID
+	// WatchMembers returns the members, and a channel that is closed when they change.
+	WatchMembers() (*member.Snapshot, <-chan struct{})
+	// ChangeMembers proposes a command; this node must lead the metadata group.
+	ChangeMembers(cmd member.Command, done func(member.Result, error))
 	// EndIncarnation deletes the resources tied to another node's process.
 	EndIncarnation(node record.NodeID, done func(error))
 	// CutOff reports whether this node has lost contact with the majority.
 	CutOff() bool
-	Health() broker.Health
 }
 
 // Options holds a Manager's dependencies.
@@ -79,9 +84,10 @@ type Manager struct {
 
 	nonce uint64 // of this start, 0 if the start is not to be logged
 	// Set by Attach.
-	host   *replica.Host
-	broker Broker
-	open   atomic.Bool
+	host     *replica.Host
+	broker   Broker
+	metadata Metadata
+	open     atomic.Bool
 
 	folder    sync.Mutex // guards o.Folder and listening
 	listening bool
@@ -161,7 +167,7 @@ func (m *Manager) members() *member.Snapshot {
 	if !m.open.Load() {
 		return nobody
 	}
-	s, _ := m.broker.WatchMembers()
+	s, _ := m.metadata.WatchMembers()
 	return s
 }
 
@@ -189,8 +195,8 @@ func (m *Manager) Listening() bool {
 
 // Attach sets the node's host and broker. If the node is a member, it then connects to
 // the other nodes and listens for them on l.
-func (m *Manager) Attach(h *replica.Host, b Broker, l net.Listener) error {
-	m.host, m.broker = h, b
+func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listener) error {
+	m.host, m.broker, m.metadata = h, b, meta
 	m.open.Store(true)
 	h.AllowHistories(func() bool { return m.members().FeatureLevel() >= member.Level2 })
 	f := m.o.Folder
@@ -230,7 +236,7 @@ func (m *Manager) Run(ctx context.Context) {
 	defer m.serving.Wait()
 	defer m.Close()
 	for ctx.Err() == nil {
-		members, changed := m.broker.WatchMembers()
+		members, changed := m.metadata.WatchMembers()
 		var next <-chan time.Time
 		if m.isMember() {
 			m.step(ctx, members)
@@ -264,7 +270,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	status := m.Status()
 	m.logFindings(&status)
 	m.rememberDiverged(&status, s)
-	if m.broker.Controller() == m.broker.NodeID() {
+	if m.metadata.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
 		m.endLives()
 		m.finishUpgradeWhenDue(ctx, s)

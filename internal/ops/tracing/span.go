@@ -10,7 +10,7 @@ import (
 	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
 	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -77,7 +77,7 @@ func parseParent(text []byte) (p parent, sampled bool) {
 }
 
 // newSpan follows OpenTelemetry's conventions for messaging where they have a name.
-func newSpan(e *event, topic *broker.Topic, m message) *trace.Span {
+func newSpan(e *event, topic *shard.Topic, m message) *trace.Span {
 	s := &trace.Span{
 		TraceId: m.traceID[:], ParentSpanId: m.spanID[:], SpanId: make([]byte, len(m.spanID)), TraceState: m.state,
 		Name: string(e.operation) + " " + valid(topic.Name), Kind: trace.Span_SPAN_KIND_SERVER,

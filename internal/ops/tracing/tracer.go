@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -31,7 +31,7 @@ type Tracer struct {
 // event is something that happened to one record, or to those of a batch.
 type event struct {
 	operation   operation
-	partition   *broker.Partition
+	partition   *shard.Partition
 	start, end  time.Time
 	redelivered bool
 	// Either message is set, or batch, of which the records from offset from on count.
@@ -46,21 +46,21 @@ func New(o Options) *Tracer {
 }
 
 // Stored implements broker.Observer.
-func (t *Tracer) Stored(p *broker.Partition, batch []byte, base record.Offset, proposed record.LogTime) {
+func (t *Tracer) Stored(p *shard.Partition, batch []byte, base record.Offset, proposed record.LogTime) {
 	if _, ok := mayBeTraced(batch); ok {
 		t.enqueue(&event{operation: store, partition: p, start: time.UnixMilli(int64(proposed)), batch: batch, base: base})
 	}
 }
 
 // Fetched implements broker.Observer.
-func (t *Tracer) Fetched(p *broker.Partition, batch []byte, from record.Offset) {
+func (t *Tracer) Fetched(p *shard.Partition, batch []byte, from record.Offset) {
 	if h, ok := mayBeTraced(batch); ok {
 		t.enqueue(&event{operation: deliver, partition: p, batch: batch, base: h.BaseOffset, from: from})
 	}
 }
 
 // Delivered implements broker.Observer.
-func (t *Tracer) Delivered(p *broker.Partition, r record.Record, redelivered bool) {
+func (t *Tracer) Delivered(p *shard.Partition, r record.Record, redelivered bool) {
 	if m, ok := traced(&r); ok {
 		t.enqueue(&event{operation: deliver, partition: p, message: m, redelivered: redelivered})
 	}

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // argument is a row of the table of arguments of queue.declare.
@@ -21,7 +23,7 @@ type argument struct {
 
 // declaration is the parsed arguments of a queue declaration.
 type declaration struct {
-	broker.QueueSettings
+	queues.QueueSettings
 	quorum bool
 	keySet bool
 	// tooLong is set if a stream's segment size exceeds the maximum.
@@ -50,9 +52,9 @@ var arguments = []argument{
 	{
 		"x-overflow", "`drop-head`, `reject-publish`, `reject-publish-dlx`", "what happens beyond a limit",
 		oneOf("", map[string]func(*declaration){
-			"drop-head":          func(d *declaration) { d.Overflow = broker.DropHead },
-			"reject-publish":     func(d *declaration) { d.Overflow = broker.RejectPublish },
-			"reject-publish-dlx": func(d *declaration) { d.Overflow = broker.RejectPublishDeadLetter },
+			"drop-head":          func(d *declaration) { d.Overflow = queues.DropHead },
+			"reject-publish":     func(d *declaration) { d.Overflow = queues.RejectPublish },
+			"reject-publish-dlx": func(d *declaration) { d.Overflow = queues.RejectPublishDeadLetter },
 		}),
 	},
 	{
@@ -94,7 +96,7 @@ var arguments = []argument{
 			if !ok {
 				return fmt.Errorf("{unacceptable_type,%s}", typeName(v.Tag))
 			}
-			if _, ok = broker.ParseAge(string(s)); !ok {
+			if _, ok = route.ParseAge(string(s)); !ok {
 				return errorText("invalid_max_age")
 			}
 			return nil
@@ -171,8 +173,8 @@ var invalidArguments = map[string][]string{
 
 // settingsOf converts a queue's arguments to settings. where names the queue in errors,
 // which use RabbitMQ's wording.
-func settingsOf(args wire.Table, where string) (*broker.QueueSettings, error) {
-	d := declaration{QueueSettings: broker.DefaultQueueSettings()}
+func settingsOf(args wire.Table, where string) (*queues.QueueSettings, error) {
+	d := declaration{QueueSettings: queues.DefaultQueueSettings()}
 	kind := queueType(args)
 	for name, v := range args.All() {
 		if slices.Contains(invalidArguments[kind], string(name)) {
@@ -334,7 +336,7 @@ func typeName(tag byte) string {
 // the arguments, for a queue declared outside AMQP. where names the queue in errors
 // about invalid arguments.
 func CompleteQueue(b *broker.Broker, q *broker.QueueSpec, where string) error {
-	q.Arguments = b.QueueArguments(q.Tenant, &broker.QueueDefinition{Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments})
+	q.Arguments = b.Metadata.QueueArguments(q.Tenant, &queues.QueueDefinition{Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments})
 	settings, err := settingsOf(wire.Table(q.Arguments), where)
 	if err != nil {
 		return fmt.Errorf("%w: %s", broker.ErrInvalidArgument, exceptionOf(err).text)

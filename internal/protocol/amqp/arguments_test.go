@@ -3,14 +3,15 @@ package amqp
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 func TestArguments(t *testing.T) {
-	base := broker.DefaultQueueSettings()
-	with := func(change func(*broker.QueueSettings)) broker.QueueSettings {
+	base := queues.DefaultQueueSettings()
+	with := func(change func(*queues.QueueSettings)) queues.QueueSettings {
 		s := base
 		change(&s)
 		return s
@@ -23,40 +24,40 @@ func TestArguments(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		args wire.Table
-		want broker.QueueSettings
+		want queues.QueueSettings
 		err  string
 	}{
 		{"nothing", nil, base, ""},
 		{"something unknown", text("x-what", "ever"), base, ""},
-		{"a lifetime", number("x-message-ttl", 0), with(func(s *broker.QueueSettings) { s.MessageTTL = 0 }), ""},
-		{"of another width", small("x-message-ttl", 9), with(func(s *broker.QueueSettings) { s.MessageTTL = 9 }), ""},
+		{"a lifetime", number("x-message-ttl", 0), with(func(s *queues.QueueSettings) { s.MessageTTL = 0 }), ""},
+		{"of another width", small("x-message-ttl", 9), with(func(s *queues.QueueSettings) { s.MessageTTL = 9 }), ""},
 		{"that is negative", number("x-message-ttl", -1), base, "PRECONDITION_FAILED - invalid arg 'x-message-ttl' for queue: {value_negative,-1}"},
 		{"that is a string", text("x-message-ttl", "1000"), base, "PRECONDITION_FAILED - invalid arg 'x-message-ttl' for queue: \"expected integer, got longstr\""},
 		{"that is too long", number("x-message-ttl", 315_360_000_001), base, "PRECONDITION_FAILED - invalid arg 'x-message-ttl' for queue: {value_too_large,315360000001}"},
 		{"idle for no time", number("x-expires", 0), base, "PRECONDITION_FAILED - invalid arg 'x-expires' for queue: {value_zero,0}"},
-		{"idle", number("x-expires", 1), with(func(s *broker.QueueSettings) { s.Expires = 1 }), ""},
-		{"limits", append(number("x-max-length", 3), number("x-max-length-bytes", 4)...), with(func(s *broker.QueueSettings) { s.MaxLength, s.MaxBytes = 3, 4 }), ""},
-		{"an overflow", text("x-overflow", "reject-publish"), with(func(s *broker.QueueSettings) { s.Overflow = broker.RejectPublish }), ""},
+		{"idle", number("x-expires", 1), with(func(s *queues.QueueSettings) { s.Expires = 1 }), ""},
+		{"limits", append(number("x-max-length", 3), number("x-max-length-bytes", 4)...), with(func(s *queues.QueueSettings) { s.MaxLength, s.MaxBytes = 3, 4 }), ""},
+		{"an overflow", text("x-overflow", "reject-publish"), with(func(s *queues.QueueSettings) { s.Overflow = queues.RejectPublish }), ""},
 		{"no overflow", text("x-overflow", "explode"), base, `PRECONDITION_FAILED - invalid arg 'x-overflow' for queue: invalid_overflow`},
 		{
 			"dead letters", text("x-dead-letter-exchange", "d"),
-			with(func(s *broker.QueueSettings) { s.DeadLetter, s.KeepKeys, s.DeadLetterExchange = true, true, "d" }), "",
+			with(func(s *queues.QueueSettings) { s.DeadLetter, s.KeepKeys, s.DeadLetterExchange = true, true, "d" }), "",
 		},
 		{
 			"dead letters with a key", text("x-dead-letter-exchange", "").AppendString("x-dead-letter-routing-key", "k"),
-			with(func(s *broker.QueueSettings) { s.DeadLetter, s.DeadLetterKey = true, "k" }), "",
+			with(func(s *queues.QueueSettings) { s.DeadLetter, s.DeadLetterKey = true, "k" }), "",
 		},
 		{"a key alone", text("x-dead-letter-routing-key", "k"), base, "PRECONDITION_FAILED - invalid arg 'x-dead-letter-routing-key' for queue: routing_key_but_no_dlx_defined"},
-		{"priorities", number("x-max-priority", 255), with(func(s *broker.QueueSettings) { s.MaxPriority = 255 }), ""},
+		{"priorities", number("x-max-priority", 255), with(func(s *queues.QueueSettings) { s.MaxPriority = 255 }), ""},
 		{"too many", number("x-max-priority", 256), base, "PRECONDITION_FAILED - invalid arg 'x-max-priority' for queue: {max_value_exceeded,256}"},
-		{"one active", wire.Table(nil).AppendBool("x-single-active-consumer", true), with(func(s *broker.QueueSettings) { s.SingleActive = true }), ""},
-		{"quorum", text("x-queue-type", "quorum"), with(func(s *broker.QueueSettings) { s.DeliveryLimit = lease.CountOnly }), ""},
+		{"one active", wire.Table(nil).AppendBool("x-single-active-consumer", true), with(func(s *queues.QueueSettings) { s.SingleActive = true }), ""},
+		{"quorum", text("x-queue-type", "quorum"), with(func(s *queues.QueueSettings) { s.DeliveryLimit = lease.CountOnly }), ""},
 		{
 			"quorum with a limit", text("x-queue-type", "quorum").AppendInt("x-delivery-limit", 3),
-			with(func(s *broker.QueueSettings) { s.DeliveryLimit = 3 }), "",
+			with(func(s *queues.QueueSettings) { s.DeliveryLimit = 3 }), "",
 		},
-		{"quorum without a limit", text("x-queue-type", "quorum").AppendInt("x-delivery-limit", -5), with(func(s *broker.QueueSettings) { s.DeliveryLimit = lease.CountOnly }), ""},
-		{"a consumer timeout of 0, which is none", number("x-consumer-timeout", 0), with(func(s *broker.QueueSettings) { s.ConsumerTimeout = lease.MaxTime }), ""},
+		{"quorum without a limit", text("x-queue-type", "quorum").AppendInt("x-delivery-limit", -5), with(func(s *queues.QueueSettings) { s.DeliveryLimit = lease.CountOnly }), ""},
+		{"a consumer timeout of 0, which is none", number("x-consumer-timeout", 0), with(func(s *queues.QueueSettings) { s.ConsumerTimeout = lease.MaxTime }), ""},
 		{"quorum with priorities", text("x-queue-type", "quorum").AppendInt("x-max-priority", 3), base, "PRECONDITION_FAILED - invalid arg 'x-max-priority' for queue of queue type rabbit_quorum_queue"},
 		{"a stream", text("x-queue-type", "stream").AppendString("x-max-age", "7D"), base, ""},
 		{"a stream of workers", text("x-queue-type", "stream").AppendBool("x-single-active-consumer", true), base, "PRECONDITION_FAILED - invalid arg 'x-single-active-consumer' for queue of queue type rabbit_stream_queue"},
@@ -97,7 +98,7 @@ func TestDefaultQueueType(t *testing.T) {
 	b := openBroker(t)
 	put := func(kind string) error {
 		answer := make(chan error, 1)
-		b.CreateTenant("/", broker.TenantInfo{QueueType: kind}, func(_ bool, err error) { answer <- err })
+		b.Metadata.CreateTenant("/", metadata.TenantInfo{QueueType: kind}, func(_ bool, err error) { answer <- err })
 		return <-answer
 	}
 	p := open(t, server(t, b, nil))

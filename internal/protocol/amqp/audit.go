@@ -3,9 +3,9 @@ package amqp
 import (
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/security/audit"
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
 // Connections from within the process are not audited. They act for a request to the
@@ -24,7 +24,7 @@ func (s *session) auditChange(method wire.ID, kind, name string) {
 }
 
 // auditBinding audits a binding that was added or removed.
-func (s *session) auditBinding(operation string, x *broker.Binding) {
+func (s *session) auditBinding(operation string, x *metadata.Binding) {
 	s.auditTarget(operation, fmt.Sprintf("binding of '%s' to exchange '%s' by '%s'", x.Destination, x.Source, x.Key))
 }
 

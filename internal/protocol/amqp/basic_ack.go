@@ -1,7 +1,7 @@
 package amqp
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -14,7 +14,7 @@ func basicAck(ch *channel, args []byte) error {
 	if err := m.Parse(args); err != nil {
 		return err
 	}
-	return ch.settle(m.DeliveryTag, m.Multiple, broker.Accept)
+	return ch.settle(m.DeliveryTag, m.Multiple, queues.Accept)
 }
 
 func basicNack(ch *channel, m *wire.BasicNack) error {
@@ -26,11 +26,11 @@ func basicReject(ch *channel, m *wire.BasicReject) error {
 }
 
 // verdictOf maps a nack's requeue flag to a counted return or a rejection.
-func verdictOf(requeue bool) broker.Outcome {
+func verdictOf(requeue bool) queues.Outcome {
 	if requeue {
-		return broker.ReleaseCounted
+		return queues.ReleaseCounted
 	}
-	return broker.Reject
+	return queues.Reject
 }
 
 func basicRecoverAsync(ch *channel, m *wire.BasicRecoverAsync) error {
@@ -47,7 +47,7 @@ func (ch *channel) recover(requeue bool, answer func()) error {
 	if !requeue {
 		return refuse(codeNotImplemented, "requeue=false")
 	}
-	if err := ch.settle(0, true, broker.Release); err != nil {
+	if err := ch.settle(0, true, queues.Release); err != nil {
 		return err
 	}
 	answer()

@@ -9,8 +9,10 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // basic.consume. Arguments: x-priority; those of streams are in stream.go.
@@ -68,7 +70,7 @@ func (ch *channel) consumes(tag string) bool {
 }
 
 // consume starts a consumer. consume-ok precedes the first delivery.
-func (ch *channel) consume(q *broker.Queue, m *wire.BasicConsume, tag string, priority int32) error {
+func (ch *channel) consume(q *queues.Queue, m *wire.BasicConsume, tag string, priority int32) error {
 	c := ch.newConsumer(q, m.NoAck, tag)
 	c.setOptions(m)
 	ch.mu.Lock()
@@ -92,7 +94,7 @@ func (ch *channel) consume(q *broker.Queue, m *wire.BasicConsume, tag string, pr
 	return err
 }
 
-func (ch *channel) newConsumer(q *broker.Queue, noAck bool, tag string) *consumer {
+func (ch *channel) newConsumer(q *queues.Queue, noAck bool, tag string) *consumer {
 	c := &consumer{ch: ch, tag: []byte(tag), queue: q, noAck: noAck}
 	if !noAck {
 		c.prefetch = ch.prefetch
@@ -111,13 +113,13 @@ func (c *consumer) setOptions(m *wire.BasicConsume) {
 // attachConsumer registers a consumer at the broker, with its current credit. joined, if
 // not nil, is called before the first delivery.
 func (ch *channel) attachConsumer(c *consumer, exclusive bool, priority int32, joined func()) error {
-	spec := &broker.ConsumerSpec{
+	spec := &queues.ConsumerSpec{
 		Session: ch.leaseSession(), Exclusive: exclusive, NoAck: c.noAck, Priority: priority, Credit: int32(c.credit),
 		Deliver: c.deliver, Cancelled: c.cancelled,
 	}
 	var err error
 	ch.await(func(done func()) {
-		c.queue.Consume(spec, func(b *broker.Consumer, e error) {
+		c.queue.Consume(spec, func(b *queues.Consumer, e error) {
 			if err = e; err == nil {
 				ch.mu.Lock()
 				c.broker = b
@@ -140,7 +142,7 @@ func (ch *channel) attachConsumer(c *consumer, exclusive bool, priority int32, j
 }
 
 // argumentsOf returns what a queue was declared with.
-func argumentsOf(q *broker.Queue) broker.Table {
+func argumentsOf(q *queues.Queue) route.Table {
 	if d := q.Definition(); d != nil {
 		return d.Arguments
 	}
@@ -197,7 +199,7 @@ func basicCancel(ch *channel, m *wire.BasicCancel) error {
 
 // deleteIfUnused deletes an auto-delete queue that has no consumers left. The broker would do
 // so asynchronously; this completes it before the connection's next method.
-func (ch *channel) deleteIfUnused(q *broker.Queue) {
+func (ch *channel) deleteIfUnused(q *queues.Queue) {
 	if d := q.Definition(); d == nil || !d.AutoDelete || q.Deleted() {
 		return
 	}
@@ -213,7 +215,7 @@ func (ch *channel) dropHeld(c *consumer) {
 	kept := ch.held[:0]
 	for _, h := range ch.held {
 		if h.consumer.primary() == c {
-			ch.settling.add(broker.Release, h.lease)
+			ch.settling.add(queues.Release, h.lease)
 		} else {
 			kept = append(kept, h)
 		}

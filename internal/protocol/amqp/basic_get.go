@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -49,14 +50,14 @@ func basicGet(ch *channel, m *wire.BasicGet) error {
 // catchUp waits until other connections' pending publishes to the queues are committed.
 // A publisher may have told this client about a message, which it then expects to find,
 // as in RabbitMQ.
-func (ch *channel) catchUp(queues []*broker.Queue) {
+func (ch *channel) catchUp(queues []*queues.Queue) {
 	for _, q := range queues {
 		ch.await(q.CatchUp)
 	}
 }
 
 // sendGetOk answers basic.get, on a shard's loop.
-func (ch *channel) sendGetOk(q *broker.Queue, d *broker.Delivery, remaining int64, noAck bool) {
+func (ch *channel) sendGetOk(q *queues.Queue, d *queues.Delivery, remaining int64, noAck bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if noAck {

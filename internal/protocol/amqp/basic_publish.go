@@ -8,9 +8,11 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // basic.publish: a message goes to the queues that its exchange, key and headers
@@ -23,9 +25,9 @@ import (
 // publishState is what the channels of a connection share to publish. Its buffers are used
 // again for every message.
 type publishState struct {
-	router  *broker.Router
+	router  *queues.Router
 	keys    [][]byte       // of the message that is being routed
-	tracer  *broker.Router // see trace.go; nil before the first copy
+	tracer  *queues.Router // see trace.go; nil before the first copy
 	blocked bool           // the connection is blocked by a resource alarm
 
 	// The message that is being read.
@@ -63,12 +65,12 @@ func (ch *channel) publishMessage(body []byte) error {
 		ch.sendDirectReply(body)
 		return nil
 	}
-	if ch.server.opts.Broker.Interrupted() { // its routes may be out of date
+	if ch.server.opts.Broker.Metadata.Interrupted() { // its routes may be out of date
 		if err := ch.admitPublish(); err != nil || ch.closing {
 			return err
 		}
 	}
-	var routes broker.Routes
+	var routes queues.Routes
 	if err := ch.confirmed(func() (err error) { routes, err = ch.route(p); return err }); err != nil {
 		return err
 	}
@@ -99,7 +101,7 @@ func (ch *channel) allowsPublish() error {
 		ch.countExchange()
 		c.name, c.count, c.allowedBy = string(c.exchange), nil, nil
 	}
-	snapshot := ch.server.opts.Broker.AccessSnapshot()
+	snapshot := ch.server.opts.Broker.Metadata.AccessSnapshot()
 	if snapshot == c.allowedBy {
 		return nil
 	}
@@ -127,9 +129,9 @@ func (s *session) property(name string) []byte {
 	return nil
 }
 
-func (s *session) routerOf() *broker.Router {
+func (s *session) routerOf() *queues.Router {
 	if s.router == nil {
-		s.router = s.server.opts.Broker.NewRouter(s.tenant)
+		s.router = s.server.opts.Broker.Queues.NewRouter(s.tenant)
 		s.router.Properties(s.property)
 	}
 	return s.router
@@ -140,14 +142,14 @@ const impersonatorTag = "impersonator"
 
 // impersonates reports whether the client may publish with another user's user-id.
 func (s *session) impersonates() bool {
-	u := s.server.opts.Broker.User(s.principal.Name)
+	u := s.server.opts.Broker.Metadata.User(s.principal.Name)
 	return s.isInternal() || u != nil && u.HasTag(impersonatorTag)
 }
 
 // checkProperties validates the properties that the broker interprets, and rewrites
 // those that consumers must not see.
-func (ch *channel) checkProperties(p *wire.Properties, body []byte) (broker.BatchInfo, error) {
-	f := broker.BatchInfo{Bytes: int64(len(body))}
+func (ch *channel) checkProperties(p *wire.Properties, body []byte) (queues.BatchInfo, error) {
+	f := queues.BatchInfo{Bytes: int64(len(body))}
 	if p.Flags&wire.HasUserID != 0 && string(p.UserID) != ch.principal.Name && !ch.impersonates() {
 		return f, refuse(codePreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'",
 			p.UserID, ch.principal.Name)
@@ -230,9 +232,9 @@ func (ch *channel) rewrite(p *wire.Properties) {
 }
 
 // route returns the queues that the message goes to.
-func (ch *channel) route(p *wire.Properties) (broker.Routes, error) {
+func (ch *channel) route(p *wire.Properties) (queues.Routes, error) {
 	c := &ch.content
-	headers := broker.Table(p.Headers)
+	headers := route.Table(p.Headers)
 	ch.keys = append(ch.keys[:0], c.key)
 	for _, name := range [...]string{"CC", "BCC"} {
 		v, _ := p.Headers.Get(name)
@@ -371,7 +373,7 @@ func (s *session) awaitUnblocked() {
 
 // unblocked reports whether a publish need not wait.
 func (s *session) unblocked() bool {
-	return s.server.blockedBy() == "" && !s.server.opts.Broker.Interrupted()
+	return s.server.blockedBy() == "" && !s.server.opts.Broker.Metadata.Interrupted()
 }
 
 // blockedBy says why publishers have to wait, "" if they do not.
@@ -380,7 +382,7 @@ func (s *Server) blockedBy() string {
 	if low := health.Low(); low != nil {
 		return "low on " + strings.Join(low, " & ")
 	}
-	if s.opts.Broker.CutOff() {
+	if s.opts.Broker.Metadata.CutOff() {
 		return "no contact with a majority of the cluster"
 	}
 	return ""

@@ -7,13 +7,14 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // batch holds a channel's messages for the same queues.
 type batch struct {
-	broker.Publish
+	queues.Publish
 
 	ch      *channel
 	builder record.Builder // backs Publish.Batch
@@ -32,17 +33,17 @@ func (s *Server) newBatch() *batch {
 		return b
 	}
 	b := new(batch)
-	b.Done = func(*broker.Publish) { b.done() }
+	b.Done = func(*queues.Publish) { b.done() }
 	return b
 }
 
 // newBatchFor prepares a batch for a destination.
-func (ch *channel) newBatchFor(queues []*broker.Queue, f broker.BatchInfo) *batch {
+func (ch *channel) newBatchFor(targets []*queues.Queue, f queues.BatchInfo) *batch {
 	b := ch.server.newBatch()
-	b.ch, b.Targets, b.Info, b.spans = ch, queues, f, b.spans[:0]
-	b.single = slices.ContainsFunc(queues, (*broker.Queue).Refuses)
+	b.ch, b.Targets, b.Info, b.spans = ch, targets, f, b.spans[:0]
+	b.single = slices.ContainsFunc(targets, (*queues.Queue).Refuses)
 	b.Info.Bytes, b.limit = 0, math.MaxInt
-	for _, q := range queues {
+	for _, q := range targets {
 		b.limit = min(b.limit, q.Partition().MaxPublishBytes())
 	}
 	b.builder.Reset(record.Template(record.None))
@@ -69,7 +70,7 @@ func (b *batch) add(ch *channel, body []byte) bool {
 }
 
 // accepts reports whether a message for these queues and with this BatchInfo can join the batch.
-func (b *batch) accepts(queues []*broker.Queue, f broker.BatchInfo) bool {
+func (b *batch) accepts(queues []*queues.Queue, f queues.BatchInfo) bool {
 	g := &b.Info
 	return !b.single && f.Priority == g.Priority && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
@@ -85,11 +86,11 @@ type openBatches struct {
 	run    int
 	// last maps each queue to its newest batch, once there are several. To preserve
 	// order, a batch may grow only while it is the newest for all its queues.
-	last map[*broker.Queue]*batch
+	last map[*queues.Queue]*batch
 }
 
 // enqueue puts the channel's message into a batch.
-func (ch *channel) enqueue(queues []*broker.Queue, f broker.BatchInfo, body []byte) {
+func (ch *channel) enqueue(queues []*queues.Queue, f queues.BatchInfo, body []byte) {
 	p := &ch.batches
 	if p.latest == nil || !p.latest.accepts(queues, f) {
 		ch.endRun()
@@ -114,7 +115,7 @@ func (ch *channel) enqueue(queues []*broker.Queue, f broker.BatchInfo, body []by
 }
 
 // find returns the batch that a message may join, nil if there is none.
-func (p *openBatches) find(queues []*broker.Queue, f broker.BatchInfo) *batch {
+func (p *openBatches) find(queues []*queues.Queue, f queues.BatchInfo) *batch {
 	b := p.last[queues[0]]
 	if b == nil || !b.accepts(queues, f) {
 		return nil
@@ -135,7 +136,7 @@ func (p *openBatches) add(b *batch) {
 		return
 	case 2:
 		if p.last == nil {
-			p.last = map[*broker.Queue]*batch{}
+			p.last = map[*queues.Queue]*batch{}
 		}
 		p.index(p.open[0])
 	}
@@ -203,9 +204,9 @@ func (ch *channel) send(b *batch) bool {
 	for {
 		b.stage.Store(stageSubmitting)
 		if ch.quiet {
-			ch.server.opts.Broker.PublishQuietly(&b.Publish)
+			ch.server.opts.Broker.Queues.PublishQuietly(&b.Publish)
 		} else {
-			ch.server.opts.Broker.Publish(&b.Publish)
+			ch.server.opts.Broker.Queues.Publish(&b.Publish)
 		}
 		switch {
 		case b.stage.CompareAndSwap(stageSubmitting, stageInFlight):

@@ -4,8 +4,10 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // exchange.bind, exchange.unbind, queue.bind, queue.unbind. All are idempotent.
@@ -32,7 +34,7 @@ func exchangeUnbind(ch *channel, m *wire.ExchangeUnbind) error {
 	return err
 }
 
-func (ch *channel) exchangeBinding(destination, source string, key []byte, args wire.Table) (*broker.Binding, error) {
+func (ch *channel) exchangeBinding(destination, source string, key []byte, args wire.Table) (*metadata.Binding, error) {
 	if err := ch.allows(access.Produce, access.Exchange, destination); err != nil {
 		return nil, err
 	}
@@ -42,9 +44,9 @@ func (ch *channel) exchangeBinding(destination, source string, key []byte, args 
 	if err := errors.Join(notDefault(destination), notDefault(source), ch.allowsKey(access.Consume, source, string(key))); err != nil {
 		return nil, err
 	}
-	return &broker.Binding{
+	return &metadata.Binding{
 		Tenant: ch.tenant, Source: source, Destination: destination, ToExchange: true, Key: string(key),
-		Arguments: append(broker.Table(nil), args...),
+		Arguments: append(route.Table(nil), args...),
 	}, nil
 }
 
@@ -70,7 +72,7 @@ func queueUnbind(ch *channel, m *wire.QueueUnbind) error {
 	return err
 }
 
-func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args wire.Table) (*broker.Binding, error) {
+func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args wire.Table) (*metadata.Binding, error) {
 	name, err := ch.queueName(queue)
 	if err != nil {
 		return nil, err
@@ -87,14 +89,14 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 	if err := errors.Join(notDefault(exchange), ch.allowsKey(access.Consume, exchange, string(key))); err != nil {
 		return nil, err
 	}
-	return &broker.Binding{
+	return &metadata.Binding{
 		Tenant: ch.tenant, Source: exchange, Destination: name, Key: string(key),
-		Arguments: append(broker.Table(nil), args...),
+		Arguments: append(route.Table(nil), args...),
 	}, nil
 }
 
 // bind adds a binding.
-func (ch *channel) bind(x *broker.Binding) error {
+func (ch *channel) bind(x *metadata.Binding) error {
 	var err error
 	ch.await(func(done func()) {
 		ch.server.opts.Broker.Bind(x, ch.owner, func(e error) { err = e; done() })
@@ -103,7 +105,7 @@ func (ch *channel) bind(x *broker.Binding) error {
 }
 
 // unbind takes a binding away.
-func (ch *channel) unbind(x *broker.Binding) error {
+func (ch *channel) unbind(x *metadata.Binding) error {
 	ch.awaitPending()
 	var err error
 	ch.await(func(done func()) {
@@ -116,7 +118,7 @@ func (ch *channel) unbind(x *broker.Binding) error {
 }
 
 // bindingDone audits a change of a binding, or returns its error in the client's terms.
-func (ch *channel) bindingDone(operation string, x *broker.Binding, err error) error {
+func (ch *channel) bindingDone(operation string, x *metadata.Binding, err error) error {
 	if err == nil {
 		ch.auditBinding(operation, x)
 	}

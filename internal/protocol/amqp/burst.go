@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -18,7 +18,7 @@ type burst struct {
 	dirty []*channel // those that have something for endBurst
 	quiet bool       // publishes wake no other goroutine: the reader helps the broker (shouldHelp)
 	// behind is a queue that the burst has published to and whose consumers are behind.
-	behind *broker.Queue
+	behind *queues.Queue
 	// deadLettering lists the queues in which this connection may have caused dead letters
 	// since the last call of awaitPending.
 	deadLettering []record.PartitionID
@@ -93,7 +93,7 @@ func (s *session) awaitPending() {
 	s.awaitBroker()
 	if len(s.deadLettering) > 0 {
 		s.begin(0)
-		s.server.opts.Broker.DeadLettersMoved(s.deadLettering, func() { s.finish(0) })
+		s.server.opts.Broker.Queues.DeadLettersMoved(s.deadLettering, func() { s.finish(0) })
 		s.deadLettering = s.deadLettering[:0]
 		s.awaitBroker()
 	}
@@ -111,7 +111,7 @@ func (b *burst) mayDeadLetter(queue record.PartitionID) {
 // laggingQueue returns a queue that the burst published to and whose consumers lag, or nil.
 // It also returns nil if this connection consumes, since pausing it would delay its
 // acknowledgements.
-func (s *session) laggingQueue() *broker.Queue {
+func (s *session) laggingQueue() *queues.Queue {
 	q := s.behind
 	s.behind = nil
 	if q == nil {

@@ -3,7 +3,7 @@ package amqp
 import (
 	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -30,7 +30,7 @@ type channel struct {
 	txReserved int
 
 	// leases is the broker session that owns the deliveries; created on first use.
-	leases *broker.Session
+	leases *queues.Session
 	// prefetch is the prefetch count for new consumers.
 	prefetch int
 	replier  *replier // the consumer of direct replies
@@ -152,10 +152,10 @@ func (ch *channel) release() {
 }
 
 // leaseSession returns the broker session that owns the channel's deliveries.
-func (ch *channel) leaseSession() *broker.Session {
+func (ch *channel) leaseSession() *queues.Session {
 	if ch.leases == nil {
-		ch.leases = ch.server.opts.Broker.OpenSession()
-		ch.leases.OnTimeout(func(q *broker.Queue) {
+		ch.leases = ch.server.opts.Broker.Queues.OpenSession()
+		ch.leases.OnTimeout(func(q *queues.Queue) {
 			timeout := q.ConsumerTimeout().Milliseconds()
 			ch.post(func() { ch.timedOut(timeout) })
 		})
@@ -187,7 +187,7 @@ func (ch *channel) queueName(name []byte) (string, error) {
 
 // queues returns what a method names: a queue, if it exists and this connection
 // may use it, or the partitions of a topic.
-func (ch *channel) queues(name string) ([]*broker.Queue, error) {
+func (ch *channel) queues(name string) ([]*queues.Queue, error) {
 	queues := ch.server.opts.Broker.QueuesOf(ch.tenant, name)
 	if len(queues) == 0 {
 		return nil, noQueue(name, ch.tenant)

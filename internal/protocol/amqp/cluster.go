@@ -103,7 +103,7 @@ func (s *Server) EndUser(user string) {
 func (s *Server) CloseOnLapse(ctx context.Context) {
 	for {
 		select {
-		case <-s.opts.Broker.WatchLapse():
+		case <-s.opts.Broker.Metadata.WatchLapse():
 		case <-ctx.Done():
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -31,10 +32,10 @@ type consumeState struct {
 type consumer struct {
 	ch       *channel
 	tag      []byte
-	queue    *broker.Queue
+	queue    *queues.Queue
 	noAck    bool
 	prefetch int // 0: any number
-	broker   *broker.Consumer
+	broker   *queues.Consumer
 	topic    *topicConsumer // what it is a part of, if it consumes a topic
 	stream   *stream        // set instead of broker, if it reads a log
 
@@ -124,7 +125,7 @@ func (s *session) grantCredit() {
 func (ch *channel) fullLocked() bool { return ch.limit > 0 && ch.counted >= ch.limit }
 
 // deliver takes deliveries from the broker, on a shard's loop.
-func (c *consumer) deliver(ds []broker.Delivery) {
+func (c *consumer) deliver(ds []queues.Delivery) {
 	ch := c.ch
 	ch.mu.Lock()
 	c.credit -= len(ds)
@@ -164,7 +165,7 @@ const overheadGuess = 128
 
 // appendLocked appends a delivery to what goes out, or holds it if the channel
 // has its limit of unacknowledged ones.
-func (c *consumer) appendLocked(b []byte, d *broker.Delivery) []byte {
+func (c *consumer) appendLocked(b []byte, d *queues.Delivery) []byte {
 	ch := c.ch
 	m := c.convert.delivered(d, c.queue)
 	if c.noAck {
@@ -208,7 +209,7 @@ func (c *consumer) sendLocked(b []byte, m *message, again bool, tag uint64) []by
 // heldDelivery is a delivery that the channel's limit keeps from the client.
 type heldDelivery struct {
 	consumer    *consumer
-	lease       broker.LeaseID
+	lease       queues.LeaseID
 	redelivered bool
 	message     message
 }

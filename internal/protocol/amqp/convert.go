@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -16,10 +17,10 @@ import (
 // is null. The first three headers preserve the message exactly for AMQP consumers; the
 // others are for other protocols.
 const (
-	headerExchange   = broker.HeaderExchange
-	headerRoutingKey = broker.HeaderRoutingKey
+	headerExchange   = deadletter.HeaderExchange
+	headerRoutingKey = deadletter.HeaderRoutingKey
 	// headerProperties is the properties as on the wire, flags first.
-	headerProperties = broker.HeaderProperties
+	headerProperties = deadletter.HeaderProperties
 
 	headerContentType     = "content-type"
 	headerContentEncoding = "content-encoding"
@@ -109,7 +110,7 @@ func (c *converter) setHeaders(exchange, key, encoded []byte, p *wire.Properties
 		}
 		c.text = appendText(c.text[:0], v)
 		if string(name) == "BCC" { // for the broker only; the encoded properties omit it
-			name = []byte(broker.HeaderBlindCopies)
+			name = []byte(deadletter.HeaderBlindCopies)
 		}
 		h.Add(string(name), notNil(c.text))
 	}
@@ -129,7 +130,7 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 	m := message{body: r.Value}
 	for name, value := range r.Headers.All() {
 		switch string(name) {
-		case broker.HeaderDeaths:
+		case deadletter.HeaderDeaths:
 			m.dead = true
 		case headerExchange:
 			m.exchange = value
@@ -168,7 +169,7 @@ func (c *converter) foreign(r *record.Record) []byte {
 	}
 	for name, value := range r.Headers.All() {
 		switch {
-		case string(name) == broker.HeaderDeaths, record.InternalHeader(name):
+		case string(name) == deadletter.HeaderDeaths, record.InternalHeader(name):
 		case string(name) == headerContentType && len(value) <= maxName:
 			p.Flags |= wire.HasContentType
 			p.ContentType = value
@@ -299,7 +300,7 @@ func appendDecimal(dst, raw []byte) []byte {
 }
 
 // delivered returns the message of a delivery.
-func (c *converter) delivered(d *broker.Delivery, q *broker.Queue) message {
+func (c *converter) delivered(d *queues.Delivery, q *queues.Queue) message {
 	m := c.fromRecord(&d.Record, q.Name())
 	returned := d.Attempts
 	if q.Settings().DeliveryLimit < 0 {
@@ -308,9 +309,9 @@ func (c *converter) delivered(d *broker.Delivery, q *broker.Queue) message {
 	if !m.dead && returned == 0 {
 		return m
 	}
-	var history []broker.Death
+	var history []deadletter.Death
 	if m.dead {
-		history, _ = broker.Deaths(&d.Record) // ignore a foreign header of that name
+		history, _ = deadletter.Deaths(&d.Record) // ignore a foreign header of that name
 	}
 	c.annotate(&m, history, returned)
 	return m

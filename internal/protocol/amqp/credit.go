@@ -4,7 +4,8 @@ import (
 	"math"
 	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
@@ -67,7 +68,7 @@ func (s *session) awaitCredit(size int) {
 }
 
 // MessageSize returns the mean bytes of a queue's messages, 0 if none is ready.
-func MessageSize(q *broker.Queue) int {
+func MessageSize(q *queues.Queue) int {
 	s := q.Stats()
 	if s.Ready <= 0 {
 		return 0
@@ -177,5 +178,5 @@ func (c *consumer) awaitStreamCredit() {
 		timeout = streamWaitTimeout
 	}
 	s.starved = true
-	s.waiter.Wait([]broker.Interest{s.reader.Skip()}, math.MaxInt, timeout)
+	s.waiter.Wait([]shard.Interest{s.reader.Skip()}, math.MaxInt, timeout)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -33,7 +33,7 @@ var deathFields = [...]string{
 
 // annotate writes a message's deaths and how often it was returned into its
 // properties. A message that cannot be read stays as it is.
-func (c *converter) annotate(m *message, history []broker.Death, returned int32) {
+func (c *converter) annotate(m *message, history []deadletter.Death, returned int32) {
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {
 		return
@@ -55,7 +55,7 @@ func (c *converter) annotate(m *message, history []broker.Death, returned int32)
 // appendDeaths appends the history to a headers table that is the caller's own. The
 // copies (CC) are among the keys of the first death, and go when the message has got
 // another key.
-func appendDeaths(t wire.Table, p *wire.Properties, history []broker.Death) wire.Table {
+func appendDeaths(t wire.Table, p *wire.Properties, history []deadletter.Death) wire.Table {
 	first, rekeyed := len(history)-1, false
 	for i := range history {
 		if history[i].Time < history[first].Time {
@@ -101,7 +101,7 @@ func appendDeaths(t wire.Table, p *wire.Properties, history []broker.Death) wire
 	return appendDeath(t, fieldLast, &history[0])
 }
 
-func appendDeath(t wire.Table, prefix string, d *broker.Death) wire.Table {
+func appendDeath(t wire.Table, prefix string, d *deadletter.Death) wire.Table {
 	return t.AppendString(prefix+"exchange", d.Exchange).AppendString(prefix+"queue", d.Queue).AppendString(prefix+"reason", d.Reason)
 }
 
@@ -142,7 +142,7 @@ func deathKey(entry wire.Table) (key [2]string) {
 
 // takeDeath removes and returns the client's entry for d's queue and reason, with d's count
 // added, or nil.
-func takeDeath(earlier *[]wire.Table, d *broker.Death) wire.Table {
+func takeDeath(earlier *[]wire.Table, d *deadletter.Death) wire.Table {
 	for i, old := range *earlier {
 		if deathKey(old) != [2]string{d.Queue, d.Reason} {
 			continue

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -15,7 +15,7 @@ func TestDeathsInTheHeadersTable(t *testing.T) {
 		Flags: wire.HasHeaders | wire.HasExpiration, Expiration: []byte("50"),
 		Headers: wire.Table(nil).AppendString("mine", "x").AppendString("x-death", "not mine").AppendArray("CC", copies),
 	}
-	history := []broker.Death{
+	history := []deadletter.Death{
 		{Queue: "b", Reason: "rejected", Count: 2, Time: 3000, Exchange: "y", Keys: []string{"k2"}},
 		{Queue: "a", Reason: "expired", Count: 1, Time: 2000, Exchange: "x", Keys: []string{"k1", "copy"}, Rekeyed: true},
 	}
@@ -60,7 +60,7 @@ func TestDeathsToldTwice(t *testing.T) {
 	p := wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendArray("x-death", told)}
 	var c converter
 	m := message{properties: p.AppendTo(nil)}
-	c.annotate(&m, []broker.Death{{Queue: "a", Reason: "expired", Count: 1}}, 0)
+	c.annotate(&m, []deadletter.Death{{Queue: "a", Reason: "expired", Count: 1}}, 0)
 	var got wire.Properties
 	if err := got.Parse(m.properties); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestDeathsThatAClientTellsOf(t *testing.T) {
 		t.Errorf("returned: %s, want\n%s", text, want)
 	}
 	m = message{properties: p.AppendTo(nil)}
-	c.annotate(&m, []broker.Death{{Queue: "b", Reason: "rejected", Count: 1, Exchange: "x"}}, 0)
+	c.annotate(&m, []deadletter.Death{{Queue: "b", Reason: "rejected", Count: 1, Exchange: "x"}}, 0)
 	if text, want := show(), `{"x-first-death-queue":"a","x-death":[{"queue":"b","reason":"rejected","count":3},`+old+
 		`{"count":1,"queue":"b","reason":"expired"}],"x-last-death-exchange":"x","x-last-death-queue":"b","x-last-death-reason":"rejected"}`; text != want {
 		t.Errorf("dead again: %s, want\n%s", text, want)

@@ -14,7 +14,7 @@ import (
 // admit is Broker.AdmitRequest for this connection. It returns errClosed if the client has gone.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
-	if !b.Interrupted() {
+	if !b.Metadata.Interrupted() {
 		return nil
 	}
 	s.endQuiet()
@@ -62,7 +62,7 @@ func (ch *channel) admitPublish() error {
 	if ch.run.Polled { // the poller has checked; see unblocked
 		return nil
 	}
-	if err := ch.admit(); errors.Is(err, errClosed) || !ch.server.opts.Broker.CutOff() {
+	if err := ch.admit(); errors.Is(err, errClosed) || !ch.server.opts.Broker.Metadata.CutOff() {
 		return err
 	}
 	if ch.awaitUnblocked(); ch.closing {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -34,11 +34,11 @@ func TestDeletedUser(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)
 	answer := make(chan error, 1)
-	b.PutUser(&broker.UserSpec{Name: "app", Password: "secret"}, func(_ bool, err error) { answer <- err })
+	b.Metadata.PutUser(&metadata.UserSpec{Name: "app", Password: "secret"}, func(_ bool, err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}
-	b.SetPermission("app", "/", ".*", ".*", ".*", func(err error) { answer <- err })
+	b.Metadata.SetPermission("app", "/", ".*", ".*", ".*", func(err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestDelayIsNegated(t *testing.T) {
 func TestPassiveDeclarations(t *testing.T) {
 	b := openBroker(t)
 	answer := make(chan error, 1)
-	b.SetPermission("guest", "/", "^$", "^amq.direct$", "^$", func(err error) { answer <- err })
+	b.Metadata.SetPermission("guest", "/", "^$", "^amq.direct$", "^$", func(err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ type exchangeCount struct{ in, out atomic.Int64 }
 
 // key returns the key of an exchange; ok is false if there is none.
 func (s *Server) exchangeKey(vhost, name string) (k exchangeKey, ok bool) {
-	x := s.opts.Broker.Exchange(vhost, name)
+	x := s.opts.Broker.Metadata.Exchange(vhost, name)
 	if x == nil {
 		return k, false
 	}

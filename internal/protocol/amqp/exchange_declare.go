@@ -5,8 +5,10 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // exchange.declare. Types: direct, fanout, topic, headers, x-delayed-message,
@@ -26,7 +28,7 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 		if err := notDefault(name); err != nil {
 			return err
 		}
-		if ch.server.opts.Broker.Exchange(ch.tenant, name) == nil {
+		if ch.server.opts.Broker.Metadata.Exchange(ch.tenant, name) == nil {
 			return noExchange(name, ch.tenant)
 		}
 		return ch.exchangeDeclared(m.NoWait)
@@ -35,21 +37,21 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 		return err
 	}
 	kind := string(m.Type)
-	if ch.server.opts.Broker.Exchange(ch.tenant, name) == nil && strings.HasPrefix(name, reservedPrefix) {
+	if ch.server.opts.Broker.Metadata.Exchange(ch.tenant, name) == nil && strings.HasPrefix(name, reservedPrefix) {
 		return refuse(codeAccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", name)
 	}
 	if err := ch.allowsAlternate(name, m.Arguments); err != nil {
 		return err
 	}
-	spec := &broker.ExchangeSpec{
+	spec := &metadata.ExchangeSpec{
 		Tenant: ch.tenant, Name: name, Type: kind,
 		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal,
-		Arguments: append(broker.Table(nil), m.Arguments...),
+		Arguments: append(route.Table(nil), m.Arguments...),
 	}
 	var created bool
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.DeclareExchange(spec, func(made bool, e error) { created, err = made, e; done() })
+		ch.server.opts.Broker.Metadata.DeclareExchange(spec, func(made bool, e error) { created, err = made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrUnknownExchangeType):

@@ -1,7 +1,7 @@
 package amqp
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -25,7 +25,7 @@ func (c *converter) withChanges(p wire.Properties, r *record.Record) []byte {
 	changed := r.Key != nil
 	for name, value := range r.Headers.All() {
 		switch string(name) {
-		case headerExchange, headerRoutingKey, broker.HeaderDeaths:
+		case headerExchange, headerRoutingKey, deadletter.HeaderDeaths:
 			continue
 		}
 		if record.InternalHeader(name) || published[header{string(name), string(value)}] {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -71,7 +71,7 @@ func (s *session) serverProperties() wire.Table {
 		can = can.AppendBool(c, true)
 	}
 	t := wire.Table(nil).AppendTable("capabilities", can)
-	t = t.AppendString("cluster_name", o.Broker.ClusterName())
+	t = t.AppendString("cluster_name", o.Broker.Metadata.ClusterName())
 	t = t.AppendString("product", o.Product).AppendString("version", o.Version)
 	t = t.AppendString("platform", o.Software)
 	return t.AppendString("information", "A server that speaks AMQP 0-9-1 over one durable log")
@@ -102,7 +102,7 @@ func connectionStartOk(s *session, m *wire.ConnectionStartOk) error {
 		return refuse(codeAccessRefused, "Login was refused using authentication mechanism %s. "+
 			"For details see the broker logfile.", m.Mechanism)
 	}
-	s.principal, s.mechanism = s.server.opts.Broker.AccessSnapshot().LoggedIn(s.principal, user), string(m.Mechanism)
+	s.principal, s.mechanism = s.server.opts.Broker.Metadata.AccessSnapshot().LoggedIn(s.principal, user), string(m.Mechanism)
 	s.phase = tuning
 	s.out.method(0, &wire.ConnectionTune{ChannelMax: offerChannelMax, FrameMax: offerFrameMax, Heartbeat: offerHeartbeat})
 	return nil
@@ -151,13 +151,15 @@ func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 	if err := s.admit(); err != nil {
 		return err
 	}
-	if _, err := b.Lookup(func() bool { return b.Tenant(vhost) && (s.isInternal() || b.MayConnect(s.principal.Name, vhost)) }); err != nil {
+	if _, err := b.Lookup(func() bool {
+		return b.Metadata.Tenant(vhost) && (s.isInternal() || b.Metadata.MayConnect(s.principal.Name, vhost))
+	}); err != nil {
 		return err
 	}
-	if !s.server.opts.Broker.Tenant(vhost) {
+	if !s.server.opts.Broker.Metadata.Tenant(vhost) {
 		return refuse(codeNotAllowed, "vhost %s not found", vhost)
 	}
-	if !s.isInternal() && !s.server.opts.Broker.MayConnect(s.principal.Name, vhost) {
+	if !s.isInternal() && !s.server.opts.Broker.Metadata.MayConnect(s.principal.Name, vhost) {
 		f := refuse(codeNotAllowed, "access to vhost '%s' refused for user '%s'", vhost, s.principal.Name)
 		s.auditDenied(m.ID(), f)
 		return f
@@ -165,7 +167,7 @@ func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 	if err := s.server.stats.connect(s.principal.Name, vhost); err != nil {
 		return err
 	}
-	if vhost != broker.DefaultTenant {
+	if vhost != metadata.DefaultTenant {
 		s.principal.Tenant = vhost
 	}
 	s.tenant, s.counted = vhost, true

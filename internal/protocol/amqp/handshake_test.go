@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -119,7 +119,7 @@ func TestLoginByCertificate(t *testing.T) {
 	b := openBroker(t)
 	for _, name := range []string{"bob", "CN=bob,O=a\\,b,C=DE"} {
 		created := make(chan error, 1)
-		b.PutUser(&broker.UserSpec{Name: name, Password: "x"}, func(_ bool, err error) { created <- err })
+		b.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: "x"}, func(_ bool, err error) { created <- err })
 		if err := <-created; err != nil {
 			t.Fatal(err)
 		}

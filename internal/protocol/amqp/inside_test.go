@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
@@ -17,11 +17,11 @@ func TestInside(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)
 	failed := make(chan error, 1)
-	b.PutUser(&broker.UserSpec{Name: "bob", Password: "x"}, func(_ bool, err error) { failed <- err })
+	b.Metadata.PutUser(&metadata.UserSpec{Name: "bob", Password: "x"}, func(_ bool, err error) { failed <- err })
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}
-	b.SetPermission("bob", "/", "", "", "^mine$", func(err error) { failed <- err })
+	b.Metadata.SetPermission("bob", "/", "", "", "^mine$", func(err error) { failed <- err })
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
@@ -107,8 +108,8 @@ func TestWaitingReceiversFollowTheBudget(t *testing.T) {
 	expect[wire.BasicConsumeOk](p, 1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("polled")})
 	polled := make(chan int, 1)
-	b.Queue("/", "polled").Receive(&broker.ReceiveSpec{
-		Max: 10, For: 60_000, Wait: time.Hour, Done: func(got []broker.Delivery, _ error) { polled <- len(got) },
+	b.Queue("/", "polled").Receive(&queues.ReceiveSpec{
+		Max: 10, For: 60_000, Wait: time.Hour, Done: func(got []queues.Delivery, _ error) { polled <- len(got) },
 	})
 	others := memory.Open("others", nil, nil)
 	taken := others.Answers.NewReservation()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -240,7 +241,7 @@ func TestOthersFindWhatIsPublished(t *testing.T) {
 func TestLargeMessagesWaitForMemory(t *testing.T) {
 	var low atomic.Bool
 	p := open(t, server(t, openBrokerWith(t, func(o *broker.Options) {
-		o.Memory = func() broker.Memory { return broker.Memory{Low: low.Load()} }
+		o.Memory = func() shard.Memory { return shard.Memory{Low: low.Load()} }
 	}), nil))
 	p.channel(1)
 	waits := 0
@@ -535,7 +536,7 @@ func TestPublishPermissionIsRechecked(t *testing.T) {
 	mayWrite := func(pattern string) {
 		t.Helper()
 		done := make(chan error, 1)
-		b.SetPermission("guest", "/", ".*", pattern, ".*", func(err error) { done <- err })
+		b.Metadata.SetPermission("guest", "/", ".*", pattern, ".*", func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -560,7 +561,7 @@ func TestPublishPermissionIsRechecked(t *testing.T) {
 func TestTopicPermissions(t *testing.T) {
 	b := openBroker(t)
 	done := make(chan error, 1)
-	b.SetTopicPermission("guest", "/", "amq.topic", "^mine[.]", "^mine[.]", func(err error) { done <- err })
+	b.Metadata.SetTopicPermission("guest", "/", "amq.topic", "^mine[.]", "^mine[.]", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // queue.declare. What the arguments mean is in arguments.go.
@@ -24,8 +26,8 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	} else if strings.HasPrefix(name, reservedPrefix) && len(ch.server.opts.Broker.QueuesOf(ch.tenant, name)) == 0 {
 		return refuse(codeAccessRefused, "queue name '%s' contains reserved prefix 'amq.*'", name)
 	}
-	m.Arguments = wire.Table(ch.server.opts.Broker.QueueArguments(ch.tenant, &broker.QueueDefinition{
-		Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: broker.Table(m.Arguments),
+	m.Arguments = wire.Table(ch.server.opts.Broker.Metadata.QueueArguments(ch.tenant, &queues.QueueDefinition{
+		Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: route.Table(m.Arguments),
 	}))
 	where := fmt.Sprintf("queue '%s' in vhost '%s'", name, ch.tenant)
 	settings, refusal := queueSettings(m, where)
@@ -41,17 +43,17 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	}
 	spec := &broker.QueueSpec{
 		Tenant: ch.tenant, Name: name, Durable: m.Durable && !m.Exclusive, AutoDelete: m.AutoDelete,
-		Arguments: append(broker.Table(nil), m.Arguments...), Settings: *settings, Refusal: refusal,
+		Arguments: append(route.Table(nil), m.Arguments...), Settings: *settings, Refusal: refusal,
 	}
 	if m.Exclusive {
 		spec.Exclusive = ch.exclusive()
 	}
 	ch.awaitPending()
-	var q *broker.Queue
+	var q *queues.Queue
 	var created bool
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.DeclareQueue(spec, func(x *broker.Queue, made bool, e error) { q, created, err = x, made, e; done() })
+		ch.server.opts.Broker.DeclareQueue(spec, func(x *queues.Queue, made bool, e error) { q, created, err = x, made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrLocked):
@@ -67,12 +69,12 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 
 // queueSettings converts a declaration to settings. It returns settings even with a
 // validation error, because an existing queue is still compared with the declaration.
-func queueSettings(m *wire.QueueDeclare, where string) (*broker.QueueSettings, error) {
+func queueSettings(m *wire.QueueDeclare, where string) (*queues.QueueSettings, error) {
 	settings, err := settingsOf(m.Arguments, where)
 	kind := queueType(m.Arguments)
 	switch {
 	case err != nil:
-		none := broker.DefaultQueueSettings()
+		none := queues.DefaultQueueSettings()
 		return &none, err
 	case kind == typeStream && m.AutoDelete:
 		return settings, refuse(codePreconditionFailed, "invalid property 'auto-delete' for %s", where)
@@ -117,7 +119,7 @@ func (ch *channel) queueDeclared(name string, noWait bool) {
 }
 
 // allowsDeclare checks the permissions for declaring a queue.
-func (ch *channel) allowsDeclare(name string, s *broker.QueueSettings) error {
+func (ch *channel) allowsDeclare(name string, s *queues.QueueSettings) error {
 	if err := ch.allows(access.Create, access.Topic, name); err != nil {
 		return err
 	}

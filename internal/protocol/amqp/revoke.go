@@ -15,7 +15,7 @@ import (
 // is done.
 func (s *Server) CloseOnRevocation(ctx context.Context) {
 	for {
-		changed := s.opts.Broker.WatchAccess()
+		changed := s.opts.Broker.Metadata.WatchAccess()
 		for _, c := range s.gate.Open() {
 			if c.session.consumed.Load() {
 				c.session.post(c.session.authorizeConsumers)
@@ -44,7 +44,7 @@ func (s *session) authorizeConsumers() {
 // close the channel. While rights are unchanged it costs one atomic load. Any goroutine.
 func (c *consumer) revokedLocked() bool {
 	ch := c.ch
-	rights := ch.server.opts.Broker.AccessSnapshot()
+	rights := ch.server.opts.Broker.Metadata.AccessSnapshot()
 	if c.revoked || rights == c.allowedBy {
 		return c.revoked
 	}

@@ -88,7 +88,7 @@ func external(s *session, _ []byte) (user string, ok bool) {
 		}
 		user = name
 	}
-	known := s.server.opts.Broker.User(user) != nil
+	known := s.server.opts.Broker.Metadata.User(user) != nil
 	return user, known && (user != access.GuestName || s.principal.Loopback)
 }
 
@@ -96,7 +96,7 @@ func external(s *session, _ []byte) (user string, ok bool) {
 // everything in the vhost, like RabbitMQ's direct connections.
 func inProcessLogin(s *session, response []byte) (user string, ok bool) {
 	user = string(response)
-	return user, user == "" || s.server.opts.Broker.User(user) != nil
+	return user, user == "" || s.server.opts.Broker.Metadata.User(user) != nil
 }
 
 // isInternal reports whether this is an in-process connection without a user.
@@ -105,5 +105,5 @@ func (s *session) isInternal() bool { return s.mechanism == client.Inside && s.p
 // authenticate reports whether the password is the user's. RabbitMQ's default
 // user, guest, is let in from this machine only.
 func (s *session) authenticate(user, password string) bool {
-	return s.server.opts.Broker.Authenticate(user, password, s.principal.Loopback)
+	return s.server.opts.Broker.Metadata.Authenticate(user, password, s.principal.Loopback)
 }

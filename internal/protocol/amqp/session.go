@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -49,7 +49,7 @@ type session struct {
 
 	channels map[uint16]*channel
 	// owner is the broker session that owns this connection's exclusive queues, or nil.
-	owner *broker.Session
+	owner *queues.Session
 
 	identity     // who the client is
 	negotiated   // limits that both sides have agreed on
@@ -351,9 +351,9 @@ func (s *session) deleteExclusiveQueues() {
 }
 
 // exclusive returns the broker session that owns this connection's exclusive queues.
-func (s *session) exclusive() *broker.Session {
+func (s *session) exclusive() *queues.Session {
 	if s.owner == nil {
-		s.owner = s.server.opts.Broker.OpenSession()
+		s.owner = s.server.opts.Broker.Queues.OpenSession()
 	}
 	return s.owner
 }
@@ -362,11 +362,11 @@ func (s *session) exclusive() *broker.Session {
 // action a on the exchange.
 func (s *session) allowsKey(a access.Action, exchange, key string) error {
 	b := s.server.opts.Broker
-	if x := b.Exchange(s.tenant, exchange); x == nil || x.Type != "topic" {
+	if x := b.Metadata.Exchange(s.tenant, exchange); x == nil || x.Type != "topic" {
 		return nil
 	}
 	r := access.Resource{Tenant: s.tenant, Type: access.Exchange, Name: exchange}
-	if b.AuthorizeKey(s.principal, a, r, key) != nil {
+	if b.Metadata.AuthorizeKey(s.principal, a, r, key) != nil {
 		return refuse(codeAccessRefused, "access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
 			key, exchange, s.tenant, s.principal.Name)
 	}

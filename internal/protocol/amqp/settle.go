@@ -4,15 +4,16 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // settling collects a burst's settlements, one list per verdict.
-type settling [verdicts][]broker.LeaseID
+type settling [verdicts][]queues.LeaseID
 
 const verdicts = 4
 
 // add notes a verdict.
-func (s *settling) add(v broker.Outcome, l broker.LeaseID) { s[v] = append(s[v], l) }
+func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }
 
 // flushSettles submits the settlements. Acks are not awaited: their durability is
 // observable only after a crash.
@@ -23,15 +24,15 @@ func (ch *channel) flushSettles() {
 			continue
 		}
 		ch.settling[v] = leases[:0]
-		if broker.Outcome(v) == broker.Accept {
-			ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Accept, leases, nil)
+		if queues.Outcome(v) == queues.Accept {
+			ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Accept, leases, nil)
 			continue
 		}
 		for _, l := range leases {
 			ch.mayDeadLetter(l.Partition)
 		}
 		ch.begin(0)
-		ch.server.opts.Broker.Settle(ch.leaseSession(), broker.Outcome(v), leases, ch.settleDone)
+		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Outcome(v), leases, ch.settleDone)
 	}
 }
 
@@ -46,13 +47,13 @@ func (s *session) settleDone(err error) {
 
 // settle applies a verdict to one delivery tag, or all up to it. In a transaction it is
 // deferred until commit, except for basic.recover's Release, as in RabbitMQ.
-func (ch *channel) settle(tag uint64, multiple bool, v broker.Outcome) error {
-	waits := ch.tx != nil && v != broker.Release
+func (ch *channel) settle(tag uint64, multiple bool, v queues.Outcome) error {
+	waits := ch.tx != nil && v != queues.Release
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	var stream *broker.Queue
+	var stream *queues.Queue
 	ok := ch.unacked.take(tag, multiple, func(tag uint64, d delivery) {
-		if v != broker.Accept && d.consumer != nil && d.consumer.stream != nil {
+		if v != queues.Accept && d.consumer != nil && d.consumer.stream != nil {
 			stream = d.consumer.queue
 			return
 		}
@@ -77,8 +78,8 @@ func (ch *channel) settle(tag uint64, multiple bool, v broker.Outcome) error {
 }
 
 // settledLocked records a delivery's verdict and frees its prefetch slot.
-func (ch *channel) settledLocked(d delivery, v broker.Outcome) {
-	if v == broker.Accept {
+func (ch *channel) settledLocked(d delivery, v queues.Outcome) {
+	if v == queues.Accept {
 		ch.counts.count(acknowledged)
 	}
 	if d.consumer == nil || d.consumer.stream == nil {

@@ -43,10 +43,10 @@ func (c *serverStats) login(ok bool) {
 func (c *serverStats) connect(user, vhost string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n, ok := c.limits.UserLimit(user, parameter.MaxConnections); ok && c.users[user] >= n {
+	if n, ok := c.limits.Metadata.UserLimit(user, parameter.MaxConnections); ok && c.users[user] >= n {
 		return refuse(codeNotAllowed, "Connection refused for user '%s': user connection limit (%d) is reached", user, n)
 	}
-	if n, ok := c.limits.TenantLimit(vhost, parameter.MaxConnections); ok && c.vhosts[vhost] >= n {
+	if n, ok := c.limits.Metadata.TenantLimit(vhost, parameter.MaxConnections); ok && c.vhosts[vhost] >= n {
 		return refuse(codeNotAllowed, "access to vhost '%s' refused for user '%s': connection limit (%d) is reached", vhost, user, n)
 	}
 	c.users[user]++
@@ -67,7 +67,7 @@ func (c *serverStats) disconnect(user, vhost string) {
 func (c *serverStats) open(user, vhost string) (*counterSet, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n, ok := c.limits.UserLimit(user, parameter.MaxChannels); ok && c.channels[user] >= n {
+	if n, ok := c.limits.Metadata.UserLimit(user, parameter.MaxChannels); ok && c.channels[user] >= n {
 		return nil, refuse(codeNotAllowed, "number of channels opened for user '%s' has reached the maximum allowed user limit of (%d)", user, n)
 	}
 	c.channels[user]++

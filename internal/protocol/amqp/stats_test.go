@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -12,9 +13,9 @@ import (
 // limited sets a limit.
 func limited(t *testing.T, b *broker.Broker, component, whose, name string, n int) {
 	t.Helper()
-	p := &broker.Parameter{Key: broker.ParameterKey{Component: component, Tenant: whose, Name: name}, Value: []byte(strconv.Itoa(n))}
+	p := &metadata.Parameter{Key: metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, Value: []byte(strconv.Itoa(n))}
 	done := make(chan error, 1)
-	b.PutParameter(p, func(_ bool, err error) { done <- err })
+	b.Metadata.PutParameter(p, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

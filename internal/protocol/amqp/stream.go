@@ -4,9 +4,12 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // Streams: a queue declared with x-queue-type=stream is a log that each consumer reads
@@ -26,12 +29,12 @@ const (
 )
 
 // unsupportedForStreams returns the error for an operation that streams do not support.
-func unsupportedForStreams(what string, q *broker.Queue) *exception {
+func unsupportedForStreams(what string, q *queues.Queue) *exception {
 	return refuse(codeNotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name(), q.Tenant())
 }
 
 // readsAsStream reports whether a consumer reads q non-destructively.
-func readsAsStream(q *broker.Queue, args wire.Table) bool {
+func readsAsStream(q *queues.Queue, args wire.Table) bool {
 	if q.Definition() != nil {
 		return q.IsStream()
 	}
@@ -40,7 +43,7 @@ func readsAsStream(q *broker.Queue, args wire.Table) bool {
 }
 
 // consumeStream starts a stream consumer. consume-ok precedes the first delivery.
-func (ch *channel) consumeStream(queues []*broker.Queue, m *wire.BasicConsume, tag, where string) error {
+func (ch *channel) consumeStream(queues []*queues.Queue, m *wire.BasicConsume, tag, where string) error {
 	q := queues[0]
 	_, priority := m.Arguments.Get("x-priority")
 	ch.mu.Lock()
@@ -83,7 +86,7 @@ func (ch *channel) consumeStream(queues []*broker.Queue, m *wire.BasicConsume, t
 }
 
 // streamStart returns where a consumer begins to read. now is in ms.
-func streamStart(q *broker.Queue, args wire.Table, where string, now int64) (record.Offset, error) {
+func streamStart(q *queues.Queue, args wire.Table, where string, now int64) (record.Offset, error) {
 	p := q.Partition()
 	v, ok := args.Get(argOffset)
 	if !ok {
@@ -104,14 +107,14 @@ func streamStart(q *broker.Queue, args wire.Table, where string, now int64) (rec
 	case "next":
 		return p.LastStable(), nil
 	}
-	if age, isAge := broker.ParseAge(string(s)); ok && isAge {
+	if age, isAge := route.ParseAge(string(s)); ok && isAge {
 		return offsetAt(q, now-age)
 	}
 	return 0, refuse(codePreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, typeName(v.Tag), v.Raw)
 }
 
 // offsetAt returns the first offset that is not older than a time in ms.
-func offsetAt(q *broker.Queue, ms int64) (record.Offset, error) {
+func offsetAt(q *queues.Queue, ms int64) (record.Offset, error) {
 	p := q.Partition()
 	end := p.LastStable()
 	found, err := p.OffsetForTime(ms, end)
@@ -124,8 +127,8 @@ func offsetAt(q *broker.Queue, ms int64) (record.Offset, error) {
 // stream is how a consumer reads a log. It belongs to the streamer's goroutine
 // once the consumer has begun.
 type stream struct {
-	reader *broker.Reader
-	waiter *broker.Waiter
+	reader *queues.Reader
+	waiter *shard.Waiter
 	// filters are the values of headerFilter that are wanted, all if there are
 	// none; unfiltered says that messages without are wanted too.
 	filters    []string
@@ -184,7 +187,7 @@ func (c *consumer) appendStreamed(b []byte, r *record.Record) []byte {
 	ch := c.ch
 	m := c.convert.fromRecord(r, c.queue.Name())
 	if m.dead {
-		history, _ := broker.Deaths(r) // ignore a foreign header of that name
+		history, _ := deadletter.Deaths(r) // ignore a foreign header of that name
 		c.convert.annotate(&m, history, 0)
 	}
 	c.stream.stamp(&m, r.Offset)

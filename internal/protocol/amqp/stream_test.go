@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -205,8 +206,8 @@ func TestStreamFilters(t *testing.T) {
 // consumer says, and nothing is taken from it.
 func TestTopicIsReadAsStream(t *testing.T) {
 	b := openBroker(t)
-	created := make(chan []broker.TopicResult, 1)
-	b.CreateTopics([]broker.NewTopic{{Name: "events", Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { created <- r })
+	created := make(chan []metadata.TopicResult, 1)
+	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "events", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { created <- r })
 	if r := <-created; r[0].Err != nil {
 		t.Fatal(r[0].Err)
 	}
@@ -222,7 +223,7 @@ func TestTopicIsReadAsStream(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.Topic("events").Partitions[0].Append(&broker.Append{Batch: batch, Done: func(a *broker.Append) { appended <- a.Err }})
+		b.Metadata.Topic("events").Partitions[0].Append(&shard.Append{Batch: batch, Done: func(a *shard.Append) { appended <- a.Err }})
 		if err := <-appended; err != nil {
 			t.Fatal(err)
 		}

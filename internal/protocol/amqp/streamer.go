@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
@@ -139,7 +140,7 @@ func (c *consumer) serve() (more bool) {
 		c.failStream(err)
 		return false
 	case !ok:
-		s.waiter.Wait([]broker.Interest{s.reader.Interest()}, 1, streamWaitTimeout)
+		s.waiter.Wait([]shard.Interest{s.reader.Interest()}, 1, streamWaitTimeout)
 		return false
 	}
 	ch.mu.Lock()

@@ -1,7 +1,7 @@
 package amqp
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -123,7 +123,7 @@ func (c *consumer) creditDeltaLocked() int {
 // consumeTopic begins a consumer of a topic's partitions. They are joined in
 // order, so that of two exclusive ones the first is served; none delivers before
 // all are joined and the client is answered.
-func (ch *channel) consumeTopic(queues []*broker.Queue, m *wire.BasicConsume, tag string, priority int32) error {
+func (ch *channel) consumeTopic(queues []*queues.Queue, m *wire.BasicConsume, tag string, priority int32) error {
 	w := &topicConsumer{exclusive: m.Exclusive, priority: priority}
 	for i, q := range queues {
 		c := ch.newConsumer(q, m.NoAck, tag)
@@ -197,7 +197,7 @@ func (s *session) joinNewPartitions() {
 }
 
 // addPartition joins one more partition.
-func (ch *channel) addPartition(c *consumer, q *broker.Queue) error {
+func (ch *channel) addPartition(c *consumer, q *queues.Queue) error {
 	p := ch.newConsumer(q, c.noAck, string(c.tag))
 	p.topic, p.prefetch = c.topic, c.prefetch
 	if err := ch.attachConsumer(p, c.topic.exclusive, c.topic.priority, nil); err != nil {
@@ -211,13 +211,13 @@ func (ch *channel) addPartition(c *consumer, q *broker.Queue) error {
 }
 
 // getFrom gets a message from one of the partitions, starting with each in turn.
-func (ch *channel) getFrom(queues []*broker.Queue, noAck bool) (got bool, err error) {
+func (ch *channel) getFrom(targets []*queues.Queue, noAck bool) (got bool, err error) {
 	ch.turn++
-	for i := range queues {
-		q := queues[(ch.turn+i)%len(queues)]
-		others := readyIn(queues...) - readyIn(q)
+	for i := range targets {
+		q := targets[(ch.turn+i)%len(targets)]
+		others := readyIn(targets...) - readyIn(q)
 		ch.await(func(done func()) {
-			q.Get(ch.leaseSession(), noAck, func(d *broker.Delivery, remaining int64, ok bool, e error) {
+			q.Get(ch.leaseSession(), noAck, func(d *queues.Delivery, remaining int64, ok bool, e error) {
 				if err = e; err == nil && ok {
 					got = true
 					ch.sendGetOk(q, d, remaining+others, noAck)
@@ -234,7 +234,7 @@ func (ch *channel) getFrom(queues []*broker.Queue, noAck bool) (got bool, err er
 
 // readyIn counts the ready messages in queues. In a partition never consumed as a
 // queue, all records are ready.
-func readyIn(queues ...*broker.Queue) (n int64) {
+func readyIn(queues ...*queues.Queue) (n int64) {
 	for _, q := range queues {
 		if p := q.Partition(); q.Settings() == nil {
 			n += int64(p.HighWatermark() - p.LogStartOffset())

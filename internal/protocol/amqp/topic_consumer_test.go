@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -13,8 +13,8 @@ import (
 func (p *peer) topic(name string, partitions int32) {
 	p.tb.Helper()
 	done := make(chan error, 1)
-	p.s.server.opts.Broker.CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
-		func(r []broker.TopicResult) { done <- r[0].Err })
+	p.s.server.opts.Broker.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
+		func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		p.tb.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestTopicGrows(t *testing.T) {
 	p.consume(1, "events", nil)
 	b := p.s.server.opts.Broker
 	done := make(chan error, 1)
-	b.CreatePartitions([]broker.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []broker.TopicResult) { done <- r[0].Err })
+	b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func TestTopicGrows(t *testing.T) {
 	if len(seen) != 40 {
 		t.Errorf("%d of 40 came", len(seen))
 	}
-	b.DeleteTopics([]broker.TopicRef{{Name: "events"}}, func(r []broker.TopicResult) { done <- r[0].Err })
+	b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "events"}}, func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -59,7 +60,7 @@ func (s *Server) Traced(vhost string) bool {
 }
 
 // tracePublish traces the channel's message, which goes to these queues.
-func (ch *channel) tracePublish(queues []*broker.Queue, body []byte) {
+func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 	c := &ch.content
 	if !ch.server.Traced(ch.tenant) || string(c.exchange) == traceExchange {
 		return
@@ -75,7 +76,7 @@ func (ch *channel) tracePublish(queues []*broker.Queue, body []byte) {
 
 // traceDelivery traces a message that the client is sent. Any goroutine may call
 // it; the reader does the rest.
-func (ch *channel) traceDelivery(q *broker.Queue, m *message, again bool) {
+func (ch *channel) traceDelivery(q *queues.Queue, m *message, again bool) {
 	if !ch.server.Traced(ch.tenant) || q == nil || string(m.exchange) == traceExchange {
 		return
 	}
@@ -103,7 +104,7 @@ func (ch *channel) appendTraceOrigin(t wire.Table) wire.Table {
 func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	key = key[:min(len(key), maxName)]
 	if ch.tracer == nil {
-		ch.tracer = ch.server.opts.Broker.NewRouter(ch.tenant)
+		ch.tracer = ch.server.opts.Broker.Queues.NewRouter(ch.tenant)
 		ch.tracer.Inside()
 	}
 	to, err := ch.tracer.Route([]byte(traceExchange), []byte(key), nil)
@@ -114,7 +115,7 @@ func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	p := wire.Properties{Flags: wire.HasHeaders, Headers: headers}
 	var c converter
 	r := c.toRecord([]byte(traceExchange), []byte(key), p.AppendTo(nil), &p, body, ch.now())
-	b := ch.newBatchFor(to.Queues, broker.BatchInfo{})
+	b := ch.newBatchFor(to.Queues, queues.BatchInfo{})
 	b.onResult = func(error) {}
 	b.builder.Add(r)
 	b.Info.Bytes = int64(len(body))

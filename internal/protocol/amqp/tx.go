@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -27,7 +28,7 @@ type returned struct{ exchange, key, properties, body []byte }
 type deferredSettle struct {
 	tag      uint64
 	delivery delivery
-	verdict  broker.Outcome
+	verdict  queues.Outcome
 }
 
 func txSelect(ch *channel, _ *wire.TxSelect) error {
@@ -51,7 +52,7 @@ func (ch *channel) beginTx() {
 }
 
 // publish defers the current message.
-func (t *transaction) publish(ch *channel, queues []*broker.Queue, f broker.BatchInfo, body []byte) error {
+func (t *transaction) publish(ch *channel, queues []*queues.Queue, f queues.BatchInfo, body []byte) error {
 	// The message is routed now, even if bindings change before the commit.
 	n := len(t.batches)
 	if n == 0 || !t.batches[n-1].accepts(queues, f) || t.batches[n-1].builder.Size() >= maxBatchBytes {
@@ -77,7 +78,7 @@ func (t *transaction) addReturn(ch *channel, body []byte) {
 }
 
 // settle defers a settlement.
-func (t *transaction) settle(tag uint64, d delivery, v broker.Outcome) {
+func (t *transaction) settle(tag uint64, d delivery, v queues.Outcome) {
 	t.settles = append(t.settles, deferredSettle{tag, d, v})
 	t.count++
 }

@@ -1,8 +1,6 @@
 package amqp
 
-import (
-	"github.com/polylog-mq/polylog/internal/broker"
-)
+import "github.com/polylog-mq/polylog/internal/broker/queues"
 
 // unacked keeps the deliveries of a channel that are not acknowledged. Delivery
 // tags are dense: a delivery's place is its tag less the base.
@@ -16,7 +14,7 @@ type unacked struct {
 
 // delivery is one of them.
 type delivery struct {
-	lease broker.LeaseID
+	lease queues.LeaseID
 	// consumer is the recipient, nil for basic.get.
 	consumer *consumer
 	live     bool

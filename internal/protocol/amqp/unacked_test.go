@@ -6,12 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func lent(offset int) delivery {
-	return delivery{lease: broker.LeaseID{Offset: record.Offset(offset)}, live: true}
+	return delivery{lease: queues.LeaseID{Offset: record.Offset(offset)}, live: true}
 }
 
 func TestUnacked(t *testing.T) {

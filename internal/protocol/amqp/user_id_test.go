@@ -3,7 +3,7 @@ package amqp
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -17,7 +17,7 @@ func TestImpersonator(t *testing.T) {
 	tag := func(tags ...string) {
 		t.Helper()
 		failed := make(chan error, 1)
-		b.PutUser(&broker.UserSpec{Name: "guest", KeepPassword: true, Tags: tags}, func(_ bool, err error) { failed <- err })
+		b.Metadata.PutUser(&metadata.UserSpec{Name: "guest", KeepPassword: true, Tags: tags}, func(_ bool, err error) { failed <- err })
 		if err := <-failed; err != nil {
 			t.Fatal(err)
 		}

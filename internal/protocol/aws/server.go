@@ -7,10 +7,10 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
 // Options says what a server offers.

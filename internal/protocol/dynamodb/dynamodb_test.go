@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 // client asks a service that has the table "leases", and is its authorizer.

@@ -94,7 +94,7 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 		return nil, err
 	}
 	if slices.Equal(t.KeySchema.names(), []string{attribute}) { // the key is the name of the row
-		if i := r.Broker.Item(r.key(t.rows(), string(key)), false); i != nil {
+		if i := r.Broker.Items.Item(r.key(t.rows(), string(key)), false); i != nil {
 			return []*item.Item{i}, nil
 		}
 		return nil, nil
@@ -107,7 +107,7 @@ func (r *request) partition(t *table, attribute string, v *value) ([]*item.Item,
 		key, _ := encode(row{attribute: found[attribute]}, maxKey) // no query can name a longer key
 		return string(key)
 	}}
-	return r.Broker.FindItems(by, string(key)), nil
+	return r.Broker.Items.FindItems(by, string(key)), nil
 }
 
 func compareBy(keys []string, a, b row) int {

@@ -24,7 +24,7 @@ func (r *request) key(table, name string) item.Key {
 // fresh waits until this node has every acknowledged write to a table of items. It fails if
 // the client has given up meanwhile.
 func (r *request) fresh(table string) error {
-	return r.AdmitChange(r.Broker.ItemShard(r.key(table, ""), false))
+	return r.AdmitChange(r.Broker.Items.ItemShard(r.key(table, ""), false))
 }
 
 func decode[T any](i *item.Item) (v T, err error) {
@@ -42,7 +42,7 @@ func load[T *table | row](r *request, table, name string) (T, error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err
 	}
-	return decode[T](r.Broker.Item(r.key(table, name), false))
+	return decode[T](r.Broker.Items.Item(r.key(table, name), false))
 }
 
 // modify replaces the value of an item with what change makes of it; nil is no item. If
@@ -53,7 +53,7 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 	}
 	for range maxAttempts {
 		put := &item.Put{Key: r.key(table, name)}
-		was := r.Broker.Item(put.Key, false)
+		was := r.Broker.Items.Item(put.Key, false)
 		if was != nil {
 			put.Was = was.Version
 		}
@@ -69,9 +69,9 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 				return nil, err
 			}
 		}
-		write := r.Broker.PutItem
+		write := r.Broker.Items.PutItem
 		if isBeingDeleted(v) {
-			write = r.Broker.ForceItem // the mark is a little longer, and deleting must work at the limit
+			write = r.Broker.Items.ForceItem // the mark is a little longer, and deleting must work at the limit
 		}
 		_, err = aws.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
 		if !errors.Is(err, item.ErrChanged) {
@@ -108,7 +108,7 @@ func (r *request) list(table string) (all []stored, err error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err
 	}
-	r.Broker.Items(r.Caller.Tenant, table, func(name string, i *item.Item) bool {
+	r.Broker.Items.Items(r.Caller.Tenant, table, func(name string, i *item.Item) bool {
 		all = append(all, stored{name, i})
 		return true
 	})
@@ -122,7 +122,7 @@ func (r *request) empty(table string) error {
 	answers := make(chan error, deletesAtOnce)
 	for some := range slices.Chunk(all, deletesAtOnce) {
 		for _, s := range some {
-			r.Broker.PutItem(&item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
+			r.Broker.Items.PutItem(&item.Put{Key: r.key(table, s.name), Was: s.Version, Delete: true}, false, func(_ *item.Item, err error) { answers <- err })
 		}
 		for range some {
 			err = cmp.Or(err, <-answers)

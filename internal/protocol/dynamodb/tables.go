@@ -35,7 +35,7 @@ func (r *request) describe(t *table) (description, error) {
 		x.WarmThroughput = new(x.WarmThroughput.described())
 	}
 	err := r.fresh(t.rows())
-	d.ItemCount, d.TableSizeBytes = r.Broker.TableSize(r.Caller.Tenant, t.rows())
+	d.ItemCount, d.TableSizeBytes = r.Broker.Items.TableSize(r.Caller.Tenant, t.rows())
 	return d, err
 }
 

@@ -258,7 +258,7 @@ func (r *rig) transact(id, topic string) {
 	done := make(chan error, 1)
 	var reply txn.Reply
 	init := func() {
-		r.broker.InitTransactions(&txn.Init{ID: id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(got txn.Reply, err error) {
+		r.broker.Groups.InitTransactions(&txn.Init{ID: id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(got txn.Reply, err error) {
 			reply = got
 			done <- err
 		})
@@ -271,9 +271,9 @@ func (r *rig) transact(id, topic string) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.broker.AddToTransaction(&txn.Add{
+	r.broker.Groups.AddToTransaction(&txn.Add{
 		ID: id, Producer: reply.Producer, Epoch: reply.Epoch,
-		Partitions: []txn.Partition{r.broker.Topic(topic).Partitions[0].InTransaction()},
+		Partitions: []txn.Partition{r.broker.Metadata.Topic(topic).Partitions[0].InTransaction()},
 	}, func(each []error, err error) { done <- errors.Join(append(each, err)...) })
 	if err := <-done; err != nil {
 		r.t.Fatal(err)
@@ -284,7 +284,7 @@ func (r *rig) transact(id, topic string) {
 func (r *rig) commit(id string) {
 	r.t.Helper()
 	done := make(chan error, 1)
-	r.broker.CommitOffsets(&group.Commit{Group: id, Generation: -1, Retention: -1, Topics: []group.CommitTopic{
+	r.broker.Groups.CommitOffsets(&group.Commit{Group: id, Generation: -1, Retention: -1, Topics: []group.CommitTopic{
 		{Topic: 1, Name: "t", Partitions: []group.CommitPartition{{Offset: 1}}},
 	}}, func(err error) { done <- err })
 	if err := <-done; err != nil {
@@ -295,9 +295,9 @@ func (r *rig) commit(id string) {
 // snapshot shows all topics with their settings and ends, and all groups.
 func (r *rig) snapshot() (out string) {
 	groups := make(chan string, 1)
-	r.broker.ListGroups(func(found []group.Summary, err error) { groups <- fmt.Sprint(found, err) })
+	r.broker.Groups.ListGroups(func(found []group.Summary, err error) { groups <- fmt.Sprint(found, err) })
 	out = <-groups
-	for t := range r.broker.Topics() {
+	for t := range r.broker.Metadata.Topics() {
 		out += fmt.Sprintf("%s %x %v", t.Name, t.UUID, t.Config)
 		for _, p := range t.Partitions {
 			out += fmt.Sprintf(" %d-%d", p.LogStartOffset(), p.HighWatermark())

@@ -136,7 +136,7 @@ func (c *call) putACLs(b *aclBatch, done func()) {
 		done()
 		return
 	}
-	c.server.opts.Broker.PutRules(b.rules, func(err error) {
+	c.server.opts.Broker.Metadata.PutRules(b.rules, func(err error) {
 		for _, r := range b.results {
 			r.ErrorCode, r.ErrorMessage = controllerCode(err), messageOf(err)
 		}
@@ -149,7 +149,7 @@ func (c *call) putACLs(b *aclBatch, done func()) {
 func (c *call) findACLs(f *kmsg.DeleteACLsRequestFilter) []access.Rule {
 	q := access.RuleQuery{Name: orEmpty(f.ResourceName), Covering: f.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch}
 	q.PrincipalType, q.Principal, _ = parsePrincipal(orEmpty(f.Principal))
-	rights := c.server.opts.Broker.AccessSnapshot()
+	rights := c.server.opts.Broker.Metadata.AccessSnapshot()
 	list := rights.FindRules(q)
 	if expression, ok := strings.CutPrefix(q.Name, regexPrefix); ok && !q.Covering {
 		q.Name = expression
@@ -247,7 +247,7 @@ func deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.DeleteRules(gone, func(err error) {
+	c.server.opts.Broker.Metadata.DeleteRules(gone, func(err error) {
 		for i := range resp.Results {
 			if r := &resp.Results[i]; err != nil && r.ErrorCode == errNone {
 				r.ErrorCode, r.ErrorMessage, r.MatchingACLs = controllerCode(err), messageOf(err), nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -54,7 +54,7 @@ func (r *rig) listACLs(req *kmsg.DescribeACLsRequest) (list []string) {
 func TestACLs(t *testing.T) {
 	r := newRig(t)
 	done := make(chan error, 1)
-	r.broker.DeleteUser("guest", func(err error) { done <- err })
+	r.broker.Metadata.DeleteUser("guest", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -143,8 +143,8 @@ func TestImportedACLs(t *testing.T) {
 			ResourceType: x.ResourceType, ResourceName: &x.ResourceName, ResourcePatternType: x.ResourcePatternType,
 			Principal: &x.Principal, Host: &x.Host, Operation: x.Operation, PermissionType: x.PermissionType,
 		}}}).(*kmsg.DeleteACLsResponse).Results[0]
-		if len(deleted.MatchingACLs) != 1 || len(r.broker.OwnRules()) != 1 {
-			t.Errorf("%s: deleted %+v, left %v", want, deleted, r.broker.OwnRules())
+		if len(deleted.MatchingACLs) != 1 || len(r.broker.Metadata.OwnRules()) != 1 {
+			t.Errorf("%s: deleted %+v, left %v", want, deleted, r.broker.Metadata.OwnRules())
 		}
 	}
 	find := everything(3) // released versions stored the canonical form
@@ -157,7 +157,7 @@ func TestImportedACLs(t *testing.T) {
 // kafka.allow-without-rules must not open a stream whose other name has a rule.
 func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	b, done := newRig(t).broker, make(chan error, 1)
-	b.CreateStream("", "acct:pay", func(_ *broker.Topic, err error) { done <- err })
+	b.CreateStream("", "acct:pay", func(_ *shard.Topic, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 		t.Error("without a rule, every valid login may read, and no other")
 	}
 	deny := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "acct:pay", Operation: access.OpAll, Deny: true, Host: access.Any}
-	b.PutRules([]access.Rule{deny}, func(err error) { done <- err })
+	b.Metadata.PutRules([]access.Rule{deny}, func(err error) { done <- err })
 	if err := <-done; err != nil || reads(access.Principal{Name: "ann"}) {
 		t.Errorf("the denial does not hold (%v)", err)
 	}

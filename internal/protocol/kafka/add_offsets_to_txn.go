@@ -26,7 +26,7 @@ func addOffsetsToTxn(c *call, req *kmsg.AddOffsetsToTxnRequest) {
 		add := &txn.Add{
 			ID: req.TransactionalID, Producer: req.ProducerID, Epoch: req.ProducerEpoch, Groups: []string{req.Group},
 		}
-		c.server.opts.Broker.AddToTransaction(add, func(each []error, err error) {
+		c.server.opts.Broker.Groups.AddToTransaction(add, func(each []error, err error) {
 			if err == nil {
 				err = each[0]
 			}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
@@ -78,13 +78,13 @@ func (a *adding) begin(done func()) {
 		return
 	}
 	if a.req.VerifyOnly {
-		a.server.opts.Broker.DescribeTransaction(a.req.TransactionalID, a.verified)
+		a.server.opts.Broker.Groups.DescribeTransaction(a.req.TransactionalID, a.verified)
 		return
 	}
 	add := &txn.Add{
 		ID: a.req.TransactionalID, Producer: a.req.ProducerID, Epoch: a.req.ProducerEpoch, Partitions: a.parts,
 	}
-	a.server.opts.Broker.AddToTransaction(add, func(each []error, err error) {
+	a.server.opts.Broker.Groups.AddToTransaction(add, func(each []error, err error) {
 		if err != nil {
 			a.all(transactionCode(err, a.old))
 			return
@@ -112,7 +112,7 @@ func (a *adding) list(unseen bool) (ok bool) {
 			p := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
 			p.Partition = number
 			if !unseen {
-				var part *broker.Partition
+				var part *shard.Partition
 				if part, p.ErrorCode = a.find(access.Produce, asked.Topic, number); part != nil {
 					a.parts = append(a.parts, part.InTransaction())
 				}

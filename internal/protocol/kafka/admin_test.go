@@ -284,7 +284,7 @@ func TestOffsetsTopicIsThere(t *testing.T) {
 	if p := r.fetch(fetchRequest(12, offsetsTopic, [16]byte{}, 0)); p.ErrorCode != errNone || len(p.RecordBatches) != 0 {
 		t.Errorf("%+v", p)
 	}
-	if s := r.broker.Topic(offsetsTopic).Settings; !s.Compact || s.Delete {
+	if s := r.broker.Metadata.Topic(offsetsTopic).Settings; !s.Compact || s.Delete {
 		t.Errorf("its settings are %+v", s)
 	}
 	for version, name := range map[int16]string{9: offsetsTopic, 13: ""} {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
@@ -37,7 +37,7 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 }
 
 // replacement converts one resource's request to the broker's type.
-func replacement(asked *kmsg.AlterConfigsRequestResource) (t broker.AlterTopic, err error) {
+func replacement(asked *kmsg.AlterConfigsRequestResource) (t metadata.AlterTopic, err error) {
 	t.Name, t.Replace = asked.ResourceName, true
 	for i, cfg := range asked.Configs {
 		if slices.ContainsFunc(asked.Configs[:i], func(o kmsg.AlterConfigsRequestResourceConfig) bool { return o.Name == cfg.Name }) {
@@ -46,7 +46,7 @@ func replacement(asked *kmsg.AlterConfigsRequestResource) (t broker.AlterTopic, 
 		if cfg.Value == nil {
 			return t, fmt.Errorf("the setting %s has no value", cfg.Name)
 		}
-		t.Changes = append(t.Changes, broker.ConfigChange{Op: broker.ConfigSet, Name: cfg.Name, Value: *cfg.Value})
+		t.Changes = append(t.Changes, metadata.ConfigChange{Op: metadata.ConfigSet, Name: cfg.Name, Value: *cfg.Value})
 	}
 	return t, nil
 }
@@ -55,7 +55,7 @@ func replacement(asked *kmsg.AlterConfigsRequestResource) (t broker.AlterTopic, 
 type configChanges struct {
 	*call
 	named  map[configResource]bool
-	topics []broker.AlterTopic
+	topics []metadata.AlterTopic
 	others []*dynamic.Alter
 	// topicAt and otherAt are the index of each change in the request.
 	topicAt, otherAt []int
@@ -67,7 +67,7 @@ type configResource struct {
 }
 
 // add accepts or rejects the i-th change of a request.
-func (s *configChanges) add(i int, kind kmsg.ConfigResourceType, t broker.AlterTopic) (code int16, message *string) {
+func (s *configChanges) add(i int, kind kmsg.ConfigResourceType, t metadata.AlterTopic) (code int16, message *string) {
 	r := configResource{kind, t.Name}
 	if code, why := s.refusal(r); code != errNone {
 		return code, &why
@@ -121,12 +121,12 @@ func (s *configChanges) run(validateOnly bool, each func(i int, err error), fini
 	var left countdown
 	left.begin(1+len(s.others), finish)
 	for i, cmd := range s.others {
-		b.AlterSettings(cmd, validateOnly, func(err error) {
+		b.Metadata.AlterSettings(cmd, validateOnly, func(err error) {
 			each(s.otherAt[i], err)
 			left.down()
 		})
 	}
-	b.AlterTopics(s.topics, validateOnly, func(results []broker.TopicResult) {
+	b.Metadata.AlterTopics(s.topics, validateOnly, func(results []metadata.TopicResult) {
 		for i := range results {
 			each(s.topicAt[i], results[i].Err)
 		}

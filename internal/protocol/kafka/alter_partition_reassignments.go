@@ -47,7 +47,7 @@ func alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsReq
 
 // reassign validates one partition's assignment.
 func (c *call) reassign(topic string, asked *kmsg.AlterPartitionAssignmentsRequestTopicPartition, mayGrow bool) (code int16, message string) {
-	t := c.server.opts.Broker.Topic(topic)
+	t := c.server.opts.Broker.Metadata.Topic(topic)
 	if t == nil || asked.Partition < 0 || int(asked.Partition) >= len(t.Partitions) {
 		return errUnknownTopicOrPartition, fmt.Sprintf("there is no partition %d", asked.Partition)
 	}

@@ -34,7 +34,7 @@ func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 
 // move returns the error code for moving a partition to dir.
 func (c *call) move(dir, topic string, number int32) (code int16) {
-	t := c.server.opts.Broker.Topic(topic)
+	t := c.server.opts.Broker.Metadata.Topic(topic)
 	switch {
 	case dir != c.server.opts.DataDir:
 		return errLogDirNotFound

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -16,7 +16,7 @@ import (
 
 // shareReset is one partition that is to begin anew.
 type shareReset struct {
-	partition *broker.Partition
+	partition *shard.Partition
 	start     record.Offset
 	answer    *kmsg.AlterShareGroupOffsetsResponseTopicPartition
 }
@@ -43,7 +43,7 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	b.EnsureShareGroup(req.GroupID, func(err error) {
+	b.Groups.EnsureShareGroup(req.GroupID, func(err error) {
 		if err != nil {
 			c.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
 			return
@@ -51,7 +51,7 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 		var left countdown
 		left.begin(len(resets), func() { c.reply(resp) })
 		for _, r := range resets {
-			b.SetShareOffset(req.GroupID, r.partition, r.start, func(err error) {
+			b.ShareGroups.SetShareOffset(req.GroupID, r.partition, r.start, func(err error) {
 				r.answer.ErrorCode, r.answer.ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})

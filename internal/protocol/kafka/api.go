@@ -85,7 +85,7 @@ var apis = []api{
 	{
 		key: 3, name: "Metadata", served: versions{0, 13}, maxFrame: maxListFrame,
 		needs:  []permission{{access.Describe, access.Topic}, {access.Create, access.Topic}, {access.Create, access.Cluster}},
-		handle: on(metadata),
+		handle: on(serveMetadata),
 	},
 	{
 		key: 8, name: "OffsetCommit", served: versions{2, 10}, maxFrame: maxListFrame,

@@ -20,7 +20,7 @@ import (
 // apply here, with their effective values, and the dynamic ones.
 func (c *call) brokerSettings(self string) []configEntry {
 	out := slices.Concat(c.nodeSettings(self), c.coordinatorSettings())
-	set := c.server.opts.Broker.DynamicSettings()
+	set := c.server.opts.Broker.Metadata.DynamicSettings()
 	for d := range set.BrokerDefs().All() {
 		out = append(out, entryOf(d, inheritedValues(set, d)))
 	}
@@ -30,7 +30,7 @@ func (c *call) brokerSettings(self string) []configEntry {
 
 // clusterSettings returns the dynamic cluster-wide defaults.
 func (c *call) clusterSettings() (out []configEntry) {
-	set := c.server.opts.Broker.DynamicSettings()
+	set := c.server.opts.Broker.Metadata.DynamicSettings()
 	for _, p := range set.Of(dynamic.Resource{Level: dynamic.Cluster}) {
 		out = append(out, entryOf(set.BrokerDefs().Lookup(p.Name), []synonym{{p.Name, p.Value, kmsg.ConfigSourceDynamicDefaultBrokerConfig}}))
 	}
@@ -78,7 +78,7 @@ func (c *call) advertised() string {
 
 // coordinatorSettings are those of groups, producers and transactions.
 func (c *call) coordinatorSettings() []configEntry {
-	groups := c.server.opts.Broker.GroupSettings()
+	groups := c.server.opts.Broker.Groups.GroupSettings()
 	return []configEntry{
 		fixed("group.initial.rebalance.delay.ms", strconv.Itoa(int(groups.InitialDelay)), kafkaconfig.Int,
 			"How long an empty group waits for more members after the first, in ms."),

@@ -32,7 +32,7 @@ func describeClientQuotas(c *call, req *kmsg.DescribeClientQuotasRequest) {
 		c.reply(resp)
 		return
 	}
-	for _, q := range c.server.opts.Broker.UserSnapshot().Quotas() {
+	for _, q := range c.server.opts.Broker.Metadata.UserSnapshot().Quotas() {
 		if !asked(req, q) {
 			continue
 		}
@@ -124,7 +124,7 @@ func (c *call) alterQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterC
 			continue
 		}
 		c.changes(fmt.Sprintf("quota of %+v: %+v", of, changes))
-		c.server.opts.Broker.ChangeQuota(of, changes, func(err error) {
+		c.server.opts.Broker.Metadata.ChangeQuota(of, changes, func(err error) {
 			done(err)
 			c.alterQuotas(req, resp, i+1)
 		})

@@ -38,7 +38,7 @@ func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	}
 	server, who := c.server, c.principal // sees outlives the call
 	sees := func(name string) bool { return server.authorizeAs(who, access.Describe, access.Topic, name) == nil }
-	c.server.opts.Broker.GroupHeartbeatAs(h, sees, func(r group.HeartbeatReply) {
+	c.server.opts.Broker.Groups.GroupHeartbeatAs(h, sees, func(r group.HeartbeatReply) {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(r.Err), messageOf(r.Err)
 		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.Member), r.Epoch, r.Interval
 		if r.Assigned {

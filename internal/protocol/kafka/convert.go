@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -55,7 +56,7 @@ func (c *call) authorizedOperations(t access.Type, name string) int32 {
 }
 
 // leaderOf returns the leader hint for an error response.
-func leaderOf(p *broker.Partition) wire.Leader {
+func leaderOf(p *shard.Partition) wire.Leader {
 	if p == nil {
 		return wire.NoLeader
 	}
@@ -80,7 +81,7 @@ func (s *session) endpointsOf(nodes []broker.Node) []wire.Endpoint {
 
 // checkEpoch validates a client's leader epoch (-1 for none) and that this node leads
 // the partition.
-func (s *session) checkEpoch(p *broker.Partition, epoch int32) (code int16) {
+func (s *session) checkEpoch(p *shard.Partition, epoch int32) (code int16) {
 	switch ours := int32(p.Epoch()); {
 	case p.Settings() == nil: // deleted while the client held on to it
 		return errUnknownTopicOrPartition
@@ -104,7 +105,7 @@ type placement struct {
 	replicas, inSync, offline []int32
 }
 
-func placementOf(p *broker.Partition) placement {
+func placementOf(p *shard.Partition) placement {
 	leader, epoch := p.Leadership()
 	x := placement{leader: nodeID(leader), epoch: int32(epoch)}
 	if leader == 0 {
@@ -126,11 +127,11 @@ func placementOf(p *broker.Partition) placement {
 
 // find returns a partition by topic name, or an error code. A caller not authorized for
 // action a does not learn whether the topic exists.
-func (c *call) find(a access.Action, topic string, number int32) (p *broker.Partition, refused int16) {
+func (c *call) find(a access.Action, topic string, number int32) (p *shard.Partition, refused int16) {
 	if !c.allows(a, access.Topic, topic) {
 		return nil, errTopicAuthorizationFailed
 	}
-	t := c.server.opts.Broker.Topic(topic)
+	t := c.server.opts.Broker.Metadata.Topic(topic)
 	if t == nil || number < 0 || int(number) >= len(t.Partitions) {
 		return nil, errUnknownTopicOrPartition
 	}

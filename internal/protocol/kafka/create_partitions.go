@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -19,7 +20,7 @@ import (
 
 func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
-	var wanted []broker.GrowTopic
+	var wanted []metadata.GrowTopic
 	var open []int // indexes in resp.Topics of the answers that the broker completes
 	for i := range req.Topics {
 		asked := &req.Topics[i]
@@ -29,11 +30,11 @@ func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 			answer.ErrorCode, answer.ErrorMessage = code, &message
 		} else {
 			open = append(open, len(resp.Topics))
-			wanted = append(wanted, broker.GrowTopic{Name: asked.Topic, Partitions: asked.Count})
+			wanted = append(wanted, metadata.GrowTopic{Name: asked.Topic, Partitions: asked.Count})
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	finish := func(results []broker.TopicResult) {
+	finish := func(results []metadata.TopicResult) {
 		for i := range results {
 			answer := &resp.Topics[open[i]]
 			answer.ErrorCode, answer.ErrorMessage = controllerCode(results[i].Err), messageOf(results[i].Err)
@@ -44,7 +45,7 @@ func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.CreatePartitions(wanted, req.ValidateOnly, finish)
+	c.server.opts.Broker.Metadata.CreatePartitions(wanted, req.ValidateOnly, finish)
 }
 
 // checkGrowth validates one topic of the request before it reaches the broker.
@@ -56,7 +57,7 @@ func (c *call) checkGrowth(req *kmsg.CreatePartitionsRequest, asked *kmsg.Create
 	if !c.allows(access.Alter, access.Topic, asked.Topic) {
 		return errTopicAuthorizationFailed, "not allowed to alter the topic"
 	}
-	t := c.server.opts.Broker.Topic(asked.Topic)
+	t := c.server.opts.Broker.Metadata.Topic(asked.Topic)
 	if t == nil {
 		return c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 	}

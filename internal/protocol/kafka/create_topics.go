@@ -6,8 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -23,7 +24,7 @@ import (
 
 func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	var wanted []broker.NewTopic
+	var wanted []metadata.NewTopic
 	var open []int // indexes in resp.Topics of the answers that the broker completes
 	for i := range req.Topics {
 		asked := &req.Topics[i]
@@ -39,7 +40,7 @@ func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	finish := func(results []broker.TopicResult) {
+	finish := func(results []metadata.TopicResult) {
 		for i := range results {
 			c.createdTopic(&resp.Topics[open[i]], &wanted[i], &results[i])
 		}
@@ -49,11 +50,11 @@ func createTopics(c *call, req *kmsg.CreateTopicsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.CreateTopics(wanted, req.ValidateOnly, finish)
+	c.server.opts.Broker.Metadata.CreateTopics(wanted, req.ValidateOnly, finish)
 }
 
 // newTopic converts a requested topic to the broker's type, or rejects it.
-func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsRequestTopic) (t broker.NewTopic, code int16, message string) {
+func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsRequestTopic) (t metadata.NewTopic, code int16, message string) {
 	same := func(o kmsg.CreateTopicsRequestTopic) bool { return o.Topic == asked.Topic }
 	if i := slices.IndexFunc(req.Topics, same); slices.ContainsFunc(req.Topics[i+1:], same) {
 		return t, errInvalidRequest, "the request names the topic more than once"
@@ -61,7 +62,7 @@ func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsR
 	if !c.mayCreate(asked.Topic) {
 		return t, errTopicAuthorizationFailed, "not allowed to create the topic"
 	}
-	t = broker.NewTopic{Name: asked.Topic, Partitions: asked.NumPartitions, Replication: asked.ReplicationFactor}
+	t = metadata.NewTopic{Name: asked.Topic, Partitions: asked.NumPartitions, Replication: asked.ReplicationFactor}
 	if len(asked.ReplicaAssignment) > 0 {
 		if asked.NumPartitions != -1 || asked.ReplicationFactor != -1 {
 			return t, errInvalidRequest, "an assignment of replicas comes with neither a number of partitions nor a replication factor"
@@ -76,8 +77,8 @@ func (c *call) newTopic(req *kmsg.CreateTopicsRequest, asked *kmsg.CreateTopicsR
 			return t, errInvalidConfig, fmt.Sprintf("the setting %s has no value", cfg.Name)
 		}
 		// If a setting is repeated, the last value wins, as in Kafka.
-		t.Config = slices.DeleteFunc(t.Config, func(o broker.Config) bool { return o.Name == cfg.Name })
-		t.Config = append(t.Config, broker.Config{Name: cfg.Name, Value: *cfg.Value})
+		t.Config = slices.DeleteFunc(t.Config, func(o metadata.Config) bool { return o.Name == cfg.Name })
+		t.Config = append(t.Config, metadata.Config{Name: cfg.Name, Value: *cfg.Value})
 	}
 	return t, errNone, ""
 }
@@ -125,7 +126,7 @@ func (c *call) checkReplicas(replicas []int32) error {
 }
 
 // createdTopic completes the answer for one topic.
-func (c *call) createdTopic(answer *kmsg.CreateTopicsResponseTopic, wanted *broker.NewTopic, r *broker.TopicResult) {
+func (c *call) createdTopic(answer *kmsg.CreateTopicsResponseTopic, wanted *metadata.NewTopic, r *metadata.TopicResult) {
 	if r.Err != nil {
 		answer.ErrorCode, answer.ErrorMessage = controllerCode(r.Err), messageOf(r.Err)
 		return

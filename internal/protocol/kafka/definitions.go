@@ -28,7 +28,7 @@ func (c *call) begin() {
 	// codes, and clients need the addresses of the other nodes. With a leader, a change that
 	// has waited too long would succeed. Closing the connection makes a client that still
 	// waits ask again.
-	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Controller() != 0 || c.hungUp()) {
+	if errors.Is(err, broker.ErrAbandoned) || errors.Is(err, broker.ErrUnavailable) && (b.Metadata.Controller() != 0 || c.hungUp()) {
 		c.fail(err)
 		return
 	}
@@ -70,7 +70,7 @@ func (c *call) confirmTopics(asked []kmsg.MetadataRequestTopic) {
 	_, err := b.Lookup(func() bool {
 		for i := range asked {
 			t := &asked[i]
-			if t.Topic != nil && b.Topic(*t.Topic) == nil || t.Topic == nil && b.TopicByID(t.TopicID) == nil {
+			if t.Topic != nil && b.Metadata.Topic(*t.Topic) == nil || t.Topic == nil && b.Metadata.TopicByID(t.TopicID) == nil {
 				return false
 			}
 		}

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -19,11 +19,11 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 	}
 	b, resp := c.server.opts.Broker, kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	resp.Topics = make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))
-	topics := map[int]*broker.Topic{} // by their place in the answer
+	topics := map[int]*shard.Topic{} // by their place in the answer
 	for i, rt := range req.Topics {
 		answer := &resp.Topics[i]
 		answer.Topic = rt.Topic
-		switch t := b.Topic(rt.Topic); {
+		switch t := b.Metadata.Topic(rt.Topic); {
 		case !c.allows(access.Consume, access.Topic, rt.Topic):
 			answer.ErrorCode = errTopicAuthorizationFailed
 		case t == nil:
@@ -32,7 +32,7 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 			answer.TopicID, topics[i] = t.UUID, t
 		}
 	}
-	b.CheckShareGroupEmpty(req.GroupID, func(err error) {
+	b.Groups.CheckShareGroupEmpty(req.GroupID, func(err error) {
 		if err != nil {
 			c.reply(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
 			return
@@ -40,7 +40,7 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 		var left countdown
 		left.begin(len(topics), func() { c.reply(resp) })
 		for i, t := range topics {
-			b.DeleteShareOffsets(req.GroupID, t, func(err error) {
+			b.ShareGroups.DeleteShareOffsets(req.GroupID, t, func(err error) {
 				resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})

@@ -4,6 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -15,7 +17,7 @@ import (
 
 func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
-	var doomed []broker.TopicRef
+	var doomed []metadata.TopicRef
 	var open []int // indexes in resp.Topics of the answers that the broker completes
 	for _, asked := range deletions(req) {
 		answer := kmsg.NewDeleteTopicsResponseTopic()
@@ -30,7 +32,7 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	finish := func(results []broker.TopicResult) {
+	finish := func(results []metadata.TopicResult) {
 		for i := range results {
 			answer := &resp.Topics[open[i]]
 			answer.ErrorCode, answer.ErrorMessage = controllerCode(results[i].Err), messageOf(results[i].Err)
@@ -42,7 +44,7 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 		finish(nil)
 		return
 	}
-	c.server.opts.Broker.DeleteTopics(doomed, finish)
+	c.server.opts.Broker.Metadata.DeleteTopics(doomed, finish)
 }
 
 // deletions returns what a request names, in the form of version 6.
@@ -59,9 +61,9 @@ func deletions(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 
 // topicToDelete finds a topic that is to be deleted, or refuses. An id whose
 // topic the caller may not see is as unknown as one without a topic.
-func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []broker.TopicRef) (ref broker.TopicRef, code int16, message string) {
+func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []metadata.TopicRef) (ref metadata.TopicRef, code int16, message string) {
 	b := c.server.opts.Broker
-	var t *broker.Topic
+	var t *shard.Topic
 	if asked.Topic != nil {
 		if asked.TopicID != ([16]byte{}) {
 			return ref, errInvalidRequest, "a topic is named by its name or by its id, not by both"
@@ -69,16 +71,16 @@ func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []brok
 		if !c.allows(access.Delete, access.Topic, *asked.Topic) {
 			return ref, errTopicAuthorizationFailed, "not allowed to delete the topic"
 		}
-		if t = b.Topic(*asked.Topic); t == nil {
+		if t = b.Metadata.Topic(*asked.Topic); t == nil {
 			return ref, c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 		}
 	} else {
-		t = b.TopicByID(asked.TopicID)
+		t = b.Metadata.TopicByID(asked.TopicID)
 		if t == nil || !c.allows(access.Delete, access.Topic, t.Name) {
 			return ref, c.notFound(errUnknownTopicID), broker.ErrUnknownTopicID.Error()
 		}
 	}
-	ref = broker.TopicRef{Name: t.Name, UUID: t.UUID}
+	ref = metadata.TopicRef{Name: t.Name, UUID: t.UUID}
 	for _, d := range doomed {
 		if d.UUID == ref.UUID {
 			return ref, errInvalidRequest, "the request names the topic more than once"

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -69,7 +70,7 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 		if !c.allows(access.DescribeConfigs, access.Topic, name) {
 			return nil, errTopicAuthorizationFailed, "not allowed to describe the topic"
 		}
-		t := c.server.opts.Broker.Topic(name)
+		t := c.server.opts.Broker.Metadata.Topic(name)
 		if t == nil {
 			return nil, c.notFound(errUnknownTopicOrPartition), broker.ErrUnknownTopic.Error()
 		}
@@ -78,7 +79,7 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 		if !c.allows(access.DescribeConfigs, access.Group, name) {
 			return nil, errGroupAuthorizationFailed, "not allowed to describe the group"
 		}
-		set := c.server.opts.Broker.DynamicSettings()
+		set := c.server.opts.Broker.Metadata.DynamicSettings()
 		own := set.Of(dynamic.Resource{Level: dynamic.Group, Name: name})
 		return entriesOf(dynamic.GroupDefs(), own, kmsg.ConfigSourceGroupConfig, set), errNone, ""
 	case kmsg.ConfigResourceTypeBroker:
@@ -105,10 +106,10 @@ func (c *call) settingsOf(kind kmsg.ConfigResourceType, name string) (out []conf
 
 // topicSettings returns every setting of a topic that has config on top of the
 // defaults.
-func (c *call) topicSettings(config []broker.Config, inherits bool) []configEntry {
+func (c *call) topicSettings(config []metadata.Config, inherits bool) []configEntry {
 	set := &dynamic.Snapshot{}
 	if inherits {
-		set = c.server.opts.Broker.DynamicSettings()
+		set = c.server.opts.Broker.Metadata.DynamicSettings()
 	}
 	return entriesOf(topic.ConfigDefs(), config, kmsg.ConfigSourceDynamicTopicConfig, set)
 }

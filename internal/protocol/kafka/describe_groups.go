@@ -57,7 +57,7 @@ func (c *call) describeEach(ids []string, withOperations bool, resp kmsg.Respons
 		if withOperations {
 			*operations = c.authorizedOperations(access.Group, id)
 		}
-		c.server.opts.Broker.DescribeGroup(id, func(d group.Description, err error) {
+		c.server.opts.Broker.Groups.DescribeGroup(id, func(d group.Description, err error) {
 			fill(i, &d, err)
 			left.down()
 		})

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -31,12 +31,12 @@ func describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 		dir.ErrorCode = errKafkaStorageError
 	}
 	if req.Topics == nil {
-		for t := range b.Topics() {
+		for t := range b.Metadata.Topics() {
 			dir.Topics = append(dir.Topics, sizesOf(t, nil))
 		}
 	}
 	for i := range req.Topics {
-		if t := b.Topic(req.Topics[i].Topic); t != nil {
+		if t := b.Metadata.Topic(req.Topics[i].Topic); t != nil {
 			dir.Topics = append(dir.Topics, sizesOf(t, req.Topics[i].Partitions))
 		}
 	}
@@ -46,10 +46,10 @@ func describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 
 // sizesOf tells how large partitions of a topic are, all if numbers is nil; one
 // that does not exist is left out, as by Kafka.
-func sizesOf(t *broker.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTopic {
+func sizesOf(t *shard.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTopic {
 	answer := kmsg.NewDescribeLogDirsResponseDirTopic()
 	answer.Topic = t.Name
-	add := func(p *broker.Partition) {
+	add := func(p *shard.Partition) {
 		size := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		size.Partition, size.Size = p.Number(), p.Size()
 		answer.Partitions = append(answer.Partitions, size)

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -37,7 +37,7 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 				left.down()
 				continue
 			}
-			p.Producers(func(found []broker.PartitionProducer, err error) {
+			p.Producers(func(found []shard.PartitionProducer, err error) {
 				answer.ErrorCode, answer.ErrorMessage = codeOf(err), messageOf(err)
 				for _, f := range found {
 					answer.ActiveProducers = append(answer.ActiveProducers, activeProducer(f))
@@ -48,7 +48,7 @@ func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 	}
 }
 
-func activeProducer(f broker.PartitionProducer) kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
+func activeProducer(f shard.PartitionProducer) kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
 	a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 	a.ProducerID, a.ProducerEpoch, a.LastSequence, a.LastTimestamp = f.ID, int32(f.Epoch), f.Sequence, int64(f.Seen)
 	a.CurrentTxnStartOffset = int64(f.First)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -38,9 +38,9 @@ func (c *call) shareGroupOffsets(g *kmsg.DescribeShareGroupOffsetsRequestGroup) 
 		answer.ErrorCode = errGroupAuthorizationFailed
 		return answer
 	}
-	var found []broker.ShareOffset
+	var found []sharegroups.Offset
 	done := make(chan error, 1)
-	c.server.opts.Broker.ShareOffsets(g.GroupID, func(all []broker.ShareOffset, err error) {
+	c.server.opts.Broker.ShareGroups.ShareOffsets(g.GroupID, func(all []sharegroups.Offset, err error) {
 		found = all
 		done <- err
 	})
@@ -57,7 +57,7 @@ func (c *call) shareGroupOffsets(g *kmsg.DescribeShareGroupOffsetsRequestGroup) 
 	return answer
 }
 
-func (c *call) allShareOffsets(found []broker.ShareOffset) (topics []sharedTopic) {
+func (c *call) allShareOffsets(found []sharegroups.Offset) (topics []sharedTopic) {
 	for i, o := range found {
 		if i == 0 || o.Topic.UUID != found[i-1].Topic.UUID {
 			topics = append(topics, sharedTopic{Topic: o.Topic.Name, TopicID: o.Topic.UUID})
@@ -68,15 +68,15 @@ func (c *call) allShareOffsets(found []broker.ShareOffset) (topics []sharedTopic
 	return slices.DeleteFunc(topics, func(t sharedTopic) bool { return !c.may(access.Describe, access.Topic, t.Topic) })
 }
 
-func (c *call) namedShareOffsets(found []broker.ShareOffset, name string, numbers []int32) sharedTopic {
+func (c *call) namedShareOffsets(found []sharegroups.Offset, name string, numbers []int32) sharedTopic {
 	answer := sharedTopic{Topic: name}
 	allowed := c.allows(access.Describe, access.Topic, name)
-	if t := c.server.opts.Broker.Topic(name); t != nil && allowed {
+	if t := c.server.opts.Broker.Metadata.Topic(name); t != nil && allowed {
 		answer.TopicID = t.UUID
 	}
 	for _, number := range numbers {
 		p := sharedPartition{Partition: number, StartOffset: -1, LeaderEpoch: -1, Lag: -1}
-		i, read := slices.BinarySearchFunc(found, number, func(o broker.ShareOffset, number int32) int {
+		i, read := slices.BinarySearchFunc(found, number, func(o sharegroups.Offset, number int32) int {
 			return cmp.Or(cmp.Compare(o.Topic.Name, name), cmp.Compare(o.Partition.Number(), number))
 		})
 		if !allowed {
@@ -89,6 +89,6 @@ func (c *call) namedShareOffsets(found []broker.ShareOffset, name string, number
 	return answer
 }
 
-func shareOffset(o *broker.ShareOffset) sharedPartition {
+func shareOffset(o *sharegroups.Offset) sharedPartition {
 	return sharedPartition{Partition: o.Partition.Number(), StartOffset: int64(o.Start), LeaderEpoch: int32(o.Partition.Epoch()), Lag: o.Lag}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -66,7 +66,7 @@ func (d *topicPages) names(req *kmsg.DescribeTopicPartitionsRequest) []string {
 		set[req.Topics[i].Topic] = true
 	}
 	if d.all {
-		for t := range d.server.opts.Broker.Topics() {
+		for t := range d.server.opts.Broker.Metadata.Topics() {
 			set[t.Name] = true
 		}
 	}
@@ -83,7 +83,7 @@ func (d *topicPages) add(name string) bool {
 		d.refused = append(d.refused, refusedTopic(name, errTopicAuthorizationFailed))
 		return true
 	}
-	t := d.server.opts.Broker.Topic(name)
+	t := d.server.opts.Broker.Metadata.Topic(name)
 	if t == nil {
 		if !d.all { // otherwise it was just deleted
 			d.resp.Topics = append(d.resp.Topics, refusedTopic(name, d.notFound(errUnknownTopicOrPartition)))
@@ -106,7 +106,7 @@ func (d *topicPages) add(name string) bool {
 	return d.resp.NextCursor == nil
 }
 
-func (d *topicPages) describe(t *broker.Topic, parts []*broker.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
+func (d *topicPages) describe(t *shard.Topic, parts []*shard.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
 	answer := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	answer.Topic, answer.TopicID, answer.IsInternal = &t.Name, t.UUID, isInternal(t.Name)
 	answer.AuthorizedOperations = d.authorizedOperations(access.Topic, t.Name)

@@ -26,7 +26,7 @@ func describeTransactions(c *call, req *kmsg.DescribeTransactionsRequest) {
 			left.down()
 			continue
 		}
-		c.server.opts.Broker.DescribeTransaction(id, func(d txn.Description, err error) {
+		c.server.opts.Broker.Groups.DescribeTransaction(id, func(d txn.Description, err error) {
 			switch {
 			case err != nil:
 				answer.ErrorCode = coordinatorCode(err)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -33,7 +33,7 @@ func electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 	}
 	b := c.server.opts.Broker
 	if req.Topics == nil && resp.ErrorCode == errNone {
-		for t := range b.Topics() {
+		for t := range b.Metadata.Topics() {
 			if led := leaderless(t, req.ElectionType); len(led.Partitions) > 0 {
 				resp.Topics = append(resp.Topics, led)
 			}
@@ -43,7 +43,7 @@ func electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 		asked := &req.Topics[i]
 		answer := kmsg.NewElectLeadersResponseTopic()
 		answer.Topic = asked.Topic
-		t := b.Topic(asked.Topic)
+		t := b.Metadata.Topic(asked.Topic)
 		for _, number := range asked.Partitions {
 			p := kmsg.NewElectLeadersResponseTopicPartition()
 			p.Partition, p.ErrorCode = number, resp.ErrorCode
@@ -58,7 +58,7 @@ func electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 }
 
 // leaderless returns the results for a topic's partitions without a leader.
-func leaderless(t *broker.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
+func leaderless(t *shard.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
 	answer := kmsg.NewElectLeadersResponseTopic()
 	answer.Topic = t.Name
 	for _, at := range t.Partitions {
@@ -72,7 +72,7 @@ func leaderless(t *broker.Topic, kind int8) kmsg.ElectLeadersResponseTopic {
 }
 
 // election returns the result for one partition. t is nil for an unknown topic.
-func election(t *broker.Topic, number int32, kind int8) (code int16, message *string) {
+func election(t *shard.Topic, number int32, kind int8) (code int16, message *string) {
 	code, text := errElectionNotNeeded, "the partition has a leader, which is the preferred one"
 	switch {
 	case t == nil || number < 0 || int(number) >= len(t.Partitions):

@@ -29,7 +29,7 @@ func endTxn(c *call, req *kmsg.EndTxnRequest) {
 		ID: req.TransactionalID, Producer: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit,
 		Bumps: req.Version >= 5,
 	}
-	c.server.opts.Broker.EndTransaction(end, func(r txn.Reply, err error) {
+	c.server.opts.Broker.Groups.EndTransaction(end, func(r txn.Reply, err error) {
 		if resp.ErrorCode = transactionCode(err, req.Version < 2); err == nil {
 			resp.ProducerID, resp.ProducerEpoch = r.Producer, r.Epoch
 		}

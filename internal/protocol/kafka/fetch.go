@@ -3,7 +3,7 @@ package kafka
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -50,7 +50,7 @@ type fetchPart struct {
 	fetchWish
 	// refused is the error code for an unknown or unauthorized partition.
 	refused   int16
-	partition *broker.Partition
+	partition *shard.Partition
 	found     fetchFound
 	known     bool // unchanged, so omitted from the response
 }
@@ -63,7 +63,7 @@ type fetchFound struct {
 	logStart      int64
 	diverges      bool
 	diverging     wire.EpochEnd
-	result        broker.Result
+	result        shard.Result
 	// aborted are the transactions that read_committed leaves out of it.
 	aborted []topic.Aborted
 }
@@ -92,7 +92,7 @@ func fetch(c *call) {
 	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
 	f.began = c.server.opts.Clock.Mono()
 	f.deadline = f.began + wait
-	f.rights = c.server.opts.Broker.AccessSnapshot()
+	f.rights = c.server.opts.Broker.Metadata.AccessSnapshot()
 	f.open()
 	if f.code != errNone || f.read() || !f.mayWait(wait > 0) {
 		c.then(f.answerFn)
@@ -159,7 +159,7 @@ func (f *fetchCall) part(key fetchKey, wish fetchWish) {
 
 // resolve finds the partitions and asks whether they may be read.
 func (f *fetchCall) resolve() {
-	var topic *broker.Topic
+	var topic *shard.Topic
 	var refused int16
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -179,10 +179,10 @@ func (f *fetchCall) resolve() {
 }
 
 // topic finds a topic, or the code to refuse it with.
-func (f *fetchCall) topic(key fetchKey) (t *broker.Topic, refused int16) {
+func (f *fetchCall) topic(key fetchKey) (t *shard.Topic, refused int16) {
 	name := key.name
 	if f.header.Version >= firstTopicIDVersion {
-		if t = f.server.opts.Broker.TopicByID(key.id); t == nil {
+		if t = f.server.opts.Broker.Metadata.TopicByID(key.id); t == nil {
 			return nil, f.unknown()
 		}
 		name = t.Name
@@ -191,7 +191,7 @@ func (f *fetchCall) topic(key fetchKey) (t *broker.Topic, refused int16) {
 		return nil, errTopicAuthorizationFailed
 	}
 	if t == nil {
-		t = f.server.opts.Broker.Topic(name)
+		t = f.server.opts.Broker.Metadata.Topic(name)
 	}
 	if t == nil {
 		return nil, f.unknown()
@@ -313,7 +313,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 		if f.committed() {
 			seen = p.found.lastStable
 		}
-		interests = append(interests, broker.Interest{
+		interests = append(interests, shard.Interest{
 			Partition: p.partition, Seen: record.Offset(seen), Stable: f.committed(),
 		})
 	}

@@ -92,7 +92,7 @@ func TestFetchErrors(t *testing.T) {
 	id := r.topic("t", 1)
 	r.write("t", "a", "b", "c")
 	r.restart()
-	epoch := int32(r.broker.Topic("t").Partitions[0].Epoch())
+	epoch := int32(r.broker.Metadata.Topic("t").Partitions[0].Epoch())
 	part := func(edit func(p *kmsg.FetchRequestTopicPartition)) func(*kmsg.FetchRequest) {
 		return func(req *kmsg.FetchRequest) { edit(&req.Topics[0].Partitions[0]) }
 	}
@@ -130,7 +130,7 @@ func TestFetchTellsWhereLogsPart(t *testing.T) {
 	r.topic("t", 1)
 	r.restart()
 	r.write("t", "a", "b", "c")
-	epoch := int32(r.broker.Topic("t").Partitions[0].Epoch())
+	epoch := int32(r.broker.Metadata.Topic("t").Partitions[0].Epoch())
 	for _, c := range []struct {
 		last   int32
 		offset int64
@@ -386,7 +386,7 @@ func name(version int16, topic string) string {
 func TestLeaderEpochsBeginAtZero(t *testing.T) {
 	r := newRig(t)
 	r.topic("old", 1)
-	epochOf := func(topic string) int32 { return int32(r.broker.Topic(topic).Partitions[0].Epoch()) }
+	epochOf := func(topic string) int32 { return int32(r.broker.Metadata.Topic(topic).Partitions[0].Epoch()) }
 	if e := epochOf("old"); e != 0 {
 		t.Errorf("a new topic has leader epoch %d", e)
 	}

@@ -51,7 +51,7 @@ func (c *call) coordinator(kind int8, key string) kmsg.FindCoordinatorResponseCo
 		if kind == coordinatorOfGroup {
 			c.server.makeOffsetsTopic()
 		}
-		node, err := c.server.opts.Broker.Coordinator(key)
+		node, err := c.server.opts.Broker.CoordinatorNode(key)
 		if err != nil {
 			found.ErrorCode, found.ErrorMessage = errCoordinatorNotAvailable, messageOf(err)
 			break

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -98,11 +99,11 @@ func (r *rig) restart() {
 }
 
 // topic creates a topic and returns its id.
-func (r *rig) topic(name string, partitions int32, config ...broker.Config) [16]byte {
+func (r *rig) topic(name string, partitions int32, config ...metadata.Config) [16]byte {
 	r.t.Helper()
-	done := make(chan []broker.TopicResult, 1)
-	r.broker.CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false,
-		func(res []broker.TopicResult) { done <- res })
+	done := make(chan []metadata.TopicResult, 1)
+	r.broker.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false,
+		func(res []metadata.TopicResult) { done <- res })
 	res := <-done
 	if res[0].Err != nil {
 		r.t.Fatalf("creating %s: %v", name, res[0].Err)

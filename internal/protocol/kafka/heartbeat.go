@@ -17,7 +17,7 @@ func heartbeat(c *call, req *kmsg.HeartbeatRequest) {
 		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.Heartbeat(req.Group, req.MemberID, orEmpty(req.InstanceID), req.Generation, func(err error) {
+	c.server.opts.Broker.Groups.Heartbeat(req.Group, req.MemberID, orEmpty(req.InstanceID), req.Generation, func(err error) {
 		resp.ErrorCode = coordinatorCode(err)
 		c.reply(resp)
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -38,17 +38,17 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 }
 
 // incrementalChange converts one resource's request to the broker's type.
-func incrementalChange(asked *kmsg.IncrementalAlterConfigsRequestResource) (t broker.AlterTopic, err error) {
+func incrementalChange(asked *kmsg.IncrementalAlterConfigsRequestResource) (t metadata.AlterTopic, err error) {
 	t.Name = asked.ResourceName
 	for i, cfg := range asked.Configs {
 		if slices.ContainsFunc(asked.Configs[:i], func(o kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return o.Name == cfg.Name }) {
 			return t, fmt.Errorf("the request changes the setting %s twice", cfg.Name)
 		}
-		change := broker.ConfigChange{Op: broker.ConfigOp(cfg.Op), Name: cfg.Name}
+		change := metadata.ConfigChange{Op: metadata.ConfigOp(cfg.Op), Name: cfg.Name}
 		switch {
-		case change.Op > broker.ConfigSubtract:
+		case change.Op > metadata.ConfigSubtract:
 			return t, fmt.Errorf("there is no operation %d", cfg.Op)
-		case change.Op == broker.ConfigDelete:
+		case change.Op == metadata.ConfigDelete:
 			if asked.ResourceType == kmsg.ConfigResourceTypeTopic && topic.LookupConfig(cfg.Name) == nil {
 				continue // no topic has it, so nothing changes
 			}

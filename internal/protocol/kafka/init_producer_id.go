@@ -22,7 +22,7 @@ func initProducerID(c *call, req *kmsg.InitProducerIDRequest) {
 	case req.TransactionalID == nil && !c.allows(access.Produce, access.Cluster, ""):
 		resp.ErrorCode = errClusterAuthorizationFailed
 	case req.TransactionalID == nil:
-		c.server.opts.Broker.AllocateProducerID(func(id int64, err error) {
+		c.server.opts.Broker.Groups.AllocateProducerID(func(id int64, err error) {
 			if resp.ErrorCode = coordinatorCode(err); err == nil {
 				resp.ProducerID, resp.ProducerEpoch = id, 0
 			}
@@ -50,7 +50,7 @@ func (c *call) initTransactions(req *kmsg.InitProducerIDRequest, resp *kmsg.Init
 		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.InitTransactions(init, func(r txn.Reply, err error) {
+	c.server.opts.Broker.Groups.InitTransactions(init, func(r txn.Reply, err error) {
 		if resp.ErrorCode = transactionCode(err, req.Version < 4); err == nil {
 			resp.ProducerID, resp.ProducerEpoch = r.Producer, r.Epoch
 		}

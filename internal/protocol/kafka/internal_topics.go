@@ -1,8 +1,6 @@
 package kafka
 
-import (
-	"github.com/polylog-mq/polylog/internal/broker"
-)
+import "github.com/polylog-mq/polylog/internal/broker/metadata"
 
 // Kafka stores committed offsets and transactions in internal topics. Here they are
 // shard state (state/group, state/txn), but dashboards, pattern subscribers and
@@ -18,10 +16,10 @@ const (
 func isInternal(name string) bool { return name == offsetsTopic || name == transactionTopic }
 
 // implicitTopic returns the definition of an auto-created topic.
-func implicitTopic(name string) broker.NewTopic {
-	t := broker.NewTopic{Name: name, Partitions: -1, Replication: -1}
+func implicitTopic(name string) metadata.NewTopic {
+	t := metadata.NewTopic{Name: name, Partitions: -1, Replication: -1}
 	if isInternal(name) {
-		t.Partitions, t.Config = 1, []broker.Config{{Name: "cleanup.policy", Value: "compact"}}
+		t.Partitions, t.Config = 1, []metadata.Config{{Name: "cleanup.policy", Value: "compact"}}
 	}
 	return t
 }
@@ -30,10 +28,10 @@ func implicitTopic(name string) broker.NewTopic {
 // FindCoordinator retries.
 func (s *Server) makeOffsetsTopic() {
 	b := s.opts.Broker
-	if b.Topic(offsetsTopic) != nil || !s.makingOffsets.CompareAndSwap(false, true) {
+	if b.Metadata.Topic(offsetsTopic) != nil || !s.makingOffsets.CompareAndSwap(false, true) {
 		return
 	}
-	b.CreateTopics([]broker.NewTopic{implicitTopic(offsetsTopic)}, false, func([]broker.TopicResult) {
+	b.Metadata.CreateTopics([]metadata.NewTopic{implicitTopic(offsetsTopic)}, false, func([]metadata.TopicResult) {
 		s.makingOffsets.Store(false)
 	})
 }

@@ -49,7 +49,7 @@ func joinGroup(c *call, req *kmsg.JoinGroupRequest) {
 		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: p.Metadata}
 	}
 	j.Partitions = c.partitionsFor(j)
-	c.member = c.server.opts.Broker.JoinGroup(j, func(r group.JoinReply) { c.reply(joinAnswer(req, &r)) })
+	c.member = c.server.opts.Broker.Groups.JoinGroup(j, func(r group.JoinReply) { c.reply(joinAnswer(req, &r)) })
 }
 
 // partitionsFor returns how many partitions a member subscribes to, at least 1, or
@@ -64,7 +64,7 @@ func (c *call) partitionsFor(j *group.Join) int32 {
 	}
 	total := 0
 	for _, name := range topics {
-		if t := c.server.opts.Broker.Topic(name); t != nil {
+		if t := c.server.opts.Broker.Metadata.Topic(name); t != nil {
 			total += len(t.Partitions)
 		}
 	}

@@ -27,7 +27,7 @@ func leaveGroup(c *call, req *kmsg.LeaveGroupRequest) {
 	for _, m := range req.Members {
 		l.Members = append(l.Members, group.Leaver{Member: m.MemberID, Instance: orEmpty(m.InstanceID)})
 	}
-	c.server.opts.Broker.LeaveGroup(l, func(each []error, err error) {
+	c.server.opts.Broker.Groups.LeaveGroup(l, func(each []error, err error) {
 		switch {
 		case err != nil:
 			resp.ErrorCode = coordinatorCode(err)

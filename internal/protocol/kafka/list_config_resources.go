@@ -56,7 +56,7 @@ func (c *call) configured(t kmsg.ConfigResourceType) (names []string) {
 	b := c.server.opts.Broker
 	switch t {
 	case kmsg.ConfigResourceTypeTopic:
-		for topic := range b.Topics() {
+		for topic := range b.Metadata.Topics() {
 			names = append(names, topic.Name)
 		}
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
@@ -64,7 +64,7 @@ func (c *call) configured(t kmsg.ConfigResourceType) (names []string) {
 			names = append(names, strconv.FormatUint(uint64(n.ID), 10))
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:
-		names = b.DynamicSettings().Groups()
+		names = b.Metadata.DynamicSettings().Groups()
 	default:
 	}
 	return names

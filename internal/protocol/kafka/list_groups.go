@@ -17,7 +17,7 @@ import (
 // describe.
 
 func listGroups(c *call, req *kmsg.ListGroupsRequest) {
-	c.server.opts.Broker.ListGroups(func(found []group.Summary, err error) {
+	c.server.opts.Broker.Groups.ListGroups(func(found []group.Summary, err error) {
 		go c.listedGroups(req, found, err) // may be slow; do not block the shard's loop
 	})
 }

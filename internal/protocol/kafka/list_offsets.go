@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -64,7 +64,7 @@ func listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 }
 
 // listOffset answers for one partition.
-func (c *call) listOffset(p *broker.Partition, req *kmsg.ListOffsetsRequest,
+func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 	asked *kmsg.ListOffsetsRequestTopicPartition, answer *kmsg.ListOffsetsResponseTopicPartition,
 ) {
 	if since, special := specialSince[asked.Timestamp]; asked.Timestamp < 0 && (!special || req.Version < since) {
@@ -87,14 +87,14 @@ func (c *call) listOffset(p *broker.Partition, req *kmsg.ListOffsetsRequest,
 }
 
 // lookUp finds the offset that a timestamp stands for, below limit.
-func lookUp(p *broker.Partition, timestamp int64, limit record.Offset) (broker.TimeOffset, error) {
-	nothing := broker.TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
+func lookUp(p *shard.Partition, timestamp int64, limit record.Offset) (shard.TimeOffset, error) {
+	nothing := shard.TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
 	switch timestamp {
 	case latestTimestamp:
-		return broker.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
+		return shard.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
 	case earliestTimestamp, earliestLocalTimestamp:
 		floor := p.LogStartOffset()
-		return broker.TimeOffset{Offset: floor, Timestamp: -1, Epoch: p.EpochAt(floor)}, nil
+		return shard.TimeOffset{Offset: floor, Timestamp: -1, Epoch: p.EpochAt(floor)}, nil
 	case maxTimestamp:
 		return p.MaxTimestamp(limit)
 	case latestTieredTimestamp, earliestPendingUpload:

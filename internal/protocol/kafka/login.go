@@ -45,7 +45,7 @@ func (s *session) admits(key int16) error {
 		return errAnonymous
 	case !s.login.until.IsZero() && s.server.opts.Clock.Now().After(s.login.until):
 		return errExpired
-	case s.principal.Stored && !s.server.opts.Broker.AccessSnapshot().IsCurrent(s.principal):
+	case s.principal.Stored && !s.server.opts.Broker.Metadata.AccessSnapshot().IsCurrent(s.principal):
 		return errUserDeleted
 	}
 	return nil
@@ -63,7 +63,7 @@ func (c *call) logIn(who *identity) (lifetime int64, err error) {
 		return 0, fmt.Errorf("a connection stays with its user: it is that of '%s'", c.principal.Name)
 	}
 	l.done, l.dialogue, l.bare, l.until = true, nil, false, time.Time{}
-	c.principal = c.server.opts.Broker.AccessSnapshot().LoggedIn(c.principal, who.name)
+	c.principal = c.server.opts.Broker.Metadata.AccessSnapshot().LoggedIn(c.principal, who.name)
 	c.known()
 	now := c.server.opts.Clock.Now()
 	if d := c.server.opts.LoginLifetime; d > 0 {
@@ -93,10 +93,10 @@ func (s *Server) certified(who access.Principal, name string) access.Principal {
 	if name == access.GuestName && !who.Loopback {
 		return who
 	}
-	if name == "" || s.opts.Policy.Trusts(who) && s.opts.Broker.User(name) == nil && s.opts.Broker.RulesOf(name) == nil {
+	if name == "" || s.opts.Policy.Trusts(who) && s.opts.Broker.Metadata.User(name) == nil && s.opts.Broker.Metadata.RulesOf(name) == nil {
 		return who
 	}
-	return s.opts.Broker.AccessSnapshot().LoggedIn(who, name)
+	return s.opts.Broker.Metadata.AccessSnapshot().LoggedIn(who, name)
 }
 
 // identify sets the principal from the client's certificate.

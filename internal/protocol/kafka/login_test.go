@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/xdg-go/scram"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -59,11 +59,11 @@ func (r *rig) abroad() string {
 func (r *rig) user(name, password string, rules ...access.Rule) {
 	r.t.Helper()
 	done := make(chan error, 1)
-	r.broker.PutUser(&broker.UserSpec{Name: name, Password: password}, func(_ bool, err error) { done <- err })
+	r.broker.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: password}, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		r.t.Fatal(err)
 	}
-	r.broker.PutRules(rules, func(err error) { done <- err })
+	r.broker.Metadata.PutRules(rules, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		r.t.Fatal(err)
 	}

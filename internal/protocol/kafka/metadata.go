@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -27,12 +29,12 @@ import (
 // Authorized operations (versions 8 and later) are those that the caller is
 // allowed; see authorizedOperations.
 
-func metadata(c *call, req *kmsg.MetadataRequest) {
+func serveMetadata(c *call, req *kmsg.MetadataRequest) {
 	m := &metadataCall{call: c, req: req, resp: kmsg.NewPtrMetadataResponse()}
 	c.confirmTopics(req.Topics)
 	m.cluster()
 	if missing := m.topics(); len(missing) > 0 {
-		c.server.opts.Broker.CreateTopics(missing, false, m.created)
+		c.server.opts.Broker.Metadata.CreateTopics(missing, false, m.created)
 		return
 	}
 	c.reply(m.resp)
@@ -62,18 +64,18 @@ func (m *metadataCall) cluster() {
 	}
 	id := clusterID(b.ClusterID())
 	m.resp.ClusterID = &id
-	m.resp.ControllerID = nodeID(b.Controller())
+	m.resp.ControllerID = nodeID(b.Metadata.Controller())
 	if m.req.IncludeClusterAuthorizedOperations {
 		m.resp.AuthorizedOperations = m.authorizedOperations(access.Cluster, "")
 	}
 }
 
 // topics fills in the topics asked for and returns those to be made.
-func (m *metadataCall) topics() (missing []broker.NewTopic) {
+func (m *metadataCall) topics() (missing []metadata.NewTopic) {
 	b := m.server.opts.Broker
 	// Null means all, and in version 0, which has no null, so does empty.
 	if m.req.Topics == nil || m.req.Version == 0 && len(m.req.Topics) == 0 {
-		for t := range b.Topics() {
+		for t := range b.Metadata.Topics() {
 			if m.may(access.Describe, access.Topic, t.Name) {
 				m.add(m.describe(t))
 			}
@@ -115,14 +117,14 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 		answer.ErrorCode = errTopicAuthorizationFailed
 		return answer, false
 	}
-	if t := m.server.opts.Broker.Topic(name); t != nil {
+	if t := m.server.opts.Broker.Metadata.Topic(name); t != nil {
 		return m.describe(t), false
 	}
 	answer.ErrorCode = m.notFound(errUnknownTopicOrPartition)
 	// Before version 4 a request could not say no.
 	wanted := m.req.Version < 4 || m.req.AllowAutoTopicCreation
 	b := m.server.opts.Broker
-	if !wanted || !b.AutoCreateTopics() || b.JustDeleted(name) {
+	if !wanted || !b.AutoCreateTopics() || b.Metadata.JustDeleted(name) {
 		return answer, false
 	}
 	if !m.mayCreate(name) {
@@ -140,7 +142,7 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 // as Java does, gets it back.
 func (m *metadataCall) byID(asked *kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
 	id := asked.TopicID
-	t := m.server.opts.Broker.TopicByID(id)
+	t := m.server.opts.Broker.Metadata.TopicByID(id)
 	if t == nil || !m.allows(access.Describe, access.Topic, t.Name) {
 		answer := kmsg.NewMetadataResponseTopic()
 		answer.TopicID, answer.ErrorCode = id, m.notFound(errUnknownTopicID)
@@ -153,14 +155,14 @@ func (m *metadataCall) byID(asked *kmsg.MetadataRequestTopic) kmsg.MetadataRespo
 }
 
 // created completes the answer once the missing topics were made, or not.
-func (m *metadataCall) created(results []broker.TopicResult) {
+func (m *metadataCall) created(results []metadata.TopicResult) {
 	for i := range results {
 		at := &m.resp.Topics[m.creating[i]]
 		switch err := results[i].Err; {
 		case err == nil && results[i].Topic != nil:
 			*at = m.describe(results[i].Topic)
 		case errors.Is(err, broker.ErrTopicExists): // somebody else was faster
-			if t := m.server.opts.Broker.Topic(*at.Topic); t != nil {
+			if t := m.server.opts.Broker.Metadata.Topic(*at.Topic); t != nil {
 				*at = m.describe(t)
 			} else {
 				at.ErrorCode = errLeaderNotAvailable
@@ -175,7 +177,7 @@ func (m *metadataCall) created(results []broker.TopicResult) {
 }
 
 // describe answers for a topic that exists.
-func (m *metadataCall) describe(t *broker.Topic) kmsg.MetadataResponseTopic {
+func (m *metadataCall) describe(t *shard.Topic) kmsg.MetadataResponseTopic {
 	answer := kmsg.NewMetadataResponseTopic()
 	answer.Topic, answer.TopicID, answer.IsInternal = &t.Name, t.UUID, isInternal(t.Name)
 	answer.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
@@ -188,7 +190,7 @@ func (m *metadataCall) describe(t *broker.Topic) kmsg.MetadataResponseTopic {
 	return answer
 }
 
-func describePartition(p *broker.Partition) kmsg.MetadataResponseTopicPartition {
+func describePartition(p *shard.Partition) kmsg.MetadataResponseTopicPartition {
 	answer := kmsg.NewMetadataResponseTopicPartition()
 	answer.Partition = p.Number()
 	at := placementOf(p)

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -36,7 +36,7 @@ func offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 		c.reply(o.resp)
 		return
 	}
-	c.server.opts.Broker.CommitOffsets(&o.commit, o.done)
+	c.server.opts.Broker.Groups.CommitOffsets(&o.commit, o.done)
 }
 
 // committing is one OffsetCommit request while it is answered.
@@ -103,9 +103,9 @@ func (o *committing) topic(t *kmsg.OffsetCommitRequestTopic) {
 
 // resolve finds a topic by name, or by id, or returns the code to refuse it
 // with. An id that is unknown and one that may not be used look the same.
-func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t *broker.Topic, refused int16) {
+func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t *shard.Topic, refused int16) {
 	if byID {
-		t = c.server.opts.Broker.TopicByID(id)
+		t = c.server.opts.Broker.Metadata.TopicByID(id)
 		if t == nil || !c.allows(a, access.Topic, t.Name) {
 			return nil, errUnknownTopicID
 		}
@@ -114,7 +114,7 @@ func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t 
 	if !c.allows(a, access.Topic, name) {
 		return nil, errTopicAuthorizationFailed
 	}
-	if t = c.server.opts.Broker.Topic(name); t == nil {
+	if t = c.server.opts.Broker.Metadata.Topic(name); t == nil {
 		return nil, errUnknownTopicOrPartition
 	}
 	return t, errNone

@@ -46,7 +46,7 @@ func offsetDelete(c *call, req *kmsg.OffsetDeleteRequest) {
 		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.DeleteOffsets(d, func(each []error, err error) {
+	c.server.opts.Broker.Groups.DeleteOffsets(d, func(each []error, err error) {
 		if err != nil {
 			resp.ErrorCode, resp.Topics = coordinatorCode(err), nil
 		}

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -55,7 +55,7 @@ func (f *fetchingOffsets) group(asked *kmsg.OffsetFetchRequestGroup, answer *kms
 	case !f.allows(access.Describe, access.Group, asked.Group):
 		f.failed(asked, answer, errGroupAuthorizationFailed)
 	case orEmpty(asked.MemberID) != "" && asked.MemberEpoch >= 0:
-		f.server.opts.Broker.CheckMemberEpoch(asked.Group, *asked.MemberID, asked.MemberEpoch, func(err error) {
+		f.server.opts.Broker.Groups.CheckMemberEpoch(asked.Group, *asked.MemberID, asked.MemberEpoch, func(err error) {
 			if err != nil {
 				f.failed(asked, answer, coordinatorCode(err))
 				return
@@ -71,7 +71,7 @@ func (f *fetchingOffsets) group(asked *kmsg.OffsetFetchRequestGroup, answer *kms
 func (f *fetchingOffsets) lookUp(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) {
 	b := f.server.opts.Broker
 	if asked.Topics == nil {
-		b.FetchOffsets(asked.Group, nil, func(found []group.Offset, err error) {
+		b.Groups.FetchOffsets(asked.Group, nil, func(found []group.Offset, err error) {
 			if err != nil {
 				f.failed(asked, answer, coordinatorCode(err))
 				return
@@ -82,7 +82,7 @@ func (f *fetchingOffsets) lookUp(asked *kmsg.OffsetFetchRequestGroup, answer *km
 		return
 	}
 	parts, at := f.wanted(asked, answer)
-	b.FetchOffsets(asked.Group, parts, func(found []group.Offset, err error) {
+	b.Groups.FetchOffsets(asked.Group, parts, func(found []group.Offset, err error) {
 		if err != nil {
 			answer.Topics = nil
 			f.failed(asked, answer, coordinatorCode(err))
@@ -115,8 +115,8 @@ type place struct{ topic, partition int }
 
 // wanted returns the partitions to look up and their positions in the response, where
 // it sets the error codes of the others.
-func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) (parts []broker.GroupPartition, at []place) {
-	parts = []broker.GroupPartition{}
+func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *kmsg.OffsetFetchResponseGroup) (parts []coordinator.GroupPartition, at []place) {
+	parts = []coordinator.GroupPartition{}
 	for i := range asked.Topics {
 		t := f.topic(&asked.Topics[i], answer)
 		known, refused := f.resolve(access.Describe, t.Topic, t.TopicID, f.req.Version >= 10)
@@ -126,7 +126,7 @@ func (f *fetchingOffsets) wanted(asked *kmsg.OffsetFetchRequestGroup, answer *km
 		for j, number := range asked.Topics[i].Partitions {
 			t.Partitions = append(t.Partitions, nothingCommitted(number, refused))
 			if known != nil {
-				parts = append(parts, broker.GroupPartition{Topic: known.ID, Partition: number})
+				parts = append(parts, coordinator.GroupPartition{Topic: known.ID, Partition: number})
 				at = append(at, place{i, j})
 			}
 		}
@@ -148,7 +148,7 @@ func (f *fetchingOffsets) all(found []group.Offset, answer *kmsg.OffsetFetchResp
 	for i := range found {
 		o := &found[i]
 		if i == 0 || o.Topic != found[i-1].Topic {
-			t := f.server.opts.Broker.Topic(o.Name)
+			t := f.server.opts.Broker.Metadata.Topic(o.Name)
 			if t == nil || t.ID != o.Topic || !f.may(access.Describe, access.Topic, o.Name) {
 				found[i].Name = ""
 				continue

@@ -57,8 +57,8 @@ func (r *rig) offsets(req *kmsg.OffsetFetchRequest) string {
 	r.t.Helper()
 	resp := r.ask(req).(*kmsg.OffsetFetchResponse)
 	var b strings.Builder
-	show := func(topic string, number int32, offset int64, epoch int32, metadata *string, code int16) {
-		fmt.Fprintf(&b, "%s/%d %d@%d %q", topic, number, offset, epoch, *metadata)
+	show := func(topic string, number int32, offset int64, epoch int32, serveMetadata *string, code int16) {
+		fmt.Fprintf(&b, "%s/%d %d@%d %q", topic, number, offset, epoch, *serveMetadata)
 		if code != errNone {
 			fmt.Fprintf(&b, " error %d", code)
 		}

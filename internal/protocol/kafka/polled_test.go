@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -98,7 +98,7 @@ func TestRequestsInPieces(t *testing.T) {
 // goroutine stays before what comes behind it.
 func TestBatchesThatAreLookedInside(t *testing.T) {
 	r := newRig(t)
-	r.topic("t", 1, broker.Config{Name: "cleanup.policy", Value: "compact"})
+	r.topic("t", 1, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	const requests = 40
 	var all []byte
 	for i := range requests {
@@ -125,7 +125,7 @@ func TestLastWordsWithoutAnAnswer(t *testing.T) {
 		c.write(frameOf(req, 1))
 		_ = c.Close()
 	}
-	served := r.broker.Topic("t").Partitions[0].HighWatermark
+	served := r.broker.Metadata.Topic("t").Partitions[0].HighWatermark
 	// One connection is r's own; the last may not be accepted yet when none is open.
 	for end := time.Now().Add(20 * time.Second); len(r.server.gate.Open()) > 1 || served() < 20; runtime.Gosched() {
 		if time.Now().After(end) {

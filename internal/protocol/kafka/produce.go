@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -54,9 +55,9 @@ type produceCall struct {
 
 // producePart is the part of a request that is about one partition.
 type producePart struct {
-	broker.Append
+	shard.Append
 	owner     *produceCall
-	partition *broker.Partition // nil if it is not known
+	partition *shard.Partition // nil if it is not known
 	number    int32
 	joins     bool // the partition becomes part of the transaction by it
 	code      int16
@@ -121,10 +122,10 @@ func (p *produceCall) helps() bool {
 }
 
 // topic finds the topic that the walk is at, or the code to refuse it with.
-func (p *produceCall) topic(w *wire.ProduceWalk) (t *broker.Topic, refusal int16) {
+func (p *produceCall) topic(w *wire.ProduceWalk) (t *shard.Topic, refusal int16) {
 	var name string
 	if p.header.Version >= 13 {
-		if t = p.server.opts.Broker.TopicByID(w.ID); t == nil {
+		if t = p.server.opts.Broker.Metadata.TopicByID(w.ID); t == nil {
 			return nil, errUnknownTopicID
 		}
 		name = t.Name
@@ -141,7 +142,7 @@ func (p *produceCall) topic(w *wire.ProduceWalk) (t *broker.Topic, refusal int16
 	case t != nil:
 		return t, errNone
 	}
-	if t = p.server.opts.Broker.Topic(name); t == nil {
+	if t = p.server.opts.Broker.Metadata.Topic(name); t == nil {
 		return nil, errUnknownTopicOrPartition
 	}
 	return t, errNone
@@ -161,7 +162,7 @@ func (p *produceCall) part() *producePart {
 }
 
 // begin checks a batch and hands it to its partition.
-func (p *produceCall) begin(part *producePart, t *broker.Topic, records []byte) {
+func (p *produceCall) begin(part *producePart, t *shard.Topic, records []byte) {
 	if part.number < 0 || int(part.number) >= len(t.Partitions) {
 		part.refuse(errUnknownTopicOrPartition, nil)
 		return
@@ -228,7 +229,7 @@ func (part *producePart) refuse(code int16, err error) {
 }
 
 // done takes the partition's verdict, on the shard's loop.
-func (part *producePart) done(a *broker.Append) {
+func (part *producePart) done(a *shard.Append) {
 	if a.Err != nil {
 		part.refuse(producedCode(a.Err), a.Err)
 		if errors.Is(a.Err, broker.ErrUnknownFate) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -36,8 +36,8 @@ func TestProduceAtEveryVersion(t *testing.T) {
 
 func TestProduceRefusesEachFaultWithItsCode(t *testing.T) {
 	r := newRig(t)
-	id := r.topic("t", 1, broker.Config{Name: "max.message.bytes", Value: "200"})
-	r.topic("compact", 1, broker.Config{Name: "cleanup.policy", Value: "compact"})
+	id := r.topic("t", 1, metadata.Config{Name: "max.message.bytes", Value: "200"})
+	r.topic("compact", 1, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	good := batchOf(t, record.Template(record.None), now(), "a")
 	edit := func(f func(b []byte)) []byte {
 		b := batchOf(t, record.Template(record.None), now(), "a")
@@ -212,7 +212,7 @@ func TestInitProducerIDRefuses(t *testing.T) {
 
 func TestLogAppendTime(t *testing.T) {
 	r := newRig(t)
-	r.topic("t", 1, broker.Config{Name: "message.timestamp.type", Value: "LogAppendTime"})
+	r.topic("t", 1, metadata.Config{Name: "message.timestamp.type", Value: "LogAppendTime"})
 	before := now()
 	p := r.produce(9, "t", [16]byte{}, batchOf(t, record.Template(record.None), 5, "a", "b"))[0]
 	if p.ErrorCode != errNone || p.LogAppendTime < before-60_000 || p.LogAppendTime > now()+60_000 {

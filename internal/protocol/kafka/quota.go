@@ -98,7 +98,7 @@ func quotaFor(s *access.Snapshot, limit, user, client string) (rate float64, key
 // spend counts n against the client's quota for a limit, and returns for how many
 // milliseconds it is throttled. The client is not read from for as long.
 func (c *call) spend(limit string, n float64) int32 {
-	users := c.server.opts.Broker.UserSnapshot()
+	users := c.server.opts.Broker.Metadata.UserSnapshot()
 	if !users.HasQuotas() || n == 0 {
 		return 0
 	}
@@ -148,7 +148,7 @@ func (c *conn) listen() error {
 // time measures how long the server works on a call, until the function that it returns is
 // called. Without quotas nothing is measured.
 func (c *call) time() (done func()) {
-	if b := c.server.opts.Broker; b == nil || !b.UserSnapshot().HasQuotas() {
+	if b := c.server.opts.Broker; b == nil || !b.Metadata.UserSnapshot().HasQuotas() {
 		return func() {}
 	}
 	begun := c.server.opts.Clock.Mono()

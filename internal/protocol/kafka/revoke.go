@@ -8,7 +8,7 @@ import "github.com/polylog-mq/polylog/internal/state/access"
 // there are any.
 func (f *fetchCall) refuseRevoked() (some bool) {
 	was := f.rights
-	if f.rights = f.server.opts.Broker.AccessSnapshot(); f.rights == was {
+	if f.rights = f.server.opts.Broker.Metadata.AccessSnapshot(); f.rights == was {
 		return false
 	}
 	for i := range f.parts {
@@ -26,13 +26,13 @@ func (f *fetchCall) refuseRevoked() (some bool) {
 // refuseRevoked is the same for a ShareFetch that is about to acquire records.
 func (s *shareCall) refuseRevoked() (some bool) {
 	was := s.rights
-	if s.rights = s.server.opts.Broker.AccessSnapshot(); s.rights == was {
+	if s.rights = s.server.opts.Broker.Metadata.AccessSnapshot(); s.rights == was {
 		return false
 	}
 	member := s.allows(access.Consume, access.Group, s.who.group)
 	for i := range s.named {
 		p := &s.named[i]
-		t := s.server.opts.Broker.TopicByID(p.topic)
+		t := s.server.opts.Broker.Metadata.TopicByID(p.topic)
 		if p.fetch && p.part != nil && t != nil && (!member || !s.allows(access.Consume, access.Topic, t.Name)) {
 			p.refused, some = errTopicAuthorizationFailed, true
 		}

@@ -144,7 +144,7 @@ func (p *plain) step(token []byte) (answer []byte, who *identity, err error) {
 	if role != "" && role != user {
 		return nil, nil, errOtherRole
 	}
-	if !p.server.opts.Broker.Authenticate(user, password, p.principal.Loopback) {
+	if !p.server.opts.Broker.Metadata.Authenticate(user, password, p.principal.Loopback) {
 		return nil, nil, errCredentials
 	}
 	return nil, &identity{name: user}, nil

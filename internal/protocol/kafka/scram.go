@@ -60,7 +60,7 @@ func (r refusing) step([]byte) (answer []byte, who *identity, err error) { retur
 
 // verifier returns a user's SCRAM verifier, or nil if none may be used.
 func (s *Server) verifier(c *session, name string, m access.Mechanism) *access.Verifier {
-	u := s.opts.Broker.User(name)
+	u := s.opts.Broker.Metadata.User(name)
 	if u == nil || name == access.GuestName && !c.principal.Loopback {
 		return nil
 	}

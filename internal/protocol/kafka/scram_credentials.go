@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -26,7 +27,7 @@ func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsReq
 	}
 	b := c.server.opts.Broker
 	if len(req.Users) == 0 {
-		for _, u := range b.Users() {
+		for _, u := range b.Metadata.Users() {
 			if len(u.Verifiers) > 0 {
 				resp.Results = append(resp.Results, credentialsOf(u))
 			}
@@ -43,7 +44,7 @@ func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsReq
 		}
 		delete(asked, u.Name)
 		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		known := b.User(u.Name)
+		known := b.Metadata.User(u.Name)
 		switch {
 		case times > 1:
 			text := "the request names the user more than once"
@@ -60,7 +61,7 @@ func describeScramCredentials(c *call, req *kmsg.DescribeUserSCRAMCredentialsReq
 	c.reply(resp)
 }
 
-func credentialsOf(u *broker.User) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+func credentialsOf(u *metadata.User) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 	result.User = u.Name
 	for _, v := range u.Verifiers {
@@ -132,9 +133,9 @@ func (c *call) changeCredentials(changes []*credentialChange, i int) {
 		}
 		c.changes(fmt.Sprintf("%s credential of user '%s'", x.mechanism, x.user))
 		if x.put != nil {
-			c.server.opts.Broker.PutVerifier(x.user, *x.put, done)
+			c.server.opts.Broker.Metadata.PutVerifier(x.user, *x.put, done)
 		} else {
-			c.server.opts.Broker.DeleteVerifier(x.user, x.mechanism, done)
+			c.server.opts.Broker.Metadata.DeleteVerifier(x.user, x.mechanism, done)
 		}
 		return
 	}

@@ -16,7 +16,7 @@ import (
 func TestScramFinalMessages(t *testing.T) {
 	r := newRig(t)
 	r.user("ann", "pw")
-	v := r.broker.User("ann").Verifier(access.ScramSHA256)
+	v := r.broker.Metadata.User("ann").Verifier(access.ScramSHA256)
 	salted, err := pbkdf2.Key(sha256.New, "pw", v.Salt, v.Iterations, sha256.Size)
 	if err != nil {
 		t.Fatal(err)

@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -132,7 +132,7 @@ func (s *Server) authorize(c *call, a access.Action, t access.Type, name string)
 func (s *Server) authorizeAs(who access.Principal, a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: who.Tenant, Type: t, Name: name, Naming: access.KafkaName}
 	err := s.opts.Access.Authorize(who, a, r)
-	if err != nil && s.opts.AllowWithoutRules && s.opts.Broker.AllowsWithoutRules(who, r) {
+	if err != nil && s.opts.AllowWithoutRules && s.opts.Broker.Metadata.AllowsWithoutRules(who, r) {
 		return nil
 	}
 	return err

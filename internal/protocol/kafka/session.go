@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -54,10 +56,10 @@ type session struct {
 	incoming budget.Reservation
 
 	// The writer's: what its long polls use, one at a time.
-	waiter    *broker.Waiter
-	interests []broker.Interest
+	waiter    *shard.Waiter
+	interests []shard.Interest
 	// member is the latest JoinGroup or SyncGroup, which may be waiting.
-	member *broker.GroupWait
+	member *coordinator.GroupWait
 	// sharing is the latest ShareFetch or ShareAcknowledge, until its answer is written;
 	// shareFetches counts those that ask for records.
 	sharing      *shareCall

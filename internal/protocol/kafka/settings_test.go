@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -60,7 +60,7 @@ func TestTopicsFollowTheBrokersDefaults(t *testing.T) {
 		}
 	}
 	r.topic("old", 1)
-	r.topic("own", 1, broker.Config{Name: "max.message.bytes", Value: "5000"})
+	r.topic("own", 1, metadata.Config{Name: "max.message.bytes", Value: "5000"})
 	r.configure(ofBroker, "", errNone, "message.max.bytes=1000")
 	r.topic("new", 1)
 	for range 2 {
@@ -83,7 +83,7 @@ func TestTopicsFollowTheBrokersDefaults(t *testing.T) {
 
 func TestRefusedSettingsChangeNothing(t *testing.T) {
 	r := newRig(t)
-	r.topic("t", 1, broker.Config{Name: "min.compaction.lag.ms", Value: "5000"})
+	r.topic("t", 1, metadata.Config{Name: "min.compaction.lag.ms", Value: "5000"})
 	r.configure(ofBroker, "7", errInvalidRequest, "log.retention.ms=1")
 	for _, bad := range []string{"log.dirs=/x", "log.roll.ms=soon", "log.cleaner.max.compaction.lag.ms=10"} {
 		r.configure(ofBroker, "", errInvalidConfig, "log.retention.ms=1", bad)
@@ -101,7 +101,7 @@ func TestSettingsOfGroups(t *testing.T) {
 	r.configure(ofBroker, "", errNone, "group."+name+"=20000")
 	r.restart()
 	r.wantSetting(ofGroup, "g", name, "9000 GROUP_CONFIG")
-	if own, other := r.broker.GroupConfig("g").Int(name), r.broker.GroupConfig("h").Int(name); own != 9000 || other != 20000 {
+	if own, other := r.broker.Metadata.GroupConfig("g").Int(name), r.broker.Metadata.GroupConfig("h").Int(name); own != 9000 || other != 20000 {
 		t.Errorf("in force are %d and %d", own, other)
 	}
 	listed := r.ask(&kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(ofGroup)}}).(*kmsg.ListConfigResourcesResponse)

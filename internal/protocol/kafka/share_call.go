@@ -8,7 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -30,8 +31,8 @@ type shareCall struct {
 	answer step
 
 	config   dynamic.GroupConfig
-	locks    *broker.ShareSession
-	req      broker.ShareRequest
+	locks    *sharegroups.Session
+	req      sharegroups.Request
 	maxBytes int
 	records  budget.Reservation
 	awaited  budget.Reservation // for the next exchange; see awaitMemory
@@ -50,19 +51,19 @@ type sharePart struct {
 	// refused is the code of a partition that is unknown or not the caller's to read; the
 	// others have a part of the broker's request.
 	refused int16
-	part    *broker.SharePart
+	part    *sharegroups.Part
 }
 
 // beginShare returns the state of a call, or the code that refuses it.
 func (c *call) beginShare(group, member *string, epoch int32) (*shareCall, int16) {
-	rights := c.server.opts.Broker.AccessSnapshot()
+	rights := c.server.opts.Broker.Metadata.AccessSnapshot()
 	switch {
 	case group == nil || member == nil:
 		return nil, errInvalidRequest
 	case !c.allows(access.Consume, access.Group, *group):
 		return nil, errGroupAuthorizationFailed
 	}
-	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.GroupConfig(*group), rights: rights}, errNone
+	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.Metadata.GroupConfig(*group), rights: rights}, errNone
 }
 
 func (p *sharePart) acknowledges() bool { return len(p.acks) > 0 || p.ackErr != nil }
@@ -115,16 +116,16 @@ func (s *shareCall) resolve() {
 		}
 		joined = append(joined, p)
 	}
-	s.named, s.req.Parts = joined, make([]broker.SharePart, 0, len(joined))
+	s.named, s.req.Parts = joined, make([]sharegroups.Part, 0, len(joined))
 	if s.req.MaxRecords > 0 {
 		s.shareFetches++
 	}
-	var t *broker.Topic
+	var t *shard.Topic
 	var allowed bool
 	for i := range joined {
 		p := &joined[(s.shareFetches+uint(i))%uint(len(joined))]
 		if t == nil || t.UUID != p.topic {
-			t = s.server.opts.Broker.TopicByID(p.topic)
+			t = s.server.opts.Broker.Metadata.TopicByID(p.topic)
 			allowed = t != nil && s.allows(access.Consume, access.Topic, t.Name)
 		}
 		switch {
@@ -135,7 +136,7 @@ func (s *shareCall) resolve() {
 		case p.number < 0 || int(p.number) >= len(t.Partitions):
 			p.refused = errUnknownTopicOrPartition
 		default:
-			s.req.Parts = append(s.req.Parts, broker.SharePart{Partition: t.Partitions[p.number], Fetch: p.fetch})
+			s.req.Parts = append(s.req.Parts, sharegroups.Part{Partition: t.Partitions[p.number], Fetch: p.fetch})
 			if p.part = &s.req.Parts[len(s.req.Parts)-1]; p.ackErr == nil {
 				p.part.Acks = p.acks
 			}

@@ -33,7 +33,7 @@ func shareGroupHeartbeat(c *call, req *kmsg.ShareGroupHeartbeatRequest) {
 		Type: group.Share, Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Topics: req.SubscribedTopicNames,
 		Rack: orEmpty(req.RackID), ClientID: string(c.header.ClientID), ClientHost: c.client,
 	}
-	c.server.opts.Broker.GroupHeartbeat(h, func(r group.HeartbeatReply) {
+	c.server.opts.Broker.Groups.GroupHeartbeat(h, func(r group.HeartbeatReply) {
 		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(r.Err), messageOf(r.Err)
 		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = orNull(r.Member), r.Epoch, r.Interval
 		if r.Assigned {

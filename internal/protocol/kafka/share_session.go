@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 )
 
 // A share session (KIP-932) is what a node knows of one member of a share group: the
@@ -29,7 +29,7 @@ func (a topicPartition) compare(b topicPartition) int {
 
 // shareSession is one of them. Its fields belong to the lock of shareSessions.
 type shareSession struct {
-	locks *broker.ShareSession
+	locks *sharegroups.Session
 	owner *session
 	epoch int32            // of the next request
 	parts []topicPartition // sorted; replaced, never changed
@@ -53,7 +53,7 @@ func (t *shareSessions) open(owner *session, who shareMember) (code int16) {
 		t.remove(who, old)
 	} else if len(t.byMember) >= maxShareSessions {
 		return errShareSessionLimitReached
-	} else if s.locks, err = owner.server.opts.Broker.OpenShareSession(who.group, who.member); err != nil {
+	} else if s.locks, err = owner.server.opts.Broker.ShareGroups.OpenShareSession(who.group, who.member); err != nil {
 		return errInvalidRequest
 	}
 	if t.byMember == nil {

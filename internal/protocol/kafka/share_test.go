@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -48,7 +48,7 @@ func (r *shareRig) configure(settings ...string) {
 		name, value, _ := strings.Cut(s, "=")
 		cmd.Changes = append(cmd.Changes, kafkaconfig.Change{Name: name, Value: value})
 	}
-	r.must(func(done func(error)) { r.broker.AlterSettings(cmd, false, done) })
+	r.must(func(done func(error)) { r.broker.Metadata.AlterSettings(cmd, false, done) })
 }
 
 // batches appends a batch for each word, with a record for each letter.
@@ -261,7 +261,7 @@ func TestShareLockExpires(t *testing.T) {
 func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r := newShareRig(t, "share.delivery.count.limit=3", "errors.deadletterqueue.topic.name=closed", "errors.deadletterqueue.copy.record.enable=true")
 	r.topic("closed", 1)
-	r.topic("dlq.t", 1, broker.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"})
+	r.topic("dlq.t", 1, metadata.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"})
 	r.batches("abc")
 	a := r.join("a")
 	r.is(a.take(9), "a1 b1 c1")
@@ -273,11 +273,13 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r.is(a.ack(2, 2, accept), errNone)
 	r.is(r.awaitRecord("dlq.t", 0), "a topic=t partition=0 offset=0 group=g delivery.count=1 message=Offset rejected by client.")
 	r.is(r.awaitRecord("dlq.t", 1), "b topic=t partition=0 offset=1 group=g delivery.count=3 message=Offset delivery count exceeded the threshold.")
-	r.is(r.broker.Topic("closed").Partitions[0].HighWatermark(), 0)
+	r.is(r.broker.Metadata.Topic("closed").Partitions[0].HighWatermark(), 0)
 	for p := ""; p != "3 0"; {
 		p = r.progress()
 	}
-	r.must(func(done func(error)) { r.broker.RedriveShares("g", func(_ int64, err error) { done(err) }) })
+	r.must(func(done func(error)) {
+		r.broker.ShareGroups.RedriveShares("g", func(_ int64, err error) { done(err) })
+	})
 	r.is(a.take(9), "a1 b1")
 }
 
@@ -292,7 +294,7 @@ func TestSharePolicies(t *testing.T) {
 		d := route.AppendText(route.AppendText(nil, "dead-letter-exchange", ""), "dead-letter-routing-key", "failed")
 		d = route.AppendInteger(route.AppendInteger(d, "retry-attempts", 2), "retry-first-ms", delay)
 		r.must(func(done func(error)) {
-			r.broker.PutPolicy(&broker.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d}, func(_ bool, err error) { done(err) })
+			r.broker.Metadata.PutPolicy(&metadata.Policy{Name: "p", Pattern: "^t$", ApplyTo: "queues", Definition: d}, func(_ bool, err error) { done(err) })
 		})
 	}
 	policy(3_600_000)
@@ -330,7 +332,7 @@ func TestShareOffsets(t *testing.T) {
 	b := r.join("b")
 	r.is(b.take(1), "a1")
 	r.must(func(done func(error)) {
-		r.broker.Topic("t").Partitions[0].DeleteRecords(3, func(_ record.Offset, err error) { done(err) })
+		r.broker.Metadata.Topic("t").Partitions[0].DeleteRecords(3, func(_ record.Offset, err error) { done(err) })
 	})
 	r.is([]any{r.progress(), b.with(1, 1, release).take(9)}, []any{"3 1", "c1"})
 	r.beat("b", -1)

@@ -33,7 +33,7 @@ func syncGroup(c *call, req *kmsg.SyncGroupRequest) {
 	for i, a := range req.GroupAssignment {
 		s.Assignments[i] = group.Assignment{Member: a.MemberID, Data: a.MemberAssignment}
 	}
-	c.member = c.server.opts.Broker.SyncGroup(s, func(r group.SyncReply) {
+	c.member = c.server.opts.Broker.Groups.SyncGroup(s, func(r group.SyncReply) {
 		if resp.ErrorCode = coordinatorCode(r.Err); r.Err == nil {
 			resp.ProtocolType, resp.Protocol = &r.ProtocolType, &r.Protocol
 			resp.MemberAssignment = r.Assignment

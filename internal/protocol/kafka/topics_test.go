@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -142,7 +144,7 @@ func TestDeletedTopicsStayAway(t *testing.T) {
 		if ok = true; got.ErrorCode != errUnknownTopicOrPartition {
 			t.Errorf("after it was deleted: %+v", got)
 		}
-		if r.broker.Topic("t") != nil {
+		if r.broker.Metadata.Topic("t") != nil {
 			t.Error("it is back")
 		}
 	}
@@ -208,8 +210,8 @@ func TestCreateTopicsAtEveryVersion(t *testing.T) {
 		if got.ErrorCode != errNone || got.Topic != name {
 			t.Fatalf("v%d: %+v", v, got)
 		}
-		made := r.broker.Topic(name)
-		if made == nil || len(made.Partitions) != 3 || !slices.Equal(made.Config, []broker.Config{{Name: "retention.ms", Value: "5000"}}) {
+		made := r.broker.Metadata.Topic(name)
+		if made == nil || len(made.Partitions) != 3 || !slices.Equal(made.Config, []metadata.Config{{Name: "retention.ms", Value: "5000"}}) {
 			t.Errorf("v%d: %+v", v, made)
 		}
 		if v >= 5 && (got.NumPartitions != 3 || got.ReplicationFactor != 1 || len(got.Configs) == 0) {
@@ -257,14 +259,14 @@ func TestCreateTopicsRefuses(t *testing.T) {
 			t.Errorf("%s: %d %v, want %d", c.name, got.ErrorCode, got.ErrorMessage, c.want)
 		}
 	}
-	if made := r.broker.Topic("last-counts"); made == nil || fmt.Sprint(made.Config) != "[{retention.ms 2}]" {
+	if made := r.broker.Metadata.Topic("last-counts"); made == nil || fmt.Sprint(made.Config) != "[{retention.ms 2}]" {
 		t.Errorf("two values: %+v", made)
 	}
-	if made := r.broker.Topic("assigned"); made == nil || len(made.Partitions) != 2 {
+	if made := r.broker.Metadata.Topic("assigned"); made == nil || len(made.Partitions) != 2 {
 		t.Errorf("assigned: %+v", made)
 	}
 	twice := r.ask(createRequest(7, wish("x", 1, 1), wish("y", 1, 1), wish("x", 1, 1))).(*kmsg.CreateTopicsResponse).Topics
-	if twice[0].ErrorCode != errInvalidRequest || twice[1].ErrorCode != errNone || twice[2].ErrorCode != errInvalidRequest || r.broker.Topic("x") != nil {
+	if twice[0].ErrorCode != errInvalidRequest || twice[1].ErrorCode != errNone || twice[2].ErrorCode != errInvalidRequest || r.broker.Metadata.Topic("x") != nil {
 		t.Errorf("named twice: %+v", twice)
 	}
 }
@@ -275,8 +277,8 @@ func TestTopicsThatMetricsConfuse(t *testing.T) {
 	r := newRig(t)
 	r.topic("a.b", 1)
 	declared := make(chan error, 1)
-	spec := &broker.QueueSpec{Tenant: broker.DefaultTenant, Name: "q.r", Durable: true}
-	r.broker.DeclareQueue(spec, func(_ *broker.Queue, _ bool, err error) { declared <- err })
+	spec := &broker.QueueSpec{Tenant: metadata.DefaultTenant, Name: "q.r", Durable: true}
+	r.broker.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { declared <- err })
 	if err := <-declared; err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +305,7 @@ func TestCreateTopicsOnlyValidates(t *testing.T) {
 	req := createRequest(7, wish("x", -1, -1), wish("y", 1, 5))
 	req.ValidateOnly = true
 	got := r.ask(req).(*kmsg.CreateTopicsResponse).Topics
-	if got[0].ErrorCode != errNone || got[0].NumPartitions != 1 || got[0].ReplicationFactor != 1 || r.broker.Topic("x") != nil {
+	if got[0].ErrorCode != errNone || got[0].NumPartitions != 1 || got[0].ReplicationFactor != 1 || r.broker.Metadata.Topic("x") != nil {
 		t.Errorf("x: %+v", got[0])
 	}
 	if got[1].ErrorCode != errInvalidReplicationFactor {
@@ -336,7 +338,7 @@ func TestDeleteTopicsAtEveryVersion(t *testing.T) {
 		if v == 6 && (got[0].TopicID != id || got[2].ErrorCode != errInvalidRequest || got[3].ErrorCode != errInvalidRequest || got[4].ErrorCode != errUnknownTopicID) {
 			t.Errorf("v%d: %+v", v, got)
 		}
-		if r.broker.Topic("t") != nil {
+		if r.broker.Metadata.Topic("t") != nil {
 			t.Errorf("v%d: still there", v)
 		}
 	}
@@ -416,7 +418,7 @@ func TestListOffsets(t *testing.T) {
 		t.Errorf("named twice: %+v", got)
 	}
 	r.restart()
-	epoch := int32(r.broker.Topic("t").Partitions[0].Epoch())
+	epoch := int32(r.broker.Metadata.Topic("t").Partitions[0].Epoch())
 	for e, want := range map[int32]int16{epoch: errNone, epoch - 1: errFencedLeaderEpoch, epoch + 1: errUnknownLeaderEpoch} {
 		got := r.listOffset(4, "t", latestTimestamp, func(req *kmsg.ListOffsetsRequest) { req.Topics[0].Partitions[0].CurrentLeaderEpoch = e })
 		if got.ErrorCode != want {
@@ -471,7 +473,7 @@ func TestDeleteRecords(t *testing.T) {
 			t.Errorf("before %d: %+v", c.offset, got)
 		}
 	}
-	r.topic("compacted", 1, broker.Config{Name: "cleanup.policy", Value: "compact"})
+	r.topic("compacted", 1, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "compacted", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}
 	if got := r.ask(req).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0]; got.ErrorCode != errPolicyViolation {
@@ -519,7 +521,7 @@ func TestCreatePartitions(t *testing.T) {
 		if got := ask(c.topic, c.count, c.validate, c.assignment...); got != c.want {
 			t.Errorf("%+v: code %d", c, got)
 		}
-		if n := len(r.broker.Topic("t").Partitions); n != c.partitions {
+		if n := len(r.broker.Metadata.Topic("t").Partitions); n != c.partitions {
 			t.Errorf("%+v: %d partitions", c, n)
 		}
 	}
@@ -529,7 +531,7 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
 	r.write("t", "a", "b")
-	epoch := int32(r.broker.Topic("t").Partitions[0].Epoch())
+	epoch := int32(r.broker.Metadata.Topic("t").Partitions[0].Epoch())
 	for asked, want := range map[int32]int64{epoch: 2, epoch + 1: -1} {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.Version = 4
@@ -572,7 +574,7 @@ func describeRequest(version int16, kind kmsg.ConfigResourceType, name string, n
 
 func TestDescribeConfigsTellsEverySetting(t *testing.T) {
 	r := newRig(t)
-	r.topic("t", 1, broker.Config{Name: "retention.ms", Value: "5000"})
+	r.topic("t", 1, metadata.Config{Name: "retention.ms", Value: "5000"})
 	for v := int16(1); v <= 4; v++ {
 		for _, names := range [][]string{nil, {}} {
 			got := r.ask(describeRequest(v, kmsg.ConfigResourceTypeTopic, "t", names...)).(*kmsg.DescribeConfigsResponse).Resources[0]
@@ -645,8 +647,8 @@ func TestDescribeConfigsOfOtherResources(t *testing.T) {
 
 func TestAlterConfigs(t *testing.T) {
 	r := newRig(t)
-	r.topic("t", 1, broker.Config{Name: "retention.ms", Value: "5000"}, broker.Config{Name: "cleanup.policy", Value: "delete"})
-	config := func() string { return fmt.Sprint(r.broker.Topic("t").Config) }
+	r.topic("t", 1, metadata.Config{Name: "retention.ms", Value: "5000"}, metadata.Config{Name: "cleanup.policy", Value: "delete"})
+	config := func() string { return fmt.Sprint(r.broker.Metadata.Topic("t").Config) }
 
 	inc := func(name string, op kmsg.IncrementalAlterConfigOp, value *string) int16 {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -725,7 +727,7 @@ func TestSettingsJudgedByOutcome(t *testing.T) {
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: c.changes,
 		}}
 		got := r.ask(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
-		if after := fmt.Sprint(r.broker.Topic("t").Config); got.ErrorCode != c.want || after != c.after {
+		if after := fmt.Sprint(r.broker.Metadata.Topic("t").Config); got.ErrorCode != c.want || after != c.after {
 			t.Errorf("%+v: code %d, settings %s, want %d, %s", c.changes, got.ErrorCode, after, c.want, c.after)
 		}
 	}

@@ -42,7 +42,7 @@ func txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) {
 	if req.Version >= 5 {
 		id = req.TransactionalID
 	}
-	c.server.opts.Broker.CommitInTransaction(id, &o.commit, o.done)
+	c.server.opts.Broker.Groups.CommitInTransaction(id, &o.commit, o.done)
 }
 
 // committingInTxn is one TxnOffsetCommit request while it is answered.

@@ -6,24 +6,26 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 )
 
 func TestShareDeadLetterIsChecked(t *testing.T) {
 	r := newShareRig(t, "errors.deadletterqueue.topic.name=compacted") // without the record, and so without a key
-	consent := broker.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"}
-	r.topic("compacted", 1, consent, broker.Config{Name: "cleanup.policy", Value: "compact"})
+	consent := metadata.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"}
+	r.topic("compacted", 1, consent, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	r.topic("plain", 1, consent)
 	r.batches("ab")
 	a := r.join("a")
 	r.is(a.take(9), "a1 b1")
 	r.is(a.ack(0, 0, reject), errNone)
-	refusals := make(chan []broker.ShareRefusal, 1)
-	r.broker.ShareRefusals(func(all []broker.ShareRefusal) { refusals <- all })
+	refusals := make(chan []sharegroups.Refusal, 1)
+	r.broker.ShareGroups.ShareRefusals(func(all []sharegroups.Refusal) { refusals <- all })
 	if all := <-refusals; len(all) != 1 || all[0].Group != "g" || all[0].Waiting != 1 || !errors.Is(all[0].Reason, broker.ErrInvalidRecord) {
 		t.Fatalf("a letter without a key for a compacted topic: %+v", all)
 	}
 	r.configure("errors.deadletterqueue.topic.name=plain")
 	r.is(a.ack(1, 1, accept), errNone)
 	r.is(strings.Contains(r.awaitRecord("plain", 0), "offset=0"), true)
-	r.is(r.broker.Topic("compacted").Partitions[0].HighWatermark(), 0)
+	r.is(r.broker.Metadata.Topic("compacted").Partitions[0].HighWatermark(), 0)
 }

@@ -3,7 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -27,7 +27,7 @@ func writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) {
 			left.down()
 			continue
 		}
-		c.server.opts.Broker.EndByHand(m.req.ProducerID, m.req.ProducerEpoch, m.req.Committed, m.parts, func(each []error) {
+		c.server.opts.Broker.Groups.EndByHand(m.req.ProducerID, m.req.ProducerEpoch, m.req.Committed, m.parts, func(each []error) {
 			m.settle(each)
 			left.down()
 		})
@@ -39,7 +39,7 @@ type marking struct {
 	*call
 	req    *kmsg.WriteTxnMarkersRequestMarker
 	answer *kmsg.WriteTxnMarkersResponseMarker
-	parts  []*broker.Partition
+	parts  []*shard.Partition
 	at     []place // of parts, in the answer
 }
 
@@ -51,7 +51,7 @@ func (m *marking) list(allowed bool) {
 		asked := &m.req.Topics[i]
 		topic := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
 		topic.Topic = asked.Topic
-		t := m.server.opts.Broker.Topic(asked.Topic)
+		t := m.server.opts.Broker.Metadata.Topic(asked.Topic)
 		for j, number := range asked.Partitions {
 			p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
 			p.Partition = number

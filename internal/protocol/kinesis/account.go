@@ -57,11 +57,11 @@ func (*accountRef) locate(r *request) error { return r.allowed(access.Cluster, "
 // account returns the settings of the account, and the command that would replace them.
 func (r *request) account() (*accountSettings, *item.Put, error) {
 	put := &item.Put{Key: item.Key{Tenant: r.tenant, Table: "kinesis", Name: "commitment"}}
-	if err := aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.ItemShard(put.Key, false), done) }); err != nil {
+	if err := aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.Items.ItemShard(put.Key, false), done) }); err != nil {
 		return nil, nil, err
 	}
 	s := &accountSettings{commitment{Status: disabled}}
-	if i := r.Broker.Item(put.Key, false); i != nil {
+	if i := r.Broker.Items.Item(put.Key, false); i != nil {
 		put.Was = i.Version
 		if err := json.Unmarshal(i.Value, &s.Commitment); err != nil {
 			return nil, nil, fmt.Errorf("decoding the settings of an account: %w", err)
@@ -97,6 +97,6 @@ func (r *request) updateAccount(in *updateAccountInput) (*accountSettings, error
 	if put.Value, err = json.Marshal(s.Commitment); err != nil {
 		return nil, fmt.Errorf("encoding the settings of an account: %w", err)
 	}
-	_, err = aws.AwaitValue(func(done func(*item.Item, error)) { r.Broker.PutItem(put, false, done) })
+	_, err = aws.AwaitValue(func(done func(*item.Item, error)) { r.Broker.Items.PutItem(put, false, done) })
 	return s, err
 }

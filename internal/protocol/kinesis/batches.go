@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -29,7 +30,7 @@ type outcome struct {
 
 // batch is records of one request for one shard.
 type batch struct {
-	broker.Append
+	shard.Append
 	builder record.Builder
 	shard   *topic.KinesisShard
 	entries []int // their places in the request
@@ -107,7 +108,7 @@ func (r *request) shardFor(e *entry) *topic.KinesisShard {
 // begin returns an empty batch for a shard.
 func (p *put) begin(s *topic.KinesisShard) *batch {
 	if p.used == len(p.batches) {
-		p.batches = append(p.batches, &batch{Append: broker.Append{Done: func(*broker.Append) { p.pending.Done() }}})
+		p.batches = append(p.batches, &batch{Append: shard.Append{Done: func(*shard.Append) { p.pending.Done() }}})
 	}
 	b := p.batches[p.used]
 	p.used++

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
@@ -43,7 +45,7 @@ type consumerDefinition struct {
 // DefinitionOf returns what Kinesis has set on a topic, nil if nothing. whole means that the
 // topic's settings are those of CreateStream, so that the definition is all that is needed
 // to create it again.
-func DefinitionOf(t *broker.Topic) (d *Definition, whole bool) {
+func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	var members struct{ Kinesis json.RawMessage }
 	if !isStream(t) || json.Unmarshal(t.ProtocolAttributes, &members) != nil || members.Kinesis == nil {
 		return nil, false
@@ -138,24 +140,24 @@ func (d *Definition) Create(b *broker.Broker) error {
 	if err != nil {
 		return err
 	}
-	if t := b.TopicOf(d.Tenant, d.Name); t != nil {
+	if t := b.Metadata.TopicOf(d.Tenant, d.Name); t != nil {
 		return d.compare(t, &n)
 	}
-	t := broker.NewTopic{
+	t := metadata.NewTopic{
 		Tenant: d.Tenant, Name: d.Name, Partitions: int32(shards), Replication: -1, Config: streamConfig(cmp.Or(d.RetentionHours, minRetentionHours)),
 	}
 	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return err
 	}
 	err = createTopic(b, t)
-	if t := b.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && t != nil { // another node imports the same file
+	if t := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && t != nil { // another node imports the same file
 		return d.compare(t, &n)
 	}
 	return err
 }
 
 // compare returns how an existing topic differs from the definition, whose notes are wanted.
-func (d *Definition) compare(t *broker.Topic, wanted *notes) error {
+func (d *Definition) compare(t *shard.Topic, wanted *notes) error {
 	if !isStream(t) {
 		return errors.New("a queue has that name")
 	}
@@ -183,7 +185,7 @@ func (d *Definition) compare(t *broker.Topic, wanted *notes) error {
 // Apply sets what only Kinesis knows on a topic that another protocol's definition has just
 // created. Partitions and retention are that definition's.
 func (d *Definition) Apply(b *broker.Broker) error {
-	t := b.TopicOf(d.Tenant, d.Name)
+	t := b.Metadata.TopicOf(d.Tenant, d.Name)
 	switch {
 	case !isStream(t):
 		return errors.New("the definitions also have it as a kind of object that Kinesis cannot use")
@@ -194,7 +196,7 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	if err != nil {
 		return err
 	}
-	c := &broker.QueueChange{Was: t.ProtocolAttributes}
+	c := &metadata.QueueChange{Was: t.ProtocolAttributes}
 	if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 		return err
 	}

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata/shapes.txt")

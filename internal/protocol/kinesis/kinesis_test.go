@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -175,8 +175,10 @@ func TestAmazonsLimits(t *testing.T) {
 // A topic of Kafka takes smaller batches than a request has.
 func TestSmallBatches(t *testing.T) {
 	c := newClient(t, 1)
-	change := broker.AlterTopic{Name: "s", Changes: []broker.ConfigChange{{Name: "max.message.bytes", Value: "1000"}}}
-	if err := awaitTopic(func(done func([]broker.TopicResult)) { c.broker.AlterTopics([]broker.AlterTopic{change}, false, done) }); err != nil {
+	change := metadata.AlterTopic{Name: "s", Changes: []metadata.ConfigChange{{Name: "max.message.bytes", Value: "1000"}}}
+	if err := awaitTopic(func(done func([]metadata.TopicResult)) {
+		c.broker.Metadata.AlterTopics([]metadata.AlterTopic{change}, false, done)
+	}); err != nil {
 		t.Fatal(err)
 	}
 	c.want("PutRecords", records(1, 1000), "ValidationException")

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -133,9 +133,9 @@ func (r *request) find(name string) error {
 	if err := r.allowed(access.Topic, name); err != nil {
 		return err
 	}
-	var t *broker.Topic
+	var t *shard.Topic
 	r.Find(func() bool {
-		t = r.Broker.TopicOf(r.tenant, name)
+		t = r.Broker.Metadata.TopicOf(r.tenant, name)
 		return isStream(t) && (r.consumer.name == "" || streamOf(t).notes.consumer(r.consumer) != nil)
 	})
 	if !isStream(t) || r.stream != nil && r.stream.ID != t.ID {
@@ -158,7 +158,7 @@ func (r *request) refresh() error { return r.find(r.stream.Name) }
 
 // isStream reports whether Kinesis' clients see a topic: it is no queue, and they can
 // spell its name.
-func isStream(t *broker.Topic) bool {
+func isStream(t *shard.Topic) bool {
 	return t != nil && t.Settings.Lease == "" && len(t.Name) <= maxNameLen && isName(t.Name)
 }
 
@@ -170,7 +170,7 @@ func (*anyStream) locate(r *request) error { return r.AuthorizeListing(r.Access)
 
 // streams yields the streams that the caller has the permission for, by name.
 func (r *request) streams(yield func(*stream) bool) {
-	for t := range r.Broker.TopicsOf(r.tenant) {
+	for t := range r.Broker.Metadata.TopicsOf(r.tenant) {
 		res := access.Resource{Tenant: r.tenant, Type: access.Topic, Name: t.Name}
 		if isStream(t) && r.Access.Authorize(r.Caller, r.needs, res) == nil && !yield(streamOf(t)) {
 			return

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -106,14 +108,14 @@ func (n *notes) encode(old []byte) ([]byte, error) {
 // stream is a view of a topic with its notes decoded. All requests share it, so the notes
 // must not be written.
 type stream struct {
-	*broker.Topic
+	*shard.Topic
 	notes    notes
 	throttle *throttle     // nil unless the stream asks for Amazon's limits
 	turn     atomic.Uint64 // chooses the next shard under notes.Auto
 }
 
-func streamOf(t *broker.Topic) *stream {
-	return t.ReadProtocolAttributes(broker.KinesisAttributes, func(t *broker.Topic) any {
+func streamOf(t *shard.Topic) *stream {
+	return t.ReadProtocolAttributes(shard.KinesisAttributes, func(t *shard.Topic) any {
 		s := &stream{Topic: t}
 		s.notes, _ = decodeNotes(t.ProtocolAttributes) // those of a later release count as none, and change refuses them
 		if s.notes.Tags[throttleTag] == "on" {
@@ -135,7 +137,7 @@ func (r *request) change(edit func(*notes) error) error {
 		if err := edit(&n); err != nil {
 			return err
 		}
-		c := &broker.QueueChange{Was: t.ProtocolAttributes}
+		c := &metadata.QueueChange{Was: t.ProtocolAttributes}
 		if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ type position struct {
 // one: so that is said only by the latest lineage.
 func (r *request) shard(number int32) (*topic.KinesisShard, error) {
 	for number >= r.stream.Lineage().Next() {
-		next, err := aws.AwaitValue(func(done func(int32, error)) { r.Broker.NextKinesisShard(r.stream.Topic, done) })
+		next, err := aws.AwaitValue(func(done func(int32, error)) { r.Broker.Metadata.NextKinesisShard(r.stream.Topic, done) })
 		if err != nil {
 			return nil, err
 		}

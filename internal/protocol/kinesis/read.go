@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -87,7 +88,7 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 
 // readStep reads once, within the memory budget, and returns where the read ended. An empty
 // page waits for memory; any other is full without it.
-func (p *page) readStep(res *broker.Result, part *broker.Partition, to record.Offset) (record.Offset, error) {
+func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offset) (record.Offset, error) {
 	p.waited, p.lacks = max(p.waited, p.lacks), 0
 	size := min(readStep, (p.maxCount-p.count+1)<<10)
 	room, err := p.w.ReserveRead(max(p.waited, recordRoom), size, p.count == 0)
@@ -105,7 +106,7 @@ func (p *page) readStep(res *broker.Result, part *broker.Partition, to record.Of
 
 // read begins a structure with the records that a page has room for, and moves its cursor.
 func (r *request) read(p *page) (progress, error) {
-	res := r.reads.Get().(*broker.Result)
+	res := r.reads.Get().(*shard.Result)
 	defer r.reads.Put(res)
 	p.encryption = r.stream.notes.reportedEncryption()
 	p.w.Begin()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -23,7 +24,7 @@ func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 			return err
 		}
 		cmd := &topic.Reshard{UUID: r.stream.UUID, Next: r.stream.Lineage().Next(), Expired: r.horizon(), Steps: steps}
-		_, err = aws.AwaitValue(func(done func(*broker.Topic, error)) { r.Broker.Reshard(cmd, done) })
+		_, err = aws.AwaitValue(func(done func(*shard.Topic, error)) { r.Broker.Metadata.Reshard(cmd, done) })
 		if !errors.Is(err, broker.ErrChanged) {
 			return err
 		}

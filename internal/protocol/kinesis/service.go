@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -33,7 +34,7 @@ func New(opts Options) aws.Service {
 	}
 	s := &service{Options: opts}
 	s.puts.New = func() any { return &put{filling: map[int32]*batch{}} }
-	s.reads.New = func() any { return new(broker.Result) }
+	s.reads.New = func() any { return new(shard.Result) }
 	s.subscriptions.current = map[subscriptionKey]*subscription{}
 	return aws.Service{
 		Name: "kinesis", Target: "Kinesis_20131202", Namespace: "com.amazonaws.kinesis", CBOR: true,

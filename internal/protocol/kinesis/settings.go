@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
 
@@ -74,9 +74,9 @@ func (r *request) setRetention(hours int64, increase bool) error {
 	case increase && hours == was: // the topic may keep more than Kinesis can say
 		return nil
 	}
-	change := broker.ConfigChange{Op: broker.ConfigSet, Name: "retention.ms", Value: millis(time.Duration(hours) * time.Hour)}
-	return awaitTopic(func(done func([]broker.TopicResult)) {
-		r.Broker.AlterTopics([]broker.AlterTopic{{UUID: r.stream.UUID, Changes: []broker.ConfigChange{change}}}, false, done)
+	change := metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.ms", Value: millis(time.Duration(hours) * time.Hour)}
+	return awaitTopic(func(done func([]metadata.TopicResult)) {
+		r.Broker.Metadata.AlterTopics([]metadata.AlterTopic{{UUID: r.stream.UUID, Changes: []metadata.ConfigChange{change}}}, false, done)
 	})
 }
 

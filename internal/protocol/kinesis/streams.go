@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -68,8 +69,8 @@ func (in *createStreamInput) plan() (n notes, shards int64, err error) {
 }
 
 // streamConfig returns the settings of a stream's topic, sorted by name.
-func streamConfig(retentionHours int64) []broker.Config {
-	return []broker.Config{
+func streamConfig(retentionHours int64) []metadata.Config {
+	return []metadata.Config{
 		{Name: "cleanup.policy", Value: "delete"}, // whatever the defaults of the brokers are
 		{Name: "max.message.bytes", Value: strconv.Itoa(maxBatch)},
 		{Name: "message.timestamp.type", Value: "LogAppendTime"}, // so that AT_TIMESTAMP goes by arrival
@@ -84,12 +85,12 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := broker.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: streamConfig(minRetentionHours)}
+	t := metadata.NewTopic{Tenant: r.tenant, Name: string(in.StreamName), Partitions: int32(shards), Replication: -1, Config: streamConfig(minRetentionHours)}
 	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
 		return nil, err
 	}
-	if !r.Broker.Tenant(r.tenant) {
-		if _, err := aws.AwaitValue(func(done func(bool, error)) { r.Broker.CreateTenant(r.tenant, broker.TenantInfo{}, done) }); err != nil {
+	if !r.Broker.Metadata.Tenant(r.tenant) {
+		if _, err := aws.AwaitValue(func(done func(bool, error)) { r.Broker.Metadata.CreateTenant(r.tenant, metadata.TenantInfo{}, done) }); err != nil {
 			return nil, err
 		}
 	}
@@ -105,25 +106,27 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 }
 
 // createTopic creates a stream's topic, under another Kafka name if its own is taken.
-func createTopic(b *broker.Broker, t broker.NewTopic) error {
+func createTopic(b *broker.Broker, t metadata.NewTopic) error {
 	t.AnyKafkaName = true
-	if err := aws.Await(func(done func(error)) { b.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
+	if err := aws.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
 		return err
 	}
-	return awaitTopic(func(done func([]broker.TopicResult)) { b.CreateTopics([]broker.NewTopic{t}, false, done) })
+	return awaitTopic(func(done func([]metadata.TopicResult)) {
+		b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
+	})
 }
 
 func (r *request) isQueue(name string) bool {
-	t := r.Broker.TopicOf(r.tenant, name)
+	t := r.Broker.Metadata.TopicOf(r.tenant, name)
 	return t != nil && !isStream(t)
 }
 
 func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 // awaitTopic waits for a change of one topic.
-func awaitTopic(start func(done func([]broker.TopicResult))) error {
+func awaitTopic(start func(done func([]metadata.TopicResult))) error {
 	return aws.Await(func(done func(error)) {
-		start(func(results []broker.TopicResult) { done(results[0].Err) })
+		start(func(results []metadata.TopicResult) { done(results[0].Err) })
 	})
 }
 
@@ -136,8 +139,8 @@ func (r *request) deleteStream(in *deleteStreamInput) (*nothing, error) {
 	if len(r.stream.notes.Consumers) > 0 && !in.Enforce {
 		return nil, errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
 	}
-	return &nothing{}, awaitTopic(func(done func([]broker.TopicResult)) {
-		r.Broker.DeleteTopics([]broker.TopicRef{{UUID: r.stream.UUID}}, done)
+	return &nothing{}, awaitTopic(func(done func([]metadata.TopicResult)) {
+		r.Broker.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: r.stream.UUID}}, done)
 	})
 }
 

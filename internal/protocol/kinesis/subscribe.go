@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -27,7 +27,7 @@ type subscription struct {
 	// since is when it began and due when it sends an event even without records, on the
 	// monotonic clock.
 	since, due time.Duration
-	waiter     *broker.Waiter
+	waiter     *shard.Waiter
 	woken      chan struct{}
 	replaced   chan struct{} // closed when another one takes over
 }
@@ -141,7 +141,7 @@ func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 	case s.shard.Closed != 0: // this node's replica is about to hear of it, which wakes nobody
 		timeout = retryPause
 	}
-	s.waiter.Wait([]broker.Interest{{Partition: r.stream.Partitions[s.shard.Partition], Seen: x.Stable, Stable: true}}, 1, timeout)
+	s.waiter.Wait([]shard.Interest{{Partition: r.stream.Partitions[s.shard.Partition], Seen: x.Stable, Stable: true}}, 1, timeout)
 	defer s.waiter.Cancel()
 	select {
 	case <-s.woken:

@@ -5,16 +5,17 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // adding is entries of a pipeline on their way into one stream, as one batch.
 type adding struct {
-	broker.Append
+	shard.Append
 
 	answers *answers
-	part    *broker.Partition
+	part    *shard.Partition
 	builder record.Builder // whose memory Append.Batch is
 }
 
@@ -35,14 +36,14 @@ func (s *Server) newAdding() *adding {
 		return a
 	}
 	a := new(adding)
-	a.Done = func(*broker.Append) { a.answers.ended() }
+	a.Done = func(*shard.Append) { a.answers.ended() }
 	return a
 }
 
 // add puts an entry into the batch for its stream, and leaves a gap for its id. Entries with
 // the same trim share a batch, since trimming once after all of them comes to the same. One
 // that the shard may refuse by itself is a batch of its own.
-func (s *session) add(st *stream, fields [][]byte, terms *broker.Conditions, alone bool) {
+func (s *session) add(st *stream, fields [][]byte, terms *shard.Conditions, alone bool) {
 	r := s.packer.pack(fields)
 	r.Timestamp = s.streak.began.UnixMilli()
 	a := s.openBatch(st)

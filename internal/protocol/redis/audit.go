@@ -23,7 +23,7 @@ func (s *session) allows(a access.Action, t access.Type, name string) bool {
 		return true
 	}
 	s.server.opts.Audit.Denied(s.entry(audit.Of(t, name), "may not "+a.String()+" it"))
-	if s.principal.Name != "" && !s.server.opts.Broker.AccessSnapshot().IsCurrent(s.principal) {
+	if s.principal.Name != "" && !s.server.opts.Broker.Metadata.AccessSnapshot().IsCurrent(s.principal) {
 		s.over = true // its user was deleted: only a new login can succeed
 	}
 	return false
@@ -35,7 +35,7 @@ func (s *session) denied(a access.Action, t access.Type, name []byte) bool {
 		return false
 	}
 	r := access.Resource{Tenant: s.tenant, Type: t, Name: string(name), Naming: access.RedisKey}
-	if !s.server.opts.Broker.Denies(s.principal, a, r) {
+	if !s.server.opts.Broker.Metadata.Denies(s.principal, a, r) {
 		return false
 	}
 	s.server.opts.Audit.Denied(s.entry(audit.Of(t, r.Name), "may not "+a.String()+" it"))

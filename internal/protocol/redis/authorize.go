@@ -48,7 +48,7 @@ func (s *session) readDenial(x *reads) string {
 // current command was authorized.
 func (s *session) accessChanged() bool {
 	was := s.authorizedAt
-	s.authorizedAt = s.server.opts.Broker.AccessVersion()
+	s.authorizedAt = s.server.opts.Broker.Metadata.AccessVersion()
 	return s.authorizedAt != was
 }
 
@@ -61,5 +61,5 @@ func (s *session) stillMay(c *command, args [][]byte) bool {
 // shadowed reports whether a key that was resolved to a partition has since become the name of
 // a topic. Authorization then judges that topic, so the session must not keep the partition.
 func (s *session) shadowed(st *stream, key []byte) bool {
-	return !st.alone && s.server.opts.Broker.TopicOf(s.tenant, string(key)) != nil
+	return !st.alone && s.server.opts.Broker.Metadata.TopicOf(s.tenant, string(key)) != nil
 }

@@ -3,13 +3,14 @@ package redis
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // waiting is what a command that blocks waits for, gathered while it is tried.
 type waiting struct {
-	parts []broker.Interest
+	parts []shard.Interest
 	// missing says that a key holds nothing yet.
 	missing bool
 	// woken says that the command has been tried before.
@@ -18,8 +19,8 @@ type waiting struct {
 	pause time.Duration
 	// groups are those whose next entries are waited for, places where the client stands
 	// in their lines.
-	groups []*broker.CursorGroup
-	places map[*broker.CursorGroup]*broker.CursorPlace
+	groups []*redisgroups.Group
+	places map[*redisgroups.Group]*redisgroups.Place
 }
 
 // lineUp gives the client a place in the line of every group, where it keeps the one that
@@ -31,7 +32,7 @@ func (w *waiting) lineUp(rouse func()) {
 			continue
 		}
 		if w.places == nil {
-			w.places = map[*broker.CursorGroup]*broker.CursorPlace{}
+			w.places = map[*redisgroups.Group]*redisgroups.Place{}
 		}
 		w.places[g] = g.Wait(rouse)
 	}
@@ -46,8 +47,8 @@ func (w *waiting) leave() {
 
 // add has the command tried again when a stream has got entries behind those seen, or is
 // gone.
-func (w *waiting) add(p *broker.Partition, seen record.Offset) {
-	w.parts = append(w.parts, broker.Interest{Partition: p, Seen: seen, Stable: true})
+func (w *waiting) add(p *shard.Partition, seen record.Offset) {
+	w.parts = append(w.parts, shard.Interest{Partition: p, Seen: seen, Stable: true})
 }
 
 // The values of session.unblocked.
@@ -69,7 +70,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	defer w.leave()
 	for ; ; w.woken = true {
 		routes := s.server.opts.Broker.WatchRoutes() // before the look at what there is
-		rights := s.server.opts.Broker.WatchAccess()
+		rights := s.server.opts.Broker.Metadata.WatchAccess()
 		if s.accessChanged() && s.refused(s.readDenial(x)) {
 			return
 		}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -21,7 +21,7 @@ func in(st *stream, group []byte) redisstream.In {
 // propose has a command logged, and waits for its result.
 func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
-		s.server.opts.Broker.ProposeCursor(st.part, nil, c, func(r any, err error) {
+		s.server.opts.Broker.RedisGroups.ProposeCursor(st.part, nil, c, func(r any, err error) {
 			result, _ = r.(T)
 			done(err)
 		})
@@ -38,7 +38,7 @@ func (s *session) submit(st *stream, c redisstream.Command) {
 	x := &submitted{command: c}
 	s.leave(x, 0)
 	s.began()
-	s.server.opts.Broker.ProposeCursor(st.part, s.bundle(st.part), c, func(result any, err error) {
+	s.server.opts.Broker.RedisGroups.ProposeCursor(st.part, s.bundle(st.part), c, func(result any, err error) {
 		x.result, x.err = result, err
 		s.ended()
 	})
@@ -90,14 +90,14 @@ func (s *session) onlyAcks() bool {
 }
 
 // look calls fn with the state of a stream, on the loop of its shard.
-func (s *session) look(st *stream, fn func(broker.CursorView)) error {
-	return s.await(func(done func(error)) { s.server.opts.Broker.ViewCursors(st.part, fn, done) })
+func (s *session) look(st *stream, fn func(redisgroups.View)) error {
+	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.ViewCursors(st.part, fn, done) })
 }
 
 // lookAtGroup is look for one group. cursor.ErrUnknown.
 func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Group, redisstream.Log)) error {
 	missing := redisstream.ErrUnknown
-	err := s.look(st, func(v broker.CursorView) {
+	err := s.look(st, func(v redisgroups.View) {
 		if g := v.State.Group(st.part.ID(), string(name)); g != nil {
 			missing = nil
 			fn(g, v.Log)

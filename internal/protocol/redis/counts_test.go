@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -26,7 +27,7 @@ type transactor struct {
 func newTransactor(t *testing.T, b *broker.Broker, id string) *transactor {
 	x := &transactor{t: t, b: b, id: id}
 	x.call(func(done func(txn.Reply, error)) {
-		b.InitTransactions(&txn.Init{ID: id, Timeout: 600_000, Producer: -1, Epoch: -1}, done)
+		b.Groups.InitTransactions(&txn.Init{ID: id, Timeout: 600_000, Producer: -1, Epoch: -1}, done)
 	})
 	return x
 }
@@ -55,7 +56,7 @@ func (x *transactor) write(values ...string) *transactor {
 		x.t.Fatal(err)
 	}
 	answer := make(chan error, 1)
-	x.b.TopicOf("", "s").Partitions[0].AppendIn(&broker.Append{Batch: batch, Done: func(a *broker.Append) { answer <- a.Err }}, x.id)
+	x.b.Metadata.TopicOf("", "s").Partitions[0].AppendIn(&shard.Append{Batch: batch, Done: func(a *shard.Append) { answer <- a.Err }}, x.id)
 	if err := <-answer; err != nil {
 		x.t.Fatal(err)
 	}
@@ -66,11 +67,11 @@ func (x *transactor) write(values ...string) *transactor {
 // end returns once the marker is in the log.
 func (x *transactor) end(commit bool) {
 	x.t.Helper()
-	p := x.b.TopicOf("", "s").Partitions[0]
+	p := x.b.Metadata.TopicOf("", "s").Partitions[0]
 	appended := make(chan struct{}, 1)
-	x.b.NewWaiter(func() { appended <- struct{}{} }).Wait([]broker.Interest{{Partition: p, Seen: p.HighWatermark()}}, 1, forever)
+	x.b.NewWaiter(func() { appended <- struct{}{} }).Wait([]shard.Interest{{Partition: p, Seen: p.HighWatermark()}}, 1, forever)
 	x.call(func(done func(txn.Reply, error)) {
-		x.b.EndTransaction(&txn.End{ID: x.id, Producer: x.reply.Producer, Epoch: x.reply.Epoch, Commit: commit, Bumps: true}, done)
+		x.b.Groups.EndTransaction(&txn.End{ID: x.id, Producer: x.reply.Producer, Epoch: x.reply.Epoch, Commit: commit, Bumps: true}, done)
 	})
 	<-appended
 }

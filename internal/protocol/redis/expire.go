@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -114,7 +114,7 @@ func (s *session) expiry(key []byte) (at record.LogTime, found bool, err error) 
 		}
 		return 0, is == isQueue, nil
 	}
-	err = s.look(st, func(v broker.CursorView) {
+	err = s.look(st, func(v redisgroups.View) {
 		x := v.State.Stream(st.part.ID())
 		at, found = x.Expires, !x.Expired
 	})

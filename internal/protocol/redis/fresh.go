@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -30,7 +32,7 @@ func (s *session) barrier(shard record.ShardID) error {
 
 // client returns the session as the client of a command, or nil if it has switched replies off:
 // such a client may close at any time and still wants its commands carried out.
-func (s *session) client() broker.Client {
+func (s *session) client() shard.Client {
 	if s.quiet == silent {
 		return nil
 	}
@@ -43,7 +45,7 @@ func (s *session) Gone() bool { return s.peer.hungUp() }
 // admit is Broker.AdmitRequest for this connection, which ends if the client has gone.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
-	if s.quiet == silent && !b.Interrupted() { // see client
+	if s.quiet == silent && !b.Metadata.Interrupted() { // see client
 		return nil
 	}
 	err := b.AdmitRequest(s.peer.hungUp)
@@ -95,7 +97,7 @@ func (s *session) refreshKey(key []byte) error {
 	if st, is := s.find(key); is == isStream {
 		return s.barrier(st.part.Shard())
 	}
-	return s.barrier(s.server.opts.Broker.ItemShard(s.itemKey(key), true))
+	return s.barrier(s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true))
 }
 
 // refreshAll asks all shards at once.
@@ -113,15 +115,15 @@ func (s *session) refreshAll() (err error) {
 
 // group returns a group of a stream, and makes sure before it says that there is none.
 // cursor.ErrUnknown, also if the stream is nil.
-func (s *session) group(st *stream, name []byte) (*broker.CursorGroup, error) {
+func (s *session) group(st *stream, name []byte) (*redisgroups.Group, error) {
 	if st == nil {
 		return nil, redisstream.ErrUnknown
 	}
-	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
+	if g := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, name); g != nil {
 		return g, nil
 	}
 	err := s.barrier(st.part.Shard())
-	if g := s.server.opts.Broker.CursorGroup(st.part, name); g != nil {
+	if g := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, name); g != nil {
 		return g, nil
 	}
 	return nil, cmp.Or(err, redisstream.ErrUnknown)

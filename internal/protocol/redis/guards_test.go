@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -136,7 +136,7 @@ func TestRefusedAppendKeepsTheAck(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	made := make(chan error, 1)
-	b.CreateTopics([]broker.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "out", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ func auth(s *session, args [][]byte) {
 	user, password := defaultUser, string(args[len(args)-1])
 	if len(args) == 3 {
 		user = string(args[1])
-	} else if s.server.opts.Broker.User(defaultUser) == nil {
+	} else if s.server.opts.Broker.Metadata.User(defaultUser) == nil {
 		s.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 		return
 	}
@@ -102,8 +102,8 @@ func (s *session) login(user, password string) bool {
 	_ = s.admit() // a known user logs in without a majority too
 	var rights *access.Snapshot
 	known, err := b.Lookup(func() bool {
-		rights = b.AccessSnapshot()
-		return rights.Authenticate(user, password, s.principal.Loopback) && b.MayConnect(user, s.tenant)
+		rights = b.Metadata.AccessSnapshot()
+		return rights.Authenticate(user, password, s.principal.Loopback) && b.Metadata.MayConnect(user, s.tenant)
 	})
 	if !known {
 		if s.failLogin(user); !s.failed(err) {

@@ -74,7 +74,7 @@ func flush(s *session, args [][]byte) {
 			}
 		}
 		// A value may have hidden a stream of its name.
-		if t := s.server.opts.Broker.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
+		if t := s.server.opts.Broker.Metadata.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 			done := make(chan error, 1)
 			under = append(under, done)
 			s.server.opts.Broker.DeleteStream(t, func(err error) { done <- err })

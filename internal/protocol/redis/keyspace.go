@@ -29,12 +29,12 @@ const values = 1 << item.HashBits
 // most logarithmic time.
 func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	return func(yield func(keyOf) bool) {
-		for t := range s.server.opts.Broker.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
+		for t := range s.server.opts.Broker.Metadata.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
 			if s.value([]byte(t.Name)) == nil && !yield(keyOf{t.Name, isStream, uint64(t.ID)}) {
 				return
 			}
 		}
-		for p := range s.server.opts.Broker.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
+		for p := range s.server.opts.Broker.Items.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
 			if !yield(keyOf{p.Name, isString, values | p.Hash}) {
 				return
 			}
@@ -46,11 +46,11 @@ func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 // false if there is none.
 func (s *session) randomKey() (string, bool) {
 	b := s.server.opts.Broker
-	streams := b.CountLogs(s.tenant)
+	streams := b.Metadata.CountLogs(s.tenant)
 	random := immutable.HashNumber(uint64(s.server.opts.Clock.Now().UnixNano()))
 	start := values | random%values
-	if n := int(random % uint64(max(streams+b.CountItems(s.tenant, itemTable), 1))); n < streams {
-		start = uint64(b.NthLog(s.tenant, n))
+	if n := int(random % uint64(max(streams+b.Items.CountItems(s.tenant, itemTable), 1))); n < streams {
+		start = uint64(b.Metadata.NthLog(s.tenant, n))
 	}
 	for _, from := range [...]uint64{start, 0} {
 		for k := range s.keysFrom(from) {
@@ -78,17 +78,17 @@ func (s *session) keys() []keyOf {
 func (s *session) countKeys() int {
 	b := s.server.opts.Broker
 	if s.server.opts.Access.DescribesAll(s.principal, s.tenant) {
-		return b.CountLogs(s.tenant) + b.CountItems(s.tenant, itemTable)
+		return b.Metadata.CountLogs(s.tenant) + b.Items.CountItems(s.tenant, itemTable)
 	}
-	n := s.server.streamCounts.get(countKey{s.principal, s.tenant, b.AccessVersion()}, func() (n int) {
-		for t := range b.LogsFrom(s.tenant, 0) {
+	n := s.server.streamCounts.get(countKey{s.principal, s.tenant, b.Metadata.AccessVersion()}, func() (n int) {
+		for t := range b.Metadata.LogsFrom(s.tenant, 0) {
 			if s.mayDescribe(t.Name) {
 				n++
 			}
 		}
 		return n
 	})
-	b.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
+	b.Items.Items(s.tenant, itemTable, func(name string, _ *item.Item) bool {
 		if s.mayDescribe(name) {
 			n++
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -34,7 +35,7 @@ func (c *counting) DescribesAll(access.Principal, string) bool { return !c.restr
 func createStreams(t *testing.T, b *broker.Broker, names []string) {
 	answers := make(chan error, len(names))
 	for _, name := range names {
-		b.CreateStream("", name, func(_ *broker.Topic, err error) { answers <- err })
+		b.CreateStream("", name, func(_ *shard.Topic, err error) { answers <- err })
 	}
 	for range names {
 		if err := <-answers; err != nil {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
@@ -19,7 +19,7 @@ type transaction struct {
 	bytes   int
 	watched []watched
 	// bundles gather the writes of a running transaction, one for each shard.
-	bundles []*broker.Bundle
+	bundles []*shard.Bundle
 }
 
 // queued is a command that waits for EXEC.
@@ -36,7 +36,7 @@ type watched struct {
 
 // state is what a key holds, as far as it shows whether that has changed.
 type state struct {
-	part        *broker.Partition
+	part        *shard.Partition
 	floor, high record.Offset
 	length      int64
 	version     uint64 // of a value
@@ -125,12 +125,12 @@ func execCommand(s *session, _ [][]byte) {
 }
 
 // bundle returns what gathers the writes to a partition's shard, nil outside a transaction.
-func (s *session) bundle(p *broker.Partition) *broker.Bundle {
+func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 	t := &s.multi
 	if !t.running {
 		return nil
 	}
-	i := slices.IndexFunc(t.bundles, func(b *broker.Bundle) bool { return b.Shard() == p.Shard() })
+	i := slices.IndexFunc(t.bundles, func(b *shard.Bundle) bool { return b.Shard() == p.Shard() })
 	if i < 0 {
 		i, t.bundles = len(t.bundles), append(t.bundles, s.server.opts.Broker.NewBundle(p.Shard()))
 		t.bundles[i].Client = s.client()
@@ -167,13 +167,13 @@ func (s *session) lockWatchers() (unlock func(), err error) {
 	var held *item.Item
 	unlock = func() {
 		if s.settle(); held != nil {
-			b.PutItem(&item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
+			b.Items.PutItem(&item.Put{Key: key, Was: held.Version, Delete: true}, true, func(*item.Item, error) {})
 		}
 		s.server.watchers.Unlock()
 	}
 	for b.Replicated(record.MetadataShard) && held == nil {
 		err := s.await(func(done func(error)) {
-			b.ForceItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
+			b.Items.ForceItem(&item.Put{Key: key, Ends: record.LogTime(s.now() + watchLease.Milliseconds())}, true, func(i *item.Item, err error) {
 				if errors.Is(err, item.ErrChanged) {
 					s.server.opts.Clock.AfterFunc(watchRetry, func() { done(nil) })
 					return

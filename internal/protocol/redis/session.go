@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -31,7 +31,7 @@ type session struct {
 	packer  packer
 	open    []*adding // being filled, each for another stream
 	flying  []*adding // handed over
-	result  broker.Result
+	result  shard.Result
 	fields  [][]byte // of the entry being written
 	// entrySize is about how many bytes an entry of the latest read took.
 	entrySize int
@@ -44,8 +44,8 @@ type session struct {
 	// rouse sets roused, and puts something into wake.
 	roused    atomic.Bool
 	wake      chan struct{}
-	waiter    *broker.Waiter // nil before the first command that blocks
-	unblocked atomic.Int32   // set by CLIENT UNBLOCK
+	waiter    *shard.Waiter // nil before the first command that blocks
+	unblocked atomic.Int32  // set by CLIENT UNBLOCK
 }
 
 // peer is the client, as far as a command that blocks needs it.
@@ -168,7 +168,7 @@ func (s *session) refuse(c *command, args [][]byte) string {
 	case c.arity > 0 && len(args) != c.arity, len(args) < -c.arity:
 		return "ERR wrong number of arguments for '" + c.full + "' command"
 	}
-	s.authorizedAt = s.server.opts.Broker.AccessVersion()
+	s.authorizedAt = s.server.opts.Broker.Metadata.AccessVersion()
 	return s.commandDenial(c, args)
 }
 

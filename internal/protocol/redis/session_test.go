@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -66,11 +68,11 @@ func TestLogin(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	done := make(chan error, 1)
-	b.PutUser(&broker.UserSpec{Name: "ann", Password: "secret"}, func(_ bool, err error) { done <- err })
+	b.Metadata.PutUser(&metadata.UserSpec{Name: "ann", Password: "secret"}, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	b.SetPermission("ann", "", "", "^orders", "^orders", func(err error) { done <- err })
+	b.Metadata.SetPermission("ann", "", "", "^orders", "^orders", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -225,11 +227,11 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	t.Cleanup(end)
 	address, _ := serveOver(t, b, b)
 	made := make(chan error, 1)
-	b.DeclareQueue(&broker.QueueSpec{Name: "q", Durable: true, Settings: broker.DefaultQueueSettings()}, func(_ *broker.Queue, _ bool, err error) { made <- err })
+	b.DeclareQueue(&broker.QueueSpec{Name: "q", Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) { made <- err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}
-	b.CreateTopics([]broker.NewTopic{{Name: "three", Partitions: 3, Replication: -1}}, false, func(r []broker.TopicResult) { made <- r[0].Err })
+	b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "three", Partitions: 3, Replication: -1}}, false, func(r []metadata.TopicResult) { made <- r[0].Err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +252,7 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	// The later of two keys with one Kafka name gets another.
 	c.expect("$3 1-1", "XADD", "a:b", "1-1", "x", "y")
 	c.expect("$3 1-1", "XADD", "a.b", "1-1", "x", "y")
-	if got := b.Topic("a.b"); got == nil || got.Name != "a.b" || got.ID != b.TopicOf("", "a:b").ID {
+	if got := b.Metadata.Topic("a.b"); got == nil || got.Name != "a.b" || got.ID != b.Metadata.TopicOf("", "a:b").ID {
 		t.Error("Kafka does not see a:b as a.b")
 	}
 }

@@ -3,7 +3,7 @@ package redis
 import (
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -11,8 +11,8 @@ import (
 // stream is what a key stands for: a stream or a topic of one partition by its name, or one
 // partition of a topic by the name topic:{number}.
 type stream struct {
-	topic *broker.Topic
-	part  *broker.Partition
+	topic *shard.Topic
+	part  *shard.Partition
 	alone bool // the key is the name of the topic, which has no other partition
 }
 
@@ -65,7 +65,7 @@ func (s *session) find(key []byte) (*stream, kind) {
 }
 
 func (s *Server) find(tenant string, key []byte) (*stream, kind) {
-	t := s.opts.Broker.TopicOf(tenant, string(key))
+	t := s.opts.Broker.Metadata.TopicOf(tenant, string(key))
 	if t == nil {
 		return s.findPartition(tenant, key)
 	}
@@ -80,7 +80,7 @@ func (s *Server) find(tenant string, key []byte) (*stream, kind) {
 
 // findPartition returns what topic:{number} stands for.
 func (s *Server) findPartition(tenant string, key []byte) (*stream, kind) {
-	t, n := s.opts.Broker.PartitionByKey(tenant, string(key))
+	t, n := s.opts.Broker.Metadata.PartitionByKey(tenant, string(key))
 	if t == nil {
 		return nil, nothing
 	}
@@ -123,7 +123,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	err := s.await(func(done func(error)) {
-		s.server.opts.Broker.CreateStream(s.tenant, string(key), func(_ *broker.Topic, err error) { done(err) })
+		s.server.opts.Broker.CreateStream(s.tenant, string(key), func(_ *shard.Topic, err error) { done(err) })
 	})
 	if err != nil {
 		s.Error(errorText(err))

@@ -22,7 +22,7 @@ func (s *session) itemKey(key []byte) item.Key {
 
 // value returns the value that a key holds, nil if there is none.
 func (s *session) value(key []byte) *item.Item {
-	return s.server.opts.Broker.Item(s.itemKey(key), true)
+	return s.server.opts.Broker.Items.Item(s.itemKey(key), true)
 }
 
 // readValue returns the value that a key holds. ok is false if it holds a stream, which was
@@ -56,7 +56,7 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 			c.Was = was.Version
 		}
 		err := s.await(func(done func(error)) {
-			s.server.opts.Broker.PutItem(c, true, func(_ *item.Item, err error) { done(err) })
+			s.server.opts.Broker.Items.PutItem(c, true, func(_ *item.Item, err error) { done(err) })
 		})
 		if !errors.Is(err, item.ErrChanged) {
 			return err

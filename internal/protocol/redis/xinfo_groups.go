@@ -1,7 +1,7 @@
 package redis
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -36,7 +36,7 @@ func (s *session) describe(st *stream, g *redisstream.Group, loans int, left *in
 		return some
 	}
 	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), loans: list(nil)}
-	here := s.server.opts.Broker.CursorGroup(st.part, []byte(x.name))
+	here := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, []byte(x.name))
 	for _, c := range g.Consumers() {
 		x.consumers = append(x.consumers, consumerInfo{c.Name(), c.Pending(), max(c.Seen(), here.LastPoll(c.Name())), c.Active(), list(c)})
 	}
@@ -54,7 +54,7 @@ type streamInfo struct {
 // survey returns what there is to tell of a stream; see describe for loans.
 func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
 	x, left := &streamInfo{}, maxListed
-	err := s.look(st, func(v broker.CursorView) {
+	err := s.look(st, func(v redisgroups.View) {
 		x.Ends, x.state = v.Log.Ends(), v.State.Stream(st.part.ID())
 		for _, g := range v.State.Groups(st.part.ID()) {
 			x.groups = append(x.groups, s.describe(st, g, loans, &left))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -16,7 +17,7 @@ var errMuch = errors.New("the answer would be too large: ask for fewer entries a
 // walk calls fn for the entries of a stream in the offsets [from, to), until it returns
 // false. The record is valid only during the call. want is about how many will be needed.
 // It waits while the memory budget has no room for the next entry.
-func (s *session) walk(p *broker.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
+func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
 	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
 	limit := p.LastStable()
 	slack, lacks := leastRead, 0 // lacks is the bytes of a batch or an entry that did not fit
@@ -101,7 +102,7 @@ func insertArray(w *resp.Writer, mark, n int) {
 
 // writeEntries writes the entries in [from, to) as an array, and returns how many: at most
 // count, and no more once the answers have grown to full bytes.
-func (s *session) writeEntries(p *broker.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
+func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count int64, full int) (n int, err error) {
 	mark := len(s.B)
 	if err := s.walk(p, from, to, count, func(i id, r *record.Record) bool {
 		s.writeEntry(i, r)
@@ -116,7 +117,7 @@ func (s *session) writeEntries(p *broker.Partition, from, to record.Offset, coun
 }
 
 // writeRange is writeEntries for an answer that must be complete. errMuch.
-func (s *session) writeRange(p *broker.Partition, from, to record.Offset, count int64) error {
+func (s *session) writeRange(p *shard.Partition, from, to record.Offset, count int64) error {
 	mark := len(s.B)
 	_, err := s.writeEntries(p, from, to, count, s.maxReply())
 	if len(s.B) >= s.maxReply() {
@@ -164,7 +165,7 @@ func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 }
 
 // offsets returns where in a stream the range lies.
-func (x *rangeOf) offsets(p *broker.Partition) (from, to record.Offset, err error) {
+func (x *rangeOf) offsets(p *shard.Partition) (from, to record.Offset, err error) {
 	limit := p.LastStable()
 	if from, err = p.FindID(x.first, limit); err != nil || x.last == mostID {
 		return from, limit, err
@@ -210,7 +211,7 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 
 // writeReversed is writeEntries with the last entry first. It reads backwards piece by
 // piece.
-func (s *session) writeReversed(p *broker.Partition, from, to record.Offset, count int64) error {
+func (s *session) writeReversed(p *shard.Partition, from, to record.Offset, count int64) error {
 	mark, n := len(s.B), int64(0)
 	step := record.Offset(min(count, maxBatchCount))
 	var starts []int

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -143,10 +144,10 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 
 // deliver writes the next entries of a group once they are the consumer's, and returns how
 // many.
-func (s *session) deliver(g *broker.CursorGroup, x *groupRead, most, full int) (int, error) {
+func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (int, error) {
 	mark := len(s.B)
 	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // of the entries that are offered
-	d := &broker.CursorDelivery{Consumer: string(x.consumer), Most: most, Settled: x.settled}
+	d := &redisgroups.Delivery{Consumer: string(x.consumer), Most: most, Settled: x.settled}
 	d.Each = func(i id, r *record.Record) bool {
 		if x.claims {
 			s.writeRedelivered(i, r, 0, 0)

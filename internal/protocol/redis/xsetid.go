@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -100,9 +100,9 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 }
 
 // ends returns where a stream begins and ends, with all that was acknowledged.
-func (s *session) ends(st *stream) (e broker.Ends, err error) {
+func (s *session) ends(st *stream) (e shard.Ends, err error) {
 	err = s.await(func(done func(error)) {
-		st.part.Ends(func(x broker.Ends, err error) {
+		st.part.Ends(func(x shard.Ends, err error) {
 			e = x
 			done(err)
 		})

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -21,7 +24,7 @@ type overBroker struct{ b *broker.Broker }
 // queue is a Queue of the broker.
 type queue struct {
 	e *overBroker
-	q *broker.Queue
+	q *queues.Queue
 }
 
 func (e *overBroker) Cluster() [16]byte { return e.b.ClusterID() }
@@ -35,7 +38,7 @@ func (e *overBroker) Queue(tenant, name string) Queue {
 
 // usable reports whether SQS can use a queue: it outlives whoever declared it, and
 // records leave it when they are deleted.
-func usable(q *broker.Queue) bool {
+func usable(q *queues.Queue) bool {
 	if q == nil || q.IsStream() {
 		return false
 	}
@@ -45,7 +48,7 @@ func usable(q *broker.Queue) bool {
 
 func (e *overBroker) Queues(tenant string) iter.Seq[Queue] {
 	return func(yield func(Queue) bool) {
-		for q := range e.b.Queues(tenant) {
+		for q := range e.b.ListQueues(tenant) {
 			if usable(q) && !yield(&queue{e, q}) {
 				return
 			}
@@ -54,15 +57,15 @@ func (e *overBroker) Queues(tenant string) iter.Seq[Queue] {
 }
 
 func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error) {
-	if !e.b.Tenant(tenant) {
+	if !e.b.Metadata.Tenant(tenant) {
 		done := make(chan error, 1)
-		e.b.CreateTenant(tenant, broker.TenantInfo{}, func(_ bool, err error) { done <- err })
+		e.b.Metadata.CreateTenant(tenant, metadata.TenantInfo{}, func(_ bool, err error) { done <- err })
 		if err := <-done; err != nil {
 			return nil, false, err
 		}
 	}
 	type answer struct {
-		q       *broker.Queue
+		q       *queues.Queue
 		created bool
 		err     error
 	}
@@ -70,14 +73,14 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	if err != nil {
 		return nil, false, err
 	}
-	asked := broker.DefaultQueueSettings()
+	asked := queues.DefaultQueueSettings()
 	c.ask(&asked, new(Config))
 	done := make(chan answer, 1)
-	e.b.DeclareQueue(&broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *broker.Queue, created bool, err error) {
+	e.b.DeclareQueue(&broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *queues.Queue, created bool, err error) {
 		done <- answer{q, created, err}
 	})
 	a := <-done
-	if t := e.b.TopicOf(tenant, name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
+	if t := e.b.Metadata.TopicOf(tenant, name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 		return nil, false, nameOfLog(name)
 	}
 	if a.err != nil {
@@ -88,7 +91,7 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 
 // ask sets what the attributes of a queue ask of the engine, as far as they differ from
 // what they were: what another protocol has asked for stays.
-func (c *Config) ask(s *broker.QueueSettings, was *Config) {
+func (c *Config) ask(s *queues.QueueSettings, was *Config) {
 	if c.Created != was.Created { // it is being created
 		s.Grouped, s.Fair, s.InFlightLimit = c.FIFO(), !c.FIFO(), maxInFlight
 		s.DeliveryLimit = -1
@@ -102,7 +105,7 @@ func (c *Config) ask(s *broker.QueueSettings, was *Config) {
 	}
 	switch m := c.moving(); {
 	case m != nil:
-		s.Drain = broker.Drain{Below: m.Below, To: m.To, Rate: int32(m.Rate)}
+		s.Drain = queues.Drain{Below: m.Below, To: m.To, Rate: int32(m.Rate)}
 	case was.moving() != nil: // what is on its way still goes there
 		s.Drain.Below = 0
 	}
@@ -125,13 +128,13 @@ func (q *queue) ID() record.PartitionID { return q.q.ID() }
 func (q *queue) IsTopic() bool { return q.q.Definition() == nil }
 
 func (q *queue) Config() *Config {
-	c, _ := q.q.Topic().ReadProtocolAttributes(broker.SQSAttributes, readConfig).(*Config)
+	c, _ := q.q.Topic().ReadProtocolAttributes(shard.SQSAttributes, readConfig).(*Config)
 	return c
 }
 
 // readConfig returns the *Config in the notes of a topic. Those that cannot be read are of
 // a newer version: it is as if another protocol had made the queue.
-func readConfig(t *broker.Topic) any {
+func readConfig(t *shard.Topic) any {
 	c, err := DecodeConfig(t.ProtocolAttributes)
 	if err != nil {
 		c = new(Config)
@@ -145,8 +148,8 @@ func readConfig(t *broker.Topic) any {
 func (q *queue) Change(fn func(*Config) error) error {
 	for {
 		t := q.q.Topic()
-		was := t.ReadProtocolAttributes(broker.SQSAttributes, readConfig).(*Config)
-		change := &broker.QueueChange{Was: t.ProtocolAttributes}
+		was := t.ReadProtocolAttributes(shard.SQSAttributes, readConfig).(*Config)
+		change := &metadata.QueueChange{Was: t.ProtocolAttributes}
 		c := was.Clone()
 		if err := fn(c); err != nil {
 			return err
@@ -215,10 +218,10 @@ func (q *queue) Send(all []Outgoing) []Sent {
 			continue
 		}
 		left.Add(1)
-		q.e.b.PublishQuietly(&broker.Publish{
-			Batch: batch, Targets: []*broker.Queue{q.q}, Client: m.Client,
-			Info: broker.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: broker.Conditions{DedupKey: m.DedupKey},
-			Done: func(p *broker.Publish) {
+		q.e.b.Queues.PublishQuietly(&queues.Publish{
+			Batch: batch, Targets: []*queues.Queue{q.q}, Client: m.Client,
+			Info: queues.BatchInfo{Delay: q.delay(m), Bytes: int64(len(m.Record.Value))}, Conditions: shard.Conditions{DedupKey: m.DedupKey},
+			Done: func(p *queues.Publish) {
 				sent[i] = Sent{p.Base, p.Err}
 				left.Done()
 			},
@@ -247,19 +250,19 @@ func (q *queue) Progress() Progress {
 	how := q.q.Draining()
 	return Progress{
 		Next: q.q.Partition().HighWatermark(), Left: q.q.Stats().Letters,
-		Running: how == broker.DrainRuns, Lost: how == broker.DrainStuck,
+		Running: how == queues.DrainRuns, Lost: how == queues.DrainStuck,
 	}
 }
 
-func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, error) {
+func (q *queue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error) {
 	type answer struct {
-		got []broker.Delivery
+		got []queues.Delivery
 		err error
 	}
 	done := make(chan answer, 1)
-	cancel := q.q.Receive(&broker.ReceiveSpec{
+	cancel := q.q.Receive(&queues.ReceiveSpec{
 		Owner: spec.Attempt, Again: spec.Attempt != "", Max: spec.Max, For: spec.For, Wait: time.Duration(spec.Wait) * time.Millisecond,
-		Done: func(got []broker.Delivery, err error) {
+		Done: func(got []queues.Delivery, err error) {
 			if spec.Arrived != nil {
 				bytes := 0
 				for i := range got {
@@ -274,7 +277,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 	var denied error
 	answered := false
 	for {
-		rights := q.e.b.WatchAccess()
+		rights := q.e.b.Metadata.WatchAccess()
 		if spec.Authorize != nil {
 			denied = spec.Authorize()
 		}
@@ -296,19 +299,19 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, 
 		a = <-done
 	}
 	if len(a.got) > 0 { // they came when nobody waited any more
-		leases := make([]broker.LeaseID, len(a.got))
+		leases := make([]queues.LeaseID, len(a.got))
 		for i := range a.got {
 			leases[i] = a.got[i].Lease
 		}
-		q.q.SettleTimedLease(broker.Release, true, leases, func([]error, error) {})
+		q.q.SettleTimedLease(queues.Release, true, leases, func([]error, error) {})
 	}
 	return nil, denied
 }
 
-func (q *queue) Accept(leases []broker.LeaseID, strict bool) []error {
+func (q *queue) Accept(leases []queues.LeaseID, strict bool) []error {
 	errs := make([]error, len(leases))
 	var left sync.WaitGroup
-	q.q.SettleTimedLease(broker.Accept, strict, leases, collect(errs, &left))
+	q.q.SettleTimedLease(queues.Accept, strict, leases, collect(errs, &left))
 	left.Wait()
 	return errs
 }
@@ -318,7 +321,7 @@ func (q *queue) Extend(all []Extension) []error {
 	errs := make([]error, len(all))
 	var left sync.WaitGroup
 	for i, x := range all {
-		q.q.Extend([]broker.LeaseID{x.Lease}, x.For, maxVisibility*1000, collect(errs[i:i+1], &left))
+		q.q.Extend([]queues.LeaseID{x.Lease}, x.For, maxVisibility*1000, collect(errs[i:i+1], &left))
 	}
 	left.Wait()
 	return errs

@@ -3,9 +3,9 @@ package sqs
 import (
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 func TestDeadLetterKeepsItsFirstReceive(t *testing.T) {

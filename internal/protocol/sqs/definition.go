@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -24,7 +25,7 @@ type Definition struct {
 
 // DefinitionOf returns what SQS has set on a queue or topic, nil if nothing. whole means that
 // SQS created it, so that the definition is all that is needed to create it again.
-func DefinitionOf(q *broker.Queue) (d *Definition, whole bool) {
+func DefinitionOf(q *queues.Queue) (d *Definition, whole bool) {
 	t := q.Topic()
 	c, err := DecodeConfig(t.ProtocolAttributes)
 	if err != nil || c.Created == 0 {

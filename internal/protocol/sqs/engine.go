@@ -4,7 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -51,10 +52,10 @@ type Queue interface {
 	Send(all []Outgoing) []Sent
 	// Receive returns messages, none if there were none until spec.Wait had passed or
 	// ctx was done.
-	Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, error)
+	Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error)
 	// Accept deletes messages that were received; strict refuses leases whose time has
 	// passed. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
-	Accept(leases []broker.LeaseID, strict bool) []error
+	Accept(leases []queues.LeaseID, strict bool) []error
 	// Extend sets new ends for leases, in order, and returns the outcome of each when all
 	// are durable: broker.ErrTooLong if a message would be invisible for longer than
 	// Amazon allows.
@@ -86,7 +87,7 @@ type Outgoing struct {
 	// minutes.
 	DedupKey [16]byte
 	// Client is the request that sends it, nil for the server's own messages.
-	Client broker.Client
+	Client shard.Client
 }
 
 // Sent is what became of it.
@@ -114,6 +115,6 @@ type Receive struct {
 
 // Extension is a new end for a lease.
 type Extension struct {
-	Lease broker.LeaseID
+	Lease queues.LeaseID
 	For   int64 // ms from now on; 0 ends it
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -169,7 +170,7 @@ func (q *memoryQueue) Send(all []Outgoing) []Sent {
 	return sent
 }
 
-func (q *memoryQueue) Receive(ctx context.Context, spec *Receive) ([]broker.Delivery, error) {
+func (q *memoryQueue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(spec.Wait)*time.Millisecond)
 	defer cancel()
 	for {
@@ -185,7 +186,7 @@ func (q *memoryQueue) Receive(ctx context.Context, spec *Receive) ([]broker.Deli
 	}
 }
 
-func (q *memoryQueue) take(spec *Receive) (got []broker.Delivery, arrived <-chan struct{}) {
+func (q *memoryQueue) take(spec *Receive) (got []queues.Delivery, arrived <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, m := range q.messages {
@@ -194,8 +195,8 @@ func (q *memoryQueue) take(spec *Receive) (got []broker.Delivery, arrived <-chan
 		}
 		q.leases++
 		m.lease, m.visible = q.leases, q.e.now().Add(time.Duration(spec.For)*time.Millisecond)
-		got = append(got, broker.Delivery{
-			Lease: broker.LeaseID{Partition: q.id, Offset: m.record.Offset, Term: 1, Counter: m.lease}, Record: m.record, Attempts: m.attempts,
+		got = append(got, queues.Delivery{
+			Lease: queues.LeaseID{Partition: q.id, Offset: m.record.Offset, Term: 1, Counter: m.lease}, Record: m.record, Attempts: m.attempts,
 		})
 		m.attempts++
 	}
@@ -203,7 +204,7 @@ func (q *memoryQueue) take(spec *Receive) (got []broker.Delivery, arrived <-chan
 }
 
 // of judges a lease.
-func (q *memoryQueue) of(id broker.LeaseID) (*memoryMessage, error) {
+func (q *memoryQueue) of(id queues.LeaseID) (*memoryMessage, error) {
 	m := q.messages[id.Offset]
 	switch {
 	case m.deleted:
@@ -216,7 +217,7 @@ func (q *memoryQueue) of(id broker.LeaseID) (*memoryMessage, error) {
 	return m, nil
 }
 
-func (q *memoryQueue) Accept(leases []broker.LeaseID, strict bool) []error {
+func (q *memoryQueue) Accept(leases []queues.LeaseID, strict bool) []error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	each := make([]error, len(leases))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -28,7 +28,7 @@ func seal(cluster [16]byte, b []byte) []byte {
 }
 
 // receiptOf returns the receipt handle of a lease.
-func receiptOf(cluster [16]byte, id broker.LeaseID) string {
+func receiptOf(cluster [16]byte, id queues.LeaseID) string {
 	b := make([]byte, 0, 48)
 	b = append(b, receiptVersion)
 	for _, v := range [...]uint64{uint64(id.Partition), uint64(id.Offset), uint64(id.Term), id.Counter} {
@@ -39,7 +39,7 @@ func receiptOf(cluster [16]byte, id broker.LeaseID) string {
 
 // parseReceipt returns the lease that a receipt handle stands for; ok is false if it
 // is none of this cluster.
-func parseReceipt(cluster [16]byte, handle string) (id broker.LeaseID, ok bool) {
+func parseReceipt(cluster [16]byte, handle string) (id queues.LeaseID, ok bool) {
 	b, err := base64.StdEncoding.DecodeString(handle)
 	if err != nil || len(b) <= receiptSum || b[0] != receiptVersion {
 		return id, false
@@ -57,7 +57,7 @@ func parseReceipt(cluster [16]byte, handle string) (id broker.LeaseID, ok bool) 
 		}
 		fields[i], rest = v, rest[n:]
 	}
-	return broker.LeaseID{
+	return queues.LeaseID{
 		Partition: record.PartitionID(fields[0]), Offset: record.Offset(fields[1]), Term: record.Term(fields[2]), Counter: fields[3],
 	}, len(rest) == 0
 }

@@ -1,7 +1,7 @@
 package sqs
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -48,7 +48,7 @@ func (r *request) receiveMessage(in *receiveInput) (*receiveOutput, error) {
 
 // receiveReserved receives as many messages as the memory budget has room for. A long poll
 // reserves nothing while it waits: the broker reserves its messages until they arrive.
-func (r *request) receiveReserved(spec *Receive) (got []broker.Delivery, err error) {
+func (r *request) receiveReserved(spec *Receive) (got []queues.Delivery, err error) {
 	size := r.queue.MessageSize()
 	spec.Arrived = r.HoldMessages
 	if size*spec.Max <= budget.Allowance || spec.Attempt != "" { // a repeated attempt must get the same messages
@@ -69,7 +69,7 @@ func (r *request) receiveReserved(spec *Receive) (got []broker.Delivery, err err
 
 // firstReceive returns when a message was received first, in ms, as far as that is
 // known. A dead letter keeps the time, until it is moved back.
-func (r *request) firstReceive(d *broker.Delivery, m *received) int64 {
+func (r *request) firstReceive(d *queues.Delivery, m *received) int64 {
 	if m.firstReceive > 0 && m.source != r.queue.Name() {
 		return m.firstReceive
 	}

@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -69,7 +70,7 @@ func toRecord(m *sendEntry, deduplication, trace []byte, sender string, now int6
 // that the server writes; a checksum of the value then tells the two apart.
 func typeKey(name, value []byte) string {
 	switch string(name) {
-	case headerDeduplication, headerTrace, headerSender, broker.HeaderDeaths:
+	case headerDeduplication, headerTrace, headerSender, deadletter.HeaderDeaths:
 	default:
 		if !record.InternalHeader(name) {
 			return string(name)
@@ -140,11 +141,11 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 			if named == nil {
 				_ = json.Unmarshal(value, &types) // what is no list is somebody else's
 			}
-		case broker.HeaderDeaths:
-			if deaths, err := broker.Deaths(r); err == nil && len(deaths) > 0 {
+		case deadletter.HeaderDeaths:
+			if deaths, err := deadletter.Deaths(r); err == nil && len(deaths) > 0 {
 				m.source, m.firstReceive = deaths[0].Queue, deaths[0].FirstReceive
 			}
-		case broker.HeaderOrigin:
+		case deadletter.HeaderOrigin:
 			if len(value) == 16 {
 				m.partition = record.PartitionID(binary.BigEndian.Uint64(value))
 				m.offset = record.Offset(binary.BigEndian.Uint64(value[8:]))
@@ -212,7 +213,7 @@ func isID(b []byte) bool {
 }
 
 // message returns what a receive is told of a delivery.
-func (r *request) message(d *broker.Delivery, in *receiveInput) message {
+func (r *request) message(d *queues.Delivery, in *receiveInput) message {
 	m := fromRecord(&d.Record, r.queue.ID())
 	cluster := r.engine.Cluster()
 	out := message{
@@ -234,7 +235,7 @@ func (r *request) message(d *broker.Delivery, in *receiveInput) message {
 
 // systemAttributes returns what the service itself says of a message, as far as a
 // receive asks for it.
-func (r *request) systemAttributes(d *broker.Delivery, m *received, in *receiveInput) (all []queueAttribute) {
+func (r *request) systemAttributes(d *queues.Delivery, m *received, in *receiveInput) (all []queueAttribute) {
 	add := func(name, value string) {
 		if value != "" && (selected(in.AttributeNames, name) || selected(in.SystemNames, name)) {
 			all = append(all, queueAttribute{name, value})

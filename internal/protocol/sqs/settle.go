@@ -4,14 +4,15 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // Deleting messages, and changing for how long they are invisible.
 
 // lease returns the lease of a receipt handle of the request's queue.
-func (r *request) lease(handle string) (broker.LeaseID, error) {
+func (r *request) lease(handle string) (queues.LeaseID, error) {
 	if handle == "" {
-		return broker.LeaseID{}, missing("ReceiptHandle")
+		return queues.LeaseID{}, missing("ReceiptHandle")
 	}
 	id, ok := parseReceipt(r.engine.Cluster(), handle)
 	if !ok || id.Partition != r.queue.ID() {
@@ -28,7 +29,7 @@ func (r *request) deleteMessage(in *deleteMessageInput) (*none, error) {
 	if err != nil {
 		return nil, err
 	}
-	return new(none), r.deletion(in.ReceiptHandle, r.queue.Accept([]broker.LeaseID{id}, r.queue.Config().FIFO())[0])
+	return new(none), r.deletion(in.ReceiptHandle, r.queue.Accept([]queues.LeaseID{id}, r.queue.Config().FIFO())[0])
 }
 
 // deletion judges the answer to the deletion of a message. One that is deleted already is
@@ -52,7 +53,7 @@ func (r *request) deleteMessageBatch(in *deleteBatchInput) (*deleteBatchOutput, 
 		return nil, err
 	}
 	out := new(deleteBatchOutput)
-	var leases []broker.LeaseID
+	var leases []queues.LeaseID
 	var entries []*deleteEntry
 	for i := range in.Entries {
 		e := &in.Entries[i]

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // MaxRecord is the longest field that is read from text, in bytes.

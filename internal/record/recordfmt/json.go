@@ -7,8 +7,8 @@ import (
 	"io"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // line is a record as one JSON object. Bytes that are not text have a name of

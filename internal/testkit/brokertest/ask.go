@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -39,7 +41,7 @@ func buildAt(h record.Header, timestamp int64, values []string) []byte {
 }
 
 // Create creates a topic and waits for it.
-func (n *Node) Create(name string, partitions int32, config ...broker.Config) *broker.Topic {
+func (n *Node) Create(name string, partitions int32, config ...metadata.Config) *shard.Topic {
 	n.tb.Helper()
 	t, err := n.TryCreate(name, partitions, config...)
 	if err != nil {
@@ -49,14 +51,14 @@ func (n *Node) Create(name string, partitions int32, config ...broker.Config) *b
 }
 
 // CreateQueue creates a queue and waits for it.
-func (n *Node) CreateQueue(name string, change ...func(*broker.QueueSettings)) *broker.Queue {
+func (n *Node) CreateQueue(name string, change ...func(*queues.QueueSettings)) *queues.Queue {
 	n.tb.Helper()
-	settings := broker.DefaultQueueSettings()
+	settings := queues.DefaultQueueSettings()
 	for _, f := range change {
 		f(&settings)
 	}
-	t, err := n.one(func(done func([]broker.TopicResult)) {
-		n.CreateTopics([]broker.NewTopic{{Name: name, Partitions: 1, Replication: -1, Queue: &settings}}, false, done)
+	t, err := n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1, Queue: &settings}}, false, done)
 	})
 	if err != nil {
 		n.tb.Fatalf("creating queue %s: %v", name, err)
@@ -65,35 +67,35 @@ func (n *Node) CreateQueue(name string, change ...func(*broker.QueueSettings)) *
 }
 
 // TryCreate is Create that may fail.
-func (n *Node) TryCreate(name string, partitions int32, config ...broker.Config) (*broker.Topic, error) {
+func (n *Node) TryCreate(name string, partitions int32, config ...metadata.Config) (*shard.Topic, error) {
 	n.tb.Helper()
-	return n.one(func(done func([]broker.TopicResult)) {
-		n.CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false, done)
+	return n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1, Config: config}}, false, done)
 	})
 }
 
 // Delete deletes a topic and waits for it.
 func (n *Node) Delete(name string) error {
 	n.tb.Helper()
-	_, err := n.one(func(done func([]broker.TopicResult)) {
-		n.DeleteTopics([]broker.TopicRef{{Name: name}}, done)
+	_, err := n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, done)
 	})
 	return err
 }
 
 // Alter changes settings of a topic and waits for it.
-func (n *Node) Alter(name string, changes ...broker.ConfigChange) (*broker.Topic, error) {
+func (n *Node) Alter(name string, changes ...metadata.ConfigChange) (*shard.Topic, error) {
 	n.tb.Helper()
-	return n.one(func(done func([]broker.TopicResult)) {
-		n.AlterTopics([]broker.AlterTopic{{Name: name, Changes: changes}}, false, done)
+	return n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.AlterTopics([]metadata.AlterTopic{{Name: name, Changes: changes}}, false, done)
 	})
 }
 
 // Grow raises the number of a topic's partitions and waits for it.
-func (n *Node) Grow(name string, partitions int32) (*broker.Topic, error) {
+func (n *Node) Grow(name string, partitions int32) (*shard.Topic, error) {
 	n.tb.Helper()
-	return n.one(func(done func([]broker.TopicResult)) {
-		n.CreatePartitions([]broker.GrowTopic{{Name: name, Partitions: partitions}}, false, done)
+	return n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: name, Partitions: partitions}}, false, done)
 	})
 }
 
@@ -101,31 +103,31 @@ func (n *Node) Grow(name string, partitions int32) (*broker.Topic, error) {
 var errNoAnswer = errors.New("no answer")
 
 // one asks about one topic.
-func (n *Node) one(ask func(done func([]broker.TopicResult))) (*broker.Topic, error) {
+func (n *Node) one(ask func(done func([]metadata.TopicResult))) (*shard.Topic, error) {
 	n.tb.Helper()
-	t, err := (*broker.Topic)(nil), errNoAnswer
-	ask(func(r []broker.TopicResult) { t, err = r[0].Topic, r[0].Err })
+	t, err := (*shard.Topic)(nil), errNoAnswer
+	ask(func(r []metadata.TopicResult) { t, err = r[0].Topic, r[0].Err })
 	n.Settle()
 	return t, err
 }
 
 // Begin begins an append and returns at once; the result is filled in when it
 // has been answered.
-func Begin(p *broker.Partition, batch []byte) *Pending {
+func Begin(p *shard.Partition, batch []byte) *Pending {
 	r := &Pending{}
-	r.Append = broker.Append{Batch: batch, Done: func(*broker.Append) { r.Answered = true }}
+	r.Append = shard.Append{Batch: batch, Done: func(*shard.Append) { r.Answered = true }}
 	p.Append(&r.Append)
 	return r
 }
 
 // Pending is an append under way.
 type Pending struct {
-	broker.Append
+	shard.Append
 	Answered bool
 }
 
 // Append appends a batch, waits, and returns its base offset.
-func (n *Node) Append(p *broker.Partition, batch []byte) (record.Offset, error) {
+func (n *Node) Append(p *shard.Partition, batch []byte) (record.Offset, error) {
 	n.tb.Helper()
 	r := Begin(p, batch)
 	n.Settle()
@@ -136,7 +138,7 @@ func (n *Node) Append(p *broker.Partition, batch []byte) (record.Offset, error) 
 }
 
 // MustAppend is Append that may not fail.
-func (n *Node) MustAppend(p *broker.Partition, batch []byte) record.Offset {
+func (n *Node) MustAppend(p *shard.Partition, batch []byte) record.Offset {
 	n.tb.Helper()
 	base, err := n.Append(p, batch)
 	if err != nil {
@@ -148,7 +150,7 @@ func (n *Node) MustAppend(p *broker.Partition, batch []byte) record.Offset {
 // Values reads a partition from an offset to its high watermark, checks what
 // every reader relies on (checksums, offsets that never go back), and returns
 // the values of its records.
-func (n *Node) Values(p *broker.Partition, from record.Offset) []string {
+func (n *Node) Values(p *shard.Partition, from record.Offset) []string {
 	n.tb.Helper()
 	values, err := ReadValues(p, from)
 	if err != nil {
@@ -158,9 +160,9 @@ func (n *Node) Values(p *broker.Partition, from record.Offset) []string {
 }
 
 // ReadValues is Values without a node.
-func ReadValues(p *broker.Partition, from record.Offset) ([]string, error) {
+func ReadValues(p *shard.Partition, from record.Offset) ([]string, error) {
 	var values []string
-	var r broker.Result
+	var r shard.Result
 	for next, end := from, p.HighWatermark(); next < end; {
 		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
 			return values, err

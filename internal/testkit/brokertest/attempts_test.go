@@ -4,19 +4,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // attempt is a Receive that can be repeated.
-func attempt(name string) func(*broker.ReceiveSpec) {
-	return func(s *broker.ReceiveSpec) { s.Owner, s.Again = name, true }
+func attempt(name string) func(*queues.ReceiveSpec) {
+	return func(s *queues.ReceiveSpec) { s.Owner, s.Again = name, true }
 }
 
 // TestRepeatedReceive: who has not heard the answer asks again and gets the same, also of
 // the next leader.
 func TestRepeatedReceive(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Grouped = true })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })
 	keyed(t, n, q, "a.0", "a.1", "b.0", "b.1", "c.0")
 	l := lending(t, n)
 	want(t, "the first", *l.receive(q, 2, 60_000, attempt("x")), "a.0 a.1")
@@ -33,9 +33,9 @@ func TestRepeatedReceive(t *testing.T) {
 	n.Settle()
 	q, l.n = n.Queue("", "q"), n
 	want(t, "after a crash", *l.receive(q, 2, 60_000, attempt("x")), "a.0* a.1*")
-	want(t, "settled", l.settle(q, broker.Accept, "a.0"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "a.0"), "")
 	want(t, "one is gone", *l.receive(q, 2, 60_000, attempt("x")), "c.0")
-	want(t, "extended", l.answers(func(ids []broker.LeaseID, done func([]error, error)) { q.Extend(ids, 350_000, 0, done) }, "b.0"), "")
+	want(t, "extended", l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(ids, 350_000, 0, done) }, "b.0"), "")
 	want(t, "one has changed", *l.receive(q, 1, 60_000, attempt("y")), "")
 	n.Advance(61 * time.Second)
 	want(t, "its time has passed", *l.receive(q, 3, 60_000, attempt("x")), "a.1*1 c.0*1")

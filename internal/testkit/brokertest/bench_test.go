@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -76,8 +78,8 @@ func BenchmarkAppend(b *testing.B) {
 
 func benchAppend(b *testing.B, br *broker.Broker, conns, window, bytes int) {
 	b.Helper()
-	created := make(chan *broker.Topic, 1)
-	br.CreateTopics([]broker.NewTopic{{Name: "t", Partitions: 12, Replication: -1}}, false, func(r []broker.TopicResult) {
+	created := make(chan *shard.Topic, 1)
+	br.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 12, Replication: -1}}, false, func(r []metadata.TopicResult) {
 		created <- r[0].Topic
 	})
 	parts := (<-created).Partitions
@@ -90,9 +92,9 @@ func benchAppend(b *testing.B, br *broker.Broker, conns, window, bytes int) {
 	var wg sync.WaitGroup
 	for conn := range conns {
 		wg.Go(func() {
-			free := make(chan *broker.Append, window)
+			free := make(chan *shard.Append, window)
 			for range window {
-				free <- &broker.Append{Batch: batch, Done: func(a *broker.Append) {
+				free <- &shard.Append{Batch: batch, Done: func(a *shard.Append) {
 					if a.Err != nil {
 						panic(a.Err)
 					}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -34,13 +36,13 @@ func (n *Node) keyed(h record.Header, records ...string) []byte {
 }
 
 // put appends records; those put a second later are in another segment.
-func (n *Node) put(p *broker.Partition, records ...string) {
+func (n *Node) put(p *shard.Partition, records ...string) {
 	n.tb.Helper()
 	n.MustAppend(p, n.keyed(record.Template(record.Zstd), records...))
 }
 
 // roll closes the active segment.
-func (n *Node) roll(p *broker.Partition) {
+func (n *Node) roll(p *shard.Partition) {
 	n.tb.Helper()
 	n.Advance(2 * time.Second)
 	n.put(p, "roll=")
@@ -65,10 +67,10 @@ func (n *Node) compact() {
 }
 
 // log shows the records of a partition, but those that roll segments.
-func (n *Node) log(p *broker.Partition) string {
+func (n *Node) log(p *shard.Partition) string {
 	n.tb.Helper()
 	var out []string
-	var r broker.Result
+	var r shard.Result
 	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; next = r.Next {
 		r.Release()
 		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
@@ -98,7 +100,7 @@ func (n *Node) log(p *broker.Partition) string {
 	return strings.Join(out, " ")
 }
 
-func (n *Node) want(p *broker.Partition, when, want string) {
+func (n *Node) want(p *shard.Partition, when, want string) {
 	n.tb.Helper()
 	if got := n.log(p); got != want {
 		n.tb.Fatalf("%s: %s; want %s", when, got, want)
@@ -106,20 +108,20 @@ func (n *Node) want(p *broker.Partition, when, want string) {
 }
 
 // compacted creates a compacted topic of one partition with short segments.
-func (n *Node) compacted(config ...string) *broker.Partition {
+func (n *Node) compacted(config ...string) *shard.Partition {
 	n.tb.Helper()
-	all := []broker.Config{{Name: "cleanup.policy", Value: "compact"}, {Name: "segment.ms", Value: "1000"}, {Name: "min.cleanable.dirty.ratio", Value: "0.01"}}
+	all := []metadata.Config{{Name: "cleanup.policy", Value: "compact"}, {Name: "segment.ms", Value: "1000"}, {Name: "min.cleanable.dirty.ratio", Value: "0.01"}}
 	for _, c := range config {
 		k, v, _ := strings.Cut(c, "=")
-		all = slices.DeleteFunc(all, func(a broker.Config) bool { return a.Name == k })
-		all = append(all, broker.Config{Name: k, Value: v})
+		all = slices.DeleteFunc(all, func(a metadata.Config) bool { return a.Name == k })
+		all = append(all, metadata.Config{Name: k, Value: v})
 	}
 	return n.Create("t", 1, all...).Partitions[0]
 }
 
 func (n *Node) alter(key, value string) {
 	n.tb.Helper()
-	if _, err := n.Alter("t", broker.ConfigChange{Name: key, Value: value}); err != nil {
+	if _, err := n.Alter("t", metadata.ConfigChange{Name: key, Value: value}); err != nil {
 		n.tb.Fatal(err)
 	}
 }
@@ -153,7 +155,7 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	for range 2 { // what no checkpoint covers comes back, but never less than the last
 		n = n.Crash(true)
 		n.Settle()
-		p = n.Topic("t").Partitions[0]
+		p = n.Metadata.Topic("t").Partitions[0]
 		n.compact()
 		n.want(p, "after a crash", "3:c=1 4:a=3 5:d=1 7:b=2")
 	}
@@ -293,7 +295,7 @@ func TestCompactionAndTransactions(t *testing.T) {
 		h.Attributes |= 1 << 4
 		h.ProducerID, h.ProducerEpoch, h.BaseSequence = x.producer, x.epoch, seq
 		r := &Pending{}
-		r.Append = broker.Append{Batch: n.keyed(h, records...), Done: func(*broker.Append) { r.Answered = true }}
+		r.Append = shard.Append{Batch: n.keyed(h, records...), Done: func(*shard.Append) { r.Answered = true }}
 		p.AppendIn(&r.Append, x.id)
 		n.must(r)
 	}
@@ -363,7 +365,7 @@ func TestACompactedTopicAsQueue(t *testing.T) {
 	n.want(p, "afterwards", "1:b=1 2:a=2 4:a=3 5:a=4")
 	want(t, "delivered", w.take(), "3 4 ")
 	n = n.Restart()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	n.roll(p)
 	n.compact()
 	n.want(p, "after a restart", "1:b=1 2:a=2 4:a=3 5:a=4")

@@ -10,7 +10,7 @@ import (
 // beat sends a heartbeat of a member of the consumer group g, which reads the topic t.
 func (n *Node) beat(member string, epoch int32, owned group.Partitions) group.HeartbeatReply {
 	r := group.HeartbeatReply{Err: errNoAnswer}
-	n.GroupHeartbeat(&group.Heartbeat{
+	n.Groups.GroupHeartbeat(&group.Heartbeat{
 		Type: group.Consumer, Group: "g", Member: member, Epoch: epoch, RebalanceTimeout: 60_000, Topics: []string{"t"}, Owned: owned,
 	}, func(reply group.HeartbeatReply) { r = reply })
 	n.Settle()

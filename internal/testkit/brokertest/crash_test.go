@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -27,7 +27,9 @@ type sent struct {
 	values []string
 }
 
-func (p *producer) handle(n *Node) *broker.Partition { return n.Topic(p.topic).Partitions[p.part] }
+func (p *producer) handle(n *Node) *shard.Partition {
+	return n.Metadata.Topic(p.topic).Partitions[p.part]
+}
 
 func (p *producer) send(n *Node, count int) {
 	s := &sent{seq: p.seq}
@@ -128,7 +130,7 @@ func checkAcked(t *testing.T, n *Node, producers []*producer) {
 func checkOnce(t *testing.T, n *Node, producers []*producer) {
 	t.Helper()
 	count, sent := map[string]int{}, 0
-	for _, p := range n.Topic("t").Partitions {
+	for _, p := range n.Metadata.Topic("t").Partitions {
 		for _, v := range n.Values(p, 0) {
 			count[v]++
 		}
@@ -155,7 +157,7 @@ func TestRecoveryFromCheckpoints(t *testing.T) {
 	filler := Batch(string(make([]byte, 60_000)))
 	for i := range 200 {
 		p.send(n, 2)
-		Begin(n.Topic("t").Partitions[0], filler)
+		Begin(n.Metadata.Topic("t").Partitions[0], filler)
 		n.Settle()
 		p.harvest(t)
 		if i%40 == 39 {
@@ -167,7 +169,7 @@ func TestRecoveryFromCheckpoints(t *testing.T) {
 	if n.Store.Stats().Checkpoints.Load() == 0 {
 		t.Error("no checkpoint was taken: the test shows nothing")
 	}
-	if got := len(n.Values(n.Topic("t").Partitions[0], 0)); got != 200 {
+	if got := len(n.Values(n.Metadata.Topic("t").Partitions[0], 0)); got != 200 {
 		t.Errorf("%d of 200 records beside", got)
 	}
 }

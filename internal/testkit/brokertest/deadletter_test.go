@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // deadTo lets a queue dead-letter to another through the default exchange.
-func deadTo(name string, more ...func(*broker.QueueSettings)) func(*broker.QueueSettings) {
-	return func(s *broker.QueueSettings) {
+func deadTo(name string, more ...func(*queues.QueueSettings)) func(*queues.QueueSettings) {
+	return func(s *queues.QueueSettings) {
 		s.DeadLetter, s.DeadLetterKey = true, name
 		for _, f := range more {
 			f(s)
@@ -23,13 +26,13 @@ func deadTo(name string, more ...func(*broker.QueueSettings)) func(*broker.Queue
 }
 
 // history drains a queue and returns the histories of its records.
-func history(t *testing.T, n *Node, q *broker.Queue) string {
+func history(t *testing.T, n *Node, q *queues.Queue) string {
 	t.Helper()
 	var out []string
-	s := n.OpenSession()
-	q.Consume(&broker.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []broker.Delivery) {
+	s := n.Queues.OpenSession()
+	q.Consume(&queues.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
-			deaths, err := broker.Deaths(&ds[i].Record)
+			deaths, err := deadletter.Deaths(&ds[i].Record)
 			if err != nil {
 				t.Error(err)
 			}
@@ -39,12 +42,12 @@ func history(t *testing.T, n *Node, q *broker.Queue) string {
 			}
 			out = append(out, line)
 		}
-		var ids []broker.LeaseID
+		var ids []queues.LeaseID
 		for i := range ds {
 			ids = append(ids, ds[i].Lease)
 		}
-		n.Broker.Settle(s, broker.Accept, ids, nil)
-	}}, func(_ *broker.Consumer, err error) {
+		n.Broker.Queues.Settle(s, queues.Accept, ids, nil)
+	}}, func(_ *queues.Consumer, err error) {
 		if err != nil {
 			t.Error(err)
 		}
@@ -58,10 +61,10 @@ func history(t *testing.T, n *Node, q *broker.Queue) string {
 func TestDeadLetters(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
-	var sources []*broker.Queue
+	var sources []*queues.Queue
 	here, there := 0, 0
 	for i := range 5 {
-		q := n.CreateQueue(fmt.Sprint("q", i), deadTo("dead", func(s *broker.QueueSettings) {
+		q := n.CreateQueue(fmt.Sprint("q", i), deadTo("dead", func(s *queues.QueueSettings) {
 			switch i {
 			case 1:
 				s.MessageTTL = 1000
@@ -89,10 +92,10 @@ func TestDeadLetters(t *testing.T) {
 	n.Advance(2 * time.Second)
 	want(t, "expired", history(t, n, dead), "a1 q1/expired/1/q1, b1 q1/expired/1/q1")
 	w := work(t, n, sources[0], nil)
-	w.settle(broker.Reject, 0, 2)
+	w.settle(queues.Reject, 0, 2)
 	want(t, "rejected", history(t, n, dead), "a0 q0/rejected/1/q0, b0 q0/rejected/1/q0")
 	w = work(t, n, sources[3], credit(1))
-	w.settle(broker.ReleaseCounted, 0, 1)
+	w.settle(queues.ReleaseCounted, 0, 1)
 	want(t, "given back too often", history(t, n, dead), "a3 q3/delivery_limit/1/q3")
 	for _, i := range []int{0, 1} {
 		if s := sources[i].Stats(); s.Ready+s.Unacked+s.DeadLettering != 0 {
@@ -104,7 +107,7 @@ func TestDeadLetters(t *testing.T) {
 func TestDeadLettersGoRoundUntilNobodyRejectsThem(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("work", deadTo("wait"))
-	wait := n.CreateQueue("wait", deadTo("work", func(s *broker.QueueSettings) { s.MessageTTL = 1000 }))
+	wait := n.CreateQueue("wait", deadTo("work", func(s *queues.QueueSettings) { s.MessageTTL = 1000 }))
 	q := n.Queue("", "work")
 	mustPublish(t, n, q, "x")
 	for i := range 3 {
@@ -112,14 +115,14 @@ func TestDeadLettersGoRoundUntilNobodyRejectsThem(t *testing.T) {
 		if len(w.leases) != 1 {
 			t.Fatalf("round %d: %v", i, w.got)
 		}
-		w.settle(broker.Reject, 0, 1)
+		w.settle(queues.Reject, 0, 1)
 		w.close()
 		want(t, "waiting", counts(wait), "ready 1 unacked 0")
 		n.Advance(2 * time.Second)
 	}
 	want(t, "counted", history(t, n, q), "x wait/expired/3/wait work/rejected/3/work")
 	// Without a rejection on the way a record is dropped where it would come again.
-	loop := n.CreateQueue("loop", deadTo("loop", func(s *broker.QueueSettings) { s.MessageTTL = 1000 }))
+	loop := n.CreateQueue("loop", deadTo("loop", func(s *queues.QueueSettings) { s.MessageTTL = 1000 }))
 	mustPublish(t, n, loop, "y")
 	n.Advance(5 * time.Second)
 	want(t, "dropped", counts(loop), "ready 0 unacked 0")
@@ -136,7 +139,7 @@ func TestDeadLettersSurvive(t *testing.T) {
 		name := q.Name()
 		mustPublish(t, n, q, values(0, 20)...)
 		w := work(t, n, q, nil)
-		n.Broker.Settle(w.session, broker.Reject, w.leases, nil)
+		n.Broker.Queues.Settle(w.session, queues.Reject, w.leases, nil)
 		for range seed * 3 {
 			n.Step()
 		}
@@ -145,7 +148,7 @@ func TestDeadLettersSurvive(t *testing.T) {
 		n.Advance(time.Second)
 		// What the crash undid is rejected again.
 		w = work(t, n, n.Queue("", name), nil)
-		w.settle(broker.Reject, 0, len(w.leases))
+		w.settle(queues.Reject, 0, len(w.leases))
 		n.Advance(time.Second)
 		var letters []string
 		for l := range strings.SplitSeq(history(t, n, n.Queue("", "dead")), ", ") {
@@ -158,11 +161,11 @@ func TestDeadLettersSurvive(t *testing.T) {
 func TestRefusedPublishIsDeadLettered(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
-	q := n.CreateQueue("q", deadTo("dead", func(s *broker.QueueSettings) {
-		s.MaxLength, s.Overflow = 1, broker.RejectPublishDeadLetter
+	q := n.CreateQueue("q", deadTo("dead", func(s *queues.QueueSettings) {
+		s.MaxLength, s.Overflow = 1, queues.RejectPublishDeadLetter
 	}))
 	mustPublish(t, n, q, "a")
-	if err := publish(t, n, broker.BatchInfo{}, Batch("b"), q); !errors.Is(err, broker.ErrRejected) {
+	if err := publish(t, n, queues.BatchInfo{}, Batch("b"), q); !errors.Is(err, broker.ErrRejected) {
 		t.Errorf("a full queue answered %v", err)
 	}
 	want(t, "refused", history(t, n, dead), "b q/maxlen/1/q")
@@ -176,31 +179,31 @@ func TestDeadLetterKeepsTheRecord(t *testing.T) {
 	var b record.Builder
 	b.Reset(record.Template(record.None))
 	r := record.Record{Timestamp: 77, Key: []byte("key"), Value: []byte("value")}
-	r.Headers.Add(broker.HeaderExchange, []byte("ex"))
-	r.Headers.Add(broker.HeaderRoutingKey, []byte("rk"))
+	r.Headers.Add(deadletter.HeaderExchange, []byte("ex"))
+	r.Headers.Add(deadletter.HeaderRoutingKey, []byte("rk"))
 	r.Headers.Add("other", nil)
 	b.Add(r)
 	batch, err := b.AppendTo(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := publish(t, n, broker.BatchInfo{}, batch, q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{}, batch, q); err != nil {
 		t.Fatal(err)
 	}
 	w := work(t, n, q, nil)
-	w.settle(broker.Reject, 0, 1)
+	w.settle(queues.Reject, 0, 1)
 	got := "nothing"
-	n.Queue("", "dead").Get(w.session, true, func(d *broker.Delivery, _ int64, ok bool, err error) {
+	n.Queue("", "dead").Get(w.session, true, func(d *queues.Delivery, _ int64, ok bool, err error) {
 		if !ok || err != nil {
 			t.Fatal(ok, err)
 		}
 		got = fmt.Sprintf("%d %s %s", d.Record.Timestamp, d.Record.Key, d.Record.Value)
 		for name, value := range d.Record.Headers.All() {
-			if string(name) != broker.HeaderDeaths {
+			if string(name) != deadletter.HeaderDeaths {
 				got += fmt.Sprintf(" %s=%q", name, value)
 			}
 		}
-		deaths, _ := broker.Deaths(&d.Record)
+		deaths, _ := deadletter.Deaths(&d.Record)
 		got += fmt.Sprint(" ", deaths[0].Exchange, deaths[0].Keys)
 	})
 	n.Settle()
@@ -222,7 +225,7 @@ func TestLettersToATopicArriveOnce(t *testing.T) {
 		}
 		mustPublish(t, n, n.Queue("", name), values(0, 20)...)
 		w := work(t, n, n.Queue("", name), nil)
-		n.Broker.Settle(w.session, broker.Reject, w.leases, nil)
+		n.Broker.Queues.Settle(w.session, queues.Reject, w.leases, nil)
 		for range steps {
 			n.Step()
 		}
@@ -230,9 +233,9 @@ func TestLettersToATopicArriveOnce(t *testing.T) {
 		n.Settle()
 		n.Advance(time.Second)
 		w = work(t, n, n.Queue("", name), nil) // what the crash undid is rejected again
-		w.settle(broker.Reject, 0, len(w.leases))
+		w.settle(queues.Reject, 0, len(w.leases))
 		n.Advance(time.Second)
-		p := n.Broker.Topic("events").Partitions[0]
+		p := n.Broker.Metadata.Topic("events").Partitions[0]
 		want(t, fmt.Sprint("after ", steps, " steps"), strings.Join(n.Values(p, 0), " "), strings.Join(values(0, 20), " "))
 	}
 }
@@ -244,20 +247,20 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("dead")
 	n.Create("events", 2)
-	policy := &broker.Policy{Name: "p", Pattern: "^events$", ApplyTo: route.ToQueues, Definition: route.AppendText(route.AppendInteger(
+	policy := &metadata.Policy{Name: "p", Pattern: "^events$", ApplyTo: route.ToQueues, Definition: route.AppendText(route.AppendInteger(
 		route.AppendText(nil, "dead-letter-exchange", ""), "expires", 1000), "dead-letter-routing-key", "dead")}
 	reject := func(partition int, value string) {
 		t.Helper()
 		q := n.QueuesOf("/", "events")[partition]
 		n.MustAppend(q.Partition(), Batch(value))
 		w := work(t, n, q, nil)
-		w.settle(broker.Reject, 0, len(w.leases))
+		w.settle(queues.Reject, 0, len(w.leases))
 		w.close()
 		n.Settle()
 	}
 	reject(0, "a")
 	want(t, "no policy", history(t, n, n.Queue("", "dead")), "")
-	if err := n.Ask(func(done func(error)) { n.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	reject(0, "b")
@@ -269,12 +272,12 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	n.Advance(time.Minute) // the policy's expiry is no business of a topic
 	reject(0, "d")
 	want(t, "after a crash", history(t, n, n.Queue("", "dead")), "d events/rejected/1/events")
-	if err := n.Ask(func(done func(error)) { n.DeletePolicy("/", "p", false, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", "p", false, done) }); err != nil {
 		t.Fatal(err)
 	}
 	reject(1, "e")
 	want(t, "the policy is gone", history(t, n, n.Queue("", "dead")), "")
 	for i, values := range []string{"a b d", "c e"} {
-		want(t, "kept", strings.Join(n.Values(n.Broker.Topic("events").Partitions[i], 0), " "), values)
+		want(t, "kept", strings.Join(n.Values(n.Broker.Metadata.Topic("events").Partitions[i], 0), " "), values)
 	}
 }

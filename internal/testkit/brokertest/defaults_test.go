@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -17,9 +19,9 @@ import (
 func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	quorum := route.AppendText(nil, "x-queue-type", "quorum")
-	declare := func(name string, args broker.Table, limit int32) {
+	declare := func(name string, args route.Table, limit int32) {
 		t.Helper()
-		s := broker.DefaultQueueSettings()
+		s := queues.DefaultQueueSettings()
 		s.DeliveryLimit = limit
 		if _, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args, Settings: s}); err != nil {
 			t.Fatal(err)
@@ -42,8 +44,8 @@ func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	if got := n.Queue("/", "held for ever").ConsumerTimeout(); got != 0 {
 		t.Errorf("a declared timeout of 0 became %s", got)
 	}
-	policy := &broker.Policy{Name: "limit", Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendInteger(nil, "delivery-limit", 50)}
-	if err := n.Ask(func(done func(error)) { n.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
+	policy := &metadata.Policy{Name: "limit", Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendInteger(nil, "delivery-limit", 50)}
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(policy, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	limit("silent", 50) // above the former default
@@ -54,7 +56,7 @@ func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 func TestConsumerTimeoutOfTheServer(t *testing.T) {
 	n := Start(t, Options{Broker: func(o *broker.Options) { o.ConsumerTimeout = 30 * time.Minute }})
 	q := n.MustDeclare("q")
-	own := n.CreateQueue("own", func(s *broker.QueueSettings) { s.ConsumerTimeout = lease.MaxTime })
+	own := n.CreateQueue("own", func(s *queues.QueueSettings) { s.ConsumerTimeout = lease.MaxTime })
 	mustPublish(t, n, q, "a")
 	mustPublish(t, n, own, "a")
 	slow, patient := work(t, n, q, credit(1)), work(t, n, own, credit(1))
@@ -73,7 +75,7 @@ func TestConsumerTimeoutOfTheServer(t *testing.T) {
 func TestDeclaredOverflow(t *testing.T) {
 	n := Start(t, Options{})
 	head := route.AppendText(nil, "x-overflow", "drop-head")
-	for name, args := range map[string]broker.Table{"silent": nil, "declared": head, "quorum": route.AppendText(head, "x-queue-type", "quorum")} {
+	for name, args := range map[string]route.Table{"silent": nil, "declared": head, "quorum": route.AppendText(head, "x-queue-type", "quorum")} {
 		if _, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args}); err != nil {
 			t.Fatal(err)
 		}
@@ -87,8 +89,8 @@ func TestDeclaredOverflow(t *testing.T) {
 		}
 	}
 	put := func(operator bool, overflow string) {
-		p := &broker.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: route.AppendText(nil, "overflow", overflow)}
-		if err := n.Ask(func(done func(error)) { n.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+		p := &metadata.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: route.AppendText(nil, "overflow", overflow)}
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -103,7 +105,7 @@ func TestDeclaredOverflow(t *testing.T) {
 func TestDeliveryLimitOfPolicies(t *testing.T) {
 	n := Start(t, Options{})
 	quorum := route.AppendText(nil, "x-queue-type", "quorum")
-	own := broker.DefaultQueueSettings()
+	own := queues.DefaultQueueSettings()
 	own.DeliveryLimit = 7
 	for _, spec := range []broker.QueueSpec{
 		{Name: "classic"}, {Name: "declared", Settings: own, Arguments: route.AppendInteger(nil, "x-delivery-limit", 7)}, {Name: "quorum", Arguments: quorum},
@@ -116,8 +118,8 @@ func TestDeliveryLimitOfPolicies(t *testing.T) {
 	for i, operator := range []bool{false, true} {
 		bound := int64(5 - i)
 		definition := route.AppendInteger(route.AppendInteger(nil, "delivery-limit", bound), "max-length", bound)
-		p := &broker.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: definition}
-		if err := n.Ask(func(done func(error)) { n.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+		p := &metadata.Policy{Name: "p", Operator: operator, ApplyTo: route.ToAll, Definition: definition}
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 		n.Settle()
@@ -137,14 +139,14 @@ func TestNewAfterARestart(t *testing.T) {
 	mustPublish(t, n, q, "a", "b", "c")
 	w := work(t, n, q, credit(2))
 	want(t, "before", w.take(), "a b")
-	w.settle(broker.Accept, 0, 1)
+	w.settle(queues.Accept, 0, 1)
 	w.close()
 	n = n.Restart()
 	q = n.Queue("/", "q")
 	mustPublish(t, n, q, "d")
 	w = work(t, n, q, nil)
 	want(t, "after a restart", w.take(), "b* c d")
-	w.settle(broker.Accept, 0, 3)
+	w.settle(queues.Accept, 0, 3)
 	n.Settle()
 	n = n.Crash(false)
 	n.Settle()

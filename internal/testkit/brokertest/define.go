@@ -2,23 +2,25 @@ package brokertest
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // Declare declares a queue and waits for it.
-func (n *Node) Declare(s broker.QueueSpec) (q *broker.Queue, created bool, err error) {
+func (n *Node) Declare(s broker.QueueSpec) (q *queues.Queue, created bool, err error) {
 	n.tb.Helper()
 	err = errNoAnswer
-	if s.Settings == (broker.QueueSettings{}) {
-		s.Settings = broker.DefaultQueueSettings()
+	if s.Settings == (queues.QueueSettings{}) {
+		s.Settings = queues.DefaultQueueSettings()
 	}
-	n.DeclareQueue(&s, func(got *broker.Queue, c bool, e error) { q, created, err = got, c, e })
+	n.DeclareQueue(&s, func(got *queues.Queue, c bool, e error) { q, created, err = got, c, e })
 	n.Settle()
 	return q, created, err
 }
 
 // MustDeclare is Declare of a durable queue of the default tenant that may not
 // fail.
-func (n *Node) MustDeclare(name string) *broker.Queue {
+func (n *Node) MustDeclare(name string) *queues.Queue {
 	n.tb.Helper()
 	q, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true})
 	if err != nil {
@@ -39,19 +41,19 @@ func (n *Node) Ask(ask func(done func(error))) error {
 // DeclareExchangeOf declares a durable exchange of the default tenant.
 func (n *Node) DeclareExchangeOf(kind, name string) error {
 	n.tb.Helper()
-	return n.Declares(&broker.ExchangeSpec{Name: name, Type: kind, Durable: true})
+	return n.Declares(&metadata.ExchangeSpec{Name: name, Type: kind, Durable: true})
 }
 
 // Declares declares an exchange and waits for it.
-func (n *Node) Declares(s *broker.ExchangeSpec) error {
+func (n *Node) Declares(s *metadata.ExchangeSpec) error {
 	n.tb.Helper()
 	return n.Ask(func(done func(error)) {
-		n.DeclareExchange(s, func(_ bool, err error) { done(err) })
+		n.Metadata.DeclareExchange(s, func(_ bool, err error) { done(err) })
 	})
 }
 
 // Binds adds a binding and waits for it.
-func (n *Node) Binds(x broker.Binding) error {
+func (n *Node) Binds(x metadata.Binding) error {
 	n.tb.Helper()
 	return n.Ask(func(done func(error)) { n.Bind(&x, nil, done) })
 }

@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // targets returns the names of the queues that a message goes to, sorted.
-func targets(t *testing.T, r *broker.Router, exchange, key string) string {
+func targets(t *testing.T, r *queues.Router, exchange, key string) string {
 	t.Helper()
 	routes, err := r.Route([]byte(exchange), []byte(key), nil)
 	if err != nil {
@@ -30,16 +32,16 @@ func targets(t *testing.T, r *broker.Router, exchange, key string) string {
 	return strings.Join(names, " ")
 }
 
-func bindingsOf(n *Node, tenant string) (list []broker.Binding) {
+func bindingsOf(n *Node, tenant string) (list []metadata.Binding) {
 	n.tb.Helper()
-	n.Bindings(tenant, func(all iter.Seq[broker.Binding]) { list = slices.Collect(all) })
+	n.Metadata.Bindings(tenant, func(all iter.Seq[metadata.Binding]) { list = slices.Collect(all) })
 	n.Settle()
 	return list
 }
 
 func TestDeclareBindRoute(t *testing.T) {
 	n := Start(t, Options{})
-	r := n.NewRouter("/")
+	r := n.Queues.NewRouter("/")
 	if got := targets(t, r, "", "q1"); got != "" {
 		t.Errorf("a queue that does not exist: %q", got)
 	}
@@ -54,7 +56,7 @@ func TestDeclareBindRoute(t *testing.T) {
 	if err := n.DeclareExchangeOf("topic", "logs"); err != nil {
 		t.Fatal(err)
 	}
-	for _, x := range []broker.Binding{
+	for _, x := range []metadata.Binding{
 		{Source: "logs", Destination: "q1", Key: "kern.#"},
 		{Source: "logs", Destination: "naïve queue/2", Key: "*.critical"},
 		{Source: "amq.fanout", Destination: "logs", ToExchange: true},
@@ -81,7 +83,7 @@ func TestDeclareBindRoute(t *testing.T) {
 	}
 	check()
 	n = n.Restart()
-	r = n.NewRouter("")
+	r = n.Queues.NewRouter("")
 	check()
 	if list := bindingsOf(n, "/"); len(list) != 3 || list[2].Destination != "logs" || !list[2].ToExchange {
 		t.Errorf("bindings: %+v", list)
@@ -110,8 +112,8 @@ func TestDeclareBindRoute(t *testing.T) {
 
 func TestRedeclare(t *testing.T) {
 	n := Start(t, Options{})
-	args := broker.Table(route.AppendInteger(route.AppendText(nil, "x-queue-type", "classic"), "x-message-ttl", 1000))
-	owner := n.OpenSession()
+	args := route.Table(route.AppendInteger(route.AppendText(nil, "x-queue-type", "classic"), "x-message-ttl", 1000))
+	owner := n.Queues.OpenSession()
 	declare := func(s broker.QueueSpec) error {
 		s.Name = "q"
 		_, created, err := n.Declare(s)
@@ -129,7 +131,7 @@ func TestRedeclare(t *testing.T) {
 	}{
 		{broker.QueueSpec{Durable: true, Arguments: args}, ""},
 		{broker.QueueSpec{Durable: true, Arguments: route.AppendText(route.AppendInteger(nil, "x-message-ttl", 1000), "x-else", "is ignored")}, ""},
-		{broker.QueueSpec{Durable: true, Arguments: broker.Table("\x0dx-message-ttlI\x00\x00\x03\xe8")}, ""},
+		{broker.QueueSpec{Durable: true, Arguments: route.Table("\x0dx-message-ttlI\x00\x00\x03\xe8")}, ""},
 		{broker.QueueSpec{Arguments: args}, "inequivalent arg 'durable' for queue 'q' in vhost '/': received 'false' but current is 'true'"},
 		{broker.QueueSpec{Durable: true, AutoDelete: true, Arguments: args}, "inequivalent arg 'auto_delete' for queue 'q' in vhost '/': received 'true' but current is 'false'"},
 		{broker.QueueSpec{Durable: true}, "inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received none but current is the value '1000' of type 'long'"},
@@ -157,17 +159,17 @@ func TestRedeclare(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		spec broker.ExchangeSpec
+		spec metadata.ExchangeSpec
 		want string
 	}{
-		{broker.ExchangeSpec{Name: "x", Type: "direct", Durable: true}, ""},
-		{broker.ExchangeSpec{Name: "amq.direct", Type: "direct", Durable: true}, ""},
-		{broker.ExchangeSpec{Name: "x", Type: "fanout", Durable: true}, "inequivalent arg 'type' for exchange 'x' in vhost '/': received 'fanout' but current is 'direct'"},
-		{broker.ExchangeSpec{Name: "x", Type: "direct"}, "inequivalent arg 'durable' for exchange 'x' in vhost '/': received 'false' but current is 'true'"},
-		{broker.ExchangeSpec{Name: "x", Type: "direct", Durable: true, Arguments: route.AppendText(nil, "alternate-exchange", "ae")}, "inequivalent arg 'alternate-exchange' for exchange 'x' in vhost '/': received the value 'ae' of type 'longstr' but current is none"},
-		{broker.ExchangeSpec{Name: "amq.mine", Type: "direct"}, "exchange name 'amq.mine' contains reserved prefix 'amq.*'"},
-		{broker.ExchangeSpec{Name: "", Type: "direct"}, "operation not permitted on the default exchange"},
-		{broker.ExchangeSpec{Name: "y", Type: "strange"}, "unknown exchange type 'strange'"},
+		{metadata.ExchangeSpec{Name: "x", Type: "direct", Durable: true}, ""},
+		{metadata.ExchangeSpec{Name: "amq.direct", Type: "direct", Durable: true}, ""},
+		{metadata.ExchangeSpec{Name: "x", Type: "fanout", Durable: true}, "inequivalent arg 'type' for exchange 'x' in vhost '/': received 'fanout' but current is 'direct'"},
+		{metadata.ExchangeSpec{Name: "x", Type: "direct"}, "inequivalent arg 'durable' for exchange 'x' in vhost '/': received 'false' but current is 'true'"},
+		{metadata.ExchangeSpec{Name: "x", Type: "direct", Durable: true, Arguments: route.AppendText(nil, "alternate-exchange", "ae")}, "inequivalent arg 'alternate-exchange' for exchange 'x' in vhost '/': received the value 'ae' of type 'longstr' but current is none"},
+		{metadata.ExchangeSpec{Name: "amq.mine", Type: "direct"}, "exchange name 'amq.mine' contains reserved prefix 'amq.*'"},
+		{metadata.ExchangeSpec{Name: "", Type: "direct"}, "operation not permitted on the default exchange"},
+		{metadata.ExchangeSpec{Name: "y", Type: "strange"}, "unknown exchange type 'strange'"},
 	} {
 		if err := n.Declares(&c.spec); c.want == "" && err != nil || c.want != "" && (err == nil || err.Error() != c.want) {
 			t.Errorf("%+v: %v, want %s", c.spec, err, c.want)
@@ -177,7 +179,7 @@ func TestRedeclare(t *testing.T) {
 
 func TestExclusiveAndTransient(t *testing.T) {
 	n := Start(t, Options{})
-	mine, other := n.OpenSession(), n.OpenSession()
+	mine, other := n.Queues.OpenSession(), n.Queues.OpenSession()
 	q, _, err := n.Declare(broker.QueueSpec{Name: "mine", Durable: true, Exclusive: mine})
 	if err != nil || q.Definition().Durable || !q.Definition().Exclusive {
 		t.Fatal(q, err)
@@ -188,15 +190,15 @@ func TestExclusiveAndTransient(t *testing.T) {
 		}
 	}
 	n.MustDeclare("stays")
-	if err := n.Declares(&broker.ExchangeSpec{Name: "brief", Type: "fanout"}); err != nil {
+	if err := n.Declares(&metadata.ExchangeSpec{Name: "brief", Type: "fanout"}); err != nil {
 		t.Fatal(err)
 	}
 	if q.CheckLock(mine) != nil || !errors.Is(q.CheckLock(other), broker.ErrLocked) || !errors.Is(q.CheckLock(nil), broker.ErrLocked) {
 		t.Error("the lock does not hold, or not for its owner")
 	}
-	bind := func(by *broker.Session) error {
+	bind := func(by *queues.Session) error {
 		return n.Ask(func(done func(error)) {
-			n.Bind(&broker.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by, done)
+			n.Bind(&metadata.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by, done)
 		})
 	}
 	if err := bind(other); !errors.Is(err, broker.ErrLocked) {
@@ -208,7 +210,7 @@ func TestExclusiveAndTransient(t *testing.T) {
 	if _, _, err := n.Declare(broker.QueueSpec{Name: "mine", Exclusive: mine}); err != nil {
 		t.Errorf("declared again by its owner: %v", err)
 	}
-	if n.Topic("mine") != nil || n.Topic("passing") == nil {
+	if n.Metadata.Topic("mine") != nil || n.Metadata.Topic("passing") == nil {
 		t.Error("Kafka sees the exclusive queue, or not the other")
 	}
 	ended := false
@@ -225,11 +227,11 @@ func TestExclusiveAndTransient(t *testing.T) {
 		n.Settle()
 		<-n.Ready()
 		var left []string
-		for q := range n.Queues("/") {
+		for q := range n.ListQueues("/") {
 			left = append(left, q.Name())
 		}
-		if !slices.Equal(left, []string{"stays"}) || n.Exchange("/", "brief") != nil {
-			t.Errorf("after a restart there are %v, and %v", left, n.Exchange("/", "brief"))
+		if !slices.Equal(left, []string{"stays"}) || n.Metadata.Exchange("/", "brief") != nil {
+			t.Errorf("after a restart there are %v, and %v", left, n.Metadata.Exchange("/", "brief"))
 		}
 	}
 }
@@ -238,7 +240,7 @@ func TestTenants(t *testing.T) {
 	n := Start(t, Options{})
 	create := func(name string) error {
 		return n.Ask(func(done func(error)) {
-			n.CreateTenant(name, broker.TenantInfo{Description: "d"}, func(_ bool, err error) { done(err) })
+			n.Metadata.CreateTenant(name, metadata.TenantInfo{Description: "d"}, func(_ bool, err error) { done(err) })
 		})
 	}
 	if _, _, err := n.Declare(broker.QueueSpec{Tenant: "acme", Name: "q", Durable: true}); !errors.Is(err, broker.ErrUnknownTenant) {
@@ -252,20 +254,20 @@ func TestTenants(t *testing.T) {
 		t.Fatal(err)
 	}
 	same := n.MustDeclare("q")
-	if q == same || n.Queue("acme", "q") != q || n.Queue("/", "q") != same || n.Topic("q") != same.Topic() || n.TopicByID(q.Topic().UUID) != nil {
+	if q == same || n.Queue("acme", "q") != q || n.Queue("/", "q") != same || n.Metadata.Topic("q") != same.Topic() || n.Metadata.TopicByID(q.Topic().UUID) != nil {
 		t.Error("two tenants share a queue")
 	}
-	if err := n.Binds(broker.Binding{Tenant: "acme", Source: "amq.direct", Destination: "q", Key: "k"}); err != nil {
+	if err := n.Binds(metadata.Binding{Tenant: "acme", Source: "amq.direct", Destination: "q", Key: "k"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := targets(t, n.NewRouter("acme"), "amq.direct", "k"); got != "q" {
+	if got := targets(t, n.Queues.NewRouter("acme"), "amq.direct", "k"); got != "q" {
 		t.Errorf("in the tenant the key leads to %q", got)
 	}
-	if got := targets(t, n.NewRouter("/"), "amq.direct", "k"); got != "" {
+	if got := targets(t, n.Queues.NewRouter("/"), "amq.direct", "k"); got != "" {
 		t.Errorf("in the default tenant the key leads to %q", got)
 	}
 	n = n.Restart()
-	if got := slices.Collect(n.Tenants()); !slices.Equal(got, []string{"/", "acme"}) {
+	if got := slices.Collect(n.Metadata.Tenants()); !slices.Equal(got, []string{"/", "acme"}) {
 		t.Errorf("tenants: %v", got)
 	}
 	if err := n.Ask(func(done func(error)) { n.DeleteTenant("/", done) }); !errors.Is(err, broker.ErrDefaultTenant) {
@@ -274,13 +276,13 @@ func TestTenants(t *testing.T) {
 	if err := n.Ask(func(done func(error)) { n.DeleteTenant("acme", done) }); err != nil {
 		t.Fatal(err)
 	}
-	if n.Tenant("acme") || n.Queue("acme", "q") != nil || n.Queue("/", "q") == nil {
+	if n.Metadata.Tenant("acme") || n.Queue("acme", "q") != nil || n.Queue("/", "q") == nil {
 		t.Error("the tenant is not gone, or more than it")
 	}
 	if err := create("acme"); err != nil || n.Queue("acme", "q") != nil {
 		t.Errorf("the tenant that was created anew has the old one's queue: %v", err)
 	}
-	if _, err := n.NewRouter("nix").Route([]byte("amq.direct"), nil, nil); !errors.Is(err, broker.ErrUnknownExchange) {
+	if _, err := n.Queues.NewRouter("nix").Route([]byte("amq.direct"), nil, nil); !errors.Is(err, broker.ErrUnknownExchange) {
 		t.Errorf("in a tenant that does not exist: %v", err)
 	}
 }
@@ -292,19 +294,19 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 	var errs []error
 	note := func(err error) { errs = append(errs, err) }
 	spec := func(durable bool) *broker.QueueSpec {
-		return &broker.QueueSpec{Name: "q", Durable: durable, Settings: broker.DefaultQueueSettings()}
+		return &broker.QueueSpec{Name: "q", Durable: durable, Settings: queues.DefaultQueueSettings()}
 	}
-	var queues []*broker.Queue
-	declared := func(q *broker.Queue, _ bool, err error) { queues = append(queues, q); note(err) }
+	var routed []*queues.Queue
+	declared := func(q *queues.Queue, _ bool, err error) { routed = append(routed, q); note(err) }
 	n.DeclareQueue(spec(true), declared)
 	n.DeclareQueue(spec(true), declared)
 	n.DeclareQueue(spec(false), declared)
-	n.DeclareExchange(&broker.ExchangeSpec{Name: "x", Type: "fanout"}, func(_ bool, err error) { note(err) })
-	n.Bind(&broker.Binding{Source: "x", Destination: "q"}, nil, note)
+	n.Metadata.DeclareExchange(&metadata.ExchangeSpec{Name: "x", Type: "fanout"}, func(_ bool, err error) { note(err) })
+	n.Bind(&metadata.Binding{Source: "x", Destination: "q"}, nil, note)
 	n.Settle()
-	queues = slices.DeleteFunc(queues, func(q *broker.Queue) bool { return q == nil })
-	if len(errs) != 5 || len(queues) != 2 || queues[0] != queues[1] {
-		t.Fatalf("%v %v", errs, queues)
+	routed = slices.DeleteFunc(routed, func(q *queues.Queue) bool { return q == nil })
+	if len(errs) != 5 || len(routed) != 2 || routed[0] != routed[1] {
+		t.Fatalf("%v %v", errs, routed)
 	}
 	refused := 0
 	for _, err := range errs {
@@ -314,7 +316,7 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got := targets(t, n.NewRouter("/"), "x", ""); refused != 1 || got != "q" {
+	if got := targets(t, n.Queues.NewRouter("/"), "x", ""); refused != 1 || got != "q" {
 		t.Errorf("%d refused, bound to %q", refused, got)
 	}
 }
@@ -323,10 +325,10 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 func TestRouterAllocatesNothing(t *testing.T) {
 	n := Start(t, Options{})
 	n.MustDeclare("q")
-	if err := n.Binds(broker.Binding{Source: "amq.topic", Destination: "q", Key: "a.*"}); err != nil {
+	if err := n.Binds(metadata.Binding{Source: "amq.topic", Destination: "q", Key: "a.*"}); err != nil {
 		t.Fatal(err)
 	}
-	r := n.NewRouter("/")
+	r := n.Queues.NewRouter("/")
 	exchange, key := []byte("amq.topic"), []byte("a.b")
 	if allocs := testing.AllocsPerRun(100, func() {
 		if found, err := r.Route(exchange, key, nil); err != nil || len(found.Queues) != 1 {
@@ -338,10 +340,10 @@ func TestRouterAllocatesNothing(t *testing.T) {
 }
 
 // consume begins to consume a queue, for a session, and takes nothing.
-func consume(t *testing.T, n *Node, q *broker.Queue, s *broker.Session) *broker.Consumer {
+func consume(t *testing.T, n *Node, q *queues.Queue, s *queues.Session) *queues.Consumer {
 	t.Helper()
-	var c *broker.Consumer
-	q.Consume(&broker.ConsumerSpec{Session: s, Deliver: func([]broker.Delivery) {}}, func(got *broker.Consumer, err error) {
+	var c *queues.Consumer
+	q.Consume(&queues.ConsumerSpec{Session: s, Deliver: func([]queues.Delivery) {}}, func(got *queues.Consumer, err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -353,7 +355,7 @@ func consume(t *testing.T, n *Node, q *broker.Queue, s *broker.Session) *broker.
 
 func TestAutoDeleteQueue(t *testing.T) {
 	n := Start(t, Options{})
-	declare := func() *broker.Queue {
+	declare := func() *queues.Queue {
 		q, _, err := n.Declare(broker.QueueSpec{Name: "auto", Durable: true, AutoDelete: true})
 		if err != nil {
 			t.Fatal(err)
@@ -366,7 +368,7 @@ func TestAutoDeleteQueue(t *testing.T) {
 	if q == nil {
 		t.Fatal("it is gone, and never had a consumer")
 	}
-	first, second := consume(t, n, q, n.OpenSession()), n.OpenSession()
+	first, second := consume(t, n, q, n.Queues.OpenSession()), n.Queues.OpenSession()
 	consume(t, n, q, second)
 	first.Cancel(nil)
 	n.Settle()
@@ -379,7 +381,7 @@ func TestAutoDeleteQueue(t *testing.T) {
 		t.Fatal("it outlives its last consumer")
 	}
 	stays := n.MustDeclare("stays")
-	consume(t, n, stays, n.OpenSession()).Cancel(nil)
+	consume(t, n, stays, n.Queues.OpenSession()).Cancel(nil)
 	n.Settle()
 	if n.Queue("/", "stays") == nil {
 		t.Fatal("another queue is gone with its last consumer")
@@ -388,7 +390,7 @@ func TestAutoDeleteQueue(t *testing.T) {
 
 func TestQueueExpires(t *testing.T) {
 	n := Start(t, Options{})
-	settings := broker.DefaultQueueSettings()
+	settings := queues.DefaultQueueSettings()
 	settings.Expires = 10_000
 	spec := broker.QueueSpec{Name: "q", Durable: true, Settings: settings}
 	q, _, err := n.Declare(spec)
@@ -400,14 +402,14 @@ func TestQueueExpires(t *testing.T) {
 		t.Fatal("declaring it again", err)
 	}
 	n.Advance(9 * time.Second)
-	c := consume(t, n, q, n.OpenSession())
+	c := consume(t, n, q, n.Queues.OpenSession())
 	n.Advance(time.Minute)
 	if n.Queue("/", "q") != q {
 		t.Fatal("it has expired while it was used")
 	}
 	c.Cancel(nil)
 	n.Advance(9 * time.Second)
-	q.Get(n.OpenSession(), true, func(*broker.Delivery, int64, bool, error) {})
+	q.Get(n.Queues.OpenSession(), true, func(*queues.Delivery, int64, bool, error) {})
 	n.Advance(9 * time.Second)
 	if n.Queue("/", "q") != q {
 		t.Fatal("it has expired soon after a get")
@@ -432,18 +434,18 @@ func TestQueueExpires(t *testing.T) {
 
 func TestUsers(t *testing.T) {
 	n := Start(t, Options{})
-	if !n.Authenticate("guest", "guest", true) || n.Authenticate("guest", "guest", false) || !n.MayEnter("guest", "/") {
+	if !n.Metadata.Authenticate("guest", "guest", true) || n.Metadata.Authenticate("guest", "guest", false) || !n.Metadata.MayEnter("guest", "/") {
 		t.Error("the default user is not let in, or from afar")
 	}
 	created := false
-	put := func(s *broker.UserSpec) error {
-		return n.Ask(func(done func(error)) { n.PutUser(s, func(c bool, err error) { created = c; done(err) }) })
+	put := func(s *metadata.UserSpec) error {
+		return n.Ask(func(done func(error)) { n.Metadata.PutUser(s, func(c bool, err error) { created = c; done(err) }) })
 	}
-	if err := put(&broker.UserSpec{Name: "app", Password: "secret"}); err != nil || !created {
+	if err := put(&metadata.UserSpec{Name: "app", Password: "secret"}); err != nil || !created {
 		t.Fatal(created, err)
 	}
 	allow := func(tenant string) error {
-		return n.Ask(func(done func(error)) { n.SetPermission("app", tenant, "^q", "", ".*", done) })
+		return n.Ask(func(done func(error)) { n.Metadata.SetPermission("app", tenant, "^q", "", ".*", done) })
 	}
 	if err := allow("acme"); !errors.Is(err, broker.ErrUnknownTenant) {
 		t.Errorf("a permission in a tenant that does not exist: %v", err)
@@ -457,31 +459,31 @@ func TestUsers(t *testing.T) {
 	may := func(a access.Action, name string) bool {
 		return n.Authorize(who, a, access.Resource{Tenant: "/", Type: access.Topic, Name: name}) == nil
 	}
-	if !n.Authenticate("app", "secret", false) || !may(access.Create, "q1") || may(access.Create, "x") || may(access.Produce, "q1") || !may(access.Consume, "x") {
+	if !n.Metadata.Authenticate("app", "secret", false) || !may(access.Create, "q1") || may(access.Create, "x") || may(access.Produce, "q1") || !may(access.Consume, "x") {
 		t.Error("the user, or what it may do, has changed by a crash")
 	}
 	if n.Authorize(access.Principal{Loopback: true}, access.Create, access.Resource{}) != nil || n.Authorize(access.Principal{}, access.Create, access.Resource{}) == nil {
 		t.Error("who gives no name is trusted on this machine alone")
 	}
-	if err := n.Ask(func(done func(error)) { n.DeleteUser("app", done) }); err != nil || n.User("app") != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeleteUser("app", done) }); err != nil || n.Metadata.User("app") != nil {
 		t.Error(err)
 	}
-	if err := n.Ask(func(done func(error)) { n.ClearPermission("app", "/", done) }); !errors.Is(err, broker.ErrUnknownUser) {
+	if err := n.Ask(func(done func(error)) { n.Metadata.ClearPermission("app", "/", done) }); !errors.Is(err, broker.ErrUnknownUser) {
 		t.Error(err)
 	}
 }
 
 func TestPolicies(t *testing.T) {
 	n := Start(t, Options{})
-	put := func(p broker.Policy) {
+	put := func(p metadata.Policy) {
 		t.Helper()
-		if err := n.Ask(func(done func(error)) { n.PutPolicy(&p, func(_ bool, err error) { done(err) }) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(&p, func(_ bool, err error) { done(err) }) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	declare := func(name string, change func(*broker.QueueSettings), args ...broker.Table) *broker.Queue {
+	declare := func(name string, change func(*queues.QueueSettings), args ...route.Table) *queues.Queue {
 		t.Helper()
-		settings := broker.DefaultQueueSettings()
+		settings := queues.DefaultQueueSettings()
 		change(&settings)
 		q, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Settings: settings, Arguments: slices.Concat(args...)})
 		if err != nil {
@@ -489,13 +491,13 @@ func TestPolicies(t *testing.T) {
 		}
 		return q
 	}
-	plain := declare("work.plain", func(*broker.QueueSettings) {})
-	tight := declare("work.tight", func(s *broker.QueueSettings) {
-		s.MaxLength, s.DeadLetter, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow = 10, true, "own", "key", broker.RejectPublish
+	plain := declare("work.plain", func(*queues.QueueSettings) {})
+	tight := declare("work.tight", func(s *queues.QueueSettings) {
+		s.MaxLength, s.DeadLetter, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow = 10, true, "own", "key", queues.RejectPublish
 	}, route.AppendText(nil, "x-overflow", "reject-publish"))
 	definition := route.AppendText(route.AppendText(route.AppendInteger(nil, "max-length", 50), "dead-letter-exchange", "dlx"), "overflow", "reject-publish-dlx")
-	put(broker.Policy{Name: "work", Pattern: "^work", ApplyTo: route.ToQueues, Definition: route.AppendInteger(definition, "retry-first-ms", 100)})
-	check := func(q *broker.Queue, want string) {
+	put(metadata.Policy{Name: "work", Pattern: "^work", ApplyTo: route.ToQueues, Definition: route.AppendInteger(definition, "retry-first-ms", 100)})
+	check := func(q *queues.Queue, want string) {
 		t.Helper()
 		s := q.Settings()
 		if got := fmt.Sprintf("%d %t %t %s,%s %d %d", s.MaxLength, s.DeadLetter, s.KeepKeys, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow, s.Retry.First); got != want {
@@ -504,10 +506,10 @@ func TestPolicies(t *testing.T) {
 	}
 	check(plain, "50 true true dlx, 2 100")
 	check(tight, "10 true false own,key 1 100")
-	later := declare("work.later", func(*broker.QueueSettings) {})
+	later := declare("work.later", func(*queues.QueueSettings) {})
 	check(later, "50 true true dlx, 2 100")
 	check(n.MustDeclare("other"), "-1 false false , 0 0")
-	put(broker.Policy{Name: "all", Operator: true, Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendText(route.AppendInteger(nil, "max-length", 20), "overflow", "drop-head")})
+	put(metadata.Policy{Name: "all", Operator: true, Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendText(route.AppendInteger(nil, "max-length", 20), "overflow", "drop-head")})
 	check(plain, "20 true true dlx, 0 100")
 	check(tight, "10 true false own,key 1 100")
 	n = n.Crash(false)
@@ -518,7 +520,7 @@ func TestPolicies(t *testing.T) {
 		t.Errorf("under a policy it is not what it was declared as: %v", err)
 	}
 	var names []string
-	n.Policies("/", false, func(list []*broker.Policy) {
+	n.Metadata.Policies("/", false, func(list []*metadata.Policy) {
 		for _, p := range list {
 			names = append(names, p.Name)
 		}
@@ -527,13 +529,13 @@ func TestPolicies(t *testing.T) {
 		name     string
 		operator bool
 	}{{"work", false}, {"all", true}} {
-		if err := n.Ask(func(done func(error)) { n.DeletePolicy("/", p.name, p.operator, done) }); err != nil {
+		if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", p.name, p.operator, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	check(plain, "-1 false false , 0 0")
 	check(n.Queue("/", "work.tight"), "10 true false own,key 1 0")
-	if err := n.Ask(func(done func(error)) { n.DeletePolicy("/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
 		t.Errorf("%v, policies were %v", err, names)
 	}
 }
@@ -549,13 +551,13 @@ func TestLimitOfQueuesCountsAfterARestart(t *testing.T) {
 		t.Error("no checkpoint was taken: the test shows nothing")
 	}
 	n = n.Restart()
-	limit := &broker.Parameter{Key: broker.ParameterKey{Component: parameter.TenantLimits, Name: parameter.MaxQueues}, Value: []byte("3")}
-	if err := n.Ask(func(done func(error)) { n.PutParameter(limit, func(_ bool, err error) { done(err) }) }); err != nil {
+	limit := &metadata.Parameter{Key: metadata.ParameterKey{Component: parameter.TenantLimits, Name: parameter.MaxQueues}, Value: []byte("3")}
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutParameter(limit, func(_ bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 	full := func() {
 		t.Helper()
-		var tooMany *broker.QueueLimitError
+		var tooMany *metadata.QueueLimitError
 		if _, _, err := n.Declare(broker.QueueSpec{Name: "c", Durable: true}); !errors.As(err, &tooMany) {
 			t.Errorf("declaring one more: %v", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // BenchmarkDeclare declares one queue after the other in a node that has so many
@@ -17,8 +18,8 @@ func BenchmarkDeclare(b *testing.B) {
 		next := 0
 		declare := func(count int) {
 			for range count {
-				n.DeclareQueue(&broker.QueueSpec{Name: fmt.Sprint("q", next), Durable: true, Settings: broker.DefaultQueueSettings()},
-					func(_ *broker.Queue, _ bool, err error) {
+				n.DeclareQueue(&broker.QueueSpec{Name: fmt.Sprint("q", next), Durable: true, Settings: queues.DefaultQueueSettings()},
+					func(_ *queues.Queue, _ bool, err error) {
 						if err != nil {
 							b.Fatal(err)
 						}

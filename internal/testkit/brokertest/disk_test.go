@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
@@ -42,8 +43,8 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 	deleted := errNoAnswer
 	p.DeleteRecords(1, func(_ record.Offset, err error) { deleted = err })
 	committed := errNoAnswer
-	n.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
-		Name: "t", Topic: n.Topic("t").ID, Partitions: []group.CommitPartition{{Offset: 1, Epoch: -1}},
+	n.Groups.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
+		Name: "t", Topic: n.Metadata.Topic("t").ID, Partitions: []group.CommitPartition{{Offset: 1, Epoch: -1}},
 	}}}, func(err error) { committed = err })
 	n.Settle()
 	if deleted != nil || committed != nil || p.LogStartOffset() != 1 {
@@ -62,8 +63,8 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 }
 
 func TestLowMemoryRefusesProducesOnly(t *testing.T) {
-	var memory broker.Memory
-	n := Start(t, Options{Broker: func(o *broker.Options) { o.Memory = func() broker.Memory { return memory } }})
+	var memory shard.Memory
+	n := Start(t, Options{Broker: func(o *broker.Options) { o.Memory = func() shard.Memory { return memory } }})
 	p := n.Create("t", 1).Partitions[0]
 	n.MustAppend(p, Batch("before"))
 	memory.Low = true
@@ -114,5 +115,5 @@ func TestFailedSyncEndsAcknowledging(t *testing.T) {
 	broken = false
 	n = n.Crash(false)
 	n.Settle()
-	wantValues(t, n, n.Topic("t").Partitions[0], 0, "acknowledged")
+	wantValues(t, n, n.Metadata.Topic("t").Partitions[0], 0, "acknowledged")
 }

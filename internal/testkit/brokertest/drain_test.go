@@ -7,13 +7,16 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // drained declares a queue with records m0 to m(records-1), of which the last two come
 // after those that are to leave, and has it drained.
-func drained(t *testing.T, n *Node, records int, change func(*broker.QueueSettings)) *broker.Queue {
+func drained(t *testing.T, n *Node, records int, change func(*queues.QueueSettings)) *queues.Queue {
 	t.Helper()
-	settings := broker.DefaultQueueSettings()
+	settings := queues.DefaultQueueSettings()
 	q, _, err := n.Declare(broker.QueueSpec{Name: "dead", Durable: true, Settings: settings})
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +25,7 @@ func drained(t *testing.T, n *Node, records int, change func(*broker.QueueSettin
 	settings.Drain.Below = q.Partition().HighWatermark()
 	mustPublish(t, n, q, values(records-2, records)...)
 	change(&settings)
-	if err := changed(n, q, broker.QueueChange{Settings: &settings}); err != nil {
+	if err := changed(n, q, metadata.QueueChange{Settings: &settings}); err != nil {
 		t.Fatal(err)
 	}
 	return q
@@ -34,8 +37,8 @@ func TestDrain(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("to")
 	const records = 2000
-	q := drained(t, n, records, func(s *broker.QueueSettings) { s.Drain.To = "to" })
-	for q.Draining() == broker.DrainRuns {
+	q := drained(t, n, records, func(s *queues.QueueSettings) { s.Drain.To = "to" })
+	for q.Draining() == queues.DrainRuns {
 		for range 40 {
 			n.Step()
 		}
@@ -67,11 +70,11 @@ func TestDrain(t *testing.T) {
 func TestDrainBack(t *testing.T) {
 	n := Start(t, Options{})
 	for _, name := range []string{"a", "b"} {
-		q := n.CreateQueue(name, func(s *broker.QueueSettings) { s.DeadLetter, s.DeadLetterKey = true, "dead" })
+		q := n.CreateQueue(name, func(s *queues.QueueSettings) { s.DeadLetter, s.DeadLetterKey = true, "dead" })
 		mustPublish(t, n, q, name+"0", name+"1")
 	}
 	n.CreateQueue("rest")
-	settings := broker.DefaultQueueSettings()
+	settings := queues.DefaultQueueSettings()
 	dead, _, err := n.Declare(broker.QueueSpec{Name: "dead", Durable: true, Settings: settings})
 	if err != nil {
 		t.Fatal(err)
@@ -79,14 +82,14 @@ func TestDrainBack(t *testing.T) {
 	l := lending(t, n)
 	for _, name := range []string{"a", "b"} {
 		l.receive(n.Queue("", name), 2, 1000, nil)
-		l.settle(n.Queue("", name), broker.Reject, name+"0", name+"1")
+		l.settle(n.Queue("", name), queues.Reject, name+"0", name+"1")
 	}
 	want(t, "dead", counts(dead), "ready 4 unacked 0")
 	if err := n.Delete("b"); err != nil {
 		t.Fatal(err)
 	}
-	settings.Drain = broker.Drain{Below: 4, Rate: 1}
-	if err := changed(n, dead, broker.QueueChange{Settings: &settings}); err != nil {
+	settings.Drain = queues.Drain{Below: 4, Rate: 1}
+	if err := changed(n, dead, metadata.QueueChange{Settings: &settings}); err != nil {
 		t.Fatal(err)
 	}
 	if got := dead.Stats().Letters; got > 1 {
@@ -96,16 +99,16 @@ func TestDrainBack(t *testing.T) {
 		n.Advance(1100 * time.Millisecond)
 	}
 	want(t, "back", *l.receive(n.Queue("", "a"), 10, 1000, nil), "a0 a1")
-	if dead.Draining() != broker.DrainStuck || dead.Stats().Letters != 2 {
+	if dead.Draining() != queues.DrainStuck || dead.Stats().Letters != 2 {
 		t.Errorf("without b: %d, %d have left", dead.Draining(), dead.Stats().Letters)
 	}
-	settings.Drain = broker.Drain{Below: 4, To: "rest"}
-	if err := changed(n, dead, broker.QueueChange{Settings: &settings}); err != nil {
+	settings.Drain = queues.Drain{Below: 4, To: "rest"}
+	if err := changed(n, dead, metadata.QueueChange{Settings: &settings}); err != nil {
 		t.Fatal(err)
 	}
 	n.Advance(time.Second)
 	want(t, "elsewhere", *l.receive(n.Queue("", "rest"), 10, 1000, nil)+", "+counts(dead), "b0 b1, ready 0 unacked 0")
-	if dead.Draining() != broker.Drained {
+	if dead.Draining() != queues.Drained {
 		t.Errorf("at the end: %d", dead.Draining())
 	}
 }
@@ -113,9 +116,9 @@ func TestDrainBack(t *testing.T) {
 // TestDelayOfTheQueue holds for whoever does not say otherwise.
 func TestDelayOfTheQueue(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Delay = 5000 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Delay = 5000 })
 	for value, delay := range map[string]int64{"queue": 0, "none": -1, "long": 9000} {
-		if err := publish(t, n, broker.BatchInfo{Delay: delay}, Batch(value), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Delay: delay}, Batch(value), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +140,7 @@ func TestFirstReceive(t *testing.T) {
 	mustPublish(t, n, q, "m0")
 	var first []int64
 	for _, ms := range []int64{1000, 0, 1000, 1000} {
-		q.Receive(&broker.ReceiveSpec{Max: 1, For: ms, Done: func(ds []broker.Delivery, _ error) {
+		q.Receive(&queues.ReceiveSpec{Max: 1, For: ms, Done: func(ds []queues.Delivery, _ error) {
 			for _, d := range ds {
 				first = append(first, int64(d.First))
 			}
@@ -160,9 +163,9 @@ func TestFirstReceiveOfDeadLetter(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	n.CreateQueue("dead")
 	limitTarget := func(age string) {
-		change := broker.ConfigChange{Name: "message.timestamp.before.max.ms", Op: broker.ConfigSet, Value: age}
-		alter := broker.AlterTopic{UUID: n.TopicOf("", "dead").UUID, Changes: []broker.ConfigChange{change}}
-		n.AlterTopics([]broker.AlterTopic{alter}, false, func(r []broker.TopicResult) {
+		change := metadata.ConfigChange{Name: "message.timestamp.before.max.ms", Op: metadata.ConfigSet, Value: age}
+		alter := metadata.AlterTopic{UUID: n.Metadata.TopicOf("", "dead").UUID, Changes: []metadata.ConfigChange{change}}
+		n.Metadata.AlterTopics([]metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) {
 			if r[0].Err != nil {
 				t.Error(r[0].Err)
 			}
@@ -170,10 +173,10 @@ func TestFirstReceiveOfDeadLetter(t *testing.T) {
 		n.Settle()
 	}
 	receive := func(queue string) (first int64) {
-		n.Queue("", queue).Receive(&broker.ReceiveSpec{Max: 1, For: 1000, Done: func(ds []broker.Delivery, _ error) {
+		n.Queue("", queue).Receive(&queues.ReceiveSpec{Max: 1, For: 1000, Done: func(ds []queues.Delivery, _ error) {
 			for _, d := range ds {
 				first = int64(d.First)
-				if history, _ := broker.Deaths(&d.Record); len(history) > 0 {
+				if history, _ := deadletter.Deaths(&d.Record); len(history) > 0 {
 					first = history[0].FirstReceive
 				}
 			}
@@ -182,8 +185,8 @@ func TestFirstReceiveOfDeadLetter(t *testing.T) {
 		return first
 	}
 	limitTarget("100")
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead" })
-	if err := publish(t, n, broker.BatchInfo{}, At(1, "m0"), q); err != nil {
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead" })
+	if err := publish(t, n, queues.BatchInfo{}, At(1, "m0"), q); err != nil {
 		t.Fatal(err)
 	}
 	first := receive("q")

@@ -11,14 +11,16 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // startFIFO returns a queue with message groups, and a way to receive from it.
-func startFIFO(t *testing.T, change func(*broker.QueueSettings)) (*broker.Queue, *lent) {
+func startFIFO(t *testing.T, change func(*queues.QueueSettings)) (*queues.Queue, *lent) {
 	t.Helper()
 	n := Start(t, Options{})
-	s := broker.DefaultQueueSettings()
+	s := queues.DefaultQueueSettings()
 	if s.Grouped = true; change != nil {
 		change(&s)
 	}
@@ -35,7 +37,7 @@ func TestReceiveStaysWithOneGroup(t *testing.T) {
 	want(t, "the first worker", *l.receive(q, 2, 60_000, nil), "a.0 a.1")
 	want(t, "the second worker", *l.receive(q, 3, 60_000, nil), "b.0 b.1 c.0")
 	want(t, "all groups are taken", *l.receive(q, 10, 60_000, nil), "")
-	want(t, "settled", l.settle(q, broker.Accept, "a.0", "a.1", "c.0"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "a.0", "a.1", "c.0"), "")
 	want(t, "the rest", *l.receive(q, 10, 60_000, nil), "c.1 a.2")
 }
 
@@ -71,15 +73,15 @@ func TestReturnedMessageOvertakesLaterOnes(t *testing.T) {
 			q = l.n.Queue("", "q")
 		}
 		want(t, "up to the one in flight", *l.receive(q, 10, 60_000, nil), "g.a*1")
-		want(t, "settled", l.settle(q, broker.Accept, "g.b"), "")
+		want(t, "settled", l.settle(q, queues.Accept, "g.b"), "")
 		want(t, "behind the first", *l.receive(q, 10, 60_000, nil), "")
-		want(t, "settled", l.settle(q, broker.Accept, "g.a"), "")
+		want(t, "settled", l.settle(q, queues.Accept, "g.a"), "")
 		want(t, "the rest", *l.receive(q, 10, 60_000, nil), "g.c*1 g.d")
 	}
 }
 
 func TestDelayedMessagesDoNotBlockEarlierOnes(t *testing.T) {
-	q, l := startFIFO(t, func(s *broker.QueueSettings) { s.Delay = 10_000 })
+	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Delay = 10_000 })
 	keyed(t, l.n, q, "g.0")
 	l.n.Advance(6 * time.Second)
 	keyed(t, l.n, q, "g.1")
@@ -89,7 +91,7 @@ func TestDelayedMessagesDoNotBlockEarlierOnes(t *testing.T) {
 }
 
 func TestShortPollGoesOnAfterADeadLetter(t *testing.T) {
-	q, l := startFIFO(t, func(s *broker.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead" })
+	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead" })
 	dead := l.n.CreateQueue("dead")
 	keyed(t, l.n, q, "g.0", "g.1", "g.2")
 	want(t, "two", *l.receive(q, 2, 1000, nil), "g.0 g.1")
@@ -99,11 +101,11 @@ func TestShortPollGoesOnAfterADeadLetter(t *testing.T) {
 }
 
 func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
-	q, l := startFIFO(t, func(s *broker.QueueSettings) { s.Delay = 800_000 })
+	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Delay = 800_000 })
 	setDelay := func(seconds int64) {
 		s := q.OwnSettings()
 		s.Delay = seconds * 1000
-		if err := changed(l.n, q, broker.QueueChange{Settings: &s}); err != nil {
+		if err := changed(l.n, q, metadata.QueueChange{Settings: &s}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -120,7 +122,7 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 		t.Error("the feature level was not raised")
 	}
 	want(t, "sent 300 s ago", *l.receive(q, 10, 60_000, nil), "g.0")
-	want(t, "settled", l.settle(q, broker.Accept, "g.0"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "g.0"), "")
 	setDelay(300)
 	l.n = l.n.Crash(true)
 	l.n.Settle()
@@ -130,7 +132,7 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 	l.n.Advance(20 * time.Second)
 	want(t, "sent 310 s ago", *l.receive(q, 10, 3_600_000, nil), "g.1")
 	setDelay(0)
-	want(t, "settled", l.settle(q, broker.Accept, "g.1"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "g.1"), "")
 	want(t, "no delay", *l.receive(q, 10, 3_600_000, nil), "g.2")
 	l.n.Advance(20 * time.Minute)
 	want(t, "the old times have no effect", counts(q), "ready 0 unacked 1")
@@ -138,7 +140,7 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 
 func TestExtendWithAnEarlierLease(t *testing.T) {
 	for grouped, result := range map[bool]string{false: "g.0*2", true: "first: the lease has another owner. "} {
-		q, l := startFIFO(t, func(s *broker.QueueSettings) { s.Grouped = grouped })
+		q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Grouped = grouped })
 		keyed(t, l.n, q, "g.0")
 		l.receive(q, 1, 1000, nil)
 		l.leases["first"] = l.leases["g.0"]
@@ -150,18 +152,20 @@ func TestExtendWithAnEarlierLease(t *testing.T) {
 
 // Nodes of the previous release cannot read the settings that move delayed messages.
 func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
-	q, l := startFIFO(t, func(s *broker.QueueSettings) { s.Delay = 100_000 })
+	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Delay = 100_000 })
 	found := &member.Found{
 		Node: 1, Key: []byte("k"), Authority: member.Authority{Certificate: []byte("c"), Key: []byte("k")},
 		Info: member.Info{Peers: "127.0.0.1:1", Level: 1},
 	}
-	if err := l.n.Ask(func(done func(error)) { l.n.ChangeMembers(found, func(_ member.Result, err error) { done(err) }) }); err != nil {
+	if err := l.n.Ask(func(done func(error)) {
+		l.n.Metadata.ChangeMembers(found, func(_ member.Result, err error) { done(err) })
+	}); err != nil {
 		t.Fatal(err)
 	}
 	keyed(t, l.n, q, "a.0")
 	s := q.OwnSettings()
 	s.Delay = 0
-	if err := changed(l.n, q, broker.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.FeatureLevel() != 1 {
+	if err := changed(l.n, q, metadata.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.FeatureLevel() != 1 {
 		t.Fatalf("%v, at level %d with %+v", err, l.n.FeatureLevel(), q.OwnSettings())
 	}
 	keyed(t, l.n, q, "b.0")
@@ -223,7 +227,7 @@ func TestFIFOAgainstModel(t *testing.T) {
 				want(t, "returned", l.extend(q, 0, v), "")
 				continue
 			}
-			want(t, "settled", l.settle(q, broker.Accept, v), "")
+			want(t, "settled", l.settle(q, queues.Accept, v), "")
 			m.values = slices.DeleteFunc(m.values, func(x string) bool { return x == v })
 		}
 	}

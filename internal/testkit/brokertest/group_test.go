@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -17,7 +20,7 @@ import (
 type joining struct {
 	group.JoinReply
 	answers int
-	wait    *broker.GroupWait
+	wait    *coordinator.GroupWait
 }
 
 // join begins a join; member is "" for a new one.
@@ -31,7 +34,7 @@ func (n *Node) join(id, member string, change ...func(*group.Join)) *joining {
 		c(j)
 	}
 	r := &joining{}
-	r.wait = n.JoinGroup(j, func(reply group.JoinReply) { r.JoinReply = reply; r.answers++ })
+	r.wait = n.Groups.JoinGroup(j, func(reply group.JoinReply) { r.JoinReply = reply; r.answers++ })
 	n.Settle()
 	return r
 }
@@ -44,7 +47,7 @@ type syncing struct {
 
 func (n *Node) sync(id, member string, generation int32, give ...group.Assignment) *syncing {
 	r := &syncing{}
-	n.SyncGroup(&group.Sync{Group: id, Member: member, Generation: generation, Assignments: give},
+	n.Groups.SyncGroup(&group.Sync{Group: id, Member: member, Generation: generation, Assignments: give},
 		func(reply group.SyncReply) { r.SyncReply = reply; r.answers++ })
 	n.Settle()
 	return r
@@ -52,14 +55,14 @@ func (n *Node) sync(id, member string, generation int32, give ...group.Assignmen
 
 func (n *Node) heartbeat(id, member string, generation int32) error {
 	err := errNoAnswer
-	n.Heartbeat(id, member, "", generation, func(e error) { err = e })
+	n.Groups.Heartbeat(id, member, "", generation, func(e error) { err = e })
 	n.Settle()
 	return err
 }
 
-func (n *Node) commit(id, member string, generation int32, topic *broker.Topic, o record.Offset) error {
+func (n *Node) commit(id, member string, generation int32, topic *shard.Topic, o record.Offset) error {
 	err := errNoAnswer
-	n.CommitOffsets(&group.Commit{
+	n.Groups.CommitOffsets(&group.Commit{
 		Group: id, Member: member, Generation: generation, Retention: -1,
 		Topics: []group.CommitTopic{{Topic: topic.ID, Name: topic.Name, Partitions: []group.CommitPartition{{Offset: o, Epoch: -1}}}},
 	}, func(e error) { err = e })
@@ -68,10 +71,10 @@ func (n *Node) commit(id, member string, generation int32, topic *broker.Topic, 
 }
 
 // committed returns what is committed for partition 0 of a topic.
-func (n *Node) committed(id string, topic *broker.Topic) record.Offset {
+func (n *Node) committed(id string, topic *shard.Topic) record.Offset {
 	n.tb.Helper()
 	found := record.Offset(-2)
-	n.FetchOffsets(id, []broker.GroupPartition{{Topic: topic.ID}}, func(o []group.Offset, err error) {
+	n.Groups.FetchOffsets(id, []coordinator.GroupPartition{{Topic: topic.ID}}, func(o []group.Offset, err error) {
 		if err != nil {
 			n.tb.Error(err)
 			return
@@ -85,7 +88,7 @@ func (n *Node) committed(id string, topic *broker.Topic) record.Offset {
 func (n *Node) describe(id string) group.Description {
 	n.tb.Helper()
 	var d group.Description
-	n.DescribeGroup(id, func(found group.Description, err error) {
+	n.Groups.DescribeGroup(id, func(found group.Description, err error) {
 		if err != nil {
 			n.tb.Error(err)
 		}
@@ -129,7 +132,7 @@ func TestGroupSurvivesARestart(t *testing.T) {
 		}
 		n.Advance(9 * time.Second) // a full session begins with the new leader
 		wantErr(t, "heartbeat", n.heartbeat("g", a, 1), nil)
-		if o := n.committed("g", n.Topic("t")); o != 42 {
+		if o := n.committed("g", n.Metadata.Topic("t")); o != 42 {
 			t.Fatalf("committed offset %d after restart %d", o, i)
 		}
 	}
@@ -349,7 +352,7 @@ func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 	}
 	wantErr(t, "commit", n.commit("g1", "", -1, fresh, 1), nil)
 	n = n.Restart()
-	if o := n.committed("g1", n.Topic("t")); o != 1 {
+	if o := n.committed("g1", n.Metadata.Topic("t")); o != 1 {
 		t.Errorf("committed offset %d", o)
 	}
 }
@@ -366,12 +369,12 @@ func TestOffsetsOfADeletedTopicGoInTheEnd(t *testing.T) {
 	}
 }
 
-func deletedAndCut(t *testing.T, n *Node, topic *broker.Topic, steps int, late bool) *Node {
+func deletedAndCut(t *testing.T, n *Node, topic *shard.Topic, steps int, late bool) *Node {
 	t.Helper()
-	n.DeleteTopics([]broker.TopicRef{{Name: "t"}}, func([]broker.TopicResult) {})
+	n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "t"}}, func([]metadata.TopicResult) {})
 	if late {
 		n.Settle()
-		n.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
+		n.Groups.CommitOffsets(&group.Commit{Group: "g", Generation: -1, Retention: -1, Topics: []group.CommitTopic{{
 			Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: 6}},
 		}}}, func(error) {})
 	}
@@ -380,8 +383,8 @@ func deletedAndCut(t *testing.T, n *Node, topic *broker.Topic, steps int, late b
 	}
 	n = n.Crash(false)
 	n.Settle()
-	deleted := n.Topic("t") == nil
-	n.FetchOffsets("g", nil, func(found []group.Offset, err error) {
+	deleted := n.Metadata.Topic("t") == nil
+	n.Groups.FetchOffsets("g", nil, func(found []group.Offset, err error) {
 		if err != nil || (len(found) == 0) != deleted {
 			t.Errorf("after %d steps: deleted %v, offsets %v, %v", steps, deleted, found, err)
 		}
@@ -398,7 +401,7 @@ func TestListDescribeDelete(t *testing.T) {
 	}
 	a := n.member("live")
 	list := func() (ids []string) {
-		n.ListGroups(func(found []group.Summary, err error) {
+		n.Groups.ListGroups(func(found []group.Summary, err error) {
 			wantErr(t, "list", err, nil)
 			for _, s := range found {
 				ids = append(ids, s.Group)
@@ -425,7 +428,7 @@ func TestListDescribeDelete(t *testing.T) {
 		t.Errorf("list: %v", got)
 	}
 	deleteOffsets := func(id string) (err error) {
-		n.DeleteOffsets(&group.DeleteOffsets{Group: id, Topics: []group.DeleteTopic{{Topic: topic.ID, Name: "t", Partitions: []int32{0}}}},
+		n.Groups.DeleteOffsets(&group.DeleteOffsets{Group: id, Topics: []group.DeleteTopic{{Topic: topic.ID, Name: "t", Partitions: []int32{0}}}},
 			func(each []error, e error) {
 				if err = e; e == nil {
 					err = each[0]
@@ -440,14 +443,14 @@ func TestListDescribeDelete(t *testing.T) {
 	if o := n.committed("g4", topic); o != -1 {
 		t.Errorf("offset %d is left", o)
 	}
-	n.LeaveGroup(&group.Leave{Group: "live", Members: []group.Leaver{{Member: a}, {Member: "x"}}}, func(each []error, err error) {
+	n.Groups.LeaveGroup(&group.Leave{Group: "live", Members: []group.Leaver{{Member: a}, {Member: "x"}}}, func(each []error, err error) {
 		wantErr(t, "leave", err, nil)
 		wantErr(t, "leave", each[0], nil)
 		wantErr(t, "leave", each[1], group.ErrUnknownMember)
 	})
 	n.Settle()
 	wantErr(t, "delete", remove("live"), nil)
-	c, err := n.Coordinator("g1")
+	c, err := n.CoordinatorNode("g1")
 	if err != nil || c.ID != n.NodeID() {
 		t.Errorf("coordinator: %+v, %v", c, err)
 	}

@@ -7,29 +7,30 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 // sizedPut returns a write that replaces an item, whatever version it has.
 func sizedPut(n *Node, name string, size int) *item.Put {
 	put := &item.Put{Key: item.Key{Table: "t", Name: name}, Value: make([]byte, size)}
-	if was := n.Item(put.Key, true); was != nil {
+	if was := n.Items.Item(put.Key, true); was != nil {
 		put.Was = was.Version
 	}
 	return put
 }
 
 func (n *Node) putItem(put *item.Put) error {
-	return n.Ask(func(done func(error)) { n.PutItem(put, true, func(_ *item.Item, err error) { done(err) }) })
+	return n.Ask(func(done func(error)) { n.Items.PutItem(put, true, func(_ *item.Item, err error) { done(err) }) })
 }
 
 func TestItemsAreLimited(t *testing.T) {
 	const size = 10_000
-	memory := broker.Memory{Limit: 8 * (5*size + size/2)}
-	n := Start(t, Options{Broker: func(o *broker.Options) { o.Memory = func() broker.Memory { return memory } }})
+	memory := shard.Memory{Limit: 8 * (5*size + size/2)}
+	n := Start(t, Options{Broker: func(o *broker.Options) { o.Memory = func() shard.Memory { return memory } }})
 	accepted := 0
 	for i := range 20 { // all in flight at once
-		n.PutItem(sizedPut(n, strconv.Itoa(i), size), true, func(_ *item.Item, err error) {
+		n.Items.PutItem(sizedPut(n, strconv.Itoa(i), size), true, func(_ *item.Item, err error) {
 			if err == nil {
 				accepted++
 			} else if !errors.Is(err, broker.ErrItemsFull) {
@@ -40,12 +41,12 @@ func TestItemsAreLimited(t *testing.T) {
 	if n.Settle(); accepted != 5 {
 		t.Fatalf("%d items are accepted, and there is room for 5", accepted)
 	}
-	used, _ := n.ItemMemory()
+	used, _ := n.Items.ItemMemory()
 
 	// The folder holds more than the limit allows, and the alarm is on.
-	memory = broker.Memory{Limit: 8 * 2 * size, Low: true}
+	memory = shard.Memory{Limit: 8 * 2 * size, Low: true}
 	n = n.Restart()
-	if restored, _ := n.ItemMemory(); restored != used {
+	if restored, _ := n.Items.ItemMemory(); restored != used {
 		t.Errorf("the items take %d bytes after a restart, %d before", restored, used)
 	}
 	wantErr(t, "a new item under the alarm", n.putItem(sizedPut(n, "new", 1)), broker.ErrMemoryLow)
@@ -53,7 +54,7 @@ func TestItemsAreLimited(t *testing.T) {
 	wantErr(t, "a value of the same size", n.putItem(sizedPut(n, "0", size)), nil)
 	wantErr(t, "a smaller value", n.putItem(sizedPut(n, "0", 1)), nil)
 	wantErr(t, "a lock", n.Ask(func(done func(error)) {
-		n.ForceItem(sizedPut(n, "lock", 0), true, func(_ *item.Item, err error) { done(err) })
+		n.Items.ForceItem(sizedPut(n, "lock", 0), true, func(_ *item.Item, err error) { done(err) })
 	}), nil)
 	for _, name := range []string{"1", "2", "3", "4"} {
 		if name == "2" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -14,7 +15,7 @@ func putItems(t *testing.T, n *Node, tenant string, count int) {
 	t.Helper()
 	for i := range count {
 		put := &item.Put{Key: item.Key{Tenant: tenant, Table: "t", Name: strconv.Itoa(i)}, Value: []byte("v")}
-		n.PutItem(put, true, func(_ *item.Item, err error) {
+		n.Items.PutItem(put, true, func(_ *item.Item, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -24,14 +25,14 @@ func putItems(t *testing.T, n *Node, tenant string, count int) {
 }
 
 func countItems(n *Node, tenant string) (count int) {
-	n.Items(tenant, "t", func(string, *item.Item) bool { count++; return true })
+	n.Items.Items(tenant, "t", func(string, *item.Item) bool { count++; return true })
 	return count
 }
 
 func createTenant(t *testing.T, n *Node, name string) {
 	t.Helper()
 	err := n.Ask(func(done func(error)) {
-		n.CreateTenant(name, broker.TenantInfo{}, func(_ bool, err error) { done(err) })
+		n.Metadata.CreateTenant(name, metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func TestDeletingATenantDeletesItsItems(t *testing.T) {
 func TestRefusedDeletionKeepsItems(t *testing.T) {
 	n := Start(t, Options{})
 	createTenant(t, n, "protected")
-	if err := n.Ask(func(done func(error)) { n.ProtectTenant("protected", true, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.ProtectTenant("protected", true, done) }); err != nil {
 		t.Fatal(err)
 	}
 	for tenant, want := range map[string]error{

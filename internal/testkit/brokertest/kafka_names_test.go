@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -14,7 +16,7 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 	t.Helper()
 	created := 0
 	for _, name := range names {
-		n.CreateStream("", name, func(_ *broker.Topic, err error) {
+		n.CreateStream("", name, func(_ *shard.Topic, err error) {
 			if created++; err != nil {
 				t.Errorf("creating %s: %v", name, err)
 			}
@@ -29,10 +31,10 @@ func createStreams(t *testing.T, n *Node, names ...string) {
 func wantKafkaNames(t *testing.T, n *Node, want map[string]string) {
 	t.Helper()
 	listed := 0
-	for seen := range n.Topics() {
+	for seen := range n.Metadata.Topics() {
 		listed++
 		own := seen.Partitions[0].Topic()
-		if want[own.Name] != seen.Name || n.Topic(seen.Name) != seen || n.TopicByID(own.UUID) != seen {
+		if want[own.Name] != seen.Name || n.Metadata.Topic(seen.Name) != seen || n.Metadata.TopicByID(own.UUID) != seen {
 			t.Errorf("Kafka clients see %s as %s, want %s", own.Name, seen.Name, want[own.Name])
 		}
 	}
@@ -50,7 +52,7 @@ func TestCollidingKafkaNames(t *testing.T) {
 	n.Create("a.b-300273da", 1)
 	createStreams(t, n, "chat:用户", "ann+b@x.org", "a+b", "a.b")
 	n.MustDeclare("c.d")
-	n.CreateTopics([]broker.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}}, false, func([]broker.TopicResult) {})
+	n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "e.f", Partitions: 1, Replication: -1, AnyKafkaName: true}}, false, func([]metadata.TopicResult) {})
 	n.Settle()
 	want := map[string]string{
 		"chat:订单": "chat...", "chat:用户": "chat...-a8bea809",

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -15,16 +17,16 @@ import (
 type lent struct {
 	t      *testing.T
 	n      *Node
-	leases map[string]broker.LeaseID
+	leases map[string]queues.LeaseID
 }
 
 func lending(t *testing.T, n *Node) *lent {
-	return &lent{t: t, n: n, leases: map[string]broker.LeaseID{}}
+	return &lent{t: t, n: n, leases: map[string]queues.LeaseID{}}
 }
 
 // describe notes the leases and says what was got: a value, "*" if it was
 // redelivered, and how often it was given back.
-func (l *lent) describe(ds []broker.Delivery) string {
+func (l *lent) describe(ds []queues.Delivery) string {
 	var got []string
 	for _, d := range ds {
 		v := string(d.Record.Value)
@@ -44,10 +46,10 @@ func (l *lent) describe(ds []broker.Delivery) string {
 }
 
 // receive receives and returns what it got: "waits" if it has no answer yet.
-func (l *lent) receive(q *broker.Queue, most int, ms int64, change func(*broker.ReceiveSpec)) *string {
+func (l *lent) receive(q *queues.Queue, most int, ms int64, change func(*queues.ReceiveSpec)) *string {
 	l.t.Helper()
 	out := "waits"
-	s := &broker.ReceiveSpec{Max: most, For: ms, Done: func(ds []broker.Delivery, err error) {
+	s := &queues.ReceiveSpec{Max: most, For: ms, Done: func(ds []queues.Delivery, err error) {
 		if out = l.describe(ds); err != nil {
 			out = err.Error()
 		}
@@ -61,9 +63,9 @@ func (l *lent) receive(q *broker.Queue, most int, ms int64, change func(*broker.
 }
 
 // answers describes what was answered for each lease.
-func (l *lent) answers(ask func([]broker.LeaseID, func([]error, error)), values ...string) string {
+func (l *lent) answers(ask func([]queues.LeaseID, func([]error, error)), values ...string) string {
 	l.t.Helper()
-	var ids []broker.LeaseID
+	var ids []queues.LeaseID
 	for _, v := range values {
 		ids = append(ids, l.leases[v])
 	}
@@ -83,14 +85,14 @@ func (l *lent) answers(ask func([]broker.LeaseID, func([]error, error)), values 
 	return out
 }
 
-func (l *lent) settle(q *broker.Queue, v broker.Outcome, values ...string) string {
+func (l *lent) settle(q *queues.Queue, v queues.Outcome, values ...string) string {
 	l.t.Helper()
-	return l.answers(func(ids []broker.LeaseID, done func([]error, error)) { q.SettleTimedLease(v, false, ids, done) }, values...)
+	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.SettleTimedLease(v, false, ids, done) }, values...)
 }
 
-func (l *lent) extend(q *broker.Queue, ms int64, values ...string) string {
+func (l *lent) extend(q *queues.Queue, ms int64, values ...string) string {
 	l.t.Helper()
-	return l.answers(func(ids []broker.LeaseID, done func([]error, error)) { q.Extend(ids, ms, 20_000, done) }, values...)
+	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(ids, ms, 20_000, done) }, values...)
 }
 
 func TestReceiveForATime(t *testing.T) {
@@ -102,7 +104,7 @@ func TestReceiveForATime(t *testing.T) {
 	want(t, "two", *l.receive(q, 2, 1000, nil), "m0 m1")
 	want(t, "the rest", *l.receive(q, 10, 5000, nil), "m2 m3")
 	want(t, "leased", counts(q), "ready 0 unacked 4")
-	want(t, "settled", l.settle(q, broker.Accept, "m1", "m2"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "m1", "m2"), "")
 	n.Advance(900 * time.Millisecond)
 	want(t, "not yet", *l.receive(q, 10, 1000, nil), "")
 	want(t, "longer", l.extend(q, 10_000, "m3"), "")
@@ -112,15 +114,15 @@ func TestReceiveForATime(t *testing.T) {
 	first := l.leases["m0"]
 	want(t, "again", *l.receive(q, 10, 1000, nil), "m0*1")
 	l.leases["first"] = first
-	want(t, "the first owner", l.settle(q, broker.Accept, "first", "m1"), "first: the lease has another owner. m1: the record is settled. ")
-	want(t, "the second owner", l.settle(q, broker.Accept, "m0"), "")
+	want(t, "the first owner", l.settle(q, queues.Accept, "first", "m1"), "first: the lease has another owner. m1: the record is settled. ")
+	want(t, "the second owner", l.settle(q, queues.Accept, "m0"), "")
 	n.Advance(6 * time.Second)
 	want(t, "extended", counts(q), "ready 0 unacked 1")
 	want(t, "longer than it may last", l.extend(q, 15_000, "m3"), "m3: the lease would last longer than it may. ")
 	want(t, "given back", l.extend(q, 0, "m3"), "")
 	want(t, "at once", *l.receive(q, 1, 1000, nil), "m3*1")
 	n.Advance(1100 * time.Millisecond)
-	want(t, "late, and nobody else has it", l.settle(q, broker.Accept, "m3"), "")
+	want(t, "late, and nobody else has it", l.settle(q, queues.Accept, "m3"), "")
 	want(t, "done", counts(q), "ready 0 unacked 0")
 	if f := q.Partition().LogStartOffset(); f != 4 {
 		t.Errorf("the log begins at %d", f)
@@ -131,7 +133,7 @@ func TestReceiveWaits(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
 	l := lending(t, n)
-	wait := func(s *broker.ReceiveSpec) { s.Wait = 20 * time.Second }
+	wait := func(s *queues.ReceiveSpec) { s.Wait = 20 * time.Second }
 	a, b := l.receive(q, 5, 1000, wait), l.receive(q, 5, 1000, wait)
 	n.Advance(10 * time.Second)
 	want(t, "nothing there", *a+" "+*b, "waits waits")
@@ -142,7 +144,7 @@ func TestReceiveWaits(t *testing.T) {
 	c := l.receive(q, 5, 1000, wait)
 	n.Advance(500 * time.Millisecond)
 	want(t, "waits", *c, "waits")
-	l.settle(q, broker.Accept, "m0")
+	l.settle(q, queues.Accept, "m0")
 	n.Advance(20 * time.Second)
 	want(t, "in vain", *c, "")
 	d := l.receive(q, 5, 1000, wait)
@@ -171,7 +173,7 @@ func TestReceivesStandInLineWithConsumers(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
 	l := lending(t, n)
-	wait := func(s *broker.ReceiveSpec) { s.Wait = 20 * time.Second }
+	wait := func(s *queues.ReceiveSpec) { s.Wait = 20 * time.Second }
 	var receives []*string
 	w := work(t, n, q, nil)
 	for range 3 {
@@ -188,7 +190,7 @@ func TestReceivesStandInLineWithConsumers(t *testing.T) {
 		t.Errorf("of 6 records 3 receives have %d, and the consumer %v", got, w.got)
 	}
 
-	single := n.CreateQueue("single", func(s *broker.QueueSettings) { s.SingleActive = true })
+	single := n.CreateQueue("single", func(s *queues.QueueSettings) { s.SingleActive = true })
 	early := l.receive(single, 1, 60_000, wait)
 	a := work(t, n, single, nil)
 	late := l.receive(single, 1, 60_000, wait)
@@ -204,8 +206,8 @@ func TestReceivesStandInLineWithConsumers(t *testing.T) {
 // there is a queue for it, and may have come from there before.
 func TestReceiveLimit(t *testing.T) {
 	n := Start(t, Options{})
-	limit := func(to string) func(*broker.QueueSettings) {
-		return func(s *broker.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 2, true, to }
+	limit := func(to string) func(*queues.QueueSettings) {
+		return func(s *queues.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 2, true, to }
 	}
 	q := n.CreateQueue("q", limit("dead"))
 	l := lending(t, n)
@@ -230,7 +232,7 @@ func TestReceiveLimit(t *testing.T) {
 func TestAge(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
-	settings := broker.DefaultQueueSettings()
+	settings := queues.DefaultQueueSettings()
 	settings.Age, settings.DeadLetter, settings.DeadLetterKey = 3_600_000, true, "dead"
 	q, _, err := n.Declare(broker.QueueSpec{Name: "q", Durable: true, Settings: settings})
 	if err != nil {
@@ -243,7 +245,7 @@ func TestAge(t *testing.T) {
 	mustPublish(t, n, q, "m3")
 	want(t, "young", counts(q), "ready 3 unacked 1")
 	settings.Age = 60_000
-	if err := changed(n, q, broker.QueueChange{Settings: &settings}); err != nil {
+	if err := changed(n, q, metadata.QueueChange{Settings: &settings}); err != nil {
 		t.Fatal(err)
 	}
 	n.Advance(31 * time.Second)
@@ -258,7 +260,7 @@ func TestDeletedWhileLent(t *testing.T) {
 	q := n.CreateQueue("q")
 	l := lending(t, n)
 	mustPublish(t, n, q, "m0", "m1")
-	if err := publish(t, n, broker.BatchInfo{Delay: 5000, Bytes: 1}, Batch("late"), q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{Delay: 5000, Bytes: 1}, Batch("late"), q); err != nil {
 		t.Fatal(err)
 	}
 	l.receive(q, 1, 10_000, nil)
@@ -267,7 +269,7 @@ func TestDeletedWhileLent(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	want(t, "settled", l.settle(q, broker.Accept, "m0"), "m0: the record is settled. ")
+	want(t, "settled", l.settle(q, queues.Accept, "m0"), "m0: the record is settled. ")
 	n.Advance(20 * time.Second)
 	want(t, "nothing comes back", counts(q), "ready 0 unacked 0")
 	mustPublish(t, n, q, "m3")
@@ -280,7 +282,7 @@ func TestReceiveIsCancelled(t *testing.T) {
 	l := lending(t, n)
 	answers := 0
 	begin := func() (cancel func()) {
-		return q.Receive(&broker.ReceiveSpec{Max: 5, For: 60_000, Wait: 20 * time.Second, Done: func(ds []broker.Delivery, err error) {
+		return q.Receive(&queues.ReceiveSpec{Max: 5, For: 60_000, Wait: 20 * time.Second, Done: func(ds []queues.Delivery, err error) {
 			if answers++; len(ds) > 0 || err != nil {
 				t.Errorf("a cancelled receive gets %v, %v", l.describe(ds), err)
 			}
@@ -311,8 +313,8 @@ func TestLentSurvives(t *testing.T) {
 			mustPublish(t, n, q, values(0, 40)...)
 			l := lending(t, n)
 			l.receive(q, 20, 60_000, nil)
-			l.receive(q, 10, -1, func(s *broker.ReceiveSpec) { s.Owner = "bob" })
-			l.settle(q, broker.Accept, "m0", "m25")
+			l.receive(q, 10, -1, func(s *queues.ReceiveSpec) { s.Owner = "bob" })
+			l.settle(q, queues.Accept, "m0", "m25")
 			if crash {
 				n = n.Crash(true)
 				n.Settle()
@@ -321,7 +323,7 @@ func TestLentSurvives(t *testing.T) {
 			}
 			q, l.n = n.Queue("", "q"), n
 			want(t, "after it", counts(q), "ready 10 unacked 28")
-			want(t, "the leases hold", l.settle(q, broker.Accept, "m1", "m26"), "")
+			want(t, "the leases hold", l.settle(q, queues.Accept, "m1", "m26"), "")
 			want(t, "what is left", *l.receive(q, 100, 60_000, nil), strings.Join(values(30, 40), " "))
 			n.Advance(61 * time.Second)
 			if got := *l.receive(q, 100, 60_000, nil); len(strings.Fields(got)) != 28 || !strings.HasPrefix(got, "m2*1 m3*1 ") {
@@ -337,14 +339,14 @@ func TestClaim(t *testing.T) {
 	q := n.CreateQueue("q")
 	mustPublish(t, n, q, values(0, 5)...)
 	l := lending(t, n)
-	owner := func(name string) func(*broker.ReceiveSpec) { return func(s *broker.ReceiveSpec) { s.Owner = name } }
+	owner := func(name string) func(*queues.ReceiveSpec) { return func(s *queues.ReceiveSpec) { s.Owner = name } }
 	l.receive(q, 2, -1, owner("ann"))
 	n.Advance(10 * time.Second)
 	l.receive(q, 2, -1, owner("bob"))
 	n.Advance(10 * time.Second)
 	list := func() string {
 		out := ""
-		q.ListTimedLease(0, 10, nil, func(all []broker.TimedLease, err error) {
+		q.ListTimedLease(0, 10, nil, func(all []queues.TimedLease, err error) {
 			for _, x := range all {
 				out += fmt.Sprintf("%d %s %d s %d, ", x.Lease.Offset, x.Owner, x.Idle/1000, x.Attempts)
 			}
@@ -356,9 +358,9 @@ func TestClaim(t *testing.T) {
 		return out
 	}
 	want(t, "pending", list(), "0 ann 20 s 0, 1 ann 20 s 0, 2 bob 10 s 0, 3 bob 10 s 0, ")
-	claim := func(s broker.ClaimSpec) string {
+	claim := func(s queues.ClaimSpec) string {
 		out := "no answer"
-		s.Done = func(c broker.Claimed, err error) {
+		s.Done = func(c queues.Claimed, err error) {
 			out = fmt.Sprint(l.describe(c.Deliveries), c.Gone, c.Next, err)
 		}
 		q.Claim(&s)
@@ -366,29 +368,29 @@ func TestClaim(t *testing.T) {
 		return out
 	}
 	old := l.leases["m1"]
-	want(t, "claimed", claim(broker.ClaimSpec{Owner: "cid", For: -1, Offsets: []record.Offset{1, 3, 4}, MinIdle: 15_000, Attempts: broker.CountUp}), "m1*1[] -1 <nil>")
+	want(t, "claimed", claim(queues.ClaimSpec{Owner: "cid", For: -1, Offsets: []record.Offset{1, 3, 4}, MinIdle: 15_000, Attempts: queues.CountUp}), "m1*1[] -1 <nil>")
 	l.leases["old"] = old
-	want(t, "by the old owner", l.settle(q, broker.Accept, "old"), "old: the lease has another owner. ")
-	want(t, "of all", claim(broker.ClaimSpec{Owner: "dan", For: 1000, Max: 2, MinIdle: 5_000, Attempts: broker.CountKeep, IDs: true}), "#0* #2*[] 3 <nil>")
-	want(t, "further", claim(broker.ClaimSpec{Owner: "dan", For: 1000, From: 3, Max: 2, Attempts: 7, Idle: 3000}), "m3*7[] -1 <nil>")
+	want(t, "by the old owner", l.settle(q, queues.Accept, "old"), "old: the lease has another owner. ")
+	want(t, "of all", claim(queues.ClaimSpec{Owner: "dan", For: 1000, Max: 2, MinIdle: 5_000, Attempts: queues.CountKeep, IDs: true}), "#0* #2*[] 3 <nil>")
+	want(t, "further", claim(queues.ClaimSpec{Owner: "dan", For: 1000, From: 3, Max: 2, Attempts: 7, Idle: 3000}), "m3*7[] -1 <nil>")
 	want(t, "pending", list(), "0 dan 0 s 0, 1 cid 0 s 1, 2 dan 0 s 0, 3 dan 3 s 7, ")
-	want(t, "settled", l.settle(q, broker.Accept, "m1"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "m1"), "")
 	n.Advance(1100 * time.Millisecond)
-	want(t, "over, and claimed", claim(broker.ClaimSpec{Owner: "eve", For: -1, Offsets: []record.Offset{2}, Attempts: broker.CountUp}), "m2*2[] -1 <nil>")
+	want(t, "over, and claimed", claim(queues.ClaimSpec{Owner: "eve", For: -1, Offsets: []record.Offset{2}, Attempts: queues.CountUp}), "m2*2[] -1 <nil>")
 	want(t, "the others", *l.receive(q, 10, 1000, nil), "m0*1 m3*8 m4")
 }
 
 func TestReceiveWithinLimits(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.InFlightLimit, s.RateLimit = 5, 100 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.InFlightLimit, s.RateLimit = 5, 100 })
 	mustPublish(t, n, q, values(0, 20)...)
 	n.Advance(time.Second)
 	l := lending(t, n)
 	want(t, "in flight", *l.receive(q, 10, 60_000, nil)+"|"+*l.receive(q, 10, 1000, nil), "m0 m1 m2 m3 m4|")
-	l.settle(q, broker.Accept, "m0", "m1")
+	l.settle(q, queues.Accept, "m0", "m1")
 	want(t, "room for two", *l.receive(q, 10, 60_000, nil), "m5 m6")
-	for _, bad := range []broker.ReceiveSpec{{}, {Max: 5000}, {Max: 1, For: 1 << 60}, {Max: 1, Owner: strings.Repeat("x", 256)}} {
-		bad.Done = func(_ []broker.Delivery, err error) {
+	for _, bad := range []queues.ReceiveSpec{{}, {Max: 5000}, {Max: 1, For: 1 << 60}, {Max: 1, Owner: strings.Repeat("x", 256)}} {
+		bad.Done = func(_ []queues.Delivery, err error) {
 			if !errors.Is(err, broker.ErrInvalidArgument) {
 				t.Errorf("%+v: %v", bad, err)
 			}
@@ -400,14 +402,14 @@ func TestReceiveWithinLimits(t *testing.T) {
 func TestDeliveryLimitOfReceives(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) {
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) {
 		s.DeliveryLimit, s.DeadLetter, s.DeadLetterKey = 1, true, "dead"
 		s.Retry.First = 500
 	})
 	mustPublish(t, n, q, "m0", "m1")
 	l := lending(t, n)
 	want(t, "first", *l.receive(q, 10, 1000, nil), "m0 m1")
-	want(t, "rejected", l.settle(q, broker.Reject, "m1"), "")
+	want(t, "rejected", l.settle(q, queues.Reject, "m1"), "")
 	n.Advance(1100 * time.Millisecond)
 	want(t, "waits for its next attempt", *l.receive(q, 10, 1000, nil), "")
 	n.Advance(600 * time.Millisecond)
@@ -417,7 +419,7 @@ func TestDeliveryLimitOfReceives(t *testing.T) {
 }
 
 // keyed publishes records "key.number" with their keys.
-func keyed(t *testing.T, n *Node, q *broker.Queue, values ...string) {
+func keyed(t *testing.T, n *Node, q *queues.Queue, values ...string) {
 	t.Helper()
 	var b record.Builder
 	b.Reset(record.Template(record.None))
@@ -429,19 +431,19 @@ func keyed(t *testing.T, n *Node, q *broker.Queue, values ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := publish(t, n, broker.BatchInfo{}, batch, q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{}, batch, q); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestMessageGroups(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Grouped = true })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })
 	keyed(t, n, q, "a.0", "a.1", "b.0", "a.2", "c.0", "b.1")
 	a, b := work(t, n, q, credit(1)), work(t, n, q, credit(5))
 	want(t, "one of each", a.take()+"|"+b.take(), "a.0|b.0 c.0")
 	a.consumer.Grant(5)
-	b.settle(broker.Accept, 0, 2)
+	b.settle(queues.Accept, 0, 2)
 	want(t, "the next of b", a.take()+b.take(), "b.1")
 	a.close()
 	n.Settle()
@@ -456,7 +458,7 @@ func TestMessageGroups(t *testing.T) {
 	q, l.n = n.Queue("", "q"), n
 	want(t, "several of a group to one", *l.receive(q, 2, 1000, nil), "a.0* a.1*")
 	want(t, "others to another", *l.receive(q, 2, 2000, nil), "b.1* d.0*")
-	want(t, "settled", l.settle(q, broker.Accept, "a.0", "d.0"), "")
+	want(t, "settled", l.settle(q, queues.Accept, "a.0", "d.0"), "")
 	want(t, "the rest of d", *l.receive(q, 3, 500, nil), "d.1 d.2 e.0")
 	n.Advance(1100 * time.Millisecond)
 	want(t, "in order again", *l.receive(q, 3, 500, nil), "a.1*1 a.2* d.1*1")
@@ -466,7 +468,7 @@ func TestMessageGroups(t *testing.T) {
 // costs to look.
 func TestManyInAGroup(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Grouped = true })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })
 	for i := range 124 {
 		var vs []string
 		for j := range 1000 {
@@ -480,7 +482,7 @@ func TestManyInAGroup(t *testing.T) {
 	want(t, "too far behind", *l.receive(q, 1, 60_000, nil), "")
 	for i := range 5000 {
 		v := fmt.Sprint("hot.", i)
-		if got := l.settle(q, broker.Accept, v); got != "" {
+		if got := l.settle(q, queues.Accept, v); got != "" {
 			t.Fatal(got)
 		}
 		want(t, "the next", *l.receive(q, 1, 60_000, nil), fmt.Sprint("hot.", i+1))

@@ -33,7 +33,7 @@ func TestLevelOfASingleNode(t *testing.T) {
 	if n.FeatureLevel() != 2 || n.Store.Format() != 2 {
 		t.Errorf("level %d and format %d after a crash", n.FeatureLevel(), n.Store.Format())
 	}
-	if n = n.Restart(); n.FeatureLevel() != 2 || n.Members().Founded() {
-		t.Errorf("level %d after a restart; in a cluster: %t", n.FeatureLevel(), n.Members().Founded())
+	if n = n.Restart(); n.FeatureLevel() != 2 || n.Metadata.Members().Founded() {
+		t.Errorf("level %d after a restart; in a cluster: %t", n.FeatureLevel(), n.Metadata.Members().Founded())
 	}
 }

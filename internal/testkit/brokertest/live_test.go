@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -29,27 +31,27 @@ func TestManyGoroutines(t *testing.T) {
 		for i := range 20 {
 			name := fmt.Sprintf("passing-%d", i%3)
 			topic := createLive(t, br, name, 3)
-			a := &broker.Append{Batch: Batch("x")}
+			a := &shard.Append{Batch: Batch("x")}
 			answered := make(chan error, 1)
-			a.Done = func(a *broker.Append) { answered <- a.Err }
+			a.Done = func(a *shard.Append) { answered <- a.Err }
 			topic.Partitions[i%3].Append(a)
 			deleteLive(t, br, name)
 			if err := <-answered; err != nil && !errors.Is(err, broker.ErrUnknownPartition) {
 				t.Errorf("appending to a topic that is being deleted: %v", err)
 			}
-			for range br.Topics() {
-				_ = br.Topic("stay").Partitions[0].Size()
+			for range br.Metadata.Topics() {
+				_ = br.Metadata.Topic("stay").Partitions[0].Size()
 			}
 		}
 	})
 	wg.Wait()
 }
 
-func createLive(t *testing.T, br *broker.Broker, name string, partitions int32) *broker.Topic {
+func createLive(t *testing.T, br *broker.Broker, name string, partitions int32) *shard.Topic {
 	t.Helper()
-	done := make(chan broker.TopicResult, 1)
-	br.CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
-		func(r []broker.TopicResult) { done <- r[0] })
+	done := make(chan metadata.TopicResult, 1)
+	br.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
+		func(r []metadata.TopicResult) { done <- r[0] })
 	r := <-done
 	if r.Err != nil {
 		t.Errorf("creating %s: %v", name, r.Err)
@@ -59,19 +61,19 @@ func createLive(t *testing.T, br *broker.Broker, name string, partitions int32) 
 
 func deleteLive(t *testing.T, br *broker.Broker, name string) {
 	t.Helper()
-	done := make(chan broker.TopicResult, 1)
-	br.DeleteTopics([]broker.TopicRef{{Name: name}}, func(r []broker.TopicResult) { done <- r[0] })
+	done := make(chan metadata.TopicResult, 1)
+	br.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, func(r []metadata.TopicResult) { done <- r[0] })
 	if r := <-done; r.Err != nil {
 		t.Errorf("deleting %s: %v", name, r.Err)
 	}
 }
 
 // produceLive keeps up to three batches under way.
-func produceLive(t *testing.T, p *broker.Partition, id, records int) {
+func produceLive(t *testing.T, p *shard.Partition, id, records int) {
 	t.Helper()
-	free := make(chan *broker.Append, 3)
+	free := make(chan *shard.Append, 3)
 	for range cap(free) {
-		free <- &broker.Append{Done: func(a *broker.Append) { free <- a }}
+		free <- &shard.Append{Done: func(a *shard.Append) { free <- a }}
 	}
 	for i := range records {
 		a := <-free
@@ -89,7 +91,7 @@ func produceLive(t *testing.T, p *broker.Partition, id, records int) {
 }
 
 // pollLive reads what the producer writes as it comes.
-func pollLive(t *testing.T, br *broker.Broker, p *broker.Partition, id, records int) {
+func pollLive(t *testing.T, br *broker.Broker, p *shard.Partition, id, records int) {
 	t.Helper()
 	woken := make(chan struct{}, 1)
 	w := br.NewWaiter(func() { woken <- struct{}{} })
@@ -97,7 +99,7 @@ func pollLive(t *testing.T, br *broker.Broker, p *broker.Partition, id, records 
 	for next := record.Offset(0); next < record.Offset(records); {
 		seen := p.HighWatermark()
 		if seen == next {
-			w.Wait([]broker.Interest{{Partition: p, Seen: seen}}, 1, time.Minute)
+			w.Wait([]shard.Interest{{Partition: p, Seen: seen}}, 1, time.Minute)
 			<-woken
 			continue
 		}

@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
-func changed(n *Node, q *broker.Queue, c broker.QueueChange) error {
+func changed(n *Node, q *queues.Queue, c metadata.QueueChange) error {
 	return n.Ask(func(done func(error)) { n.AlterQueue(q, &c, done) })
 }
 
@@ -15,28 +18,28 @@ func changed(n *Node, q *broker.Queue, c broker.QueueChange) error {
 // step, and outlives a crash.
 func TestNotes(t *testing.T) {
 	n := Start(t, Options{})
-	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
+	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
 	if err != nil || !created || string(q.Topic().ProtocolAttributes) != "one" {
 		t.Fatalf("declared with %q: %v %v", q.Topic().ProtocolAttributes, created, err)
 	}
-	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: broker.DefaultQueueSettings(), ProtocolAttributes: []byte("other")}); created || err != nil {
+	if _, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("other")}); created || err != nil {
 		t.Errorf("declared again with other notes: %v %v", created, err)
 	}
-	parsed := q.Topic().ReadProtocolAttributes(broker.SQSAttributes, func(t *broker.Topic) any { return string(t.ProtocolAttributes) + "!" })
-	if again := q.Topic().ReadProtocolAttributes(broker.SQSAttributes, func(*broker.Topic) any { return "?" }); parsed != "one!" || again != parsed {
+	parsed := q.Topic().ReadProtocolAttributes(shard.SQSAttributes, func(t *shard.Topic) any { return string(t.ProtocolAttributes) + "!" })
+	if again := q.Topic().ReadProtocolAttributes(shard.SQSAttributes, func(*shard.Topic) any { return "?" }); parsed != "one!" || again != parsed {
 		t.Errorf("parsed as %v, then %v", parsed, again)
 	}
 
 	s := q.OwnSettings()
 	s.MaxLength = 7
-	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("two"), Settings: &s}); err != nil {
+	if err := changed(n, q, metadata.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("two"), Settings: &s}); err != nil {
 		t.Fatal(err)
 	}
-	if err := changed(n, q, broker.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("late")}); !errors.Is(err, broker.ErrChanged) {
+	if err := changed(n, q, metadata.QueueChange{Was: []byte("one"), ProtocolAttributes: []byte("late")}); !errors.Is(err, broker.ErrChanged) {
 		t.Errorf("a change of what was there before: %v", err)
 	}
 	s.MaxLength = -2
-	if err := changed(n, q, broker.QueueChange{Was: []byte("two"), Settings: &s}); !errors.Is(err, broker.ErrInvalidArgument) {
+	if err := changed(n, q, metadata.QueueChange{Was: []byte("two"), Settings: &s}); !errors.Is(err, broker.ErrInvalidArgument) {
 		t.Errorf("settings out of range: %v", err)
 	}
 	n = n.Crash(true)
@@ -53,23 +56,23 @@ func TestNotes(t *testing.T) {
 	}
 	s = q.OwnSettings()
 	s.MaxLength = 2
-	if err := changed(n, q, broker.QueueChange{Was: []byte("two"), Settings: &s}); err != nil || q.Settings().MaxLength != 2 || q.Topic().ProtocolAttributes != nil {
+	if err := changed(n, q, metadata.QueueChange{Was: []byte("two"), Settings: &s}); err != nil || q.Settings().MaxLength != 2 || q.Topic().ProtocolAttributes != nil {
 		t.Errorf("%v: at most %d messages, notes %q", err, q.Settings().MaxLength, q.Topic().ProtocolAttributes)
 	}
 
 	// A topic can have notes too, but no settings of a queue.
 	n.Create("log", 1)
 	log := n.Queue("", "log")
-	if err := changed(n, log, broker.QueueChange{Settings: &s}); !errors.Is(err, broker.ErrNotQueue) {
+	if err := changed(n, log, metadata.QueueChange{Settings: &s}); !errors.Is(err, broker.ErrNotQueue) {
 		t.Errorf("settings for a topic: %v", err)
 	}
-	if err := changed(n, log, broker.QueueChange{ProtocolAttributes: []byte("x")}); err != nil || string(log.Topic().ProtocolAttributes) != "x" {
+	if err := changed(n, log, metadata.QueueChange{ProtocolAttributes: []byte("x")}); err != nil || string(log.Topic().ProtocolAttributes) != "x" {
 		t.Errorf("notes of a topic: %q, %v", log.Topic().ProtocolAttributes, err)
 	}
 	if err := n.Delete("log"); err != nil {
 		t.Fatal(err)
 	}
-	if err := changed(n, log, broker.QueueChange{Was: []byte("x")}); !errors.Is(err, broker.ErrUnknownQueue) {
+	if err := changed(n, log, metadata.QueueChange{Was: []byte("x")}); !errors.Is(err, broker.ErrUnknownQueue) {
 		t.Errorf("notes of a topic that is gone: %v", err)
 	}
 }

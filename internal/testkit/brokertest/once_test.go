@@ -4,15 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
 // once publishes a batch with a key.
-func once(t *testing.T, n *Node, q *broker.Queue, key byte, value string) broker.Answer {
+func once(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.Answer {
 	t.Helper()
-	p := &broker.Publish{Batch: Batch(value), Targets: []*broker.Queue{q}, Info: broker.BatchInfo{Bytes: int64(len(value))}, Done: func(*broker.Publish) {}}
+	p := &queues.Publish{Batch: Batch(value), Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: int64(len(value))}, Done: func(*queues.Publish) {}}
 	p.Conditions.DedupKey[0] = key
-	n.Publish(p)
+	n.Queues.Publish(p)
 	n.Settle()
 	if p.Err != nil {
 		t.Fatal(p.Err)

@@ -7,13 +7,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 func (n *Node) putPolicy(name, pattern string, maxLength int64) {
 	n.tb.Helper()
-	p := &broker.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", maxLength)}
-	if err := n.Ask(func(done func(error)) { n.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
+	p := &metadata.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", maxLength)}
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutPolicy(p, func(_ bool, err error) { done(err) }) }); err != nil {
 		n.tb.Fatal(err)
 	}
 }
@@ -36,8 +38,8 @@ func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	}
 	turns()
 	put := func(name, pattern string) int {
-		p := &broker.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
-		n.PutPolicy(p, func(_ bool, err error) {
+		p := &metadata.Policy{Name: name, Pattern: pattern, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
+		n.Metadata.PutPolicy(p, func(_ bool, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -61,13 +63,13 @@ func TestPolicyMadeWhileAQueueIsDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	for turns := range 8 {
 		name := fmt.Sprint("q", turns)
-		p := &broker.Policy{Name: name, Pattern: "^" + name, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
-		n.PutPolicy(p, func(bool, error) {})
+		p := &metadata.Policy{Name: name, Pattern: "^" + name, ApplyTo: route.ToQueues, Definition: route.AppendInteger(nil, "max-length", 7)}
+		n.Metadata.PutPolicy(p, func(bool, error) {})
 		for range turns {
 			n.Step()
 		}
-		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: broker.DefaultQueueSettings()}
-		n.DeclareQueue(spec, func(_ *broker.Queue, _ bool, err error) {
+		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: queues.DefaultQueueSettings()}
+		n.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) {
 			if err != nil {
 				t.Error(err)
 			}

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-func wantValues(t *testing.T, n *Node, p *broker.Partition, from record.Offset, want ...string) {
+func wantValues(t *testing.T, n *Node, p *shard.Partition, from record.Offset, want ...string) {
 	t.Helper()
 	if got := n.Values(p, from); !slices.Equal(got, want) {
 		t.Errorf("partition %d holds %q, want %q", p.ID(), got, want)
@@ -45,7 +47,7 @@ func TestProduceAndRead(t *testing.T) {
 	if a.HighWatermark() != 5 || a.LastStable() != 5 || a.LogStartOffset() != 0 {
 		t.Errorf("high %d stable %d floor %d", a.HighWatermark(), a.LastStable(), a.LogStartOffset())
 	}
-	var r broker.Result
+	var r shard.Result
 	for _, from := range []record.Offset{-1, 6} {
 		if err := a.Read(&r, from, 100, 1000, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 			t.Errorf("reading from %d: %v", from, err)
@@ -75,7 +77,7 @@ func TestReadKeepsToItsLimits(t *testing.T) {
 		{3, 100, 1, false, 0, 3},
 		{10, 100, 1 << 20, true, 0, 10},
 	} {
-		var r broker.Result
+		var r shard.Result
 		if err := p.Read(&r, c.from, c.limit, c.max, c.minOne); err != nil || r.Size != c.size || r.Next != c.next {
 			t.Errorf("read %+v: size %d next %d %v", c, r.Size, r.Next, err)
 		}
@@ -96,7 +98,7 @@ func TestIdempotentProducerAcrossCrash(t *testing.T) {
 	n.MustAppend(p, second)
 	n = n.Crash(false)
 	n.Settle()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	for _, c := range []struct {
 		batch []byte
 		base  record.Offset
@@ -121,8 +123,8 @@ func TestWaiterSeesAppends(t *testing.T) {
 	a, b := topic.Partitions[0], topic.Partitions[1]
 	woken := 0
 	w := n.NewWaiter(func() { woken++ })
-	interest := func() []broker.Interest {
-		return []broker.Interest{{Partition: a, Seen: a.HighWatermark()}, {Partition: b, Seen: b.HighWatermark(), Stable: true}}
+	interest := func() []shard.Interest {
+		return []shard.Interest{{Partition: a, Seen: a.HighWatermark()}, {Partition: b, Seen: b.HighWatermark(), Stable: true}}
 	}
 	w.Wait(interest(), 1, time.Second)
 	n.MustAppend(b, Batch("x"))
@@ -148,9 +150,9 @@ func TestWaiterSeesAppends(t *testing.T) {
 func TestSettingsGuardAppends(t *testing.T) {
 	n := Start(t, Options{})
 	topic := n.Create("t", 1,
-		broker.Config{Name: "max.message.bytes", Value: "200"},
-		broker.Config{Name: "message.timestamp.after.max.ms", Value: "1000"},
-		broker.Config{Name: "cleanup.policy", Value: "compact"})
+		metadata.Config{Name: "max.message.bytes", Value: "200"},
+		metadata.Config{Name: "message.timestamp.after.max.ms", Value: "1000"},
+		metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	p := topic.Partitions[0]
 	now := n.Clock.Now().UnixMilli()
 	n.MustAppend(p, At(now+1000, "in time"))
@@ -170,8 +172,8 @@ func TestSettingsGuardAppends(t *testing.T) {
 	if _, err := n.Append(p, keyless); !errors.Is(err, broker.ErrInvalidRecord) {
 		t.Errorf("no key on a compacted topic: %v", err)
 	}
-	if _, err := n.Alter("t", broker.ConfigChange{Op: broker.ConfigSet, Name: "max.message.bytes", Value: "1000"},
-		broker.ConfigChange{Op: broker.ConfigDelete, Name: "cleanup.policy"}); err != nil {
+	if _, err := n.Alter("t", metadata.ConfigChange{Op: metadata.ConfigSet, Name: "max.message.bytes", Value: "1000"},
+		metadata.ConfigChange{Op: metadata.ConfigDelete, Name: "cleanup.policy"}); err != nil {
 		t.Fatal(err)
 	}
 	n.MustAppend(p, Batch(string(make([]byte, 200))))
@@ -181,8 +183,8 @@ func TestSettingsGuardAppends(t *testing.T) {
 func TestCompressionAndTimestampTypeOfTheTopic(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1,
-		broker.Config{Name: "compression.type", Value: "zstd"},
-		broker.Config{Name: "message.timestamp.type", Value: "LogAppendTime"}).Partitions[0]
+		metadata.Config{Name: "compression.type", Value: "zstd"},
+		metadata.Config{Name: "message.timestamp.type", Value: "LogAppendTime"}).Partitions[0]
 	now := n.Clock.Now().UnixMilli()
 	r := Begin(p, Batch("x", "y"))
 	n.Settle()
@@ -197,9 +199,9 @@ func TestCompressionAndTimestampTypeOfTheTopic(t *testing.T) {
 }
 
 // lastHeader returns the header of a partition's last batch.
-func lastHeader(t *testing.T, p *broker.Partition) (last record.Header) {
+func lastHeader(t *testing.T, p *shard.Partition) (last record.Header) {
 	t.Helper()
-	var got broker.Result
+	var got shard.Result
 	if err := p.Read(&got, p.HighWatermark()-1, p.HighWatermark(), 1<<20, true); err != nil {
 		t.Fatal(err)
 	}
@@ -218,9 +220,9 @@ func TestSettingsHoldLive(t *testing.T) {
 	p := n.Create("t", 1).Partitions[0]
 	set := func(pairs ...string) {
 		t.Helper()
-		var changes []broker.ConfigChange
+		var changes []metadata.ConfigChange
 		for i := 0; i < len(pairs); i += 2 {
-			changes = append(changes, broker.ConfigChange{Op: broker.ConfigSet, Name: pairs[i], Value: pairs[i+1]})
+			changes = append(changes, metadata.ConfigChange{Op: metadata.ConfigSet, Name: pairs[i], Value: pairs[i+1]})
 		}
 		if _, err := n.Alter("t", changes...); err != nil {
 			t.Fatal(err)
@@ -297,7 +299,7 @@ func TestOffsetsByTimeAndEpoch(t *testing.T) {
 	}
 	first := p.Epoch()
 	n = n.Restart()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	second := p.Epoch()
 	if second <= first || p.Leader() != n.NodeID() {
 		t.Fatalf("epoch %d after %d, leader %d", second, first, p.Leader())
@@ -377,5 +379,5 @@ func TestStopAnswersWhatIsUnderWay(t *testing.T) {
 		t.Errorf("a topic that came late: %v", err)
 	}
 	n = n.Restart()
-	wantValues(t, n, n.Topic("t").Partitions[0], 0, "before")
+	wantValues(t, n, n.Metadata.Topic("t").Partitions[0], 0, "before")
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -53,7 +53,7 @@ func TestQueueCurves(t *testing.T) {
 type curve struct {
 	t      *testing.T
 	n      *Node
-	queues []*broker.Queue
+	queues []*queues.Queue
 	before uint64
 }
 
@@ -95,24 +95,24 @@ func batchOf(n int) []byte {
 func (c *curve) fill(n, keep int) {
 	batch := batchOf(1000)
 	for range n / 1000 {
-		c.n.Publish(&broker.Publish{Batch: batch, Targets: c.queues[:1], Info: broker.BatchInfo{Bytes: 12_000}, Done: func(*broker.Publish) {}})
+		c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: c.queues[:1], Info: queues.BatchInfo{Bytes: 12_000}, Done: func(*queues.Publish) {}})
 		c.n.Settle()
 	}
 	if keep == 0 {
 		return
 	}
-	s := c.n.OpenSession()
-	var ids []broker.LeaseID
-	seen, taker := 0, (*broker.Consumer)(nil)
-	c.queues[0].Consume(&broker.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []broker.Delivery) {
+	s := c.n.Queues.OpenSession()
+	var ids []queues.LeaseID
+	seen, taker := 0, (*queues.Consumer)(nil)
+	c.queues[0].Consume(&queues.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
 			if seen++; seen%keep != 0 {
 				ids = append(ids, ds[i].Lease)
 			}
 		}
-		c.n.Broker.Settle(s, broker.Accept, ids, nil)
+		c.n.Broker.Queues.Settle(s, queues.Accept, ids, nil)
 		ids = ids[:0]
-	}}, func(k *broker.Consumer, _ error) { taker = k })
+	}}, func(k *queues.Consumer, _ error) { taker = k })
 	c.n.Settle()
 	taker.Cancel(nil)
 	c.n.Settle()
@@ -123,8 +123,8 @@ func (c *curve) schedule(n int) {
 	batch := batchOf(1)
 	month := 30 * 24 * time.Hour.Milliseconds()
 	for i := range n {
-		c.n.Publish(&broker.Publish{
-			Batch: batch, Targets: c.queues, Info: broker.BatchInfo{Delay: 60_000 + int64(i)*7919%month}, Done: func(*broker.Publish) {},
+		c.n.Queues.Publish(&queues.Publish{
+			Batch: batch, Targets: c.queues, Info: queues.BatchInfo{Delay: 60_000 + int64(i)*7919%month}, Done: func(*queues.Publish) {},
 		})
 		if i%1000 == 999 {
 			c.n.Settle()
@@ -140,15 +140,15 @@ func (c *curve) measure(what string) {
 	held := memory()
 	batch := batchOf(1)
 	var publishing, consuming time.Duration
-	s := c.n.OpenSession()
-	consumers := map[*broker.Queue]*broker.Consumer{}
-	var ids []broker.LeaseID
+	s := c.n.Queues.OpenSession()
+	consumers := map[*queues.Queue]*queues.Consumer{}
+	var ids []queues.LeaseID
 	got := 0
 	for range bursts {
 		start := cpuTime()
 		for i := range burst {
 			q := c.queues[i*7919%len(c.queues)]
-			c.n.Publish(&broker.Publish{Batch: batch, Targets: []*broker.Queue{q}, Info: broker.BatchInfo{Bytes: 12}, Done: func(*broker.Publish) {}})
+			c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: 12}, Done: func(*queues.Publish) {}})
 		}
 		c.n.Settle()
 		publishing += cpuTime() - start
@@ -159,12 +159,12 @@ func (c *curve) measure(what string) {
 				consumers[q].Grant(1)
 				continue
 			}
-			q.Consume(&broker.ConsumerSpec{Session: s, Credit: 1, Deliver: func(ds []broker.Delivery) {
+			q.Consume(&queues.ConsumerSpec{Session: s, Credit: 1, Deliver: func(ds []queues.Delivery) {
 				for i := range ds {
 					ids = append(ids, ds[i].Lease)
 				}
 				got += len(ds)
-			}}, func(k *broker.Consumer, err error) {
+			}}, func(k *queues.Consumer, err error) {
 				if consumers[q] = k; err != nil {
 					c.t.Fatal(err)
 				}
@@ -172,7 +172,7 @@ func (c *curve) measure(what string) {
 			c.n.Settle()
 		}
 		c.n.Settle()
-		c.n.Broker.Settle(s, broker.Accept, ids, nil)
+		c.n.Broker.Queues.Settle(s, queues.Accept, ids, nil)
 		ids = ids[:0]
 		c.n.Settle()
 		consuming += cpuTime() - start

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -42,7 +42,7 @@ func TestQueueDisk(t *testing.T) {
 type diskCurve struct {
 	n    *Node
 	dir  string
-	q    *broker.Queue
+	q    *queues.Queue
 	keep int
 }
 
@@ -50,18 +50,18 @@ func newDiskCurve(t *testing.T, keep int) *diskCurve {
 	c := &diskCurve{dir: t.TempDir(), keep: keep}
 	c.n = Start(t, Options{FS: vfs.Default, Store: func(o *store.Options) { o.Dir, o.WALFileSize = c.dir, 64<<20 }})
 	c.q = c.n.CreateQueue("q")
-	s := c.n.OpenSession()
+	s := c.n.Queues.OpenSession()
 	seen := 0
-	var ids []broker.LeaseID
-	c.q.Consume(&broker.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []broker.Delivery) {
+	var ids []queues.LeaseID
+	c.q.Consume(&queues.ConsumerSpec{Session: s, Credit: -1, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
 			if seen++; seen%keep != 1 {
 				ids = append(ids, ds[i].Lease)
 			}
 		}
-		c.n.Broker.Settle(s, broker.Accept, ids, nil)
+		c.n.Broker.Queues.Settle(s, queues.Accept, ids, nil)
 		ids = ids[:0]
-	}}, func(*broker.Consumer, error) {})
+	}}, func(*queues.Consumer, error) {})
 	c.n.Settle()
 	return c
 }
@@ -79,7 +79,7 @@ func (c *diskCurve) through(n int) {
 	}
 	for i := range n / 1000 {
 		for range 10 {
-			c.n.Publish(&broker.Publish{Batch: batch, Targets: []*broker.Queue{c.q}, Info: broker.BatchInfo{Bytes: 10_000}, Done: func(*broker.Publish) {}})
+			c.n.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{c.q}, Info: queues.BatchInfo{Bytes: 10_000}, Done: func(*queues.Publish) {}})
 		}
 		c.n.Settle()
 		if i%100 == 99 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // TestLargeMessage: a message that no file of the log has room for gets one of its
@@ -23,14 +24,14 @@ func TestLargeMessage(t *testing.T) {
 	if got := w.take(); got != "before "+large+" after" {
 		t.Fatalf("%d bytes came after a crash", len(got))
 	}
-	w.settle(broker.Accept, 0, 3)
+	w.settle(queues.Accept, 0, 3)
 
 	u, err := n.Mem.GetDiskUsage("data")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.Mem.SetQuota(int64(u.UsedBytes) + 8*int64(len(large)))
-	if err := publish(t, n, broker.BatchInfo{Bytes: int64(len(large))}, Batch(large), q); !errors.Is(err, broker.ErrNoRoom) {
+	if err := publish(t, n, queues.BatchInfo{Bytes: int64(len(large))}, Batch(large), q); !errors.Is(err, broker.ErrNoRoom) {
 		t.Errorf("on a disk that may not have room: %v", err)
 	}
 	mustPublish(t, n, q, "a small one has room")

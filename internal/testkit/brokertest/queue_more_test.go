@@ -8,20 +8,22 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-func credit(n int32) func(*broker.ConsumerSpec) {
-	return func(s *broker.ConsumerSpec) { s.Credit = n }
+func credit(n int32) func(*queues.ConsumerSpec) {
+	return func(s *queues.ConsumerSpec) { s.Credit = n }
 }
 
 func TestQueueServesConsumersInTurn(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
 	a, b := work(t, n, q, credit(3)), work(t, n, q, credit(2))
-	high := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit, s.Priority = 2, 5 })
-	if err := publish(t, n, broker.BatchInfo{}, Batch(values(0, 9)...), q); err != nil {
+	high := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit, s.Priority = 2, 5 })
+	if err := publish(t, n, queues.BatchInfo{}, Batch(values(0, 9)...), q); err != nil {
 		t.Fatal(err)
 	}
 	want(t, "the highest first", high.take(), "m0 m1")
@@ -35,24 +37,24 @@ func TestQueueServesConsumersInTurn(t *testing.T) {
 	}
 	want(t, "cancelled", a.take()+"|"+b.take(), "|m7")
 	want(t, "its leases stay", counts(q), "ready 1 unacked 8")
-	a.settle(broker.Accept, 0, 3)
+	a.settle(queues.Accept, 0, 3)
 	want(t, "and can be settled", counts(q), "ready 1 unacked 5")
 }
 
 func TestQueueWithoutAcknowledgements(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	w := work(t, n, q, func(s *broker.ConsumerSpec) { s.NoAck = true })
+	w := work(t, n, q, func(s *queues.ConsumerSpec) { s.NoAck = true })
 	mustPublish(t, n, q, values(0, 3)...)
 	want(t, "delivered", w.take(), "m0 m1 m2")
 	want(t, "and settled", counts(q), "ready 0 unacked 0")
 }
 
 // get gets one record and describes the answer.
-func get(t *testing.T, n *Node, q *broker.Queue, s *broker.Session, noAck bool) string {
+func get(t *testing.T, n *Node, q *queues.Queue, s *queues.Session, noAck bool) string {
 	t.Helper()
 	out := "no answer"
-	q.Get(s, noAck, func(d *broker.Delivery, remaining int64, ok bool, err error) {
+	q.Get(s, noAck, func(d *queues.Delivery, remaining int64, ok bool, err error) {
 		switch {
 		case err != nil:
 			out = err.Error()
@@ -69,7 +71,7 @@ func get(t *testing.T, n *Node, q *broker.Queue, s *broker.Session, noAck bool) 
 func TestQueueGet(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	s := n.OpenSession()
+	s := n.Queues.OpenSession()
 	want(t, "empty", get(t, n, q, s, false), "none")
 	mustPublish(t, n, q, values(0, 3)...)
 	want(t, "first", get(t, n, q, s, false), "m0 false, 2 left")
@@ -77,7 +79,7 @@ func TestQueueGet(t *testing.T) {
 	want(t, "leased", counts(q), "ready 1 unacked 1")
 	s.Close(nil)
 	n.Settle()
-	s = n.OpenSession()
+	s = n.Queues.OpenSession()
 	want(t, "again", get(t, n, q, s, true), "m0 true, 1 left")
 	want(t, "last", get(t, n, q, s, true), "m2 false, 0 left")
 	want(t, "empty again", get(t, n, q, s, true), "none")
@@ -87,7 +89,7 @@ func TestQueueGet(t *testing.T) {
 func TestQueueExclusiveConsumer(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	exclusive := func(s *broker.ConsumerSpec) { s.Exclusive = true }
+	exclusive := func(s *queues.ConsumerSpec) { s.Exclusive = true }
 	a := work(t, n, q, exclusive)
 	if b := work(t, n, q, nil); !errors.Is(b.err, broker.ErrExclusive) {
 		t.Errorf("beside an exclusive one: %v", b.err)
@@ -103,7 +105,7 @@ func TestQueueExclusiveConsumer(t *testing.T) {
 	if !errors.Is(b.ended, broker.ErrUnknownQueue) {
 		t.Errorf("the consumer of a deleted queue was told %v", b.ended)
 	}
-	if err := publish(t, n, broker.BatchInfo{}, Batch("x"), q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{}, Batch("x"), q); err != nil {
 		t.Errorf("publishing to a deleted queue: %v", err)
 	}
 	if c := work(t, n, q, nil); !errors.Is(c.err, broker.ErrUnknownQueue) {
@@ -113,7 +115,7 @@ func TestQueueExclusiveConsumer(t *testing.T) {
 
 func TestPublishToManyQueues(t *testing.T) {
 	n := Start(t, Options{})
-	var qs []*broker.Queue
+	var qs []*queues.Queue
 	shards := map[any]bool{}
 	for i := range 6 {
 		q := n.CreateQueue(fmt.Sprint("q", i))
@@ -124,7 +126,7 @@ func TestPublishToManyQueues(t *testing.T) {
 		t.Fatal("all queues are in one shard")
 	}
 	for i := range 3 {
-		if err := publish(t, n, broker.BatchInfo{}, Batch(fmt.Sprint("all", i)), qs...); err != nil {
+		if err := publish(t, n, queues.BatchInfo{}, Batch(fmt.Sprint("all", i)), qs...); err != nil {
 			t.Fatal(err)
 		}
 		mustPublish(t, n, qs[2], fmt.Sprint("one", i))
@@ -144,8 +146,8 @@ func TestQueuePurge(t *testing.T) {
 	q := n.CreateQueue("q")
 	mustPublish(t, n, q, values(0, 10)...)
 	w := work(t, n, q, credit(4))
-	w.settle(broker.Accept, 1, 2)
-	w.settle(broker.Release, 0, 1)
+	w.settle(queues.Accept, 1, 2)
+	w.settle(queues.Release, 0, 1)
 	var purged int64
 	q.Purge(func(n int64, err error) {
 		if purged = n; err != nil {
@@ -168,10 +170,10 @@ func TestQueuePurge(t *testing.T) {
 
 func TestQueueExpiry(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MessageTTL = 5000 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MessageTTL = 5000 })
 	mustPublish(t, n, q, "long")
 	for i, ttl := range []int64{1000, 60_000} {
-		if err := publish(t, n, broker.BatchInfo{Expires: true, TTL: ttl}, Batch(fmt.Sprint("short", i)), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Expires: true, TTL: ttl}, Batch(fmt.Sprint("short", i)), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -184,16 +186,16 @@ func TestQueueExpiry(t *testing.T) {
 	want(t, "given back", counts(q), "ready 2 unacked 0")
 	n.Advance(2 * time.Second)
 	want(t, "all expired", counts(q), "ready 0 unacked 0")
-	if err := publish(t, n, broker.BatchInfo{Expires: true, TTL: 0}, Batch("now or never"), q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{Expires: true, TTL: 0}, Batch("now or never"), q); err != nil {
 		t.Fatal(err)
 	}
 	want(t, "nobody was there", counts(q), "ready 0 unacked 0")
 	w = work(t, n, q, credit(1))
-	if err := publish(t, n, broker.BatchInfo{Expires: true, TTL: 0}, Batch("now", "never"), q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{Expires: true, TTL: 0}, Batch("now", "never"), q); err != nil {
 		t.Fatal(err)
 	}
 	want(t, "somebody waited for one", w.take()+", "+counts(q), "now, ready 0 unacked 1")
-	w.settle(broker.Accept, 0, 1)
+	w.settle(queues.Accept, 0, 1)
 	w.close()
 	n = n.Restart()
 	q = n.Queue("", "q")
@@ -205,7 +207,7 @@ func TestQueueExpiry(t *testing.T) {
 
 func TestQueueOverflow(t *testing.T) {
 	n := Start(t, Options{})
-	drop := n.CreateQueue("drop", func(s *broker.QueueSettings) { s.MaxLength = 3 })
+	drop := n.CreateQueue("drop", func(s *queues.QueueSettings) { s.MaxLength = 3 })
 	mustPublish(t, n, drop, values(0, 5)...)
 	want(t, "the head is dropped", counts(drop), "ready 3 unacked 0")
 	w := work(t, n, drop, credit(2))
@@ -215,19 +217,19 @@ func TestQueueOverflow(t *testing.T) {
 	n.Settle()
 	want(t, "what was left", w.take(), "m2 m3 m5 m6 m7")
 
-	small := n.CreateQueue("small", func(s *broker.QueueSettings) { s.MaxBytes = 10 })
+	small := n.CreateQueue("small", func(s *queues.QueueSettings) { s.MaxBytes = 10 })
 	mustPublish(t, n, small, "aaaaa", "bbbbb", "ccc")
 	want(t, "by bytes", work(t, n, small, nil).take(), "bbbbb ccc")
 
-	reject := n.CreateQueue("reject", func(s *broker.QueueSettings) { s.MaxLength, s.Overflow = 2, broker.RejectPublish })
+	reject := n.CreateQueue("reject", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 2, queues.RejectPublish })
 	other := n.CreateQueue("other")
 	var answers []string
 	for i := range 4 {
-		p := &broker.Publish{
-			Batch: Batch(fmt.Sprint("r", i)), Targets: []*broker.Queue{reject, other},
-			Done: func(p *broker.Publish) { answers = append(answers, fmt.Sprint(errors.Is(p.Err, broker.ErrRejected))) },
+		p := &queues.Publish{
+			Batch: Batch(fmt.Sprint("r", i)), Targets: []*queues.Queue{reject, other},
+			Done: func(p *queues.Publish) { answers = append(answers, fmt.Sprint(errors.Is(p.Err, broker.ErrRejected))) },
 		}
-		n.Publish(p)
+		n.Queues.Publish(p)
 	}
 	n.Settle()
 	want(t, "refused", strings.Join(answers, " "), "false false true true")
@@ -237,41 +239,41 @@ func TestQueueOverflow(t *testing.T) {
 
 func TestQueuePriorities(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MaxPriority = 9 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxPriority = 9 })
 	for i, level := range []uint8{0, 5, 9, 5, 200, 1} {
-		if err := publish(t, n, broker.BatchInfo{Priority: level}, Batch(fmt.Sprint("p", level, "-", i)), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Priority: level}, Batch(fmt.Sprint("p", level, "-", i)), q); err != nil {
 			t.Fatal(err)
 		}
 	}
 	w := work(t, n, q, credit(3))
 	want(t, "the highest first", w.take(), "p9-2 p200-4 p5-1")
-	w.settle(broker.Release, 2, 3)
+	w.settle(queues.Release, 2, 3)
 	w.close()
 	n = n.Restart()
 	w = work(t, n, n.Queue("", "q"), nil)
 	want(t, "all again", w.take(), "p9-2* p200-4* p5-1* p5-3 p1-5 p0-0")
-	w.settle(broker.Accept, 0, 6)
+	w.settle(queues.Accept, 0, 6)
 	want(t, "done", counts(n.Queue("", "q")), "ready 0 unacked 0")
 }
 
 func TestQueueSingleActiveConsumer(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.SingleActive = true })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.SingleActive = true })
 	a, b := work(t, n, q, nil), work(t, n, q, nil)
 	mustPublish(t, n, q, values(0, 3)...)
 	want(t, "the first has all", a.take()+"|"+b.take(), "m0 m1 m2|")
-	a.settle(broker.Accept, 0, 1)
+	a.settle(queues.Accept, 0, 1)
 	a.close()
 	want(t, "then the second", b.take(), "m1* m2*")
 }
 
 func TestQueueDeliveryLimit(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.DeliveryLimit = 2 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.DeliveryLimit = 2 })
 	mustPublish(t, n, q, "poison")
 	w := work(t, n, q, nil)
 	for i := range 3 {
-		w.settle(broker.ReleaseCounted, i, i+1)
+		w.settle(queues.ReleaseCounted, i, i+1)
 	}
 	want(t, "three attempts", w.take(), "poison poison* poison*")
 	want(t, "then it is gone", counts(q), "ready 0 unacked 0")
@@ -279,19 +281,19 @@ func TestQueueDeliveryLimit(t *testing.T) {
 
 func TestQueueRetention(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Retention = time.Hour.Milliseconds() })
-	forever := n.CreateQueue("forever", func(s *broker.QueueSettings) { s.Retention = -1 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Retention = time.Hour.Milliseconds() })
+	forever := n.CreateQueue("forever", func(s *queues.QueueSettings) { s.Retention = -1 })
 	w := work(t, n, q, nil)
 	w.consume(forever, nil)
 	for i := range 10 {
 		batch := At(n.Clock.Now().UnixMilli(), fmt.Sprint("m", i))
-		if err := publish(t, n, broker.BatchInfo{}, batch, q, forever); err != nil {
+		if err := publish(t, n, queues.BatchInfo{}, batch, q, forever); err != nil {
 			t.Fatal(err)
 		}
 		n.Advance(20 * time.Minute)
 	}
 	wantValues(t, n, q.Partition(), 0, values(0, 10)...) // leased, so nothing goes
-	w.settle(broker.Accept, 0, len(w.leases))
+	w.settle(queues.Accept, 0, len(w.leases))
 	want(t, "settled", counts(q), "ready 0 unacked 0")
 	n.Advance(time.Minute)
 	if f := q.Partition().LogStartOffset(); f < 7 || f > 8 {
@@ -313,7 +315,7 @@ func TestTopicDrainedAsQueue(t *testing.T) {
 	w := work(t, n, q, nil)
 	n.MustAppend(p, Sequenced(4711, 0, 0, "c"))
 	want(t, "drained", w.take(), "a b c")
-	w.settle(broker.Accept, 0, 2)
+	w.settle(queues.Accept, 0, 2)
 	want(t, "settled", counts(q), "ready 0 unacked 1")
 	wantValues(t, n, p, 0, "a", "b", "c")
 	done := false
@@ -330,7 +332,7 @@ func TestTopicDrainedAsQueue(t *testing.T) {
 
 func TestQueueSmoothsDeliveries(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.RateLimit, s.InFlightLimit = 10, 25 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.RateLimit, s.InFlightLimit = 10, 25 })
 	mustPublish(t, n, q, values(0, 50)...)
 	w := work(t, n, q, nil)
 	if got := len(w.got); got > 2 {
@@ -344,7 +346,7 @@ func TestQueueSmoothsDeliveries(t *testing.T) {
 	if got := len(w.got); got != 25 {
 		t.Errorf("%d in flight", got)
 	}
-	w.settle(broker.Accept, 0, 10)
+	w.settle(queues.Accept, 0, 10)
 	n.Advance(10 * time.Second)
 	if got := len(w.got); got != 35 {
 		t.Errorf("%d after ten were settled", got)
@@ -362,7 +364,7 @@ func TestSettlesShareReports(t *testing.T) {
 	log := n.Store.Stats().Appends.Load
 	accept := func(i int) {
 		t.Helper()
-		n.Broker.Settle(w.session, broker.Accept, w.leases[i:i+1], nil)
+		n.Broker.Queues.Settle(w.session, queues.Accept, w.leases[i:i+1], nil)
 		n.Settle()
 	}
 	before := log()
@@ -378,7 +380,7 @@ func TestSettlesShareReports(t *testing.T) {
 		t.Errorf("%d commits instead of one", got-before)
 	}
 	accept(4)
-	w.settle(broker.Accept, 5, 6)
+	w.settle(queues.Accept, 5, 6)
 	if got := log(); got != before+2 {
 		t.Errorf("%d commits when somebody waits", got-before)
 	}
@@ -401,7 +403,7 @@ func TestQueueHungry(t *testing.T) {
 			t.Errorf("%s it is hungry: %t", when, is)
 		}
 	}
-	last := work(t, n, q, func(s *broker.ConsumerSpec) { s.Priority = -1 })
+	last := work(t, n, q, func(s *queues.ConsumerSpec) { s.Priority = -1 })
 	look("with a consumer of a negative priority", false)
 	last.close()
 	_, changed := q.UnusedCredit()
@@ -435,7 +437,7 @@ func TestQueueBehind(t *testing.T) {
 	}
 	large := func(bytes int64) {
 		t.Helper()
-		if err := publish(t, n, broker.BatchInfo{Bytes: bytes}, Batch("m"), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Bytes: bytes}, Batch("m"), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -447,7 +449,7 @@ func TestQueueBehind(t *testing.T) {
 	n.Advance(time.Second)
 	large(1)
 	behind("the consumer does not come back", false)
-	w.settle(broker.Accept, 0, 1)
+	w.settle(queues.Accept, 0, 1)
 	w.consumer.Grant(1)
 	n.Settle()
 	behind("it does", true)
@@ -457,14 +459,14 @@ func TestQueueBehind(t *testing.T) {
 
 func TestConsumerTimeout(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.ConsumerTimeout = 60_000 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.ConsumerTimeout = 60_000 })
 	mustPublish(t, n, q, "a", "b")
 	slow := work(t, n, q, credit(1))
-	var timedOut *broker.Queue
-	slow.session.OnTimeout(func(q *broker.Queue) { timedOut = q })
+	var timedOut *queues.Queue
+	slow.session.OnTimeout(func(q *queues.Queue) { timedOut = q })
 	good := work(t, n, q, credit(1))
 	n.Advance(30 * time.Second)
-	good.settle(broker.Accept, 0, 1)
+	good.settle(queues.Accept, 0, 1)
 	mustPublish(t, n, q, "c")
 	good.consumer.Grant(1)
 	n.Advance(29 * time.Second)
@@ -490,11 +492,11 @@ func TestColdQueue(t *testing.T) {
 		Store:  func(o *store.Options) { o.TailBytes = 16 << 10 },
 		Broker: func(o *broker.Options) { o.Background = func(f func()) { reads++; waiting = append(waiting, f) } },
 	})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MaxPriority = 1 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxPriority = 1 })
 	const records = 2000 // of each level several pieces, which are read ahead
 	for i := range records {
 		body := fmt.Sprintf("%d%s", i, strings.Repeat("x", 2000))
-		if err := publish(t, n, broker.BatchInfo{Priority: uint8(i % 2)}, Batch(body), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Priority: uint8(i % 2)}, Batch(body), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -502,8 +504,8 @@ func TestColdQueue(t *testing.T) {
 		t.Errorf("%d reads beside the loop while nobody consumed", reads)
 	}
 	var got []int
-	s := n.OpenSession()
-	q.Consume(&broker.ConsumerSpec{Session: s, Credit: -1, NoAck: true, Deliver: func(ds []broker.Delivery) {
+	s := n.Queues.OpenSession()
+	q.Consume(&queues.ConsumerSpec{Session: s, Credit: -1, NoAck: true, Deliver: func(ds []queues.Delivery) {
 		for i := range ds {
 			var v int
 			if _, err := fmt.Sscanf(string(ds[i].Record.Value), "%dx", &v); err != nil {
@@ -511,7 +513,7 @@ func TestColdQueue(t *testing.T) {
 			}
 			got = append(got, v)
 		}
-	}}, func(_ *broker.Consumer, err error) {
+	}}, func(_ *queues.Consumer, err error) {
 		if err != nil {
 			t.Error(err)
 		}
@@ -539,12 +541,12 @@ func TestColdQueue(t *testing.T) {
 func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	n := Start(t, Options{})
 	if err := n.Ask(func(done func(error)) {
-		n.CreateTenant("other", broker.TenantInfo{}, func(_ bool, err error) { done(err) })
+		n.Metadata.CreateTenant("other", metadata.TenantInfo{}, func(_ bool, err error) { done(err) })
 	}); err != nil {
 		t.Fatal(err)
 	}
 	deep := n.CreateQueue("deep")
-	var q *broker.Queue
+	var q *queues.Queue
 	for i := 0; q == nil || q.Partition().Shard() != deep.Partition().Shard(); i++ {
 		var err error
 		if q, _, err = n.Declare(broker.QueueSpec{Tenant: "other", Name: fmt.Sprint("q", i), Durable: true}); err != nil {
@@ -553,21 +555,21 @@ func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	}
 	const backlog = 5000
 	for i := 0; i < backlog; i += 500 {
-		if err := publish(t, n, broker.BatchInfo{}, Batch(values(i, i+500)...), deep); err != nil {
+		if err := publish(t, n, queues.BatchInfo{}, Batch(values(i, i+500)...), deep); err != nil {
 			t.Fatal(err)
 		}
 	}
 	mustPublish(t, n, q, "m")
 	greedy, before := 0, -1
-	consume := func(q *broker.Queue, deliver func([]broker.Delivery)) {
-		q.Consume(&broker.ConsumerSpec{Session: n.OpenSession(), NoAck: true, Credit: -1, Deliver: deliver}, func(_ *broker.Consumer, err error) {
+	consume := func(q *queues.Queue, deliver func([]queues.Delivery)) {
+		q.Consume(&queues.ConsumerSpec{Session: n.Queues.OpenSession(), NoAck: true, Credit: -1, Deliver: deliver}, func(_ *queues.Consumer, err error) {
 			if err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	consume(deep, func(ds []broker.Delivery) { greedy += len(ds) })
-	consume(q, func([]broker.Delivery) { before = greedy })
+	consume(deep, func(ds []queues.Delivery) { greedy += len(ds) })
+	consume(q, func([]queues.Delivery) { before = greedy })
 	n.Settle()
 	if before < 0 || before > backlog/2 || greedy != backlog {
 		t.Errorf("delivered after %d of %d", before, greedy)
@@ -578,14 +580,14 @@ func TestQueuesOfTenantsShareAShard(t *testing.T) {
 // of them when that has moved on: what was read stays as it is until it is given.
 func TestQueueGivesWhatHasLeftMemory(t *testing.T) {
 	n := Start(t, Options{Store: func(o *store.Options) { o.WALFileSize, o.TailBytes = 256<<10, 128<<10 }})
-	q := n.CreateQueue("q", func(*broker.QueueSettings) {})
+	q := n.CreateQueue("q", func(*queues.QueueSettings) {})
 	body := func(i int) string { return strings.Repeat(fmt.Sprintf("%06d", i), 120) }
 	fill := func(from, to int) {
 		for i := from; i < to; i++ {
 			mustPublish(t, n, q, body(i))
 		}
 	}
-	w := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit, s.NoAck = 0, true })
+	w := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit, s.NoAck = 0, true })
 	fill(0, 120)
 	w.consumer.Grant(80) // reads more and more at a time
 	n.Settle()

@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // publish publishes one batch and waits for the answer.
-func publish(t *testing.T, n *Node, facts broker.BatchInfo, batch []byte, targets ...*broker.Queue) error {
+func publish(t *testing.T, n *Node, facts queues.BatchInfo, batch []byte, targets ...*queues.Queue) error {
 	t.Helper()
 	answered := false
-	p := &broker.Publish{Batch: batch, Targets: targets, Info: facts, Done: func(*broker.Publish) { answered = true }}
-	n.Publish(p)
+	p := &queues.Publish{Batch: batch, Targets: targets, Info: facts, Done: func(*queues.Publish) { answered = true }}
+	n.Queues.Publish(p)
 	n.Settle()
 	if !answered {
 		t.Fatal("a publish was not answered")
@@ -29,11 +29,11 @@ func TestPublishAnswersTheOffset(t *testing.T) {
 	a, b := n.CreateQueue("a"), n.CreateQueue("b")
 	mustPublish(t, n, a, "m0", "m1")
 	for _, c := range []struct {
-		targets []*broker.Queue
+		targets []*queues.Queue
 		base    record.Offset
-	}{{[]*broker.Queue{a, b}, 2}, {[]*broker.Queue{b, a}, 1}, {[]*broker.Queue{b}, 2}} {
+	}{{[]*queues.Queue{a, b}, 2}, {[]*queues.Queue{b, a}, 1}, {[]*queues.Queue{b}, 2}} {
 		base := record.Offset(-1)
-		n.Publish(&broker.Publish{Batch: Batch("x"), Targets: c.targets, Done: func(p *broker.Publish) { base = p.Base }})
+		n.Queues.Publish(&queues.Publish{Batch: Batch("x"), Targets: c.targets, Done: func(p *queues.Publish) { base = p.Base }})
 		n.Settle()
 		if base != c.base {
 			t.Errorf("published to %s first: at %d, want %d", c.targets[0].Name(), base, c.base)
@@ -41,10 +41,10 @@ func TestPublishAnswersTheOffset(t *testing.T) {
 	}
 }
 
-func mustPublish(t *testing.T, n *Node, q *broker.Queue, values ...string) {
+func mustPublish(t *testing.T, n *Node, q *queues.Queue, values ...string) {
 	t.Helper()
 	for _, v := range values {
-		if err := publish(t, n, broker.BatchInfo{Bytes: int64(len(v))}, Batch(v), q); err != nil {
+		if err := publish(t, n, queues.BatchInfo{Bytes: int64(len(v))}, Batch(v), q); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,24 +54,24 @@ func mustPublish(t *testing.T, n *Node, q *broker.Queue, values ...string) {
 type worker struct {
 	t        *testing.T
 	n        *Node
-	session  *broker.Session
-	consumer *broker.Consumer
+	session  *queues.Session
+	consumer *queues.Consumer
 	err      error
 	got      []string // a value, with "*" if it was redelivered
-	leases   []broker.LeaseID
+	leases   []queues.LeaseID
 	ended    error
 }
 
-func work(t *testing.T, n *Node, q *broker.Queue, change func(*broker.ConsumerSpec)) *worker {
+func work(t *testing.T, n *Node, q *queues.Queue, change func(*queues.ConsumerSpec)) *worker {
 	t.Helper()
-	w := &worker{t: t, n: n, session: n.OpenSession()}
+	w := &worker{t: t, n: n, session: n.Queues.OpenSession()}
 	w.consume(q, change)
 	return w
 }
 
-func (w *worker) consume(q *broker.Queue, change func(*broker.ConsumerSpec)) {
+func (w *worker) consume(q *queues.Queue, change func(*queues.ConsumerSpec)) {
 	w.t.Helper()
-	spec := &broker.ConsumerSpec{
+	spec := &queues.ConsumerSpec{
 		Session: w.session, Credit: -1, Deliver: w.deliver,
 		Cancelled: func(err error) { w.ended = err },
 	}
@@ -79,14 +79,14 @@ func (w *worker) consume(q *broker.Queue, change func(*broker.ConsumerSpec)) {
 		change(spec)
 	}
 	answered := false
-	q.Consume(spec, func(c *broker.Consumer, err error) { answered, w.consumer, w.err = true, c, err })
+	q.Consume(spec, func(c *queues.Consumer, err error) { answered, w.consumer, w.err = true, c, err })
 	w.n.Settle()
 	if !answered {
 		w.t.Fatal("a consume was not answered")
 	}
 }
 
-func (w *worker) deliver(ds []broker.Delivery) {
+func (w *worker) deliver(ds []queues.Delivery) {
 	for i := range ds {
 		d := &ds[i]
 		v := string(d.Record.Value)
@@ -106,10 +106,10 @@ func (w *worker) take() string {
 }
 
 // settle settles the leases from i to j.
-func (w *worker) settle(v broker.Outcome, i, j int) {
+func (w *worker) settle(v queues.Outcome, i, j int) {
 	w.t.Helper()
 	answered := false
-	w.n.Broker.Settle(w.session, v, w.leases[i:j], func(err error) {
+	w.n.Broker.Queues.Settle(w.session, v, w.leases[i:j], func(err error) {
 		answered = true
 		if err != nil {
 			w.t.Errorf("settling: %v", err)
@@ -138,7 +138,7 @@ func want(t *testing.T, what, got, want string) {
 	}
 }
 
-func counts(q *broker.Queue) string {
+func counts(q *queues.Queue) string {
 	s := q.Stats()
 	return fmt.Sprintf("ready %d unacked %d", s.Ready, s.Unacked)
 }
@@ -156,17 +156,17 @@ func TestQueueDeliversAndSettles(t *testing.T) {
 	q := n.CreateQueue("q")
 	mustPublish(t, n, q, values(0, 3)...)
 	want(t, "published", counts(q), "ready 3 unacked 0")
-	w := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit = 2 })
+	w := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit = 2 })
 	want(t, "first two", w.take(), "m0 m1")
 	want(t, "two leased", counts(q), "ready 1 unacked 2")
-	w.settle(broker.Accept, 0, 1)
+	w.settle(queues.Accept, 0, 1)
 	want(t, "no credit", w.take(), "")
 	w.consumer.Grant(5)
 	n.Settle()
 	want(t, "the third", w.take(), "m2")
 	mustPublish(t, n, q, "m3")
 	want(t, "at once", w.take(), "m3")
-	w.settle(broker.Accept, 1, 4)
+	w.settle(queues.Accept, 1, 4)
 	want(t, "all settled", counts(q), "ready 0 unacked 0")
 	if f := q.Partition().LogStartOffset(); f != 4 {
 		t.Errorf("the log begins at %d, want 4", f)
@@ -177,22 +177,22 @@ func TestQueueGivesBackInOrder(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
 	mustPublish(t, n, q, values(0, 5)...)
-	a := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit = 4 })
+	a := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit = 4 })
 	want(t, "first", a.take(), "m0 m1 m2 m3")
-	a.settle(broker.Accept, 1, 2)
-	b := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit = 1 })
+	a.settle(queues.Accept, 1, 2)
+	b := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit = 1 })
 	want(t, "the rest", b.take(), "m4")
-	a.settle(broker.Release, 2, 3)
+	a.settle(queues.Release, 2, 3)
 	a.close()
 	want(t, "given back", counts(q), "ready 3 unacked 1")
 	b.consumer.Grant(10)
 	n.Settle()
 	want(t, "in their order", b.take(), "m0* m2* m3*")
 	// A late verdict of the ended session is nobody's.
-	n.Broker.Settle(a.session, broker.Accept, a.leases, nil)
+	n.Broker.Queues.Settle(a.session, queues.Accept, a.leases, nil)
 	n.Settle()
 	want(t, "late", counts(q), "ready 0 unacked 4")
-	b.settle(broker.Accept, 0, 4)
+	b.settle(queues.Accept, 0, 4)
 	want(t, "done", counts(q), "ready 0 unacked 0")
 }
 
@@ -202,11 +202,11 @@ func TestQueueSurvives(t *testing.T) {
 			n := Start(t, Options{})
 			q := n.CreateQueue("q")
 			mustPublish(t, n, q, values(0, 2000)...)
-			w := work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit = 300 })
+			w := work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit = 300 })
 			for i := 100; i < 300; i += 2 {
-				w.settle(broker.Accept, i, i+1)
+				w.settle(queues.Accept, i, i+1)
 			}
-			w.settle(broker.Accept, 0, 50)
+			w.settle(queues.Accept, 0, 50)
 			if crash {
 				n = n.Crash(true)
 				n.Settle()
@@ -219,7 +219,7 @@ func TestQueueSurvives(t *testing.T) {
 			if len(w.got) != 1850 || w.got[0] != "m50*" || w.got[50] != "m101*" || !slices.Contains(w.got, "m1999") {
 				t.Errorf("%d records, %v", len(w.got), w.got[:min(60, len(w.got))])
 			}
-			w.settle(broker.Accept, 0, len(w.leases))
+			w.settle(queues.Accept, 0, len(w.leases))
 			want(t, "done", counts(q), "ready 0 unacked 0")
 			if f := q.Partition().LogStartOffset(); f != 2000 {
 				t.Errorf("the log begins at %d", f)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
 // TestAQueueResumesAfterAReadError although no publish or settle wakes it.
@@ -29,7 +29,7 @@ func TestAQueueResumesAfterAReadError(t *testing.T) {
 		mustPublish(t, n, q, strings.Repeat("x", 2000))
 	}
 	failing.Store(true)
-	work(t, n, q, func(s *broker.ConsumerSpec) { s.Credit = 1 })
+	work(t, n, q, func(s *queues.ConsumerSpec) { s.Credit = 1 })
 	n.Advance(5 * time.Second)
 	want(t, "while reads fail", counts(q), "ready 1000 unacked 0")
 	failing.Store(false)

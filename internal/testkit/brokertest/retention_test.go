@@ -7,14 +7,16 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func TestRetentionByTime(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1,
-		broker.Config{Name: "retention.ms", Value: "600000"},
-		broker.Config{Name: "segment.ms", Value: "60000"}).Partitions[0]
+		metadata.Config{Name: "retention.ms", Value: "600000"},
+		metadata.Config{Name: "segment.ms", Value: "60000"}).Partitions[0]
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "old"))
 	n.Advance(2 * time.Minute)
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "new"))
@@ -23,13 +25,13 @@ func TestRetentionByTime(t *testing.T) {
 		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	wantValues(t, n, p, 1, "new")
-	var r broker.Result
+	var r shard.Result
 	if err := p.Read(&r, 0, 2, 100, true); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 		t.Errorf("reading what has expired: %v", err)
 	}
 	n = n.Crash(false)
 	n.Settle()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	if p.LogStartOffset() != 1 {
 		t.Errorf("the floor is %d after a crash", p.LogStartOffset())
 	}
@@ -46,8 +48,8 @@ func TestRetentionByTime(t *testing.T) {
 func TestRetentionBySizeFreesFiles(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1,
-		broker.Config{Name: "retention.bytes", Value: "3000000"},
-		broker.Config{Name: "segment.bytes", Value: "1048576"}).Partitions[0]
+		metadata.Config{Name: "retention.bytes", Value: "3000000"},
+		metadata.Config{Name: "segment.bytes", Value: "1048576"}).Partitions[0]
 	payload := string(make([]byte, 100_000))
 	for range 100 {
 		n.MustAppend(p, Batch(payload))
@@ -62,7 +64,7 @@ func TestRetentionBySizeFreesFiles(t *testing.T) {
 	n.Values(p, p.LogStartOffset())
 	n = n.Crash(false)
 	n.Settle()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	n.Values(p, p.LogStartOffset())
 }
 
@@ -93,7 +95,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	n = n.Crash(false)
 	n.Settle()
-	if p := n.Topic("t").Partitions[0]; p.LogStartOffset() != 5 || p.HighWatermark() != 5 {
+	if p := n.Metadata.Topic("t").Partitions[0]; p.LogStartOffset() != 5 || p.HighWatermark() != 5 {
 		t.Errorf("after a crash: floor %d, high %d", p.LogStartOffset(), p.HighWatermark())
 	}
 }
@@ -102,13 +104,13 @@ func TestDeleteRecords(t *testing.T) {
 // the node is down: log time steps, and retention waits.
 func TestLeapOfTheClockExpiresNothing(t *testing.T) {
 	n := Start(t, Options{})
-	p := n.Create("t", 1, broker.Config{Name: "retention.ms", Value: "600000"},
-		broker.Config{Name: "message.timestamp.type", Value: "LogAppendTime"}).Partitions[0]
+	p := n.Create("t", 1, metadata.Config{Name: "retention.ms", Value: "600000"},
+		metadata.Config{Name: "message.timestamp.type", Value: "LogAppendTime"}).Partitions[0]
 	n.MustAppend(p, Batch("x"))
 	n.Stop()
 	n.Clock.Jump(30 * 24 * time.Hour)
 	n = Start(t, n.opts)
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	n.MustAppend(p, Batch("y"))
 	n.Advance(9 * time.Minute)
 	if p.LogStartOffset() != 0 {

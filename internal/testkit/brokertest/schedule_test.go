@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // delayed publishes a record that is held back.
-func delayed(t *testing.T, n *Node, q *broker.Queue, value string, d time.Duration, more ...func(*broker.BatchInfo)) {
+func delayed(t *testing.T, n *Node, q *queues.Queue, value string, d time.Duration, more ...func(*queues.BatchInfo)) {
 	t.Helper()
-	f := broker.BatchInfo{Delay: d.Milliseconds()}
+	f := queues.BatchInfo{Delay: d.Milliseconds()}
 	for _, change := range more {
 		change(&f)
 	}
@@ -22,9 +23,9 @@ func delayed(t *testing.T, n *Node, q *broker.Queue, value string, d time.Durati
 	}
 }
 
-func scheduled(t *testing.T, n *Node, q *broker.Queue) (list []broker.Scheduled) {
+func scheduled(t *testing.T, n *Node, q *queues.Queue) (list []queues.Scheduled) {
 	t.Helper()
-	q.Scheduled(0, 100, func(l []broker.Scheduled, err error) {
+	q.Scheduled(0, 100, func(l []queues.Scheduled, err error) {
 		if list = l; err != nil {
 			t.Error(err)
 		}
@@ -38,7 +39,7 @@ func TestScheduledDelivery(t *testing.T) {
 	q := n.CreateQueue("q")
 	delayed(t, n, q, "late", 10*time.Second)
 	delayed(t, n, q, "month", 30*24*time.Hour)
-	delayed(t, n, q, "soon", 2*time.Second, func(f *broker.BatchInfo) { f.Expires, f.TTL = true, 1000 })
+	delayed(t, n, q, "soon", 2*time.Second, func(f *queues.BatchInfo) { f.Expires, f.TTL = true, 1000 })
 	mustPublish(t, n, q, "now")
 	w := work(t, n, q, nil)
 	want(t, "at once", w.take(), "now")
@@ -71,15 +72,15 @@ func TestScheduledDelivery(t *testing.T) {
 
 func TestScheduleCanBeChanged(t *testing.T) {
 	n := Start(t, Options{})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.MaxPriority = 3 })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxPriority = 3 })
 	for i := range 3 {
-		delayed(t, n, q, fmt.Sprint("s", i), time.Duration(3-i)*time.Minute, func(f *broker.BatchInfo) { f.Priority = 2 })
+		delayed(t, n, q, fmt.Sprint("s", i), time.Duration(3-i)*time.Minute, func(f *queues.BatchInfo) { f.Priority = 2 })
 	}
 	list := scheduled(t, n, q)
 	if len(list) != 3 || list[0].Offset != 2 || list[2].Offset != 0 || list[0].Priority != 2 {
 		t.Fatalf("scheduled: %+v", list)
 	}
-	answer := func(f func(broker.Scheduled, func(error)), x broker.Scheduled) (err error) {
+	answer := func(f func(queues.Scheduled, func(error)), x queues.Scheduled) (err error) {
 		err = errors.New("no answer")
 		f(x, func(e error) { err = e })
 		n.Settle()
@@ -98,14 +99,14 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	}
 	n.Advance(5 * time.Minute)
 	want(t, "the other one", w.take(), "s0")
-	w.settle(broker.Accept, 0, 2)
+	w.settle(queues.Accept, 0, 2)
 	if q.Partition().LogStartOffset() != 3 {
 		t.Errorf("floor %d", q.Partition().LogStartOffset())
 	}
-	p := &broker.Publish{
-		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: broker.BatchInfo{Delay: 5}, Done: func(*broker.Publish) {},
+	p := &queues.Publish{
+		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: queues.BatchInfo{Delay: 5}, Done: func(*queues.Publish) {},
 	}
-	if n.Publish(p); !errors.Is(p.Err, broker.ErrNotQueue) {
+	if n.Queues.Publish(p); !errors.Is(p.Err, broker.ErrNotQueue) {
 		t.Errorf("a delay in a topic: %v", p.Err)
 	}
 }
@@ -113,13 +114,13 @@ func TestScheduleCanBeChanged(t *testing.T) {
 func TestRetryWithBackoff(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
-	q := n.CreateQueue("q", deadTo("dead", func(s *broker.QueueSettings) {
-		s.Retry = broker.QueueRetry{First: 1000, Factor: 3000, Cap: 5000, Attempts: 4}
+	q := n.CreateQueue("q", deadTo("dead", func(s *queues.QueueSettings) {
+		s.Retry = queues.QueueRetry{First: 1000, Factor: 3000, Cap: 5000, Attempts: 4}
 	}))
 	mustPublish(t, n, q, "x")
 	w := work(t, n, q, nil)
 	for i, delay := range []time.Duration{time.Second, 3 * time.Second, 5 * time.Second} {
-		w.settle(broker.ReleaseCounted, i, i+1)
+		w.settle(queues.ReleaseCounted, i, i+1)
 		if at := scheduled(t, n, q); len(at) != 1 {
 			t.Fatalf("attempt %d is not shown: %v", i, at)
 		}
@@ -133,7 +134,7 @@ func TestRetryWithBackoff(t *testing.T) {
 		}
 	}
 	want(t, "attempts", w.take(), "x x* x* x*")
-	w.settle(broker.ReleaseCounted, 3, 4)
+	w.settle(queues.ReleaseCounted, 3, 4)
 	want(t, "then it dies", history(t, n, dead), "x q/delivery_limit/1/q")
 }
 
@@ -168,7 +169,7 @@ func TestFarSchedulesComeBackFromCheckpoints(t *testing.T) {
 		n.Advance(45 * time.Minute)
 		for i, v := range w.got {
 			got[strings.TrimSuffix(v, "*")] = true
-			w.settle(broker.Accept, i, i+1)
+			w.settle(queues.Accept, i, i+1)
 		}
 		n.tidy(t)
 	}

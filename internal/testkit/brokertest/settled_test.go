@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -22,7 +23,7 @@ func small(o *store.Options) {
 func body(i int) string { return fmt.Sprintf("m%d ", i) + strings.Repeat("x", 1000) }
 
 // feed publishes records from to below to, some to a batch.
-func feed(t *testing.T, n *Node, facts broker.BatchInfo, from, to int, targets ...*broker.Queue) {
+func feed(t *testing.T, n *Node, facts queues.BatchInfo, from, to int, targets ...*queues.Queue) {
 	t.Helper()
 	for i := from; i < to; i += 5 {
 		var vs []string
@@ -41,7 +42,7 @@ func feed(t *testing.T, n *Node, facts broker.BatchInfo, from, to int, targets .
 func (n *Node) tidy(t *testing.T) {
 	t.Helper()
 	other := n.CreateQueue(fmt.Sprint("other", n.Clock.Now().UnixNano()))
-	work(t, n, other, func(s *broker.ConsumerSpec) { s.NoAck = true })
+	work(t, n, other, func(s *queues.ConsumerSpec) { s.NoAck = true })
 	for range 3 {
 		for range 40 {
 			mustPublish(t, n, other, strings.Repeat("y", 4000))
@@ -61,7 +62,7 @@ func (n *Node) tidy(t *testing.T) {
 }
 
 // numbers returns which records of feed a partition has, from an offset on.
-func (n *Node) numbers(t *testing.T, p *broker.Partition, from record.Offset) (got []int) {
+func (n *Node) numbers(t *testing.T, p *shard.Partition, from record.Offset) (got []int) {
 	t.Helper()
 	for _, v := range n.Values(p, from) {
 		var i int
@@ -96,7 +97,7 @@ func (w *worker) numbers() (got []int) {
 // acceptBut settles all that was delivered but for some.
 func (w *worker) acceptBut(stuck func(i int) bool) {
 	w.t.Helper()
-	var ids []broker.LeaseID
+	var ids []queues.LeaseID
 	for i, v := range w.got {
 		var k int
 		_, _ = fmt.Sscanf(v, "m%d ", &k)
@@ -104,7 +105,7 @@ func (w *worker) acceptBut(stuck func(i int) bool) {
 			ids = append(ids, w.leases[i])
 		}
 	}
-	w.n.Broker.Settle(w.session, broker.Accept, ids, func(err error) {
+	w.n.Broker.Queues.Settle(w.session, queues.Accept, ids, func(err error) {
 		if err != nil {
 			w.t.Error(err)
 		}
@@ -121,11 +122,11 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 			q := n.CreateQueue("q")
 			const all = 1500
 			stuck := func(i int) bool { return i%every == 3 }
-			feed(t, n, broker.BatchInfo{}, 0, all, q)
+			feed(t, n, queues.BatchInfo{}, 0, all, q)
 			w := work(t, n, q, nil)
 			w.acceptBut(stuck)
 			n.tidy(t)
-			p := n.Topic("q").Partitions[0]
+			p := n.Metadata.Topic("q").Partitions[0]
 			want := kept(all, func(i int) bool { return stuck(i) || i == all-1 }) // the last one stays
 			if got := n.numbers(t, p, 3); !slices.Equal(got, want) {
 				t.Fatalf("a replay shows %v, want %v", got, want)
@@ -135,7 +136,7 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 				t.Errorf("%d bytes for %d records, more than %d", bytes, len(want), limit)
 			}
 			n = n.Restart()
-			if got := n.numbers(t, n.Topic("q").Partitions[0], 3); !slices.Equal(got, want) {
+			if got := n.numbers(t, n.Metadata.Topic("q").Partitions[0], 3); !slices.Equal(got, want) {
 				t.Fatalf("after a restart a replay shows %v, want %v", got, want)
 			}
 			q = n.Queue("", "q")
@@ -143,11 +144,11 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 			if got := w.numbers(); !slices.Equal(got, kept(all, stuck)) {
 				t.Errorf("after a restart workers get %v", got)
 			}
-			feed(t, n, broker.BatchInfo{}, all, all+5, q)
+			feed(t, n, queues.BatchInfo{}, all, all+5, q)
 			if got := w.numbers(); !slices.Equal(got, []int{all, all + 1, all + 2, all + 3, all + 4}) {
 				t.Errorf("new ones: %v", got)
 			}
-			w.settle(broker.Accept, 0, len(w.leases))
+			w.settle(queues.Accept, 0, len(w.leases))
 			if got := counts(q); got != "ready 0 unacked 0" {
 				t.Error(got)
 			}
@@ -160,12 +161,12 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 // not settled.
 func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 	n := Start(t, Options{Store: small})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) {
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) {
 		s.MaxPriority, s.DeliveryLimit = 3, 5
 	})
 	const all = 600
 	for i := 0; i < all; i += 5 {
-		f := broker.BatchInfo{Priority: uint8(i / 5 % 4)}
+		f := queues.BatchInfo{Priority: uint8(i / 5 % 4)}
 		if i%50 == 0 {
 			f.Delay = time.Hour.Milliseconds()
 		}
@@ -175,7 +176,7 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 	// In the order of delivery: priorities are not that of the numbers.
 	numbers := w.numbers()
 	var back []int
-	var accept, release []broker.LeaseID
+	var accept, release []queues.LeaseID
 	for k, i := range numbers {
 		if i%40 == 7 {
 			release, back = append(release, w.leases[k]), append(back, i)
@@ -184,13 +185,13 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 		}
 	}
 	w.consumer.Cancel(nil)
-	n.Broker.Settle(w.session, broker.ReleaseCounted, release, nil)
-	n.Broker.Settle(w.session, broker.Accept, accept, nil)
+	n.Broker.Queues.Settle(w.session, queues.ReleaseCounted, release, nil)
+	n.Broker.Queues.Settle(w.session, queues.Accept, accept, nil)
 	n.Settle()
 	n.tidy(t)
 	slices.Sort(back)
 	want := kept(all, func(i int) bool { return i/5%10 == 0 || slices.Contains(back, i) || i == all-1 })
-	got := n.numbers(t, n.Topic("q").Partitions[0], 0)
+	got := n.numbers(t, n.Metadata.Topic("q").Partitions[0], 0)
 	if !slices.Equal(got, want) {
 		t.Fatalf("the disk has %v, want %v", got, want)
 	}
@@ -208,20 +209,20 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 // A queue with a retention, and a topic that is consumed as a queue, keep all.
 func TestSettledRecordsThatAreRetainedStay(t *testing.T) {
 	n := Start(t, Options{Store: small})
-	q := n.CreateQueue("q", func(s *broker.QueueSettings) { s.Retention = time.Hour.Milliseconds() })
+	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Retention = time.Hour.Milliseconds() })
 	topic := n.Create("t", 1)
-	feed(t, n, broker.BatchInfo{}, 0, 500, q)
+	feed(t, n, queues.BatchInfo{}, 0, 500, q)
 	for i := range 500 {
 		n.MustAppend(topic.Partitions[0], Batch(body(i)))
 	}
-	drained := []*broker.Queue{q, n.QueuesOf("", "t")[0]}
+	drained := []*queues.Queue{q, n.QueuesOf("", "t")[0]}
 	for _, q := range drained {
 		w := work(t, n, q, nil)
 		w.acceptBut(func(i int) bool { return i == 3 })
 	}
 	n.tidy(t)
 	for _, name := range []string{"q", "t"} {
-		if got := n.numbers(t, n.Topic(name).Partitions[0], 0); len(got) != 500 {
+		if got := n.numbers(t, n.Metadata.Topic(name).Partitions[0], 0); len(got) != 500 {
 			t.Errorf("%s has %d records left", name, len(got))
 		}
 	}

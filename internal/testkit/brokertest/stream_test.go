@@ -8,14 +8,16 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // stream declares a stream.
-func stream(t *testing.T, n *Node, name string, args route.Table) *broker.Queue {
+func stream(t *testing.T, n *Node, name string, args route.Table) *queues.Queue {
 	t.Helper()
 	args = append(route.AppendText(nil, "x-queue-type", "stream"), args...)
-	q, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args, Settings: broker.DefaultQueueSettings()})
+	q, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args, Settings: queues.DefaultQueueSettings()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +29,7 @@ func stream(t *testing.T, n *Node, name string, args route.Table) *broker.Queue 
 func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	n := Start(t, Options{})
 	q := stream(t, n, "s", route.AppendText(nil, "x-max-age", "1h"))
-	p := n.Topic("s").Partitions[0]
+	p := n.Metadata.Topic("s").Partitions[0]
 	mustPublish(t, n, q, "old")
 	n.Advance(30 * time.Minute)
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "new"))
@@ -38,7 +40,7 @@ func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 		t.Fatalf("after a crash: a stream %v, %+v", q.IsStream(), q.Stats())
 	}
 	n.Advance(45 * time.Minute)
-	p = n.Topic("s").Partitions[0]
+	p = n.Metadata.Topic("s").Partitions[0]
 	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
 		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
@@ -60,7 +62,7 @@ func TestStreamObeysPolicies(t *testing.T) {
 	check := func(when, bytes, ms string) {
 		t.Helper()
 		got := map[string]string{}
-		for _, c := range n.Topic("s").Config {
+		for _, c := range n.Metadata.Topic("s").Config {
 			got[c.Name] = c.Value
 		}
 		if got["retention.bytes"] != bytes || got["retention.ms"] != ms {
@@ -68,21 +70,21 @@ func TestStreamObeysPolicies(t *testing.T) {
 		}
 	}
 	check("declared", "50000000", "2592000000")
-	put := func(p broker.Policy) error {
-		return n.Ask(func(done func(error)) { n.PutPolicy(&p, func(_ bool, err error) { done(err) }) })
+	put := func(p metadata.Policy) error {
+		return n.Ask(func(done func(error)) { n.Metadata.PutPolicy(&p, func(_ bool, err error) { done(err) }) })
 	}
 	sizes := route.AppendText(route.AppendInteger(nil, "max-length-bytes", 3_000_000), "max-age", "1Y")
-	if err := put(broker.Policy{Name: "p", Pattern: "^s", ApplyTo: route.ToStreams, Definition: sizes}); err != nil {
+	if err := put(metadata.Policy{Name: "p", Pattern: "^s", ApplyTo: route.ToStreams, Definition: sizes}); err != nil {
 		t.Fatal(err)
 	}
 	check("under a policy", "3000000", "2592000000")
-	if err := put(broker.Policy{Name: "bad", Pattern: "^s", ApplyTo: route.ToAll, Definition: route.AppendText(nil, "max-age", "soon")}); !errors.Is(err, broker.ErrInvalidArgument) {
+	if err := put(metadata.Policy{Name: "bad", Pattern: "^s", ApplyTo: route.ToAll, Definition: route.AppendText(nil, "max-age", "soon")}); !errors.Is(err, broker.ErrInvalidArgument) {
 		t.Errorf("an age that is none: %v", err)
 	}
-	if _, err := n.Alter("s", broker.ConfigChange{Name: "retention.ms", Value: "1"}); !errors.Is(err, broker.ErrInvalidConfig) {
+	if _, err := n.Alter("s", metadata.ConfigChange{Name: "retention.ms", Value: "1"}); !errors.Is(err, broker.ErrInvalidConfig) {
 		t.Errorf("altered by Kafka: %v", err)
 	}
-	if _, err := n.Alter("s", broker.ConfigChange{Name: "min.insync.replicas", Value: "1"}); err != nil {
+	if _, err := n.Alter("s", metadata.ConfigChange{Name: "min.insync.replicas", Value: "1"}); err != nil {
 		t.Errorf("what a stream does not say: %v", err)
 	}
 	if _, err := n.Grow("s", 2); !errors.Is(err, broker.ErrInvalidPartitions) {
@@ -97,7 +99,7 @@ func TestStreamObeysPolicies(t *testing.T) {
 	if size := q.Partition().Size(); size < 3_000_000 || size > 3_000_000+1<<20+200_000 {
 		t.Errorf("%d bytes are kept", size)
 	}
-	if err := n.Ask(func(done func(error)) { n.DeletePolicy("", "p", false, done) }); err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("", "p", false, done) }); err != nil {
 		t.Fatal(err)
 	}
 	n.Settle()
@@ -110,7 +112,7 @@ func TestStreamsAreDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	args := route.AppendText(nil, "x-queue-type", "stream")
 	declare := func(name string, durable, autoDelete bool, args route.Table) error {
-		_, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: durable, AutoDelete: autoDelete, Arguments: args, Settings: broker.DefaultQueueSettings()})
+		_, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: durable, AutoDelete: autoDelete, Arguments: args, Settings: queues.DefaultQueueSettings()})
 		return err
 	}
 	for _, c := range []struct{ durable, autoDelete bool }{{false, false}, {true, true}} {
@@ -130,14 +132,14 @@ func TestStreamsAreDeclared(t *testing.T) {
 		t.Error(err)
 	}
 	q := stream(t, n, "a stream", nil)
-	if n.Topic("a stream") != nil {
+	if n.Metadata.Topic("a stream") != nil {
 		t.Error("Kafka sees a name that it cannot spell")
 	}
 	if err := declare("a stream", true, false, nil); !errors.Is(err, broker.ErrNotEquivalent) {
 		t.Error(err)
 	}
 	var names []string
-	for q := range n.Queues("") {
+	for q := range n.ListQueues("") {
 		names = append(names, q.Name())
 	}
 	if got := fmt.Sprint(names); got != "[a stream]" {
@@ -156,7 +158,7 @@ func TestAges(t *testing.T) {
 		"7D": 604_800_000, "1Y": 31_536_000_000, "1M": 2_592_000_000, "2h": 7_200_000, "90m": 5_400_000, "10s": 10_000,
 		"": 0, "D": 0, "7": 0, "0D": 0, "-1D": 0, "+1D": 0, "1 D": 0, "1.5D": 0, "7d": 0, "7Dx": 0, "99999999999999999999D": 0, "9999999999999Y": 0,
 	} {
-		if got, ok := broker.ParseAge(text); got != want || ok != (want > 0) {
+		if got, ok := route.ParseAge(text); got != want || ok != (want > 0) {
 			t.Errorf("%q is %d, %v", text, got, ok)
 		}
 	}

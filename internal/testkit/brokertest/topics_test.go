@@ -13,12 +13,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
 func topicNames(n *Node) []string {
 	var names []string
-	for t := range n.Topics() {
+	for t := range n.Metadata.Topics() {
 		names = append(names, t.Name)
 	}
 	return names
@@ -26,8 +28,8 @@ func topicNames(n *Node) []string {
 
 func TestCreateShowsATopicThatWorks(t *testing.T) {
 	n := Start(t, Options{})
-	topic := n.Create("b", 6, broker.Config{Name: "retention.ms", Value: "5000"})
-	if n.Topic("b") != topic || n.TopicByID(topic.UUID) != topic {
+	topic := n.Create("b", 6, metadata.Config{Name: "retention.ms", Value: "5000"})
+	if n.Metadata.Topic("b") != topic || n.Metadata.TopicByID(topic.UUID) != topic {
 		t.Fatal("the topic is not visible where its creation was answered")
 	}
 	shards := map[any]int{}
@@ -54,32 +56,32 @@ func TestCreateRefusals(t *testing.T) {
 	n := Start(t, Options{})
 	n.Create("taken", 1)
 	for _, c := range []struct {
-		topic broker.NewTopic
+		topic metadata.NewTopic
 		want  error
 	}{
-		{broker.NewTopic{Name: "taken", Partitions: 1, Replication: 1}, broker.ErrTopicExists},
-		{broker.NewTopic{Name: "no/name", Partitions: 1, Replication: 1}, broker.ErrInvalidTopic},
-		{broker.NewTopic{Name: "t", Partitions: 0, Replication: 1}, broker.ErrInvalidPartitions},
-		{broker.NewTopic{Name: "t", Partitions: 1, Replication: 3}, broker.ErrInvalidReplication},
-		{broker.NewTopic{Name: "t", Partitions: 1, Replication: -1, Config: []broker.Config{{Name: "no.such", Value: "1"}}}, broker.ErrInvalidConfig},
-		{broker.NewTopic{Name: "t", Partitions: 1, Replication: -1, Config: []broker.Config{{Name: "retention.ms", Value: "soon"}}}, broker.ErrInvalidConfig},
-		{broker.NewTopic{Name: "t", Partitions: 1, Replication: -1}, nil},
+		{metadata.NewTopic{Name: "taken", Partitions: 1, Replication: 1}, broker.ErrTopicExists},
+		{metadata.NewTopic{Name: "no/name", Partitions: 1, Replication: 1}, broker.ErrInvalidTopic},
+		{metadata.NewTopic{Name: "t", Partitions: 0, Replication: 1}, broker.ErrInvalidPartitions},
+		{metadata.NewTopic{Name: "t", Partitions: 1, Replication: 3}, broker.ErrInvalidReplication},
+		{metadata.NewTopic{Name: "t", Partitions: 1, Replication: -1, Config: []metadata.Config{{Name: "no.such", Value: "1"}}}, broker.ErrInvalidConfig},
+		{metadata.NewTopic{Name: "t", Partitions: 1, Replication: -1, Config: []metadata.Config{{Name: "retention.ms", Value: "soon"}}}, broker.ErrInvalidConfig},
+		{metadata.NewTopic{Name: "t", Partitions: 1, Replication: -1}, nil},
 	} {
-		var got []broker.TopicResult
-		n.CreateTopics([]broker.NewTopic{c.topic}, true, func(r []broker.TopicResult) { got = r })
+		var got []metadata.TopicResult
+		n.Metadata.CreateTopics([]metadata.NewTopic{c.topic}, true, func(r []metadata.TopicResult) { got = r })
 		n.Settle()
 		if len(got) != 1 || !errors.Is(got[0].Err, c.want) || got[0].Topic != nil {
 			t.Errorf("validating %+v: %+v, want %v", c.topic, got, c.want)
 		}
-		if n.Topic("t") != nil {
+		if n.Metadata.Topic("t") != nil {
 			t.Fatal("a validation has created the topic")
 		}
 		if c.want == nil {
 			continue
 		}
-		n.CreateTopics([]broker.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}}, false, func(r []broker.TopicResult) { got = r })
+		n.Metadata.CreateTopics([]metadata.NewTopic{c.topic, {Name: "beside", Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { got = r })
 		n.Settle()
-		if len(got) != 2 || !errors.Is(got[0].Err, c.want) || got[1].Err != nil || got[1].Topic != n.Topic("beside") {
+		if len(got) != 2 || !errors.Is(got[0].Err, c.want) || got[1].Err != nil || got[1].Topic != n.Metadata.Topic("beside") {
 			t.Errorf("creating %+v and another: %+v, want %v", c.topic, got, c.want)
 		}
 		if err := n.Delete("beside"); err != nil {
@@ -87,7 +89,7 @@ func TestCreateRefusals(t *testing.T) {
 		}
 	}
 	answered := false
-	n.CreateTopics(nil, false, func(r []broker.TopicResult) { answered = len(r) == 0 })
+	n.Metadata.CreateTopics(nil, false, func(r []metadata.TopicResult) { answered = len(r) == 0 })
 	if !answered {
 		t.Error("a request about nothing was not answered")
 	}
@@ -100,13 +102,15 @@ func TestDeleteAndRecreate(t *testing.T) {
 	if err := n.Delete("t"); err != nil {
 		t.Fatal(err)
 	}
-	if n.Topic("t") != nil || n.TopicByID(old.UUID) != nil {
+	if n.Metadata.Topic("t") != nil || n.Metadata.TopicByID(old.UUID) != nil {
 		t.Fatal("a deleted topic is visible")
 	}
 	if err := n.Delete("t"); !errors.Is(err, broker.ErrUnknownTopic) {
 		t.Errorf("deleting twice: %v", err)
 	}
-	_, err := n.one(func(done func([]broker.TopicResult)) { n.DeleteTopics([]broker.TopicRef{{UUID: old.UUID}}, done) })
+	_, err := n.one(func(done func([]metadata.TopicResult)) {
+		n.Metadata.DeleteTopics([]metadata.TopicRef{{UUID: old.UUID}}, done)
+	})
 	if !errors.Is(err, broker.ErrUnknownTopicID) {
 		t.Errorf("deleting twice by uuid: %v", err)
 	}
@@ -122,8 +126,8 @@ func TestDeleteAndRecreate(t *testing.T) {
 	for _, unsynced := range []bool{false, true} {
 		n = n.Crash(unsynced)
 		n.Settle()
-		again := n.Topic("t")
-		if again == nil || again.UUID != recreated.UUID || n.TopicByID(old.UUID) != nil {
+		again := n.Metadata.Topic("t")
+		if again == nil || again.UUID != recreated.UUID || n.Metadata.TopicByID(old.UUID) != nil {
 			t.Fatal("the catalog has changed by a crash")
 		}
 		wantValues(t, n, again.Partitions[0], 0, "new")
@@ -144,7 +148,7 @@ func TestGrowAndAlter(t *testing.T) {
 	if _, err := n.Grow("none", 3); !errors.Is(err, broker.ErrUnknownTopic) {
 		t.Errorf("growing nothing: %v", err)
 	}
-	altered, err := n.Alter("t", broker.ConfigChange{Op: broker.ConfigSet, Name: "retention.bytes", Value: "12345"})
+	altered, err := n.Alter("t", metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.bytes", Value: "12345"})
 	if err != nil || len(altered.Config) != 1 || altered.Settings.RetentionBytes != 12345 {
 		t.Fatalf("altered: %+v %v", altered, err)
 	}
@@ -153,11 +157,11 @@ func TestGrowAndAlter(t *testing.T) {
 			t.Errorf("partition %d does not obey", p.Number())
 		}
 	}
-	if _, err := n.Alter("t", broker.ConfigChange{Op: broker.ConfigSet, Name: "retention.bytes", Value: "x"}); !errors.Is(err, broker.ErrInvalidConfig) {
+	if _, err := n.Alter("t", metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.bytes", Value: "x"}); !errors.Is(err, broker.ErrInvalidConfig) {
 		t.Errorf("altering to nonsense: %v", err)
 	}
 	n = n.Restart()
-	if s := n.Topic("t").Partitions[1].Settings(); s == nil || s.RetentionBytes != 12345 {
+	if s := n.Metadata.Topic("t").Partitions[1].Settings(); s == nil || s.RetentionBytes != 12345 {
 		t.Errorf("after a restart: %+v", s)
 	}
 }
@@ -169,19 +173,19 @@ func TestDefinitionsReachTheShardsWhateverHappens(t *testing.T) {
 		n := Start(t, Options{})
 		n.Create("first", 3)
 		answered := false
-		n.CreateTopics([]broker.NewTopic{{Name: "t", Partitions: 3, Replication: -1}}, false, func([]broker.TopicResult) { answered = true })
-		n.DeleteTopics([]broker.TopicRef{{Name: "first"}}, func([]broker.TopicResult) {})
+		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 3, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
+		n.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "first"}}, func([]metadata.TopicResult) {})
 		for range steps {
 			n.Step()
 		}
 		done := answered
 		n = n.Crash(false)
 		n.Settle()
-		topic := n.Topic("t")
+		topic := n.Metadata.Topic("t")
 		if done && topic == nil {
 			t.Fatalf("after %d steps the creation was answered, and a crash undid it", steps)
 		}
-		for p := range partitions(topic, n.Topic("first")) {
+		for p := range partitions(topic, n.Metadata.Topic("first")) {
 			if p.Settings() == nil {
 				t.Fatalf("after %d steps a visible partition is not defined in its shard", steps)
 			}
@@ -197,8 +201,8 @@ func TestDefinitionsReachTheShardsWhateverHappens(t *testing.T) {
 }
 
 // partitions iterates over those of several topics, nil ones left out.
-func partitions(topics ...*broker.Topic) func(func(*broker.Partition) bool) {
-	return func(yield func(*broker.Partition) bool) {
+func partitions(topics ...*shard.Topic) func(func(*shard.Partition) bool) {
+	return func(yield func(*shard.Partition) bool) {
 		for _, t := range topics {
 			if t == nil {
 				continue
@@ -214,12 +218,12 @@ func partitions(topics ...*broker.Topic) func(func(*broker.Partition) bool) {
 
 func TestManyTopicsAtOnce(t *testing.T) {
 	n := Start(t, Options{})
-	var topics []broker.NewTopic
+	var topics []metadata.NewTopic
 	for i := range 500 {
-		topics = append(topics, broker.NewTopic{Name: fmt.Sprintf("t%03d", i), Partitions: 2, Replication: -1})
+		topics = append(topics, metadata.NewTopic{Name: fmt.Sprintf("t%03d", i), Partitions: 2, Replication: -1})
 	}
 	answered := 0
-	n.CreateTopics(topics, false, func(results []broker.TopicResult) {
+	n.Metadata.CreateTopics(topics, false, func(results []metadata.TopicResult) {
 		for i, r := range results {
 			if r.Err != nil || r.Topic == nil || r.Topic.Name != topics[i].Name {
 				t.Errorf("result %d: %+v", i, r)
@@ -243,7 +247,7 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 	take := func(count int) {
 		t.Helper()
 		for range count {
-			n.AllocateProducerID(func(id int64, err error) {
+			n.Groups.AllocateProducerID(func(id int64, err error) {
 				if err != nil || id < 0 || seen[id] {
 					t.Errorf("producer id %d again: %v", id, err)
 				}
@@ -265,8 +269,8 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 func TestAFreshClusterKeepsItsIdentity(t *testing.T) {
 	n := Start(t, Options{})
 	id := n.ClusterID()
-	if id == ([16]byte{}) || n.Controller() != 1 || len(n.Nodes()) != 1 {
-		t.Fatalf("cluster %x, controller %d", id, n.Controller())
+	if id == ([16]byte{}) || n.Metadata.Controller() != 1 || len(n.Nodes()) != 1 {
+		t.Fatalf("cluster %x, controller %d", id, n.Metadata.Controller())
 	}
 	n = n.Crash(false)
 	n.Settle()
@@ -300,7 +304,7 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 		})
 		p := n.Create("big", 1).Partitions[0]
 		answered := false
-		n.CreateTopics([]broker.NewTopic{{Name: "t", Partitions: 1, Replication: -1}}, false, func([]broker.TopicResult) { answered = true })
+		n.Metadata.CreateTopics([]metadata.NewTopic{{Name: "t", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) { answered = true })
 		for range steps {
 			n.Step()
 		}
@@ -313,7 +317,7 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 			}
 		}
 		n.Advance(time.Second)
-		if !answered || n.Topic("t") == nil {
+		if !answered || n.Metadata.Topic("t") == nil {
 			t.Fatalf("filled up after %d steps, and the topic never came (%v)", steps, n.Failed)
 		}
 		n.Halt()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -34,7 +36,7 @@ func (n *Node) transactor(id string) *transactor {
 // init begins an incarnation.
 func (n *Node) init(x *transactor) error {
 	err := errNoAnswer
-	n.InitTransactions(&txn.Init{ID: x.id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(r txn.Reply, e error) {
+	n.Groups.InitTransactions(&txn.Init{ID: x.id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(r txn.Reply, e error) {
 		x.producer, x.epoch, err = r.Producer, r.Epoch, e
 	})
 	n.Settle()
@@ -42,12 +44,12 @@ func (n *Node) init(x *transactor) error {
 }
 
 // write begins to append values in the transaction.
-func (x *transactor) write(p *broker.Partition, seq int32, values ...string) *Pending {
+func (x *transactor) write(p *shard.Partition, seq int32, values ...string) *Pending {
 	h := record.Template(record.None)
 	h.Attributes |= 1 << 4 // transactional
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = x.producer, x.epoch, seq
 	r := &Pending{}
-	r.Append = broker.Append{Batch: build(h, values), Done: func(*broker.Append) { r.Answered = true }}
+	r.Append = shard.Append{Batch: build(h, values), Done: func(*shard.Append) { r.Answered = true }}
 	p.AppendIn(&r.Append, x.id)
 	return r
 }
@@ -62,7 +64,7 @@ type ending struct {
 func (n *Node) end(x *transactor, commit bool) *ending {
 	e := &ending{}
 	c := &txn.End{ID: x.id, Producer: x.producer, Epoch: x.epoch, Commit: commit, Bumps: true}
-	n.EndTransaction(c, func(r txn.Reply, err error) { e.answered, e.reply, e.err = true, r, err })
+	n.Groups.EndTransaction(c, func(r txn.Reply, err error) { e.answered, e.reply, e.err = true, r, err })
 	return e
 }
 
@@ -72,7 +74,7 @@ func (n *Node) commitInTxn(x *transactor, id string, topicID record.TopicID, at 
 	c.Commit = group.Commit{Group: id, Generation: -1, Topics: []group.CommitTopic{
 		{Topic: topicID, Name: "t", Partitions: []group.CommitPartition{{Offset: at, Epoch: -1}}},
 	}}
-	n.CommitInTransaction(x.id, c, func(e error) { err = e })
+	n.Groups.CommitInTransaction(x.id, c, func(e error) { err = e })
 	n.Settle()
 	return err
 }
@@ -80,7 +82,7 @@ func (n *Node) commitInTxn(x *transactor, id string, topicID record.TopicID, at 
 func (n *Node) offset(id string, topicID record.TopicID) group.Offset {
 	n.tb.Helper()
 	var found []group.Offset
-	n.FetchOffsets(id, []broker.GroupPartition{{Topic: topicID}}, func(o []group.Offset, err error) {
+	n.Groups.FetchOffsets(id, []coordinator.GroupPartition{{Topic: topicID}}, func(o []group.Offset, err error) {
 		if err != nil {
 			n.tb.Fatalf("offsets of %s: %v", id, err)
 		}
@@ -91,13 +93,13 @@ func (n *Node) offset(id string, topicID record.TopicID) group.Offset {
 }
 
 // stable reads what a reader of committed data sees of a partition.
-func (n *Node) stable(p *broker.Partition) (values []string) {
+func (n *Node) stable(p *shard.Partition) (values []string) {
 	n.tb.Helper()
 	limit := p.LastStable()
 	if limit == 0 {
 		return nil
 	}
-	var r broker.Result
+	var r shard.Result
 	defer r.Release()
 	if err := p.Read(&r, 0, limit, 1<<20, true); err != nil {
 		n.tb.Fatal(err)
@@ -173,7 +175,7 @@ func TestTransactions(t *testing.T) {
 		t.Errorf("committed %q, want %q", got, want)
 	}
 	n = n.Restart()
-	p = n.Topic("t").Partitions[0]
+	p = n.Metadata.Topic("t").Partitions[0]
 	if got := n.stable(p); !slices.Equal(got, want) {
 		t.Errorf("committed after a restart %q, want %q", got, want)
 	}
@@ -276,7 +278,7 @@ func TestADeletedTopicEndsNoTransaction(t *testing.T) {
 	n.Create("gone", 3)
 	p := n.Create("t", 1).Partitions[0]
 	x := n.transactor("x")
-	n.must(x.write(p, 0, "a"), x.write(n.Topic("gone").Partitions[1], 0, "b"))
+	n.must(x.write(p, 0, "a"), x.write(n.Metadata.Topic("gone").Partitions[1], 0, "b"))
 	if err := n.Delete("gone"); err != nil {
 		t.Fatal(err)
 	}
@@ -311,7 +313,7 @@ func cutInTransaction(t *testing.T, commit bool, steps int) (more bool) {
 	id := n.Create("t", 6).ID
 	x := n.transactor("x")
 	var writes []*Pending
-	for i, p := range n.Topic("t").Partitions {
+	for i, p := range n.Metadata.Topic("t").Partitions {
 		writes = append(writes, x.write(p, 0, fmt.Sprint(i)))
 	}
 	n.must(writes...)
@@ -330,14 +332,14 @@ func cutInTransaction(t *testing.T, commit bool, steps int) (more bool) {
 	n = n.Crash(true)
 	n.Settle()
 	n.Advance(2 * time.Minute) // a decision that was lost: the transaction times out
-	outcome := len(n.stable(n.Topic("t").Partitions[0])) > 0
+	outcome := len(n.stable(n.Metadata.Topic("t").Partitions[0])) > 0
 	if e.answered && (e.err != nil || outcome != commit) {
 		t.Errorf("after %d steps: answered %v, wanted %v, outcome %v", steps, e.err, commit, outcome)
 	}
 	if outcome && !commit {
 		t.Errorf("after %d steps: committed, which nobody asked for", steps)
 	}
-	for i, p := range n.Topic("t").Partitions {
+	for i, p := range n.Metadata.Topic("t").Partitions {
 		got := n.stable(p)
 		if (len(got) == 1) != outcome || p.LastStable() != p.HighWatermark() || p.HighWatermark() != 2 {
 			t.Errorf("after %d steps: partition %d has %q, last stable offset %d of %d, outcome %v",

@@ -14,7 +14,7 @@ func (n *node) addPolicymaker(name, pattern string, rules ...access.Rule) {
 	n.define("PUT /v1/users/"+name, `{"password":%q,"tags":["policymaker"]}`, password)
 	n.define("PUT /v1/users/"+name+"/permission", `{"configure":%q,"write":%[1]q,"read":%[1]q}`, pattern)
 	if len(rules) > 0 {
-		n.await(func(done func(error)) { n.Broker().PutRules(rules, done) })
+		n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
 	}
 }
 
@@ -76,7 +76,7 @@ func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
 		body := fmt.Sprintf(`{"value":{"src-uri":%q,"dest-uri":%[1]q,%s}}`, x.uri, x.ends)
 		n.wantHTTP(x.accepted, x.user, fmt.Sprint("PUT /api/parameters/shovel/%2F/s", i), body)
 	}
-	n.until("the authorized shovel that logs in as guest runs", func() bool { return n.Broker().TopicOf("", "mine6") != nil })
+	n.until("the authorized shovel that logs in as guest runs", func() bool { return n.Broker().Metadata.TopicOf("", "mine6") != nil })
 }
 
 func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
@@ -150,7 +150,7 @@ func TestDenialsHoldForNamesThatDoNotExistYet(t *testing.T) {
 	n.addPolicymaker("ann", ".*", denial("ann", access.Topic, "fut.ure", access.OpWrite), topicRule("ann", "sec", true), topicRule("ann", "later", true))
 	for key, accepted := range map[string]bool{"fut:ure": false, "sec:{2}": false, "later:{0}": false, "other:{0}": true} {
 		n.wantRedis(accepted, "ann", "XADD "+key+" * a 1")
-		if created := n.Broker().TopicOf("", key) != nil; created != accepted {
+		if created := n.Broker().Metadata.TopicOf("", key) != nil; created != accepted {
 			t.Errorf("%s was created: %t", key, created)
 		}
 	}
@@ -164,7 +164,7 @@ func TestRedisObeysDenialsOfGroupsAndTrimming(t *testing.T) {
 		topicRule("ann", "s", false), denial("ann", access.Topic, "s", access.OpDelete),
 		denial("ann", access.Group, "closed", access.OpAll), denial("ann", access.Group, "kept", access.OpDelete),
 	}
-	n.await(func(done func(error)) { n.Broker().PutRules(rules, done) })
+	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
 	for _, command := range []string{
 		"XREADGROUP GROUP %s c STREAMS s >", "XACK s %s 1-1", "XPENDING s %s", "XCLAIM s %s c 0 1-1", "XAUTOCLAIM s %s c 0 0",
 		"XGROUP SETID s %s 0", "XGROUP CREATECONSUMER s %s d", "XGROUP DELCONSUMER s %s d", "XINFO CONSUMERS s %s",
@@ -181,7 +181,9 @@ func TestRedisObeysDenialsOfGroupsAndTrimming(t *testing.T) {
 func TestARuleForEveryUserLetsItLogIn(t *testing.T) {
 	n := start(t)
 	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
-	n.await(func(done func(error)) { n.Broker().PutRules([]access.Rule{topicRule(access.Any, topic, false)}, done) })
+	n.await(func(done func(error)) {
+		n.Broker().Metadata.PutRules([]access.Rule{topicRule(access.Any, topic, false)}, done)
+	})
 	n.wantRedis(true, "ann", "XLEN "+topic)
 	n.wantRedis(false, "ann", "XLEN "+hidden)
 	n.connect(&amqpProtocol, "ann")

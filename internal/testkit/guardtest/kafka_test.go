@@ -79,7 +79,7 @@ func kafkaOperations(n *node, user string) (all []operation) {
 		fields := map[string]bool{}
 		build := func(oversize string) []byte {
 			req := kmsg.RequestForKey(key)
-			(&kafkaFiller{n.or(wide), user, n.Broker().Topic(n.or(wide)).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
+			(&kafkaFiller{n.or(wide), user, n.Broker().Metadata.Topic(n.or(wide)).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
 			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok { // by name, and not the topic whose id the others use
 				for i := range d.Topics {
 					d.Topics[i] = kmsg.DeleteTopicsRequestTopic{Topic: new(n.or(queue))}

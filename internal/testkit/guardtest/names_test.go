@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -44,7 +44,7 @@ func namedQueue(name string) named {
 func namedStream(name string) named {
 	return named{"acct:" + name, "acct." + name, "", func(n *node) {
 		n.await(func(done func(error)) {
-			n.Broker().CreateStream("", "acct:"+name, func(_ *broker.Topic, err error) { done(err) })
+			n.Broker().CreateStream("", "acct:"+name, func(_ *shard.Topic, err error) { done(err) })
 		})
 	}}
 }
@@ -109,7 +109,7 @@ func (n *node) addUser(name string, rules ...access.Rule) {
 		r.Type = t
 		rules = append(rules, r)
 	}
-	n.await(func(done func(error)) { n.Broker().PutRules(rules, done) })
+	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
 }
 
 // creates matches the operations that may create an object, which only the name used can allow,
@@ -198,7 +198,7 @@ func (w *nameWalk) refusals(name string, deny bool) map[string]int {
 
 // recreate creates the object with a message in it if it is missing, and reports whether it was.
 func (w *nameWalk) recreate() bool {
-	if w.Broker().TopicOf("", w.o.own) != nil {
+	if w.Broker().Metadata.TopicOf("", w.o.own) != nil {
 		return false
 	}
 	w.o.create(w.node)
@@ -208,7 +208,7 @@ func (w *nameWalk) recreate() bool {
 
 // contents shows what a denied request must not change.
 func (w *nameWalk) contents() string {
-	t := w.Broker().TopicOf("", w.o.own)
+	t := w.Broker().Metadata.TopicOf("", w.o.own)
 	if t == nil {
 		return "deleted"
 	}

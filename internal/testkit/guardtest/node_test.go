@@ -12,7 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
@@ -81,12 +81,12 @@ func (n *node) define(route, format string, args ...any) {
 func (n *node) restore() {
 	n.t.Helper()
 	for _, name := range []string{queue, hidden + "-queue"} {
-		if n.Broker().Topic(name) == nil {
+		if n.Broker().Metadata.Topic(name) == nil {
 			n.define("PUT /v1/queues/"+name, `{"durable":true}`)
 		}
 	}
 	for name, partitions := range map[string]int32{topic: 1, wide: 32, hidden: 1} {
-		if n.Broker().Topic(name) == nil {
+		if n.Broker().Metadata.Topic(name) == nil {
 			n.createTopic(name, partitions)
 		}
 	}
@@ -95,7 +95,7 @@ func (n *node) restore() {
 func (n *node) createTopic(name string, partitions int32) {
 	n.t.Helper()
 	n.await(func(done func(error)) {
-		n.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+		n.Broker().Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
@@ -111,9 +111,9 @@ func (n *node) await(call func(done func(error))) {
 
 // state shows what no refused request may change.
 func (n *node) state() string {
-	shown := map[string]string{"users": fmt.Sprintf("%p", n.Broker().UserSnapshot())}
+	shown := map[string]string{"users": fmt.Sprintf("%p", n.Broker().Metadata.UserSnapshot())}
 	for _, name := range []string{topic, wide, queue} {
-		if t := n.Broker().Topic(name); t != nil {
+		if t := n.Broker().Metadata.Topic(name); t != nil {
 			shown[name] = fmt.Sprint(t.UUID, t.Config, len(t.Partitions), t.Partitions[0].HighWatermark())
 		}
 	}

@@ -8,7 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
@@ -60,12 +61,12 @@ var objectKinds = []objectKind{
 
 func topicWith(partitions int32, setting ...string) func(*node, string) {
 	return func(n *node, name string) {
-		t := broker.NewTopic{Name: name, Partitions: partitions, Replication: -1}
+		t := metadata.NewTopic{Name: name, Partitions: partitions, Replication: -1}
 		if setting != nil {
-			t.Config = []broker.Config{{Name: setting[0], Value: setting[1]}}
+			t.Config = []metadata.Config{{Name: setting[0], Value: setting[1]}}
 		}
 		done := make(chan error, 1)
-		n.Broker().CreateTopics([]broker.NewTopic{t}, false, func(r []broker.TopicResult) { done <- r[0].Err })
+		n.Broker().Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
 		if err := <-done; err != nil {
 			n.t.Fatal(err)
 		}
@@ -83,7 +84,7 @@ func kinesisWith(shards int) func(*node, string) {
 func (k *objectKind) newObject(n *node, suffix string) (name string) {
 	n.t.Helper()
 	name = k.name + "-" + suffix
-	if k.create(n, name); n.Broker().TopicOf("", name) == nil {
+	if k.create(n, name); n.Broker().Metadata.TopicOf("", name) == nil {
 		n.t.Fatalf("%s was not created", name)
 	}
 	return name
@@ -103,7 +104,7 @@ func batchWith(n *node, r record.Record) []byte {
 func (n *node) seed(name string, r record.Record) {
 	n.t.Helper()
 	done := make(chan error, 1)
-	n.Broker().TopicOf("", name).Partitions[0].Append(&broker.Append{Batch: batchWith(n, r), Done: func(a *broker.Append) { done <- a.Err }})
+	n.Broker().Metadata.TopicOf("", name).Partitions[0].Append(&shard.Append{Batch: batchWith(n, r), Done: func(a *shard.Append) { done <- a.Err }})
 	if err := <-done; err != nil {
 		n.t.Fatal(err)
 	}
@@ -111,12 +112,12 @@ func (n *node) seed(name string, r record.Record) {
 
 // recordsIn counts the records that can be read from an object's log, -1 if it does not exist.
 func (n *node) recordsIn(name string) (count int) {
-	t := n.Broker().TopicOf("", name)
+	t := n.Broker().Metadata.TopicOf("", name)
 	if t == nil {
 		return -1
 	}
 	for _, p := range t.Partitions {
-		var res broker.Result
+		var res shard.Result
 		if p.Read(&res, p.LogStartOffset(), p.HighWatermark(), 8<<20, true) == nil { // else it is being trimmed or deleted
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}

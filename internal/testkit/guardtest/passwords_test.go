@@ -38,11 +38,11 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 		t.Helper()
 		var got []string
 		for _, secret := range []string{password, "second", "third"} {
-			if n.Broker().Authenticate(root, secret, false) {
+			if n.Broker().Metadata.Authenticate(root, secret, false) {
 				got = append(got, secret)
 			}
 		}
-		if u := n.Broker().User(root); !slices.Equal(got, want) || len(u.Verifiers) != verifiers || !u.HasTag(access.AdministratorTag) {
+		if u := n.Broker().Metadata.User(root); !slices.Equal(got, want) || len(u.Verifiers) != verifiers || !u.HasTag(access.AdministratorTag) {
 			t.Errorf("%s: the passwords are %q, want %q; %d SCRAM credentials, tags %q", when, got, want, len(u.Verifiers), u.Tags)
 		}
 	}
@@ -90,19 +90,19 @@ func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 		}
 		answers := make(chan error, 2)
 		for _, v := range verifiers {
-			b.PutVerifier("ann", v, func(err error) { answers <- err })
+			b.Metadata.PutVerifier("ann", v, func(err error) { answers <- err })
 		}
 		if err := errors.Join(<-answers, <-answers); err != nil {
 			t.Fatal(err)
 		}
-		if !b.Authenticate("ann", mechanisms[0].String(), false) || !b.Authenticate("ann", mechanisms[1].String(), false) || b.Authenticate("ann", password, false) {
+		if !b.Metadata.Authenticate("ann", mechanisms[0].String(), false) || !b.Metadata.Authenticate("ann", mechanisms[1].String(), false) || b.Metadata.Authenticate("ann", password, false) {
 			t.Errorf("level %d: a credential is lost, or the old password is valid", level)
 		}
 		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
 		for _, m := range mechanisms {
-			b.DeleteVerifier("ann", m, func(err error) { answers <- err })
+			b.Metadata.DeleteVerifier("ann", m, func(err error) { answers <- err })
 		}
-		if err := errors.Join(<-answers, <-answers); err != nil || b.Authenticate("ann", password, false) {
+		if err := errors.Join(<-answers, <-answers); err != nil || b.Metadata.Authenticate("ann", password, false) {
 			t.Errorf("level %d: the password is valid after both credentials were deleted: %v", level, err)
 		}
 	}

@@ -95,7 +95,7 @@ var readers = []*reader{
 // first is still late, it is merely judged by the new rights from the start.
 func (n *node) waitInKafka(c net.Conn, user string, req kmsg.Request) func() string {
 	n.define("POST /v1/rules", `[{"principal":%q,"operation":"write","resource":"topic","name":%q}]`, user, topic)
-	marker := n.Broker().Topic(topic).Partitions[0]
+	marker := n.Broker().Metadata.Topic(topic).Partitions[0]
 	was := marker.HighWatermark()
 	_, _ = c.Write(append(kafkaFrame(req), n.produceRequest(topic)...))
 	n.eventually("the second request has run", func() bool { return marker.HighWatermark() > was })
@@ -114,7 +114,7 @@ func waitInFetch(version int16) func(*node, net.Conn, string, named) func() stri
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		part.PartitionMaxBytes = 1 << 20
 		req.Version, req.MaxWaitMillis, req.MinBytes = version, int32(patience.Milliseconds()), 1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: o.kafka, TopicID: n.Broker().Topic(o.kafka).UUID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: o.kafka, TopicID: n.Broker().Metadata.Topic(o.kafka).UUID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 		return n.waitInKafka(c, user, req)
 	}
 }
@@ -122,7 +122,7 @@ func waitInFetch(version int16) func(*node, net.Conn, string, named) func() stri
 func waitInShareFetch(n *node, c net.Conn, user string, o named) func() string {
 	req := kmsg.NewPtrShareFetchRequest()
 	req.Version, req.GroupID, req.MemberID, req.MaxRecords, req.MaxBytes = 1, &user, &user, 10, 1<<20
-	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: n.Broker().Topic(o.kafka).UUID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
+	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: n.Broker().Metadata.Topic(o.kafka).UUID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
 	join := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: user, MemberID: user, SubscribedTopicNames: []string{o.kafka}}
 	for _, first := range []kmsg.Request{join, req} { // the first fetch fixes the start offset
 		_, _ = c.Write(kafkaFrame(first))

@@ -134,7 +134,7 @@ var removals = []removal{
 
 // keepsFor returns for how many ms an object keeps records at most.
 func (n *node) keepsFor(name string) int64 {
-	t, forever := n.Broker().TopicOf("", name), int64(1<<62)
+	t, forever := n.Broker().Metadata.TopicOf("", name), int64(1<<62)
 	switch {
 	case t == nil:
 		return 0

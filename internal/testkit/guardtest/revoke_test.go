@@ -36,20 +36,22 @@ type withdrawal struct {
 func withdrawals(r *reader, o named) []withdrawal {
 	all := []withdrawal{
 		{name: "rule revoked", do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().DeleteRules([]access.Rule{topicRule(user, o.own, false)}, done) })
+			n.await(func(done func(error)) {
+				n.Broker().Metadata.DeleteRules([]access.Rule{topicRule(user, o.own, false)}, done)
+			})
 		}},
 		{name: "user deleted", grantee: access.Any, do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().DeleteUser(user, done) })
+			n.await(func(done func(error)) { n.Broker().Metadata.DeleteUser(user, done) })
 		}},
 	}
 	for _, name := range o.names() {
 		all = append(all, withdrawal{name: "denied as " + name, do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().PutRules([]access.Rule{topicRule(user, name, true)}, done) })
+			n.await(func(done func(error)) { n.Broker().Metadata.PutRules([]access.Rule{topicRule(user, name, true)}, done) })
 		}})
 	}
 	if r.protocol == &awsProtocol {
 		all = append(all, withdrawal{name: "key deleted", do: func(n *node, user string) {
-			n.await(func(done func(error)) { n.Broker().DeleteAccessKey(user, done) })
+			n.await(func(done func(error)) { n.Broker().Metadata.DeleteAccessKey(user, done) })
 		}})
 	}
 	return all
@@ -67,7 +69,9 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 				o := object(user)
 				// The last change concerns another name, and must not disturb the reader.
 				all := append(withdrawals(r, o), withdrawal{name: "unrelated change", do: func(n *node, user string) {
-					n.await(func(done func(error)) { n.Broker().PutRules([]access.Rule{topicRule(user, hidden, true)}, done) })
+					n.await(func(done func(error)) {
+						n.Broker().Metadata.PutRules([]access.Rule{topicRule(user, hidden, true)}, done)
+					})
 				}})
 				answer := n.readAcross(r, o, user, all[i])
 				if allowed := i == len(all)-1; leaks(answer) != allowed || r.refused.MatchString(answer) == allowed {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -34,7 +35,7 @@ func (w *world) newRegister() *register {
 
 // commit returns the command that sets the offset.
 func (r *register) commit(b *broker.Broker, to record.Offset) group.Commit {
-	t := b.Topic(r.topic)
+	t := b.Metadata.Topic(r.topic)
 	return group.Commit{
 		Group: registerGroup, Generation: -1, Retention: -1,
 		Topics: []group.CommitTopic{{Topic: t.ID, Name: t.Name, Partitions: []group.CommitPartition{{Offset: to, Epoch: -1}}}},
@@ -46,7 +47,7 @@ func (r *register) commit(b *broker.Broker, to record.Offset) group.Commit {
 func (r *register) set(n *node, to record.Offset, timeout time.Duration, then func(error)) {
 	r.w.ask(n, timeout, func(b *broker.Broker, reply func(func())) {
 		c := r.commit(b, to)
-		b.ResetOffsets(&c, func(err error) { reply(func() { then(err) }) })
+		b.Groups.ResetOffsets(&c, func(err error) { reply(func() { then(err) }) })
 	}, func() { then(broker.ErrUnknownFate) })
 }
 
@@ -54,7 +55,7 @@ func (r *register) set(n *node, to record.Offset, timeout time.Duration, then fu
 func (r *register) expect(want record.Offset) {
 	w := r.w
 	w.ask(w.leader(1), 0, func(b *broker.Broker, reply func(func())) {
-		b.FetchOffsets(registerGroup, []broker.GroupPartition{{Topic: b.Topic(r.topic).ID}}, func(got []group.Offset, err error) {
+		b.Groups.FetchOffsets(registerGroup, []coordinator.GroupPartition{{Topic: b.Metadata.Topic(r.topic).ID}}, func(got []group.Offset, err error) {
 			if err != nil || got[0].Offset != want {
 				w.fail("offset %d was acknowledged last, but the group has %+v (%v)", want, got, err)
 			}
@@ -115,12 +116,12 @@ func (w *world) abandonCommit() {
 	commit := func(to record.Offset) func(*broker.Broker, answer) {
 		return func(b *broker.Broker, done answer) {
 			c := &group.TxnCommit{Commit: r.commit(b, to), Producer: s.producer, Epoch: s.epoch}
-			b.CommitInTransaction("", c, func(err error) { done(err, nil) })
+			b.Groups.CommitInTransaction("", c, func(err error) { done(err, nil) })
 		}
 	}
 	end := func(b *broker.Broker, done answer) {
 		c := &txn.End{ID: s.x.id, Producer: s.producer, Epoch: s.epoch, Commit: true}
-		b.EndTransaction(c, func(_ txn.Reply, err error) { done(err, nil) })
+		b.Groups.EndTransaction(c, func(_ txn.Reply, err error) { done(err, nil) })
 	}
 	finished := false
 	second := func() {
@@ -139,7 +140,7 @@ func (w *world) abandonCommit() {
 	w.after(11*time.Second, func() {
 		s.try("begins", func(b *broker.Broker, done answer) {
 			c := &txn.Init{ID: s.x.id, Timeout: int32(txnTimeout.Milliseconds()), Producer: -1, Epoch: -1}
-			b.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
+			b.Groups.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
 		}, func() { s.add(nil, true, first) })
 	})
 	w.after(30*time.Second, func() {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -49,8 +51,8 @@ func (a *admin) tick() {
 // create creates a topic.
 func (a *admin) create(name string) {
 	op := a.w.linear.begin("topic "+name, createOp)
-	a.change(op, func(b *broker.Broker, done func([]broker.TopicResult)) {
-		b.CreateTopics([]broker.NewTopic{{Name: name, Partitions: 1 + a.w.clients.Int32N(3), Replication: -1}}, false, done)
+	a.change(op, func(b *broker.Broker, done func([]metadata.TopicResult)) {
+		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: 1 + a.w.clients.Int32N(3), Replication: -1}}, false, done)
 	})
 }
 
@@ -60,16 +62,16 @@ func (a *admin) remove(name string) {
 	for _, l := range a.w.logs {
 		l.gone = l.gone || l.topic.name == name
 	}
-	a.change(op, func(b *broker.Broker, done func([]broker.TopicResult)) {
-		b.DeleteTopics([]broker.TopicRef{{Name: name}}, done)
+	a.change(op, func(b *broker.Broker, done func([]metadata.TopicResult)) {
+		b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: name}}, done)
 	})
 }
 
 // change asks the controller for a change that op stands for.
-func (a *admin) change(op *operation, do func(*broker.Broker, func([]broker.TopicResult))) {
+func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.TopicResult))) {
 	w := a.w
 	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
-		do(b, func(r []broker.TopicResult) {
+		do(b, func(r []metadata.TopicResult) {
 			err := r[0].Err
 			reply(func() {
 				w.note("%s: %v %s: %v", a.name, op.kind, op.object, err)
@@ -100,13 +102,13 @@ func (a *admin) change(op *operation, do func(*broker.Broker, func([]broker.Topi
 func (a *admin) alter(name string) {
 	w := a.w
 	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
-		done := func(r []broker.TopicResult) { reply(func() {}) }
+		done := func(r []metadata.TopicResult) { reply(func() {}) }
 		if w.clients.IntN(2) == 0 {
-			b.CreatePartitions([]broker.GrowTopic{{Name: name, Partitions: 2 + w.clients.Int32N(4)}}, false, done)
+			b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: name, Partitions: 2 + w.clients.Int32N(4)}}, false, done)
 			return
 		}
-		b.AlterTopics([]broker.AlterTopic{{Name: name, Changes: []broker.ConfigChange{
-			{Op: broker.ConfigSet, Name: "max.message.bytes", Value: fmt.Sprint(10_000 + w.clients.IntN(100_000))},
+		b.Metadata.AlterTopics([]metadata.AlterTopic{{Name: name, Changes: []metadata.ConfigChange{
+			{Op: metadata.ConfigSet, Name: "max.message.bytes", Value: fmt.Sprint(10_000 + w.clients.IntN(100_000))},
 		}}}, false, done)
 	}, func() {})
 }
@@ -131,7 +133,7 @@ func (a *admin) write(name string) {
 			return
 		}
 		l := w.log(p.ID(), plan, 0)
-		p.Append(&broker.Append{Batch: batch, Done: func(ap *broker.Append) {
+		p.Append(&shard.Append{Batch: batch, Done: func(ap *shard.Append) {
 			base, err := ap.Base, ap.Err
 			var f fetched
 			if err == nil && !n.process.over() {

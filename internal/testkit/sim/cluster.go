@@ -267,7 +267,7 @@ func (w *world) noteGroups() {
 // a decision that takes long is answered once it stands.
 func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
-		for t := range n.broker.Topics() {
+		for t := range n.broker.Metadata.Topics() {
 			for _, p := range t.Partitions {
 				if s := p.LastStable(); s != p.HighWatermark() {
 					where = fmt.Sprintf("a transaction is open in %s/%d from %d on", t.Name, p.Number(), s)

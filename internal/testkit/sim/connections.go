@@ -162,7 +162,7 @@ const awaitTimeout = 5500 * time.Millisecond
 func (w *world) known(linked map[*connection]uint64, topic string) {
 	for _, o := range w.nodes {
 		for x, session := range linked {
-			if x.to == o.id && x.session == session && !o.paused && !x.broken() && o.broker.Topic(topic) == nil {
+			if x.to == o.id && x.session == session && !o.paused && !x.broken() && o.broker.Metadata.Topic(topic) == nil {
 				w.fail("node %d does not know %s, of which node %d has said that it is there", o.id, topic, x.from)
 			}
 		}

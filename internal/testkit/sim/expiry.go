@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -41,8 +42,8 @@ func (k *expiryClient) tick() {
 	case k.used > 0:
 		w.fail("a queue has expired %v after it was used", now-k.used)
 	case !w.healed:
-		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: broker.DefaultQueueSettings()}
+		spec := &broker.QueueSpec{Name: name, Durable: true, Settings: queues.DefaultQueueSettings()}
 		spec.Settings.Expires = expiresAfter.Milliseconds()
-		n.run(func() { n.broker.DeclareQueue(spec, func(*broker.Queue, bool, error) {}) })
+		n.run(func() { n.broker.DeclareQueue(spec, func(*queues.Queue, bool, error) {}) })
 	}
 }

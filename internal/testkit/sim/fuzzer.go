@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -65,7 +67,7 @@ func (c *fuzzer) name() string {
 func (c *fuzzer) records(b *broker.Broker) {
 	p := partitionAt(b, "junk", 0)
 	if p == nil {
-		b.CreateTopics([]broker.NewTopic{{Name: "junk", Partitions: 1, Replication: -1}}, false, func([]broker.TopicResult) {})
+		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: "junk", Partitions: 1, Replication: -1}}, false, func([]metadata.TopicResult) {})
 		return
 	}
 	h := record.Template(record.None)
@@ -82,7 +84,7 @@ func (c *fuzzer) records(b *broker.Broker) {
 	if _, err := record.Validate(batch, record.Checks{Produced: true}); err != nil {
 		return // a protocol would not let it through
 	}
-	p.Append(&broker.Append{Batch: batch, Done: func(*broker.Append) {}})
+	p.Append(&shard.Append{Batch: batch, Done: func(*shard.Append) {}})
 	p.DeleteRecords(record.Offset(c.odd()), func(record.Offset, error) {})
 }
 
@@ -99,8 +101,8 @@ func (c *fuzzer) offsets(b *broker.Broker) {
 	if c.w.clients.IntN(2) == 0 {
 		commit.Member, commit.Generation = "", -1
 	}
-	b.CommitOffsets(commit, func(error) {})
-	b.DeleteOffsets(&group.DeleteOffsets{Group: g, Topics: []group.DeleteTopic{{
+	b.Groups.CommitOffsets(commit, func(error) {})
+	b.Groups.DeleteOffsets(&group.DeleteOffsets{Group: g, Topics: []group.DeleteTopic{{
 		Topic: record.TopicID(c.odd()), Name: c.name(), Partitions: []int32{int32(c.odd())},
 	}}}, func([]error, error) {})
 	if c.w.clients.IntN(10) == 0 {
@@ -111,38 +113,38 @@ func (c *fuzzer) offsets(b *broker.Broker) {
 // membership joins, syncs and leaves with invalid arguments.
 func (c *fuzzer) membership(b *broker.Broker) {
 	g := "junk-members"
-	b.JoinGroup(&group.Join{
+	b.Groups.JoinGroup(&group.Join{
 		Group: g, Member: c.name(), Instance: c.name(), ClientID: c.name(), SessionTimeout: int32(c.odd()), RebalanceTimeout: int32(c.odd()),
 		ProtocolType: c.name(), Protocols: []group.Protocol{{Name: c.name(), Metadata: []byte(c.name())}},
 	}, func(group.JoinReply) {})
-	b.JoinGroup(&group.Join{
+	b.Groups.JoinGroup(&group.Join{
 		Group: g, SessionTimeout: group.MinSessionTimeout, RebalanceTimeout: int32(c.odd()), ProtocolType: "consumer",
 		Protocols: []group.Protocol{{Name: "range"}},
 	}, func(r group.JoinReply) {
-		b.SyncGroup(&group.Sync{Group: g, Member: r.Member, Generation: r.Generation, Assignments: []group.Assignment{
+		b.Groups.SyncGroup(&group.Sync{Group: g, Member: r.Member, Generation: r.Generation, Assignments: []group.Assignment{
 			{Member: c.name(), Data: []byte(c.name())}, {Member: r.Member}, {Member: r.Member, Data: []byte("twice")},
 		}}, func(group.SyncReply) {})
 	})
-	b.LeaveGroup(&group.Leave{Group: g, Members: []group.Leaver{{Member: c.name(), Instance: c.name()}, {}}}, func([]error, error) {})
+	b.Groups.LeaveGroup(&group.Leave{Group: g, Members: []group.Leaver{{Member: c.name(), Instance: c.name()}, {}}}, func([]error, error) {})
 }
 
 // topics asks for invalid topics.
 func (c *fuzzer) topics(b *broker.Broker) {
 	settings := []string{"retention.ms", "segment.ms", "retention.bytes", "segment.bytes", "max.message.bytes", "cleanup.policy", "no.such"}
-	config := []broker.Config{{Name: settings[c.w.clients.IntN(len(settings))], Value: time.Duration(c.odd()).String()}}
-	b.CreateTopics([]broker.NewTopic{{
+	config := []metadata.Config{{Name: settings[c.w.clients.IntN(len(settings))], Value: time.Duration(c.odd()).String()}}
+	b.Metadata.CreateTopics([]metadata.NewTopic{{
 		Name: c.name(), Partitions: int32(min(c.odd(), 3)), Replication: int16(c.odd()), Config: config,
-	}}, c.w.clients.IntN(2) == 0, func([]broker.TopicResult) {})
-	b.CreatePartitions([]broker.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}}, false, func([]broker.TopicResult) {})
-	b.DeleteTopics([]broker.TopicRef{{Name: "junk-2"}, {}}, func([]broker.TopicResult) {})
+	}}, c.w.clients.IntN(2) == 0, func([]metadata.TopicResult) {})
+	b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: "junk-2", Partitions: int32(c.odd())}}, false, func([]metadata.TopicResult) {})
+	b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "junk-2"}, {}}, func([]metadata.TopicResult) {})
 }
 
 // transactions asks for invalid transactions.
 func (c *fuzzer) transactions(b *broker.Broker) {
 	id, producer, epoch := c.name(), c.odd(), int16(c.odd())
 	spare := func(txn.Reply, error) {}
-	b.InitTransactions(&txn.Init{ID: id, Timeout: int32(c.odd()), Producer: producer, Epoch: epoch}, spare)
-	b.InitTransactions(&txn.Init{ID: "junk", Timeout: 1 + int32(c.w.clients.IntN(5000)), Producer: -1, Epoch: -1}, func(r txn.Reply, err error) {
+	b.Groups.InitTransactions(&txn.Init{ID: id, Timeout: int32(c.odd()), Producer: producer, Epoch: epoch}, spare)
+	b.Groups.InitTransactions(&txn.Init{ID: "junk", Timeout: 1 + int32(c.w.clients.IntN(5000)), Producer: -1, Epoch: -1}, func(r txn.Reply, err error) {
 		if err == nil && c.w.clients.IntN(2) == 0 {
 			producer, epoch = r.Producer, r.Epoch
 		}
@@ -152,13 +154,13 @@ func (c *fuzzer) transactions(b *broker.Broker) {
 	if p := partitionAt(b, "junk", 0); p != nil {
 		add.Partitions = append(add.Partitions, p.InTransaction())
 		if producer >= 0 && epoch >= 0 {
-			b.EndByHand(producer, epoch, c.w.clients.IntN(2) == 0, []*broker.Partition{p}, func([]error) {})
+			b.Groups.EndByHand(producer, epoch, c.w.clients.IntN(2) == 0, []*shard.Partition{p}, func([]error) {})
 		}
 	}
-	b.AddToTransaction(add, func([]error, error) {})
+	b.Groups.AddToTransaction(add, func([]error, error) {})
 	commit := &group.TxnCommit{Producer: producer, Epoch: epoch}
 	commit.Group, commit.Member, commit.Generation, commit.Retention = "junk-group", c.name(), int32(c.odd()), c.odd()
 	commit.Topics = []group.CommitTopic{{Topic: record.TopicID(c.odd()), Name: c.name(), Partitions: []group.CommitPartition{{Offset: record.Offset(c.odd()), Epoch: record.Epoch(c.odd())}}}}
-	b.CommitInTransaction([]string{"", "junk", id}[c.w.clients.IntN(3)], commit, func(error) {})
-	b.EndTransaction(&txn.End{ID: "junk", Producer: producer, Epoch: epoch, Commit: c.w.clients.IntN(2) == 0, Bumps: c.w.clients.IntN(2) == 0}, spare)
+	b.Groups.CommitInTransaction([]string{"", "junk", id}[c.w.clients.IntN(3)], commit, func(error) {})
+	b.Groups.EndTransaction(&txn.End{ID: "junk", Producer: producer, Epoch: epoch, Commit: c.w.clients.IntN(2) == 0, Bumps: c.w.clients.IntN(2) == 0}, spare)
 }

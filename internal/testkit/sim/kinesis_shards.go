@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -40,14 +41,14 @@ type put struct {
 type putter struct {
 	keys [keysPerPutter]topic.HashKey
 	// views are kept until a put is refused, like that of a request which is slow.
-	views map[*broker.Broker]*broker.Topic
+	views map[*broker.Broker]*shard.Topic
 }
 
 func (r *resharding) begin() {
 	r.ends = map[int32]record.Offset{}
 	r.repeat(4*time.Second, r.reshard)
 	for range r.w.o.Putters {
-		p := &putter{views: map[*broker.Broker]*broker.Topic{}}
+		p := &putter{views: map[*broker.Broker]*shard.Topic{}}
 		for i := range p.keys {
 			p.keys[i].High = r.w.clients.Uint64()
 		}
@@ -63,7 +64,7 @@ func (r *resharding) busy() string {
 	}
 	why, next := "", int32(0)
 	r.w.alive(func(n *node) {
-		t := n.broker.Topic(reshardedTopic)
+		t := n.broker.Metadata.Topic(reshardedTopic)
 		if t == nil {
 			return
 		}
@@ -94,14 +95,14 @@ func (r *resharding) repeat(pause time.Duration, do func(b *broker.Broker, reply
 }
 
 func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
-	t := b.Topic(reshardedTopic)
+	t := b.Metadata.Topic(reshardedTopic)
 	if t == nil {
 		reply(func() {})
 		return
 	}
 	r.sawEnds(t)
 	l := t.Lineage()
-	b.Reshard(&topic.Reshard{UUID: t.UUID, Next: l.Next(), Steps: l.Scale(1 + r.w.clients.IntN(4))}, func(t *broker.Topic, err error) {
+	b.Metadata.Reshard(&topic.Reshard{UUID: t.UUID, Next: l.Next(), Steps: l.Scale(1 + r.w.clients.IntN(4))}, func(t *shard.Topic, err error) {
 		reply(func() {
 			r.w.note("reshard from stretch %d on: %v", l.Next(), err)
 			if err == nil {
@@ -115,7 +116,7 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 }
 
 // sawEnds checks that a stretch which has ended does so at one offset, always and everywhere.
-func (r *resharding) sawEnds(t *broker.Topic) {
+func (r *resharding) sawEnds(t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
 		if !x.Final {
@@ -133,7 +134,7 @@ func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
 		clear(p.views)
 	}
 	if p.views[b] == nil {
-		p.views[b] = b.Topic(reshardedTopic)
+		p.views[b] = b.Metadata.Topic(reshardedTopic)
 	}
 	t, id, key := p.views[b], len(r.puts), p.keys[r.w.clients.IntN(keysPerPutter)]
 	var builder record.Builder
@@ -145,7 +146,7 @@ func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
 	}
 	s := t.Lineage().Owner(key)
 	r.puts = append(r.puts, put{key: key, stretch: s.Number})
-	t.AppendTo(s, &broker.Append{Batch: batch, Done: func(a *broker.Append) {
+	t.AppendTo(s, &shard.Append{Batch: batch, Done: func(a *shard.Append) {
 		reply(func() {
 			r.w.note("put %d to stretch %d: offset %d, %v", id, s.Number, a.Base, a.Err)
 			switch x := &r.puts[id]; {
@@ -167,7 +168,7 @@ func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
 func (r *resharding) verify() {
 	var agreed *topic.Lineage
 	r.w.alive(func(n *node) {
-		t := n.broker.Topic(reshardedTopic)
+		t := n.broker.Metadata.Topic(reshardedTopic)
 		switch {
 		case t == nil || t.Lineage().Next() < r.next:
 			r.w.fail("node %d has lost a reshard that was answered", n.id)
@@ -183,7 +184,7 @@ func (r *resharding) verify() {
 
 // verifyRecords reads parents before their children. Each record must be in the stretch that
 // it was put to, and those of a key that were acknowledged in order.
-func (r *resharding) verifyRecords(n *node, t *broker.Topic) {
+func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)

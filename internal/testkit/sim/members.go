@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -40,7 +41,7 @@ func (m *member) busy() string { return "" }
 // coordinator returns whom the member asks.
 func (m *member) coordinator() *node {
 	if n := m.w.randomNode(); m.at == nil && !n.down && !n.paused {
-		if c, err := n.broker.Coordinator(m.group); err == nil {
+		if c, err := n.broker.CoordinatorNode(m.group); err == nil {
 			m.at = m.w.node(c.ID)
 		}
 	}
@@ -74,12 +75,12 @@ func (m *member) join() {
 		RequireID: m.static == "" && m.w.clients.IntN(2) == 0, SessionTimeout: group.MinSessionTimeout, RebalanceTimeout: 5000,
 		ProtocolType: "consumer", Protocols: []group.Protocol{{Name: "range", Metadata: []byte(m.topic.name)}},
 	}
-	var wait *broker.GroupWait
+	var wait *coordinator.GroupWait
 	var p *process
 	n := m.coordinator()
 	m.w.ask(n, 9*time.Second, func(b *broker.Broker, reply func(func())) {
 		p = n.process
-		wait = b.JoinGroup(j, func(r group.JoinReply) { reply(func() { m.isJoined(r, known, op) }) })
+		wait = b.Groups.JoinGroup(j, func(r group.JoinReply) { reply(func() { m.isJoined(r, known, op) }) })
 	}, func() {
 		if wait != nil && !p.over() {
 			p.run(wait.Cancel)
@@ -124,12 +125,12 @@ func (m *member) sync(r group.JoinReply) {
 	if r.Leader == r.Member && !r.SkipAssignment {
 		s.Assignments = assign(r.Members, m.topic.partitions)
 	}
-	var wait *broker.GroupWait
+	var wait *coordinator.GroupWait
 	var p *process
 	n := m.coordinator()
 	m.w.ask(n, 7*time.Second, func(b *broker.Broker, reply func(func())) {
 		p = n.process
-		wait = b.SyncGroup(s, func(r group.SyncReply) {
+		wait = b.Groups.SyncGroup(s, func(r group.SyncReply) {
 			reply(func() {
 				if r.Err != nil {
 					m.refused(r.Err, "syncing")
@@ -208,7 +209,7 @@ func (m *member) tick(generation int32, id string) {
 func (m *member) heartbeat() {
 	id, generation := m.id, m.generation
 	m.w.ask(m.coordinator(), 0, func(b *broker.Broker, reply func(func())) {
-		b.Heartbeat(m.group, id, m.static, generation, func(err error) {
+		b.Groups.Heartbeat(m.group, id, m.static, generation, func(err error) {
 			reply(func() {
 				if err != nil && m.joined && m.id == id && m.generation == generation {
 					m.refused(err, "heartbeat")
@@ -222,7 +223,7 @@ func (m *member) leave() {
 	m.w.note("%s: leaves", m.name)
 	l := &group.Leave{Group: m.group, Members: []group.Leaver{{Member: m.id, Instance: m.static}}}
 	m.w.ask(m.coordinator(), 0, func(b *broker.Broker, reply func(func())) {
-		b.LeaveGroup(l, func([]error, error) { reply(func() {}) })
+		b.Groups.LeaveGroup(l, func([]error, error) { reply(func() {}) })
 	}, func() {})
 	m.later(4*time.Second, true)
 }
@@ -242,7 +243,7 @@ func (m *member) consume(part int32) {
 		}
 		l := m.w.log(p.ID(), m.topic, part)
 		f := m.w.fetch(n, p, l, pos)
-		topic := b.Topic(m.topic.name).ID
+		topic := b.Metadata.Topic(m.topic.name).ID
 		reply(func() {
 			if f.err != nil || !m.joined || m.generation != generation || m.pos[part] != pos {
 				return
@@ -263,7 +264,7 @@ func (m *member) commit(topic record.TopicID, part int32, o record.Offset) {
 	known := w.groups.of(m.group).generation
 	op, accept := w.linear.commit(m.group, part, o), w.linear.generation(m.group, acceptOp, c.Generation)
 	w.ask(m.coordinator(), 0, func(b *broker.Broker, reply func(func())) {
-		b.CommitOffsets(c, func(err error) {
+		b.Groups.CommitOffsets(c, func(err error) {
 			reply(func() {
 				switch {
 				case err == nil:
@@ -289,12 +290,12 @@ func (m *member) commit(topic record.TopicID, part int32, o record.Offset) {
 func (w *world) committed(id string, t *topicPlan, part int32, n *node, then func(record.Offset)) {
 	op := w.linear.fetch(id, part)
 	w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
-		topic := b.Topic(t.name)
+		topic := b.Metadata.Topic(t.name)
 		if topic == nil {
 			return
 		}
 		number := topic.Partitions[part].ID()
-		b.FetchOffsets(id, []broker.GroupPartition{{Topic: topic.ID, Partition: part}}, func(os []group.Offset, err error) {
+		b.Groups.FetchOffsets(id, []coordinator.GroupPartition{{Topic: topic.ID, Partition: part}}, func(os []group.Offset, err error) {
 			reply(func() {
 				if err != nil {
 					w.linear.end(op, false)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -120,7 +122,7 @@ func (s *scripted) busy() string {
 }
 
 // keepAll keeps records however old their timestamps are.
-var keepAll = []broker.Config{{Name: "retention.ms", Value: "-1"}}
+var keepAll = []metadata.Config{{Name: "retention.ms", Value: "-1"}}
 
 const scriptTopics, scriptPartitions = 3, 2
 
@@ -132,7 +134,7 @@ func (s *scripted) next() {
 	if s.made < scriptTopics {
 		name := fmt.Sprintf("t%d", s.made)
 		s.try(record.MetadataShard, func(b *broker.Broker, done func(error)) {
-			b.CreateTopics([]broker.NewTopic{{Name: name, Partitions: scriptPartitions, Replication: -1, Config: keepAll}}, false, func(r []broker.TopicResult) {
+			b.Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: scriptPartitions, Replication: -1, Config: keepAll}}, false, func(r []metadata.TopicResult) {
 				if is(r[0].Err, broker.ErrTopicExists) {
 					r[0].Err = nil
 				}
@@ -183,7 +185,7 @@ func (s *scripted) tryAt(choose func() *node, do func(*broker.Broker, func(error
 	}, again)
 }
 
-func (s *scripted) append(topic string, part int32, shard record.ShardID) {
+func (s *scripted) append(topic string, part int32, shardID record.ShardID) {
 	key := fmt.Sprintf("%s/%d", topic, part)
 	h := record.Template(record.None)
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 77, 0, s.seq[key]
@@ -198,13 +200,13 @@ func (s *scripted) append(topic string, part int32, shard record.ShardID) {
 	if err != nil {
 		panic(err)
 	}
-	s.try(shard, func(b *broker.Broker, done func(error)) {
+	s.try(shardID, func(b *broker.Broker, done func(error)) {
 		p := partitionAt(b, topic, part)
 		if p == nil {
 			done(broker.ErrNotLeader)
 			return
 		}
-		p.Append(&broker.Append{Batch: append([]byte(nil), batch...), Done: func(a *broker.Append) { done(a.Err) }})
+		p.Append(&shard.Append{Batch: append([]byte(nil), batch...), Done: func(a *shard.Append) { done(a.Err) }})
 	}, func() { s.seq[key] += count })
 }
 
@@ -231,19 +233,19 @@ func (s *scripted) commit(topic string, part int32) {
 	c := &group.Commit{Group: "g", Generation: -1, Retention: -1}
 	for _, n := range s.w.nodes {
 		if !n.down {
-			if t := n.broker.Topic(topic); t != nil {
+			if t := n.broker.Metadata.Topic(topic); t != nil {
 				c.Topics = []group.CommitTopic{{Topic: t.ID, Name: topic, Partitions: []group.CommitPartition{{Partition: part, Offset: o, Epoch: -1}}}}
 			}
 		}
 	}
-	s.tryAt(s.coordinator, func(b *broker.Broker, done func(error)) { b.CommitOffsets(c, done) }, func() {})
+	s.tryAt(s.coordinator, func(b *broker.Broker, done func(error)) { b.Groups.CommitOffsets(c, done) }, func() {})
 }
 
 // coordinator returns the only node that accepts the group's commits, nil during an election.
 func (s *scripted) coordinator() *node {
 	for g := range record.ShardID(s.w.o.Shards) {
 		if n := s.w.leader(g + 1); n != nil {
-			if c, err := n.broker.Coordinator("g"); err == nil && c.ID == n.id {
+			if c, err := n.broker.CoordinatorNode("g"); err == nil && c.ID == n.id {
 				return n
 			}
 		}
@@ -256,7 +258,7 @@ func (s *scripted) readBack() string {
 	w, first := s.w, ""
 	for _, n := range w.nodes {
 		var text strings.Builder
-		for t := range n.broker.Topics() {
+		for t := range n.broker.Metadata.Topics() {
 			for i, p := range t.Partitions {
 				l := w.log(p.ID(), &topicPlan{name: t.Name}, int32(i))
 				l.deleted = p.LogStartOffset()
@@ -273,7 +275,7 @@ func (s *scripted) readBack() string {
 }
 
 // values joins the values of all records of a partition.
-func (s *scripted) values(n *node, p *broker.Partition, l *partitionLog) string {
+func (s *scripted) values(n *node, p *shard.Partition, l *partitionLog) string {
 	var all strings.Builder
 	for at := p.LogStartOffset(); at < p.HighWatermark(); {
 		f := s.w.fetch(n, p, l, at)

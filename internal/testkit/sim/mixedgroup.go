@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -57,7 +58,7 @@ func (g *mixedMembers) begin() {
 	}
 	again := func() { g.w.after(time.Second, g.begin) }
 	g.w.ask(g.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
-		b.AlterSettings(cmd, false, func(err error) {
+		b.Metadata.AlterSettings(cmd, false, func(err error) {
 			reply(func() {
 				if err != nil {
 					again()
@@ -133,13 +134,13 @@ func (m *mixedMember) step() {
 }
 
 // ask sends a request to the coordinator. Its answer is an error, or else what to do next.
-func (m *mixedMember) ask(do func(b *broker.Broker, t *broker.Topic, answer func(err error, then func()))) {
+func (m *mixedMember) ask(do func(b *broker.Broker, t *shard.Topic, answer func(err error, then func()))) {
 	var at *node
 	if n := m.w.randomNode(); !n.down && !n.paused {
-		at = m.w.node(n.broker.CoordinatorOf(mixedGroup))
+		at = m.w.node(n.broker.Groups.CoordinatorOf(mixedGroup))
 	}
 	m.w.ask(at, 7*time.Second, func(b *broker.Broker, reply func(func())) {
-		if t := b.Topic(m.topic.name); t != nil {
+		if t := b.Metadata.Topic(m.topic.name); t != nil {
 			do(b, t, func(err error, then func()) {
 				if err != nil {
 					then = func() { m.refused(err) }
@@ -186,9 +187,9 @@ func (m *mixedMember) heartbeat() {
 	}
 	h := &group.Heartbeat{Type: group.Consumer, Group: mixedGroup, Member: m.id, Instance: m.static, Epoch: m.epoch}
 	classic, full, owned := m.classic, !m.reported || m.epoch == 0, slices.Sorted(maps.Keys(m.owned))
-	m.ask(func(b *broker.Broker, t *broker.Topic, answer func(error, func())) {
+	m.ask(func(b *broker.Broker, t *shard.Topic, answer func(error, func())) {
 		if classic {
-			b.Heartbeat(h.Group, h.Member, h.Instance, h.Epoch, func(err error) { answer(err, m.pause) })
+			b.Groups.Heartbeat(h.Group, h.Member, h.Instance, h.Epoch, func(err error) { answer(err, m.pause) })
 			return
 		}
 		if full {
@@ -197,7 +198,7 @@ func (m *mixedMember) heartbeat() {
 				h.Owned = append(h.Owned, group.Partition{Topic: t.UUID, Number: p})
 			}
 		}
-		b.GroupHeartbeat(h, func(r group.HeartbeatReply) {
+		b.Groups.GroupHeartbeat(h, func(r group.HeartbeatReply) {
 			answer(r.Err, func() {
 				if m.epoch, m.reported = r.Epoch, true; len(r.Assignment) > 0 {
 					m.own(r.Assignment[0].Partitions)
@@ -216,8 +217,8 @@ func (m *mixedMember) join() {
 		Group: mixedGroup, Member: m.id, Instance: m.static, ClientID: m.name, SessionTimeout: group.MinSessionTimeout, RebalanceTimeout: 5000,
 		ProtocolType: "consumer", Protocols: []group.Protocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
 	}
-	m.ask(func(b *broker.Broker, _ *broker.Topic, answer func(error, func())) {
-		b.JoinGroup(j, func(r group.JoinReply) { answer(r.Err, func() { m.sync(&r) }) })
+	m.ask(func(b *broker.Broker, _ *shard.Topic, answer func(error, func())) {
+		b.Groups.JoinGroup(j, func(r group.JoinReply) { answer(r.Err, func() { m.sync(&r) }) })
 	})
 }
 
@@ -231,8 +232,8 @@ func (m *mixedMember) sync(joined *group.JoinReply) {
 		}
 		s.Assignments = append(s.Assignments, group.Assignment{Member: other.Member, Data: a.AppendTo(nil)})
 	}
-	m.ask(func(b *broker.Broker, _ *broker.Topic, answer func(error, func())) {
-		b.SyncGroup(s, func(r group.SyncReply) {
+	m.ask(func(b *broker.Broker, _ *shard.Topic, answer func(error, func())) {
+		b.Groups.SyncGroup(s, func(r group.SyncReply) {
 			answer(r.Err, func() {
 				var a kmsg.ConsumerMemberAssignment
 				if m.epoch = s.Generation; a.ReadFrom(r.Assignment) == nil && len(a.Topics) > 0 {
@@ -252,12 +253,12 @@ func (m *mixedMember) leave() {
 	}
 	classic := m.classic
 	m.epoch, m.owned = 0, nil
-	m.ask(func(b *broker.Broker, _ *broker.Topic, answer func(error, func())) {
+	m.ask(func(b *broker.Broker, _ *shard.Topic, answer func(error, func())) {
 		if classic {
-			b.LeaveGroup(&group.Leave{Group: mixedGroup, Members: []group.Leaver{{Member: h.Member}}}, func([]error, error) { answer(nil, m.restart) })
+			b.Groups.LeaveGroup(&group.Leave{Group: mixedGroup, Members: []group.Leaver{{Member: h.Member}}}, func([]error, error) { answer(nil, m.restart) })
 			return
 		}
-		b.GroupHeartbeat(h, func(group.HeartbeatReply) { answer(nil, m.restart) })
+		b.Groups.GroupHeartbeat(h, func(group.HeartbeatReply) { answer(nil, m.restart) })
 	})
 }
 
@@ -280,8 +281,8 @@ func (m *mixedMember) commit(p int32) {
 		m.tenures[p] = append(slices.DeleteFunc(m.tenures[p], func(t *tenure) bool { return t == own || t.successor != "" }), own)
 		m.pause()
 	}
-	m.ask(func(b *broker.Broker, t *broker.Topic, answer func(error, func())) {
+	m.ask(func(b *broker.Broker, t *shard.Topic, answer func(error, func())) {
 		c.Topics = []group.CommitTopic{{Topic: t.ID, Name: t.Name, Partitions: []group.CommitPartition{{Partition: p, Epoch: -1}}}}
-		b.CommitOffsets(c, func(err error) { answer(err, accepted) })
+		b.Groups.CommitOffsets(c, func(err error) { answer(err, accepted) })
 	})
 }

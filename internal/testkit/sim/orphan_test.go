@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -57,7 +58,7 @@ func TestCrashAfterASnapshotLeavesNoPartition(t *testing.T) {
 	n.powerOff()
 	do(func() {
 		s.try(record.MetadataShard, func(b *broker.Broker, done func(error)) {
-			b.DeleteTopics([]broker.TopicRef{{Name: "t0"}}, func(r []broker.TopicResult) { done(r[0].Err) })
+			b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: "t0"}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}, func() {})
 	})
 	fill("t1")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -92,7 +93,7 @@ func (s *producer) tick() {
 
 func (s *producer) askID() {
 	s.w.ask(s.w.randomNode(), 0, func(b *broker.Broker, reply func(func())) {
-		b.AllocateProducerID(func(id int64, err error) {
+		b.Groups.AllocateProducerID(func(id int64, err error) {
 			reply(func() {
 				if err == nil && s.id < 0 {
 					s.w.note("%s is producer %d", s.name, id)
@@ -171,7 +172,7 @@ func (s *producer) transmit(b *batch) {
 		if p.Leader() == n.id {
 			s.w.leaderHigh(l, n, p.Epoch(), p.HighWatermark())
 		}
-		p.Append(&broker.Append{Batch: slices.Clone(b.bytes), Lent: true, Done: func(a *broker.Append) {
+		p.Append(&shard.Append{Batch: slices.Clone(b.bytes), Lent: true, Done: func(a *shard.Append) {
 			if !is(a.Err, broker.ErrUnknownFate) {
 				clear(a.Batch) // its memory is used again
 			}

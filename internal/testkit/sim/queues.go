@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -22,7 +25,7 @@ const (
 // queuePlan says what a queue is, and what its workers do.
 type queuePlan struct {
 	name     string
-	settings broker.QueueSettings
+	settings queues.QueueSettings
 	// keys is how many message groups there are, 0 for a queue without.
 	keys int
 	// lends is for how many ms its workers receive; if it is 0 they consume.
@@ -40,7 +43,7 @@ const delay = 3 * time.Second
 // queuePlans returns the queues of a run with so many kinds beside jobs.
 func queuePlans(seed uint64, more int) []*queuePlan {
 	plan := func(name string, change func(*queuePlan)) *queuePlan {
-		p := &queuePlan{name: name, settings: broker.DefaultQueueSettings()}
+		p := &queuePlan{name: name, settings: queues.DefaultQueueSettings()}
 		p.settings.DeadLetter, p.settings.DeadLetterKey = true, dead
 		change(p)
 		return p
@@ -52,7 +55,7 @@ func queuePlans(seed uint64, more int) []*queuePlan {
 		plan("loans", func(p *queuePlan) { p.lends = 4000 }),
 		plan("later", func(p *queuePlan) {
 			p.delays, p.settings.DeliveryLimit = true, 3
-			p.settings.Retry = broker.QueueRetry{First: 1000, Factor: 2000, Cap: 4000, Jitter: 200}
+			p.settings.Retry = queues.QueueRetry{First: 1000, Factor: 2000, Cap: 4000, Jitter: 200}
 		}),
 		plan("fifo", func(p *queuePlan) {
 			p.settings.Grouped, p.keys, p.lends, p.once = true, 3, 4000, true
@@ -114,7 +117,7 @@ type message struct {
 // ownership is one delivery of a message.
 type ownership struct {
 	id    int
-	lease broker.LeaseID
+	lease queues.LeaseID
 	// receive is the number of the receive that got it, 0 for a consumer, whose
 	// ownership may end with the leadership; until is when a lease ends at the
 	// earliest.
@@ -183,7 +186,7 @@ func newQueueHistory(w *world) queueHistory {
 }
 
 // deliveredTo checks one delivery, to a consumer or, with its number, a receive.
-func (h *queueHistory) deliveredTo(who string, d *broker.Delivery, receive int, until time.Duration) *ownership {
+func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, until time.Duration) *ownership {
 	id := int(binary.LittleEndian.Uint64(d.Record.Value))
 	if id >= len(h.messages) {
 		h.w.fail("%s is given a message that nobody has sent", who)
@@ -294,7 +297,7 @@ func (h *queueHistory) verifyOwners(who string, m *message, o *ownership, redeli
 }
 
 // verifyOrder checks first deliveries against the order of their publisher.
-func (h *queueHistory) verifyOrder(who string, m *message, d *broker.Delivery, receive int) {
+func (h *queueHistory) verifyOrder(who string, m *message, d *queues.Delivery, receive int) {
 	if d.Redelivered || m.queue.delays {
 		return
 	}
@@ -323,10 +326,10 @@ func (m *message) mayDie() bool {
 // dispatches is the broker.Observer that counts the deliveries of leaders.
 type dispatches struct{ h *queueHistory }
 
-func (dispatches) Stored(*broker.Partition, []byte, record.Offset, record.LogTime) {}
-func (dispatches) Fetched(*broker.Partition, []byte, record.Offset)                {}
+func (dispatches) Stored(*shard.Partition, []byte, record.Offset, record.LogTime) {}
+func (dispatches) Fetched(*shard.Partition, []byte, record.Offset)                {}
 
-func (d dispatches) Delivered(p *broker.Partition, r record.Record, _ bool) {
+func (d dispatches) Delivered(p *shard.Partition, r record.Record, _ bool) {
 	t := p.Topic()
 	if t != nil && !slices.ContainsFunc(d.h.plans, func(q *queuePlan) bool { return q.name == t.Name }) || len(r.Value) < 8 {
 		return
@@ -369,8 +372,8 @@ func (w *world) verifyQueues() {
 	})
 }
 
-func (h *queueHistory) countDead(p *broker.Partition) error {
-	var r broker.Result
+func (h *queueHistory) countDead(p *shard.Partition) error {
+	var r shard.Result
 	for next, end := p.LogStartOffset(), p.HighWatermark(); next < end; {
 		if err := p.Read(&r, next, end, 1<<20, true); err != nil {
 			return fmt.Errorf("at offset %d: %w", next, err)
@@ -398,14 +401,14 @@ func (h *queueHistory) countDead(p *broker.Partition) error {
 // queueCreator makes the queues.
 type queueCreator struct {
 	w    *world
-	left []broker.NewTopic
+	left []metadata.NewTopic
 }
 
 func (f *queueCreator) begin() {
-	rest := broker.DefaultQueueSettings()
-	f.left = []broker.NewTopic{{Name: dead, Partitions: 1, Replication: -1, Queue: &rest}}
+	rest := queues.DefaultQueueSettings()
+	f.left = []metadata.NewTopic{{Name: dead, Partitions: 1, Replication: -1, Queue: &rest}}
 	for _, p := range f.w.queues.plans {
-		t := broker.NewTopic{Name: p.name, Partitions: 1, Replication: -1, Queue: &p.settings}
+		t := metadata.NewTopic{Name: p.name, Partitions: 1, Replication: -1, Queue: &p.settings}
 		if p.settings.Delay > 0 { // only a declared queue can be altered
 			t.Attributes = (&route.Queue{Durable: true, Settings: p.settings.AppendTo(nil)}).AppendTo(nil)
 		}
@@ -434,7 +437,7 @@ func (f *queueCreator) next() {
 func (f *queueCreator) createAt(n *node) {
 	again := func() { f.w.after(around(f.w.clients, 500*time.Millisecond), f.next) }
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.CreateTopics(f.left[:1:1], false, func(r []broker.TopicResult) {
+		b.Metadata.CreateTopics(f.left[:1:1], false, func(r []metadata.TopicResult) {
 			reply(func() {
 				switch err := r[0].Err; {
 				case err == nil, is(err, broker.ErrTopicExists):
@@ -453,7 +456,7 @@ func (f *queueCreator) createAt(n *node) {
 // leaderOf returns the node that believes to lead a queue.
 func (w *world) leaderOf(p *queuePlan) (found *node) {
 	w.alive(func(n *node) {
-		if t := n.broker.Topic(p.name); t != nil && t.Partitions[0].Leader() == n.id && (found == nil || found.paused) {
+		if t := n.broker.Metadata.Topic(p.name); t != nil && t.Partitions[0].Leader() == n.id && (found == nil || found.paused) {
 			found = n
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -55,7 +56,7 @@ func (p *publisher) publish(n *node) {
 	if id%16 == 7 {
 		value = append(value, make([]byte, 9_000)...) // large enough to go into the log from where it lies
 	}
-	facts := broker.BatchInfo{Bytes: int64(len(value))}
+	facts := queues.BatchInfo{Bytes: int64(len(value))}
 	if p.queue.delays && p.w.clients.IntN(2) == 0 {
 		facts.Delay = delay.Milliseconds()
 		m.notBefore = p.w.clock.Mono() + slow(delay)
@@ -82,8 +83,8 @@ func (p *publisher) publish(n *node) {
 
 // send publishes a message, and maybe again when it is known to be there: as if the answer
 // had been lost. (What may not be there would come behind later ones.)
-func (p *publisher) send(n *node, id int, batch []byte, facts broker.BatchInfo, times int) {
-	x := &broker.Publish{Batch: slices.Clone(batch), Info: facts}
+func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, times int) {
+	x := &queues.Publish{Batch: slices.Clone(batch), Info: facts}
 	if p.queue.once {
 		binary.LittleEndian.PutUint64(x.Conditions.DedupKey[:], uint64(id+1)*0x9e3779b97f4a7c15)
 	}
@@ -102,11 +103,11 @@ func (p *publisher) send(n *node, id int, batch []byte, facts broker.BatchInfo, 
 			reply(func() { answer(broker.ErrNotLeader) })
 			return
 		}
-		x.Targets = []*broker.Queue{q}
+		x.Targets = []*queues.Queue{q}
 		if times == 1 {
 			p.w.queues.messages[id].unanswered = n.process
 		}
-		x.Done = func(x *broker.Publish) {
+		x.Done = func(x *queues.Publish) {
 			p.w.queues.messages[id].unanswered = nil
 			err := x.Err
 			if !is(err, broker.ErrUnknownFate) {
@@ -114,7 +115,7 @@ func (p *publisher) send(n *node, id int, batch []byte, facts broker.BatchInfo, 
 			}
 			reply(func() { answer(err) })
 		}
-		b.Publish(x)
+		b.Queues.Publish(x)
 	}, func() { answer(broker.ErrUnknownFate) })
 }
 
@@ -146,8 +147,8 @@ type worker struct {
 	patient bool
 
 	p        *process // where it consumes, nil if nowhere
-	session  *broker.Session
-	consumer *broker.Consumer
+	session  *queues.Session
+	consumer *queues.Consumer
 	asking   bool
 	held     []*ownership
 	under    int
@@ -155,7 +156,7 @@ type worker struct {
 	// more.
 	stuck int
 	// widened is the session that has been given finalCredit.
-	widened *broker.Session
+	widened *queues.Session
 }
 
 // finalCredit is how many more messages a worker takes at a time once all is healed.
@@ -226,14 +227,14 @@ func (k *worker) consume() {
 	}
 	k.asking = true
 	p := n.process
-	var s *broker.Session
+	var s *queues.Session
 	k.w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
 		q := b.Queue("", k.queue.name)
 		if q == nil {
 			reply(func() { k.asking = false })
 			return
 		}
-		s = b.OpenSession()
+		s = b.Queues.OpenSession()
 		k.p, k.session, k.held, k.stuck = p, s, nil, 0
 		gone := func() {
 			s.Close(nil)
@@ -241,9 +242,9 @@ func (k *worker) consume() {
 				k.leave()
 			}
 		}
-		q.Consume(&broker.ConsumerSpec{
+		q.Consume(&queues.ConsumerSpec{
 			Session: s, Credit: 4, Cancelled: func(error) { gone() },
-			Deliver: func(ds []broker.Delivery) {
+			Deliver: func(ds []queues.Delivery) {
 				for i := range ds {
 					if p.over() || k.session != s {
 						return
@@ -254,7 +255,7 @@ func (k *worker) consume() {
 					}
 				}
 			},
-		}, func(c *broker.Consumer, err error) {
+		}, func(c *queues.Consumer, err error) {
 			if err != nil {
 				gone()
 			} else if k.session == s {
@@ -318,7 +319,7 @@ func (k *worker) settle() {
 			reply(func() { k.under-- })
 			return
 		}
-		b.Settle(session, v, ids, func(err error) {
+		b.Queues.Settle(session, v, ids, func(err error) {
 			reply(func() {
 				k.under--
 				k.w.note("%s: verdict %d on %d messages from %d on: %v", k.name, v, len(some), some[0].id, err)
@@ -337,40 +338,40 @@ func (k *worker) settle() {
 }
 
 // verdict chooses what becomes of messages.
-func (h *queueHistory) verdict(p *queuePlan, ending bool) broker.Outcome {
+func (h *queueHistory) verdict(p *queuePlan, ending bool) queues.Outcome {
 	if ending {
-		return broker.Accept
+		return queues.Accept
 	}
-	v := []broker.Outcome{broker.Accept, broker.Accept, broker.Accept, broker.Release, broker.Reject}[h.w.clients.IntN(5)]
-	if v == broker.Release && (p.delays || p.lends > 0) {
-		v = broker.ReleaseCounted
+	v := []queues.Outcome{queues.Accept, queues.Accept, queues.Accept, queues.Release, queues.Reject}[h.w.clients.IntN(5)]
+	if v == queues.Release && (p.delays || p.lends > 0) {
+		v = queues.ReleaseCounted
 	}
 	return v
 }
 
 // asked notes that a worker says what becomes of messages.
-func (h *queueHistory) asked(v broker.Outcome, some []*ownership) (ids []broker.LeaseID) {
+func (h *queueHistory) asked(v queues.Outcome, some []*ownership) (ids []queues.LeaseID) {
 	for _, o := range some {
 		ids = append(ids, o.lease)
 		m := &h.messages[o.id]
-		m.accepting = m.accepting || v == broker.Accept
-		m.rejecting = m.rejecting || v == broker.Reject
+		m.accepting = m.accepting || v == queues.Accept
+		m.rejecting = m.rejecting || v == queues.Reject
 		o.over = true
 	}
 	return ids
 }
 
 // confirmed notes that what a worker said at a time is so.
-func (h *queueHistory) confirmed(v broker.Outcome, some []*ownership, asked time.Duration) {
+func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time.Duration) {
 	for _, o := range some {
 		m := &h.messages[o.id]
 		term := max(o.lease.Term, h.w.leadingTerm(m.queue)) // a later leader may have adopted the lease
 		switch v {
-		case broker.Accept:
+		case queues.Accept:
 			m.accepted, m.acceptedAt = true, max(m.acceptedAt, term)
-		case broker.Reject:
+		case queues.Reject:
 			m.rejected, m.rejectedAt = true, max(m.rejectedAt, term)
-		case broker.ReleaseCounted:
+		case queues.ReleaseCounted:
 			if m.owner != o || !m.queue.counts() { // somebody has had it since
 				continue
 			}
@@ -386,7 +387,7 @@ func (h *queueHistory) confirmed(v broker.Outcome, some []*ownership, asked time
 // leadingTerm returns the latest term in which a node leads a queue, 0 if none does.
 func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
 	w.alive(func(n *node) {
-		if t := n.broker.Topic(p.name); t != nil {
+		if t := n.broker.Metadata.Topic(p.name); t != nil {
 			if leader, term := n.host.Group(t.Partitions[0].Shard()).Leader(); leader == n.id {
 				latest = max(latest, term)
 			}

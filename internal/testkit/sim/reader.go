@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -62,11 +63,11 @@ func (r *reader) tick() {
 
 // fetch reads from a node, in the node's own time, and checks what the node
 // says of itself.
-func (w *world) fetch(n *node, p *broker.Partition, l *partitionLog, from record.Offset) fetched {
+func (w *world) fetch(n *node, p *shard.Partition, l *partitionLog, from record.Offset) fetched {
 	return w.fetchUpTo(n, p, l, from, p.HighWatermark())
 }
 
-func (w *world) fetchUpTo(n *node, p *broker.Partition, l *partitionLog, from, limit record.Offset) fetched {
+func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, limit record.Offset) fetched {
 	f := fetched{from: from, floor: p.LogStartOffset(), high: p.HighWatermark()}
 	if limit < f.floor || limit > f.high {
 		w.fail("node %d: readers of %s stop at %d, floor %d, high watermark %d", n.id, l.name, limit, f.floor, f.high)
@@ -75,7 +76,7 @@ func (w *world) fetchUpTo(n *node, p *broker.Partition, l *partitionLog, from, l
 		w.leaderHigh(l, n, p.Epoch(), f.high)
 	}
 	w.floor(l, n, f.floor, f.high)
-	var res broker.Result
+	var res shard.Result
 	f.err = p.Read(&res, from, limit, readBytes, true)
 	f.next = res.Next
 	for _, b := range res.Batches {

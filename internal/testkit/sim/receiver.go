@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	levels "github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -66,7 +69,7 @@ func (k *receiver) changeDelayAt(n *node) {
 				answer(err)
 				return
 			}
-			b.AlterQueue(q, &broker.QueueChange{Settings: &settings}, answer)
+			b.AlterQueue(q, &metadata.QueueChange{Settings: &settings}, answer)
 		})
 	}, func() {})
 }
@@ -90,9 +93,9 @@ func (k *receiver) receiveAt(n *node) {
 			reply(func() { k.asking = false })
 			return
 		}
-		q.Receive(&broker.ReceiveSpec{
+		q.Receive(&queues.ReceiveSpec{
 			Owner: k.name, Max: most, For: k.queue.lends, Wait: wait,
-			Done: func(ds []broker.Delivery, err error) {
+			Done: func(ds []queues.Delivery, err error) {
 				for i := range ds {
 					if p.over() || k.w.clock.Mono() >= until { // the lease may be over, and the message with somebody else
 						break
@@ -189,7 +192,7 @@ func (s *scheduler) tick() {
 			reply(func() { s.asking = false })
 			return
 		}
-		q.Scheduled(0, 100, func(list []broker.Scheduled, err error) {
+		q.Scheduled(0, 100, func(list []queues.Scheduled, err error) {
 			if err != nil || len(list) == 0 || p.over() {
 				reply(func() { s.asking = false })
 				return
@@ -201,7 +204,7 @@ func (s *scheduler) tick() {
 
 // change cancels one of what is scheduled, or has it delivered. It runs on the
 // leader.
-func (s *scheduler) change(q *broker.Queue, list []broker.Scheduled, reply func(func())) {
+func (s *scheduler) change(q *queues.Queue, list []queues.Scheduled, reply func(func())) {
 	h := &s.w.queues
 	x := list[s.w.clients.IntN(len(list))]
 	id, err := messageAt(q.Partition(), x.Offset)
@@ -239,8 +242,8 @@ func (s *scheduler) change(q *broker.Queue, list []broker.Scheduled, reply func(
 }
 
 // messageAt returns the number of the message at an offset.
-func messageAt(p *broker.Partition, o record.Offset) (id int, err error) {
-	var r broker.Result
+func messageAt(p *shard.Partition, o record.Offset) (id int, err error) {
+	var r shard.Result
 	if err := p.Read(&r, o, o+1, 1, true); err != nil {
 		return 0, fmt.Errorf("at offset %d: %w", o, err)
 	}

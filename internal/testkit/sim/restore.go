@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -73,8 +73,8 @@ func (w *world) writeToBeLost() {
 	for i := range 10 {
 		w.after(time.Duration(i)*100*time.Millisecond, func() {
 			if n := w.leader(record.MetadataShard); n != nil {
-				topic := broker.NewTopic{Name: fmt.Sprint("lost-", i), Partitions: 1, Replication: -1}
-				n.broker.CreateTopics([]broker.NewTopic{topic}, false, func([]broker.TopicResult) {})
+				topic := metadata.NewTopic{Name: fmt.Sprint("lost-", i), Partitions: 1, Replication: -1}
+				n.broker.Metadata.CreateTopics([]metadata.NewTopic{topic}, false, func([]metadata.TopicResult) {})
 				n.touch()
 			}
 		})

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -136,8 +138,8 @@ func (w *world) fillLeader() {
 func (w *world) declareBehindLeader() {
 	old := w.leader(1)
 	old.paused, old.deafTo = true, []record.ShardID{1}
-	late := &queuePlan{name: "late", settings: broker.DefaultQueueSettings(), lends: 4000}
-	creator := &queueCreator{w: w, left: []broker.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
+	late := &queuePlan{name: "late", settings: queues.DefaultQueueSettings(), lends: 4000}
+	creator := &queueCreator{w: w, left: []metadata.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
 	w.after(3*time.Second, func() { creator.createAt(w.leader(1)) })
 	w.after(5*time.Second, old.resume)
 	asked := false
@@ -161,7 +163,7 @@ func (w *world) leadWithoutMetadata() {
 	w.after(11*time.Second, func() {
 		s.try("begins", func(b *broker.Broker, done answer) {
 			c := &txn.Init{ID: s.x.id, Timeout: int32(txnTimeout.Milliseconds()), Producer: -1, Epoch: -1}
-			b.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
+			b.Groups.InitTransactions(c, func(r txn.Reply, err error) { done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch }) })
 		}, func() { s.add(nil, true, func() {}) })
 	})
 	w.after(15*time.Second, func() {

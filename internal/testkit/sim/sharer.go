@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -24,7 +26,7 @@ type shareConsumer struct {
 // shareConsumerSession is one session of a share consumer, under a member id of its own.
 type shareConsumerSession struct {
 	at      *process
-	session *broker.ShareSession
+	session *sharegroups.Session
 	held    []map[record.Offset]*shareDelivery // by partition
 }
 
@@ -46,7 +48,7 @@ func (k *shareConsumer) tick() {
 		if life.at.over() {
 			return
 		}
-		req := k.request(life, b.Topic(k.topic.name))
+		req := k.request(life, b.Metadata.Topic(k.topic.name))
 		asked := slices.Clone(req.Parts)
 		epochs := epochsOf(req)
 		life.session.Prepare(req, func() {
@@ -60,7 +62,7 @@ func (k *shareConsumer) tick() {
 	}, vanish)
 }
 
-func epochsOf(req *broker.ShareRequest) (epochs []record.Epoch) {
+func epochsOf(req *sharegroups.Request) (epochs []record.Epoch) {
 	for _, p := range req.Parts {
 		epochs = append(epochs, p.Partition.Epoch()+1)
 	}
@@ -70,11 +72,11 @@ func epochsOf(req *broker.ShareRequest) (epochs []record.Epoch) {
 // connect begins a session at the leader of some partition, if that knows the settings.
 func (k *shareConsumer) connect() bool {
 	n := k.w.findLeader(k.topic.name, k.w.clients.Int32N(k.topic.partitions))
-	if !k.ready || n == nil || n.down || !n.broker.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Topic(k.topic.name) == nil {
+	if !k.ready || n == nil || n.down || !n.broker.Metadata.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Metadata.Topic(k.topic.name) == nil {
 		return false
 	}
 	k.lives++
-	session, err := n.broker.OpenShareSession(shareGroup, fmt.Sprintf("sharer-%d-%d", k.number, k.lives))
+	session, err := n.broker.ShareGroups.OpenShareSession(shareGroup, fmt.Sprintf("sharer-%d-%d", k.number, k.lives))
 	if err != nil {
 		panic(err)
 	}
@@ -100,14 +102,14 @@ func (k *shareConsumer) leave() {
 }
 
 // request has verdicts on what is held, and asks for more.
-func (k *shareConsumer) request(life *shareConsumerSession, t *broker.Topic) *broker.ShareRequest {
-	req := &broker.ShareRequest{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
+func (k *shareConsumer) request(life *shareConsumerSession, t *shard.Topic) *sharegroups.Request {
+	req := &sharegroups.Request{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
 	if k.ending {
 		req.MaxRecords, req.MaxBytes = 1000, 1<<20
 	}
 	verdicts := []lease.AckType{lease.AckRelease, lease.AckRelease, lease.AckReject, lease.AckRenew}
 	for _, i := range k.w.clients.Perm(len(life.held)) {
-		p := broker.SharePart{Partition: t.Partitions[i], Fetch: true}
+		p := sharegroups.Part{Partition: t.Partitions[i], Fetch: true}
 		for _, o := range slices.Sorted(maps.Keys(life.held[i])) {
 			d, v := life.held[i][o], lease.AckAccept
 			if n := k.w.clients.IntN(16); n < len(verdicts) && !k.ending {
@@ -123,7 +125,7 @@ func (k *shareConsumer) request(life *shareConsumerSession, t *broker.Topic) *br
 	return req
 }
 
-func (k *shareConsumer) answered(req *broker.ShareRequest, asked []broker.SharePart, epochs []record.Epoch, sent time.Duration) {
+func (k *shareConsumer) answered(req *sharegroups.Request, asked []sharegroups.Part, epochs []record.Epoch, sent time.Duration) {
 	acquired := false
 	for i, p := range req.Parts {
 		part := p.Partition.Number()
@@ -171,5 +173,5 @@ func (k *shareConsumer) rest(acquired bool) {
 // join gives the group a member, without which it cannot begin in a partition.
 func (k *shareConsumer) join() {
 	beat := &group.Heartbeat{Type: group.Share, Group: shareGroup, Member: fmt.Sprint("sharer-", k.number), Topics: []string{k.topic.name}}
-	k.w.ask(k.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) { b.GroupHeartbeat(beat, func(group.HeartbeatReply) {}) }, func() {})
+	k.w.ask(k.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) { b.Groups.GroupHeartbeat(beat, func(group.HeartbeatReply) {}) }, func() {})
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -76,7 +78,7 @@ func (h *shareHistory) begin() {
 	}}
 	again := func() { h.w.after(time.Second, h.begin) }
 	h.w.ask(h.w.randomNode(), 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.AlterSettings(cmd, false, func(err error) {
+		b.Metadata.AlterSettings(cmd, false, func(err error) {
 			if h.ready = h.ready || err == nil; err != nil {
 				reply(again)
 				return
@@ -90,7 +92,7 @@ func (h *shareHistory) begin() {
 func (h *shareHistory) finish() {
 	h.w.after(time.Second, h.finish)
 	h.w.ask(h.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) {
-		b.ShareOffsets(shareGroup, func(all []broker.ShareOffset, _ error) {
+		b.ShareGroups.ShareOffsets(shareGroup, func(all []sharegroups.Offset, _ error) {
 			for _, o := range all {
 				h.starts[o.Partition.Number()] = o.Start
 			}
@@ -170,8 +172,8 @@ func (h *shareHistory) verify() {
 	}
 }
 
-func (h *shareHistory) readLetters(p *broker.Partition) error {
-	var res broker.Result
+func (h *shareHistory) readLetters(p *shard.Partition) error {
+	var res shard.Result
 	defer res.Release()
 	for at := record.Offset(0); at < p.HighWatermark(); at = res.Next {
 		if err := p.Read(&res, at, p.HighWatermark(), 1<<20, true); err != nil {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -94,12 +94,12 @@ func (h *streamHistory) audit() streamStep {
 				at.end(err, nil)
 				return
 			}
-			at.b.ViewCursors(at.jobs, func(v broker.CursorView) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
+			at.b.RedisGroups.ViewCursors(at.jobs, func(v redisgroups.View) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
 		})
 	}
 }
 
-func (h *streamHistory) verify(at *streamCall, v broker.CursorView, asked int, last record.EntryID) {
+func (h *streamHistory) verify(at *streamCall, v redisgroups.View, asked int, last record.EntryID) {
 	g, ends := v.State.Group(at.in.Partition, jobGroup), v.Log.Ends()
 	if g == nil || ends.LastID.Compare(last) < 0 {
 		h.w.fail("the stream ends at %v after %v was acknowledged, or has lost its group", ends.LastID, last)

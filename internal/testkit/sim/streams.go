@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -38,7 +40,7 @@ type streamStep func(at *streamCall)
 // streamCall is a step under way.
 type streamCall struct {
 	b          *broker.Broker
-	jobs, done *broker.Partition
+	jobs, done *shard.Partition
 	in         redisstream.In
 	// end answers the client, which runs then unless there is an error.
 	end func(err error, then func())
@@ -102,11 +104,11 @@ func (c *streamClient) answered(err error, then func()) {
 
 // open finds the streams. It creates one that is missing, which ends the call.
 func (at *streamCall) open() bool {
-	var parts []*broker.Partition
+	var parts []*shard.Partition
 	for _, name := range []string{jobStream, doneStream} {
-		t := at.b.TopicOf("", name)
+		t := at.b.Metadata.TopicOf("", name)
 		if t == nil {
-			at.b.CreateStream("", name, func(_ *broker.Topic, err error) { at.end(err, func() {}) })
+			at.b.CreateStream("", name, func(_ *shard.Topic, err error) { at.end(err, func() {}) })
 			return false
 		}
 		parts = append(parts, t.Partitions[0])
@@ -126,7 +128,7 @@ func (c *streamClient) keep() streamStep {
 		cmd := [setUpSteps]redisstream.Command{
 			&redisstream.Configure{In: at.in, Window: all}, &redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all}, &redisstream.Create{In: at.in},
 		}[n]
-		at.b.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) {
+		at.b.RedisGroups.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) {
 			if is(err, redisstream.ErrExists) {
 				err = nil
 			}
@@ -136,13 +138,13 @@ func (c *streamClient) keep() streamStep {
 }
 
 // entry returns the append of a job, which a stream takes once.
-func (j *streamJob) entry(done func(*broker.Append)) *broker.Append {
+func (j *streamJob) entry(done func(*shard.Append)) *shard.Append {
 	value := binary.LittleEndian.AppendUint64(nil, uint64(j.number))
 	var b record.Builder
 	b.Reset(record.Template(record.None))
 	b.Add(record.Record{Value: value})
 	batch, _ := b.Batch() // nothing is compressed
-	a := &broker.Append{Batch: batch, Done: done}
+	a := &shard.Append{Batch: batch, Done: done}
 	a.Conditions.Message.Producer[0] = 1 + byte(j.number%8)
 	copy(a.Conditions.Message.Key[:], value)
 	return a
@@ -162,7 +164,7 @@ func (c *streamClient) produce() streamStep {
 	}
 	j := c.sending
 	return func(at *streamCall) {
-		a := j.entry(func(a *broker.Append) {
+		a := j.entry(func(a *shard.Append) {
 			at.end(a.Err, func() {
 				c.h.added(j, a.ID)
 				c.sending = nil
@@ -188,7 +190,7 @@ func (c *streamClient) consume() streamStep {
 	case dice == 0 && !c.ending:
 		return func(at *streamCall) {
 			cmd := &redisstream.Release{In: at.in, Entries: runsOf(held), Count: redisstream.CountSame}
-			at.b.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
+			at.b.RedisGroups.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
 		}
 	}
 	return c.move(held, dice%2 == 0)
@@ -210,13 +212,13 @@ func (c *streamClient) batchSize() int {
 }
 
 func (c *streamClient) read(at *streamCall) {
-	g := at.b.CursorGroup(at.jobs, []byte(jobGroup))
+	g := at.b.RedisGroups.CursorGroup(at.jobs, []byte(jobGroup))
 	if g == nil {
 		at.end(redisstream.ErrUnknown, nil)
 		return
 	}
 	var offered []*streamJob
-	g.Deliver(&broker.CursorDelivery{
+	g.Deliver(&redisgroups.Delivery{
 		Consumer: c.name, Most: c.batchSize(),
 		Each: func(id record.EntryID, r *record.Record) bool {
 			j := c.h.jobs[binary.LittleEndian.Uint64(r.Value)]
@@ -239,7 +241,7 @@ func (c *streamClient) read(at *streamCall) {
 func (c *streamClient) reclaim() streamStep {
 	asked := c.h.moment()
 	return func(at *streamCall) {
-		at.b.ProposeCursor(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
+		at.b.RedisGroups.ProposeCursor(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
 			at.end(err, func() {
 				for _, l := range r.(redisstream.Reclaimed).PendingEntries {
 					j := c.h.byID[l.ID]
@@ -257,13 +259,13 @@ func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
 		bundle, ack := at.b.NewBundle(at.jobs.Shard()), &redisstream.Ack{In: at.in}
 		for _, j := range jobs {
 			j.acking, ack.IDs = true, append(ack.IDs, j.id)
-			bundle.Append(at.done, j.entry(func(*broker.Append) {}))
+			bundle.Append(at.done, j.entry(func(*shard.Append) {}))
 		}
 		var cmd redisstream.Command = ack
 		if deleting {
 			cmd = &redisstream.Delete{In: at.in, Ack: true, Refs: redisstream.OnlyAcked, Entries: runsOf(jobs)}
 		}
-		at.b.ProposeCursor(at.jobs, bundle, cmd, func(any, error) {})
+		at.b.RedisGroups.ProposeCursor(at.jobs, bundle, cmd, func(any, error) {})
 		bundle.Commit(func(err error) { at.end(err, func() { c.h.acknowledged(jobs) }) })
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -14,7 +16,7 @@ type topicPlan struct {
 	partitions int32
 	retain     int64         // bytes that must be kept; 0: all
 	age        time.Duration // how long records must be kept; 0: for ever
-	config     []broker.Config
+	config     []metadata.Config
 	// compacted says that of old records only the last one of each key is kept.
 	compacted bool
 	// passing says that the topic may be deleted.
@@ -33,17 +35,17 @@ const (
 
 func (w *world) topicPlans() []*topicPlan {
 	plans := []*topicPlan{
-		{name: "log", partitions: 1 + int32(w.o.Shards), config: []broker.Config{{Name: "retention.ms", Value: "-1"}}},
-		{name: "short", partitions: 1, retain: 16 << 10, config: []broker.Config{
+		{name: "log", partitions: 1 + int32(w.o.Shards), config: []metadata.Config{{Name: "retention.ms", Value: "-1"}}},
+		{name: "short", partitions: 1, retain: 16 << 10, config: []metadata.Config{
 			{Name: "retention.ms", Value: "-1"},
 			{Name: "retention.bytes", Value: fmt.Sprint(16 << 10)},
 			{Name: "segment.ms", Value: "5000"},
 		}},
-		{name: "aged", partitions: 1, age: retainAge, config: []broker.Config{
+		{name: "aged", partitions: 1, age: retainAge, config: []metadata.Config{
 			{Name: "retention.ms", Value: fmt.Sprint(retainAge.Milliseconds())}, {Name: "segment.ms", Value: "3000"},
 		}},
 	}
-	compacted := []broker.Config{
+	compacted := []metadata.Config{
 		{Name: "cleanup.policy", Value: "compact"},
 		{Name: "segment.ms", Value: "2000"},
 		{Name: "min.cleanable.dirty.ratio", Value: "0.01"},
@@ -54,16 +56,16 @@ func (w *world) topicPlans() []*topicPlan {
 		plans = append(plans, &topicPlan{name: "latest", partitions: 1, compacted: true, config: compacted})
 	}
 	if w.o.ShareConsumers > 0 {
-		plans = append(plans, &topicPlan{name: shareLetters, partitions: 1, config: []broker.Config{
+		plans = append(plans, &topicPlan{name: shareLetters, partitions: 1, config: []metadata.Config{
 			{Name: "errors.deadletterqueue.group.enable", Value: "true"}, {Name: "retention.ms", Value: "-1"},
 		}})
 	}
 	if w.o.Putters > 0 {
-		plans = append(plans, &topicPlan{name: reshardedTopic, partitions: 2, config: []broker.Config{{Name: "retention.ms", Value: "-1"}}})
+		plans = append(plans, &topicPlan{name: reshardedTopic, partitions: 2, config: []metadata.Config{{Name: "retention.ms", Value: "-1"}}})
 	}
 	if w.o.TxnProducers > 0 {
 		plans = append(plans,
-			&topicPlan{name: "ledger", partitions: 3, config: []broker.Config{{Name: "retention.ms", Value: "-1"}}},
+			&topicPlan{name: "ledger", partitions: 3, config: []metadata.Config{{Name: "retention.ms", Value: "-1"}}},
 			&topicPlan{name: "balances", partitions: 2, compacted: true, config: compacted})
 	}
 	return plans
@@ -103,8 +105,8 @@ func (f *topicCreator) next() {
 	n := f.w.randomNode()
 	linked, asked := f.w.linked(n), f.w.clock.Mono()
 	f.w.ask(n, 10*time.Second, func(b *broker.Broker, reply func(func())) {
-		b.CreateTopics([]broker.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
-			func(r []broker.TopicResult) {
+		b.Metadata.CreateTopics([]metadata.NewTopic{{Name: t.name, Partitions: t.partitions, Replication: -1, Config: t.config}}, false,
+			func(r []metadata.TopicResult) {
 				reply(func() {
 					switch err := r[0].Err; {
 					case err == nil, is(err, broker.ErrTopicExists):
@@ -152,15 +154,15 @@ func (w *world) findLeader(topic string, part int32) *node {
 	if n.down || n.paused {
 		return nil
 	}
-	if t := n.broker.Topic(topic); t != nil && int(part) < len(t.Partitions) {
+	if t := n.broker.Metadata.Topic(topic); t != nil && int(part) < len(t.Partitions) {
 		return w.node(t.Partitions[part].Leader())
 	}
 	return nil
 }
 
 // partitionAt returns a node's handle of a partition, nil if it knows none.
-func partitionAt(b *broker.Broker, topic string, part int32) *broker.Partition {
-	if t := b.Topic(topic); t != nil && int(part) < len(t.Partitions) {
+func partitionAt(b *broker.Broker, topic string, part int32) *shard.Partition {
+	if t := b.Metadata.Topic(topic); t != nil && int(part) < len(t.Partitions) {
 		return t.Partitions[part]
 	}
 	return nil

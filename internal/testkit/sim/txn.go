@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -72,7 +74,7 @@ func (x *txnProducer) incarnate() {
 	x.now = s
 	s.try("begins", func(b *broker.Broker, done answer) {
 		c := &txn.Init{ID: x.id, Timeout: int32(txnTimeout.Milliseconds()), Producer: -1, Epoch: -1}
-		b.InitTransactions(c, func(r txn.Reply, err error) {
+		b.Groups.InitTransactions(c, func(r txn.Reply, err error) {
 			done(err, func() { s.producer, s.epoch = r.Producer, r.Epoch })
 		})
 	}, func() {
@@ -100,12 +102,12 @@ func (s *incarnation) findInput(then func()) {
 	x := s.x
 	least := x.committed
 	s.try("asks for its input", func(b *broker.Broker, done answer) {
-		t := b.Topic(x.input.name)
+		t := b.Metadata.Topic(x.input.name)
 		if t == nil {
 			done(broker.ErrNotLeader, nil)
 			return
 		}
-		b.FetchOffsets(x.id, []broker.GroupPartition{{Topic: t.ID}}, func(os []group.Offset, err error) {
+		b.Groups.FetchOffsets(x.id, []coordinator.GroupPartition{{Topic: t.ID}}, func(os []group.Offset, err error) {
 			var pos record.Offset
 			switch {
 			case err != nil:
@@ -206,7 +208,7 @@ func (s *incarnation) run(steps []func(func())) {
 // coordinator returns whom to ask about a transactional id.
 func (w *world) coordinator(id string) *node {
 	if n := w.randomNode(); !n.down && !n.paused {
-		if c, err := n.broker.Coordinator(id); err == nil {
+		if c, err := n.broker.CoordinatorNode(id); err == nil {
 			return w.node(c.ID)
 		}
 	}
@@ -307,7 +309,7 @@ func (s *incarnation) add(parts []int, withInput bool, then func()) {
 		if withInput {
 			c.Groups = []string{x.id}
 		}
-		b.AddToTransaction(c, func(each []error, err error) {
+		b.Groups.AddToTransaction(c, func(each []error, err error) {
 			for _, e := range each {
 				if e != nil && err == nil {
 					err = e
@@ -360,7 +362,7 @@ func (s *incarnation) write(part int32, then func()) {
 			return
 		}
 		l = w.log(p.ID(), x.topic, part)
-		a := &broker.Append{Batch: append([]byte(nil), batch...), Done: func(a *broker.Append) {
+		a := &shard.Append{Batch: append([]byte(nil), batch...), Done: func(a *shard.Append) {
 			at := a.Base
 			done(a.Err, func() { base = at })
 		}}
@@ -390,7 +392,7 @@ func (s *incarnation) commitInput(then func()) {
 	to := s.pos + 1 + record.Offset(x.w.clients.IntN(5))
 	s.txn.from, s.txn.to = s.pos, to
 	s.try("commits its input", func(b *broker.Broker, done answer) {
-		t := b.Topic(x.input.name)
+		t := b.Metadata.Topic(x.input.name)
 		if t == nil {
 			done(broker.ErrNotLeader, nil)
 			return
@@ -402,7 +404,7 @@ func (s *incarnation) commitInput(then func()) {
 		if x.bumps {
 			id = x.id
 		}
-		b.CommitInTransaction(id, c, func(err error) { done(err, nil) })
+		b.Groups.CommitInTransaction(id, c, func(err error) { done(err, nil) })
 	}, then)
 }
 
@@ -416,7 +418,7 @@ func (s *incarnation) end(then func()) {
 	var r txn.Reply
 	s.try("ends it", func(b *broker.Broker, done answer) {
 		end := *c
-		b.EndTransaction(&end, func(got txn.Reply, err error) {
+		b.Groups.EndTransaction(&end, func(got txn.Reply, err error) {
 			done(err, func() { r = got })
 		})
 	}, func() {

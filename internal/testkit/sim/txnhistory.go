@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -59,7 +61,7 @@ func (w *world) decided(t *transaction, f txnOutcome, why string) {
 }
 
 // fetchCommitted is fetch for a reader of committed data.
-func (w *world) fetchCommitted(n *node, p *broker.Partition, l *partitionLog, from record.Offset) fetched {
+func (w *world) fetchCommitted(n *node, p *shard.Partition, l *partitionLog, from record.Offset) fetched {
 	f := w.fetchUpTo(n, p, l, from, p.LastStable())
 	if f.err == nil && len(f.batches) > 0 {
 		f.aborted = p.Aborted(nil, from, f.next)
@@ -191,8 +193,8 @@ func (w *world) verifyInput(x *txnProducer) {
 		if answered || n == nil {
 			continue
 		}
-		t := n.broker.Topic(x.input.name)
-		n.broker.FetchOffsets(x.id, []broker.GroupPartition{{Topic: t.ID}}, func(os []group.Offset, err error) {
+		t := n.broker.Metadata.Topic(x.input.name)
+		n.broker.Groups.FetchOffsets(x.id, []coordinator.GroupPartition{{Topic: t.ID}}, func(os []group.Offset, err error) {
 			if answered = err == nil; answered && max(os[0].Offset, 0) != at {
 				w.fail("%s has committed input up to %d; its transactions, up to %d", x.id, os[0].Offset, at)
 			}

@@ -3,7 +3,7 @@ package sim
 import (
 	"bytes"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -38,8 +38,8 @@ func (w *world) verifyPartition(l *partitionLog) {
 		if w.failure != nil {
 			return
 		}
-		var p *broker.Partition
-		for t := range n.broker.Topics() {
+		var p *shard.Partition
+		for t := range n.broker.Metadata.Topics() {
 			for _, q := range t.Partitions {
 				if q.ID() == l.id {
 					p = q
@@ -86,7 +86,7 @@ func (w *world) verifyPartition(l *partitionLog) {
 }
 
 // readAll reads all of a partition from a node.
-func (w *world) readAll(n *node, p *broker.Partition, l *partitionLog) (all []byte, ok bool) {
+func (w *world) readAll(n *node, p *shard.Partition, l *partitionLog) (all []byte, ok bool) {
 	for at := p.LogStartOffset(); at < p.HighWatermark() && w.failure == nil; {
 		f := w.fetch(n, p, l, at)
 		if f.err != nil {
@@ -109,7 +109,7 @@ func (w *world) readAll(n *node, p *broker.Partition, l *partitionLog) (all []by
 
 // readCommitted reads what is committed of a partition from a node. No transaction
 // may be open any more.
-func (w *world) readCommitted(n *node, p *broker.Partition, l *partitionLog) {
+func (w *world) readCommitted(n *node, p *shard.Partition, l *partitionLog) {
 	if s := p.LastStable(); s != p.HighWatermark() {
 		w.fail("node %d: a transaction is open in %s from %d on, and nobody is there to end it", n.id, l.name, s)
 	}

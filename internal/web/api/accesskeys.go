@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -12,10 +12,10 @@ import (
 // listAccessKeys lists the access keys, without their secrets.
 func (definitions) listAccessKeys(c *call) (any, error) {
 	list := []apitypes.AccessKey{}
-	for _, k := range c.b.AccessKeys() {
+	for _, k := range c.b.Metadata.AccessKeys() {
 		tenant := k.Tenant
 		if tenant == "" {
-			tenant = broker.DefaultTenant
+			tenant = metadata.DefaultTenant
 		}
 		list = append(list, apitypes.AccessKey{ID: k.ID, User: k.User, Tenant: tenant, Created: time.UnixMilli(k.Created).UTC()})
 	}
@@ -28,7 +28,7 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.b.AccessKey(n.ID) != nil {
+	if c.b.Metadata.AccessKey(n.ID) != nil {
 		return nil, wrong("there is an access key '%s' already: delete it first", n.ID)
 	}
 	c.concerns("access key of user '%s'", n.User)
@@ -41,5 +41,5 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 }
 
 func (definitions) deleteAccessKey(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.DeleteAccessKey(c.name(), done) })
+	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
 }

@@ -117,7 +117,7 @@ func mayWatch(s *server.Server, r *http.Request) error {
 	if err != nil || who.Name == "" {
 		return statusError{http.StatusUnauthorized, cmp.Or(err, errors.New("clients on other machines need a name and password, or a token"))}
 	}
-	if u := s.Broker().User(who.Name); u == nil || !slices.ContainsFunc(monitors, u.HasTag) {
+	if u := s.Broker().Metadata.User(who.Name); u == nil || !slices.ContainsFunc(monitors, u.HasTag) {
 		return statusError{http.StatusForbidden, fmt.Errorf("user '%s' has neither the tag monitoring nor administrator", who.Name)}
 	}
 	return nil
@@ -146,7 +146,7 @@ func ready(s *server.Server) string {
 	if state := s.State(); state != server.Serving {
 		return "the server is " + state.String()
 	}
-	if s.Broker().CutOff() {
+	if s.Broker().Metadata.CutOff() {
 		return "the node has no contact with a majority of its cluster"
 	}
 	// A limit of one byte is 0%: the operator has blocked publishers, and consumers must get in.

@@ -7,15 +7,14 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // encode returns arguments as a field table, sorted by name.
-func encode(args map[string]any) (broker.Table, error) { return encodeTable(args, 0) }
+func encode(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
 
-func encodeTable(args map[string]any, depth int) (broker.Table, error) {
+func encodeTable(args map[string]any, depth int) (route.Table, error) {
 	var t []byte
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		if len(name) > math.MaxUint8 {
@@ -70,7 +69,7 @@ func appendLong(t, v []byte) []byte {
 
 // decode returns a table as arguments. What JSON does not have is written as
 // text.
-func decode(t broker.Table) apitypes.Arguments {
+func decode(t route.Table) apitypes.Arguments {
 	if len(t) == 0 {
 		return nil
 	}

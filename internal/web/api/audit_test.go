@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
 func TestAudit(t *testing.T) {

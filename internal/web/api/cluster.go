@@ -26,7 +26,7 @@ func (d definitions) getCluster(c *call) (any, error) { return d.describeCluster
 func (d definitions) describeCluster(b *broker.Broker) apitypes.Cluster {
 	status := d.s.Members().Status()
 	answer := apitypes.Cluster{
-		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Controller()),
+		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Metadata.Controller()),
 		Level: b.FeatureLevel(), HighestLevel: member.HighestLevel, Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{},
 	}
 	answer.Health, answer.Why = status.Health()

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -110,9 +111,9 @@ func (d definitions) guard(h handler) http.Handler {
 		}
 		c := &call{Request: r, b: b, tenant: r.URL.Query().Get("tenant")}
 		if c.tenant == "" {
-			c.tenant = broker.DefaultTenant
+			c.tenant = metadata.DefaultTenant
 		}
-		if !b.Tenant(c.tenant) {
+		if !b.Metadata.Tenant(c.tenant) {
 			fail(w, statusError{http.StatusNotFound, fmt.Errorf("no vhost '%s'", c.tenant)})
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -71,9 +72,9 @@ func (c *client) publish(queue string, values ...string) {
 			c.t.Fatal(err)
 		}
 		done := make(chan error, 1) // it may be answered before Publish returns
-		c.b.Publish(&broker.Publish{
-			Batch: batch, Targets: []*broker.Queue{c.b.Queue("/", queue)}, Info: broker.BatchInfo{Bytes: int64(len(v))},
-			Done: func(p *broker.Publish) { done <- p.Err },
+		c.b.Queues.Publish(&queues.Publish{
+			Batch: batch, Targets: []*queues.Queue{c.b.Queue("/", queue)}, Info: queues.BatchInfo{Bytes: int64(len(v))},
+			Done: func(p *queues.Publish) { done <- p.Err },
 		})
 		if err := <-done; err != nil {
 			c.t.Fatal(err)

@@ -3,12 +3,13 @@ package api
 import (
 	"iter"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-func (c *call) describeExchange(x *broker.Exchange) apitypes.Exchange {
+func (c *call) describeExchange(x *metadata.Exchange) apitypes.Exchange {
 	return apitypes.Exchange{
 		Tenant: c.tenant, Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
 		Arguments: decode(x.Arguments),
@@ -17,14 +18,14 @@ func (c *call) describeExchange(x *broker.Exchange) apitypes.Exchange {
 
 func (definitions) listExchanges(c *call) (any, error) {
 	list := []apitypes.Exchange{}
-	for x := range c.b.Exchanges(c.tenant) {
+	for x := range c.b.Metadata.Exchanges(c.tenant) {
 		list = append(list, c.describeExchange(x))
 	}
 	return list, nil
 }
 
 func (definitions) getExchange(c *call) (any, error) {
-	x := c.b.Exchange(c.tenant, c.name())
+	x := c.b.Metadata.Exchange(c.tenant, c.name())
 	if x == nil {
 		return nil, missing("exchange", c.name(), c.tenant)
 	}
@@ -40,10 +41,10 @@ func (d definitions) putExchange(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := &broker.ExchangeSpec{
+	spec := &metadata.ExchangeSpec{
 		Tenant: c.tenant, Name: c.name(), Type: n.Type, Durable: n.Durable, AutoDelete: n.AutoDelete, Internal: n.Internal, Arguments: args,
 	}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.DeclareExchange(spec, done) })
+	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.DeclareExchange(spec, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -52,14 +53,14 @@ func (d definitions) putExchange(c *call) (any, error) {
 }
 
 func (definitions) deleteExchange(c *call) (any, error) {
-	if c.b.Exchange(c.tenant, c.name()) == nil {
+	if c.b.Metadata.Exchange(c.tenant, c.name()) == nil {
 		return nil, missing("exchange", c.name(), c.tenant)
 	}
 	ifUnused, err := c.flag("if-unused")
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) { c.b.DeleteExchange(c.tenant, c.name(), ifUnused, done) })
+	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteExchange(c.tenant, c.name(), ifUnused, done) })
 }
 
 // The two kinds of destination.
@@ -69,8 +70,8 @@ const (
 )
 
 func (definitions) listBindings(c *call) (any, error) {
-	bindings, err := ops.Await(c.Context(), func(done func(iter.Seq[broker.Binding], error)) {
-		c.b.Bindings(c.tenant, func(all iter.Seq[broker.Binding]) { done(all, nil) })
+	bindings, err := ops.Await(c.Context(), func(done func(iter.Seq[metadata.Binding], error)) {
+		c.b.Metadata.Bindings(c.tenant, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
 	})
 	if err != nil {
 		return nil, err
@@ -87,7 +88,7 @@ func (definitions) listBindings(c *call) (any, error) {
 }
 
 // binding reads the binding of a request.
-func (c *call) binding() (*broker.Binding, error) {
+func (c *call) binding() (*metadata.Binding, error) {
 	b, err := decodeBody[apitypes.Binding](c)
 	if err != nil {
 		return nil, err
@@ -96,13 +97,13 @@ func (c *call) binding() (*broker.Binding, error) {
 		return nil, wrong("destinationType is %s or %s", toQueue, toExchange)
 	}
 	args, err := encode(b.Arguments)
-	return &broker.Binding{
+	return &metadata.Binding{
 		Tenant: c.tenant, Source: b.Source, Destination: b.Destination, ToExchange: b.DestinationType == toExchange,
 		Key: b.Key, Arguments: args,
 	}, err
 }
 
-func (c *call) changeBinding(change func(*broker.Binding, *broker.Session, func(error))) (any, error) {
+func (c *call) changeBinding(change func(*metadata.Binding, *queues.Session, func(error))) (any, error) {
 	x, err := c.binding()
 	if err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func (definitions) unbind(c *call) (any, error) { return c.changeBinding(c.b.Unb
 
 func (definitions) listTenants(c *call) (any, error) {
 	return ops.Await(c.Context(), func(done func([]apitypes.Tenant, error)) {
-		c.b.DescribeTenants(func(names []string, infos []broker.TenantInfo) {
+		c.b.Metadata.DescribeTenants(func(names []string, infos []metadata.TenantInfo) {
 			list := []apitypes.Tenant{}
 			for i, name := range names {
 				list = append(list, apitypes.Tenant{Name: name, Description: infos[i].Description, Tags: infos[i].Tags, QueueType: infos[i].QueueType})
@@ -136,8 +137,8 @@ func (definitions) putTenant(c *call) (any, error) {
 		return nil, wrong("the body names another tenant, '%s'", t.Name)
 	}
 	t.Name = c.name()
-	info := broker.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.CreateTenant(t.Name, info, done) })
+	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
+	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.CreateTenant(t.Name, info, done) })
 	c.existed = !created
 	return t, err
 }
@@ -152,19 +153,19 @@ func (d definitions) deleteTenant(c *call) (any, error) {
 
 func (definitions) protectTenant(protected bool) handler {
 	return func(c *call) (any, error) {
-		return nil, wait(c.Context(), func(done func(error)) { c.b.ProtectTenant(c.name(), protected, done) })
+		return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.ProtectTenant(c.name(), protected, done) })
 	}
 }
 
 func (definitions) listUsers(c *call) (any, error) {
 	list := []apitypes.User{}
-	for _, u := range c.b.Users() {
-		out := apitypes.User{Name: u.Name, Tags: append([]string{}, u.Tags...), Permissions: []apitypes.Permission{}, Login: loginOf(u), Rules: len(c.b.RulesOf(u.Name))}
+	for _, u := range c.b.Metadata.Users() {
+		out := apitypes.User{Name: u.Name, Tags: append([]string{}, u.Tags...), Permissions: []apitypes.Permission{}, Login: loginOf(u), Rules: len(c.b.Metadata.RulesOf(u.Name))}
 		for i := range u.Permissions {
 			p := &u.Permissions[i]
 			tenant := p.Tenant
 			if tenant == "" {
-				tenant = broker.DefaultTenant
+				tenant = metadata.DefaultTenant
 			}
 			out.Permissions = append(out.Permissions, apitypes.Permission{
 				Tenant: tenant, Configure: p.Configure.String(), Write: p.Write.String(), Read: p.Read.String(),
@@ -180,19 +181,19 @@ func (definitions) putUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := &broker.UserSpec{Name: c.name(), KeepPassword: n.Password == nil, Tags: n.Tags, KeepTags: n.Tags == nil}
+	spec := &metadata.UserSpec{Name: c.name(), KeepPassword: n.Password == nil, Tags: n.Tags, KeepTags: n.Tags == nil}
 	if n.Password != nil {
 		if spec.Password = *n.Password; spec.Password == "" {
 			return nil, wrong("the password is empty")
 		}
 	}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.PutUser(spec, done) })
+	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutUser(spec, done) })
 	c.existed = !created
 	return nil, err
 }
 
 func (d definitions) deleteUser(c *call) (any, error) {
-	err := wait(c.Context(), func(done func(error)) { c.b.DeleteUser(c.name(), done) })
+	err := wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteUser(c.name(), done) })
 	if s := d.s.AMQP(); err == nil && s != nil {
 		s.EndUser(c.name())
 	}
@@ -205,10 +206,10 @@ func (definitions) setPermission(c *call) (any, error) {
 		return nil, err
 	}
 	return nil, wait(c.Context(), func(done func(error)) {
-		c.b.SetPermission(c.name(), c.tenant, p.Configure, p.Write, p.Read, done)
+		c.b.Metadata.SetPermission(c.name(), c.tenant, p.Configure, p.Write, p.Read, done)
 	})
 }
 
 func (definitions) clearPermission(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.ClearPermission(c.name(), c.tenant, done) })
+	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.ClearPermission(c.name(), c.tenant, done) })
 }

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
@@ -27,17 +27,17 @@ func FirstUser(s *server.Server, user string) error {
 		return errors.New("the first user is given as name:password")
 	}
 	b := s.Broker()
-	for _, u := range b.Users() {
+	for _, u := range b.Metadata.Users() {
 		if u.Name != access.GuestName {
 			return nil
 		}
 	}
 	done := make(chan error, 1)
-	b.PutUser(&broker.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}, func(_ bool, err error) { done <- err })
+	b.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}, func(_ bool, err error) { done <- err })
 	if err := <-done; err != nil {
 		return fmt.Errorf("making the first user: %w", err)
 	}
-	b.SetPermission(name, broker.DefaultTenant, ".*", ".*", ".*", func(err error) { done <- err })
+	b.Metadata.SetPermission(name, metadata.DefaultTenant, ".*", ".*", ".*", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		return fmt.Errorf("letting the first user in: %w", err)
 	}

@@ -20,13 +20,13 @@ func TestFirstUser(t *testing.T) {
 		}
 	}
 	b := s.Broker()
-	if u := b.User("ann"); u == nil || !u.HasTag(access.AdministratorTag) || !b.Authenticate("ann", "p:w", false) || !b.MayEnter("ann", "/") || b.User("bob") != nil {
-		t.Errorf("the users are %v", b.Users())
+	if u := b.Metadata.User("ann"); u == nil || !u.HasTag(access.AdministratorTag) || !b.Metadata.Authenticate("ann", "p:w", false) || !b.Metadata.MayEnter("ann", "/") || b.Metadata.User("bob") != nil {
+		t.Errorf("the users are %v", b.Metadata.Users())
 	}
 	if err := Import(s, strings.NewReader(`{"users":[{"name":"eve","password":"pw","tags":""}],"queues":[{"name":"q","vhost":"/"}]}`)); err != nil {
 		t.Fatal(err)
 	}
-	if b.User("eve") == nil || b.Queue("/", "q") == nil {
+	if b.Metadata.User("eve") == nil || b.Queue("/", "q") == nil {
 		t.Error("definitions were imported, and something is not there")
 	}
 	if err := Import(s, strings.NewReader(`{"queues":[{"name":"q","vhost":"gone"}]}`)); err == nil || !strings.Contains(err.Error(), "gone") {

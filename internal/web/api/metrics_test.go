@@ -17,7 +17,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -43,27 +45,27 @@ func busy(t *testing.T) *server.Server {
 	}
 	b := s.Broker()
 	var letter record.Record
-	letter.Headers.Add(broker.HeaderDeaths, []byte(`[{"queue":"work","reason":"rejected","count":1}]`))
+	letter.Headers.Add(deadletter.HeaderDeaths, []byte(`[{"queue":"work","reason":"rejected","count":1}]`))
 	var builder record.Builder
 	builder.Add(letter)
 	batch, _ := builder.Batch()
 	if err := wait(t.Context(), func(done func(error)) {
-		b.Topic("failed").Partitions[0].Append(&broker.Append{Batch: batch, Done: func(a *broker.Append) { done(a.Err) }})
+		b.Metadata.Topic("failed").Partitions[0].Append(&shard.Append{Batch: batch, Done: func(a *shard.Append) { done(a.Err) }})
 	}); err != nil {
 		t.Fatal(err)
 	}
-	orders := b.Topic("orders")
+	orders := b.Metadata.Topic("orders")
 	commit := &group.Commit{Group: "billing", Generation: -1, Retention: -1, Topics: []group.CommitTopic{
 		{Topic: orders.ID, Name: orders.Name, Partitions: []group.CommitPartition{{Offset: 2, Epoch: -1}}},
 	}}
-	if err := wait(t.Context(), func(done func(error)) { b.CommitOffsets(commit, done) }); err != nil {
+	if err := wait(t.Context(), func(done func(error)) { b.Groups.CommitOffsets(commit, done) }); err != nil {
 		t.Fatal(err)
 	}
 	create := &redisstream.Create{In: redisstream.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
-	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(orders.Partitions[0], nil, create, done) }); err != nil {
+	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.RedisGroups.ProposeCursor(orders.Partitions[0], nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
-	for q := range b.Queues(broker.DefaultTenant) {
+	for q := range b.ListQueues(metadata.DefaultTenant) {
 		if err := wait(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
 			t.Fatal(err)
 		}

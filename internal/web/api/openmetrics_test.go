@@ -82,10 +82,10 @@ func TestShareGroupsInMetrics(t *testing.T) {
 	b := s.Broker()
 	for offset := range 5 {
 		name := "share-" + strconv.Itoa(offset)
-		err := wait(t.Context(), func(done func(error)) { b.EnsureShareGroup(name, done) })
+		err := wait(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(name, done) })
 		if err == nil {
 			err = wait(t.Context(), func(done func(error)) {
-				b.SetShareOffset(name, b.Topic("orders").Partitions[0], record.Offset(offset), done)
+				b.ShareGroups.SetShareOffset(name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), done)
 			})
 		}
 		if err != nil {

@@ -6,13 +6,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-func describeQueue(q *broker.Queue) apitypes.Queue {
+func describeQueue(q *queues.Queue) apitypes.Queue {
 	s, p := q.Stats(), q.Partition()
 	out := apitypes.Queue{
 		Tenant: q.Tenant(), Name: q.Name(), Durable: true,
@@ -29,14 +30,14 @@ func describeQueue(q *broker.Queue) apitypes.Queue {
 
 func (definitions) listQueues(c *call) (any, error) {
 	list := []apitypes.Queue{}
-	for q := range c.b.Queues(c.tenant) {
+	for q := range c.b.ListQueues(c.tenant) {
 		list = append(list, describeQueue(q))
 	}
 	return list, nil
 }
 
 // target finds what takes messages under a name: a queue, or a topic.
-func (c *call) target(name string) (*broker.Queue, error) {
+func (c *call) target(name string) (*queues.Queue, error) {
 	if queues := c.b.QueuesOf(c.tenant, name); len(queues) > 0 {
 		return queues[0], nil
 	}
@@ -44,7 +45,7 @@ func (c *call) target(name string) (*broker.Queue, error) {
 }
 
 // queue finds the queue that the path names.
-func (c *call) queue(name string) (*broker.Queue, error) {
+func (c *call) queue(name string) (*queues.Queue, error) {
 	if q := c.b.Queue(c.tenant, name); q != nil {
 		return q, nil
 	}
@@ -75,8 +76,8 @@ func (definitions) putQueue(c *call) (any, error) {
 	if err := amqp.CompleteQueue(c.b, spec, "queue '"+c.name()+"'"); err != nil {
 		return nil, wrong("%v", err)
 	}
-	q, err := ops.Await(c.Context(), func(done func(*broker.Queue, error)) {
-		c.b.DeclareQueue(spec, func(q *broker.Queue, created bool, err error) {
+	q, err := ops.Await(c.Context(), func(done func(*queues.Queue, error)) {
+		c.b.DeclareQueue(spec, func(q *queues.Queue, created bool, err error) {
 			c.existed = !created
 			done(q, err)
 		})
@@ -150,7 +151,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 	if err := memory.Expect(amqp.MessageSize(q)); err != nil {
 		return nil, statusError{http.StatusServiceUnavailable, err}
 	}
-	session := c.b.OpenSession()
+	session := c.b.Queues.OpenSession()
 	defer func() {
 		closed := make(chan struct{})
 		session.Close(func() { close(closed) })
@@ -159,7 +160,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 	list, bytes := []apitypes.Message{}, 0
 	for more := true; more && int64(len(list)) < most && bytes < maxPeekBytes; {
 		m, err := ops.Await(c.Context(), func(done func(*apitypes.Message, error)) {
-			q.Get(session, false, func(d *broker.Delivery, _ int64, ok bool, err error) {
+			q.Get(session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
 				if !ok || err != nil {
 					done(nil, err)
 					return
@@ -197,7 +198,7 @@ func encodedSize(m *apitypes.Message) (n int) {
 	return n
 }
 
-func describeMessage(d *broker.Delivery) *apitypes.Message {
+func describeMessage(d *queues.Delivery) *apitypes.Message {
 	m := &apitypes.Message{
 		Offset: int64(d.Record.Offset), Timestamp: d.Record.Timestamp, Key: shown(d.Record.Key), Value: shown(d.Record.Value),
 		Level: d.Priority, Redelivered: d.Redelivered, Attempts: d.Attempts,

@@ -1,14 +1,14 @@
 package api
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 // loginOf says how a user can log in by password.
-func loginOf(u *broker.User) string {
+func loginOf(u *metadata.User) string {
 	switch {
 	case len(u.Verifiers) > 0:
 		return apitypes.LoginAny
@@ -24,9 +24,9 @@ func (definitions) listRules(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules := c.b.OwnRules()
+	rules := c.b.Metadata.OwnRules()
 	if all {
-		rules = c.b.Rules()
+		rules = c.b.Metadata.Rules()
 	}
 	list := []apitypes.Rule{}
 	for _, r := range rules {
@@ -44,11 +44,13 @@ func (definitions) putRules(c *call) (any, error) {
 				return
 			}
 		}
-		c.b.PutRules(rules, done)
+		c.b.Metadata.PutRules(rules, done)
 	})
 }
 
-func (definitions) removeRules(c *call) (any, error) { return nil, c.changeRules(c.b.DeleteRules) }
+func (definitions) removeRules(c *call) (any, error) {
+	return nil, c.changeRules(c.b.Metadata.DeleteRules)
+}
 
 // changeRules has rules of the body added, or deleted.
 func (c *call) changeRules(change func([]access.Rule, func(error))) error {

@@ -3,7 +3,8 @@ package api
 import (
 	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -22,7 +23,7 @@ func (definitions) listSchedule(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiting, err := ops.Await(c.Context(), func(done func([]broker.Scheduled, error)) { q.Scheduled(from, int(most), done) })
+	waiting, err := ops.Await(c.Context(), func(done func([]queues.Scheduled, error)) { q.Scheduled(from, int(most), done) })
 	list := []apitypes.Scheduled{}
 	for _, x := range waiting {
 		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Priority})
@@ -31,12 +32,14 @@ func (definitions) listSchedule(c *call) (any, error) {
 }
 
 func (definitions) cancelScheduled(c *call) (any, error) {
-	return c.reschedule((*broker.Queue).CancelScheduled)
+	return c.reschedule((*queues.Queue).CancelScheduled)
 }
 
-func (definitions) deliverNow(c *call) (any, error) { return c.reschedule((*broker.Queue).DeliverNow) }
+func (definitions) deliverNow(c *call) (any, error) {
+	return c.reschedule((*queues.Queue).DeliverNow)
+}
 
-func (c *call) reschedule(change func(*broker.Queue, broker.Scheduled, func(error))) (any, error) {
+func (c *call) reschedule(change func(*queues.Queue, queues.Scheduled, func(error))) (any, error) {
 	x, err := decodeBody[apitypes.Scheduled](c)
 	if err != nil {
 		return nil, err
@@ -46,7 +49,7 @@ func (c *call) reschedule(change func(*broker.Queue, broker.Scheduled, func(erro
 		return nil, err
 	}
 	return nil, wait(c.Context(), func(done func(error)) {
-		change(q, broker.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
+		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
 	})
 }
 
@@ -55,8 +58,8 @@ func (definitions) listPolicies(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	policies, err := ops.Await(c.Context(), func(done func([]*broker.Policy, error)) {
-		c.b.Policies(c.tenant, operator, func(list []*broker.Policy) { done(list, nil) })
+	policies, err := ops.Await(c.Context(), func(done func([]*metadata.Policy, error)) {
+		c.b.Metadata.Policies(c.tenant, operator, func(list []*metadata.Policy) { done(list, nil) })
 	})
 	list := []apitypes.Policy{}
 	for _, p := range policies {
@@ -78,10 +81,10 @@ func (definitions) putPolicy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	policy := &broker.Policy{
+	policy := &metadata.Policy{
 		Tenant: c.tenant, Name: c.name(), Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
-	_, err = ops.Await(c.Context(), func(done func(bool, error)) { c.b.PutPolicy(policy, done) })
+	_, err = ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutPolicy(policy, done) })
 	return nil, err
 }
 
@@ -90,5 +93,5 @@ func (definitions) deletePolicy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) { c.b.DeletePolicy(c.tenant, c.name(), operator, done) })
+	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
 }

@@ -18,7 +18,7 @@ func (d definitions) listSettings(*call) (any, error) {
 	for _, key := range slices.Sorted(maps.Keys(changed)) {
 		list = append(list, apitypes.ChangedSetting{Name: key, Value: changed[key]})
 	}
-	set := d.s.Broker().DynamicSettings()
+	set := d.s.Broker().Metadata.DynamicSettings()
 	own := set.Of(dynamic.Resource{Level: dynamic.Broker})
 	for _, p := range kafkaconfig.Overlay(own, set.Of(dynamic.Resource{Level: dynamic.Cluster})) {
 		s := apitypes.ChangedSetting{Name: p.Name, Value: p.Value, Stored: "cluster default", Doc: set.BrokerDefs().Lookup(p.Name).Doc}
@@ -37,7 +37,7 @@ func (d definitions) putSetting(c *call) (any, error) {
 		return nil, err
 	}
 	b := d.s.Broker()
-	if b.DynamicSettings().BrokerDefs().Lookup(c.name()) == nil {
+	if b.Metadata.DynamicSettings().BrokerDefs().Lookup(c.name()) == nil {
 		if err := d.s.Set(c.name(), body.Value); err != nil {
 			return nil, wrong("%w", err)
 		}
@@ -48,7 +48,7 @@ func (d definitions) putSetting(c *call) (any, error) {
 		change.Op = kafkaconfig.Delete
 	}
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Broker}, Changes: []kafkaconfig.Change{change}}
-	err = wait(c.Context(), func(done func(error)) { b.AlterSettings(cmd, false, done) })
+	err = wait(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
 	if errors.Is(err, kafkaconfig.ErrInvalid) {
 		err = wrong("%w", err)
 	}

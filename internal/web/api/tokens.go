@@ -21,7 +21,7 @@ func shownToken(t *access.Token) apitypes.Token {
 
 func (definitions) listTokens(c *call) (any, error) {
 	list := []apitypes.Token{}
-	for _, t := range c.b.UserSnapshot().Tokens() {
+	for _, t := range c.b.Metadata.UserSnapshot().Tokens() {
 		list = append(list, shownToken(t))
 	}
 	return list, nil
@@ -42,9 +42,9 @@ func (definitions) createToken(c *call) (any, error) {
 	c.concerns("token '%s' of user '%s'", t.ID, t.User)
 	shown := shownToken(&t)
 	shown.Secret = t.SetSecret(rand.Text())
-	return shown, wait(c.Context(), func(done func(error)) { c.b.PutToken(t, done) })
+	return shown, wait(c.Context(), func(done func(error)) { c.b.Metadata.PutToken(t, done) })
 }
 
 func (definitions) deleteToken(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.DeleteToken(c.name(), done) })
+	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteToken(c.name(), done) })
 }

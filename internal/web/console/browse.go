@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -54,7 +54,7 @@ func parseCursor(text string) (cursor, error) {
 // browsing is a look at a topic or a queue: at the records from a place on, or with back
 // set at those before it, the nearest first.
 type browsing struct {
-	parts   []*broker.Queue
+	parts   []*queues.Queue
 	back    bool
 	from    cursor // of each partition
 	match   filter
@@ -103,7 +103,7 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 }
 
 // read returns up to pageRows records of a partition, and where it goes on.
-func (b *browsing) read(ctx context.Context, q *broker.Queue, most int) (some []*message, next record.Offset, err error) {
+func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []*message, next record.Offset, err error) {
 	p := q.Partition()
 	from, ok := b.from[p.Number()]
 	take := func(rec *record.Record, _ int64) bool {

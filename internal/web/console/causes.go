@@ -10,7 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -45,7 +46,7 @@ var reasons = map[string][2]string{
 }
 
 // reasonOf says why a record died, in its consumer's words if there are any, and how.
-func reasonOf(rec *record.Record, history []broker.Death) (why, how string) {
+func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) {
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
 		if why, how = known[0], known[1]; !ok {
@@ -65,7 +66,7 @@ func reasonOf(rec *record.Record, history []broker.Death) (why, how string) {
 }
 
 // diedAt returns when a record died, as far as it says so itself.
-func diedAt(rec *record.Record, history []broker.Death) time.Time {
+func diedAt(rec *record.Record, history []deadletter.Death) time.Time {
 	if len(history) > 0 && history[0].Count == 1 {
 		return time.UnixMilli(history[0].Time)
 	}
@@ -83,12 +84,12 @@ type dead struct {
 	How   string
 	From  string // the queue that it died in
 	Cause string
-	Story []broker.Death
+	Story []deadletter.Death
 }
 
 // newDead describes a dead letter.
-func newDead(q *broker.Queue, rec *record.Record, died int64, whole bool) *dead {
-	history, err := broker.Deaths(rec)
+func newDead(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead {
+	history, err := deadletter.Deaths(rec)
 	if err != nil {
 		history = nil // somebody else's header
 	}
@@ -139,13 +140,13 @@ type scan struct {
 }
 
 // scan looks at a dead-letter queue.
-func (c *console) scan(ctx context.Context, q *broker.Queue) (*scan, error) {
+func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 	s := q.Stats()
 	version := [3]int64{int64(q.Partition().LastStable()), s.Ready, s.Settled}
 	c.scans.mu.Lock()
 	old := c.scans.found[q.ID()]
 	c.scans.mu.Unlock()
-	_, schemas := c.node.Broker().WatchParameters()
+	_, schemas := c.node.Broker().Metadata.WatchParameters()
 	if old != nil && old.version == version && old.schemas == schemas {
 		return old, nil
 	}

@@ -98,8 +98,8 @@ func asset(w http.ResponseWriter, r *http.Request) {
 }
 
 // serve lets in who may make a request, and answers it.
-func (c *console) serve(route *route, w http.ResponseWriter, r *http.Request) {
-	q := &request{Request: r, c: c, w: w, route: route}
+func (c *console) serve(pageRoute *pageRoute, w http.ResponseWriter, r *http.Request) {
+	q := &request{Request: r, c: c, w: w, route: pageRoute}
 	if err := c.node.Await(r.Context()); err != nil {
 		q.fail(statusError{http.StatusServiceUnavailable, err})
 		return
@@ -110,7 +110,7 @@ func (c *console) serve(route *route, w http.ResponseWriter, r *http.Request) {
 		q.fail(statusError{http.StatusBadRequest, err})
 		return
 	}
-	if route.need != nobody && !q.identify() {
+	if pageRoute.need != nobody && !q.identify() {
 		q.toLogin()
 		return
 	}
@@ -123,7 +123,7 @@ func (c *console) serve(route *route, w http.ResponseWriter, r *http.Request) {
 		c.stream(q)
 		return
 	}
-	v, err := route.handle(q)
+	v, err := pageRoute.handle(q)
 	switch {
 	case err != nil:
 		q.fail(err)

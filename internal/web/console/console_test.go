@@ -15,6 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -122,12 +124,12 @@ func (w *world) refused(method, path string, form url.Values, want int, text str
 }
 
 // queue declares a queue whose dead letters go to another, "" for none.
-func (w *world) queue(name, dead string) *broker.Queue {
+func (w *world) queue(name, dead string) *queues.Queue {
 	w.t.Helper()
-	s := broker.DefaultQueueSettings()
+	s := queues.DefaultQueueSettings()
 	s.DeadLetter, s.DeadLetterKey = dead != "", dead
-	q, err := ops.Await(w.t.Context(), func(done func(*broker.Queue, error)) {
-		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *broker.Queue, _ bool, err error) { done(q, err) })
+	q, err := ops.Await(w.t.Context(), func(done func(*queues.Queue, error)) {
+		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *queues.Queue, _ bool, err error) { done(q, err) })
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -136,7 +138,7 @@ func (w *world) queue(name, dead string) *broker.Queue {
 }
 
 // send publishes a message with headers, given as names and values.
-func (w *world) send(q *broker.Queue, value string, headers ...string) {
+func (w *world) send(q *queues.Queue, value string, headers ...string) {
 	w.t.Helper()
 	rec := record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}
 	for i := 0; i < len(headers); i += 2 {
@@ -159,23 +161,23 @@ func await1(ctx context.Context, ask func(func(error))) error {
 
 // kill takes the next n messages of a queue and rejects them, and waits until they are dead
 // letters.
-func (w *world) kill(q *broker.Queue, n int) {
+func (w *world) kill(q *queues.Queue, n int) {
 	w.t.Helper()
 	b := w.s.Broker()
-	session := b.OpenSession()
+	session := b.Queues.OpenSession()
 	defer session.Close(nil)
 	for range n {
-		lease, err := ops.Await(w.t.Context(), func(done func(broker.LeaseID, error)) {
-			q.Get(session, false, func(d *broker.Delivery, _ int64, ok bool, err error) {
+		lease, err := ops.Await(w.t.Context(), func(done func(queues.LeaseID, error)) {
+			q.Get(session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
 				if !ok {
-					done(broker.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
+					done(queues.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
 					return
 				}
 				done(d.Lease, err)
 			})
 		})
 		if err == nil {
-			err = await1(w.t.Context(), func(done func(error)) { b.Settle(session, broker.Reject, []broker.LeaseID{lease}, done) })
+			err = await1(w.t.Context(), func(done func(error)) { b.Queues.Settle(session, queues.Reject, []queues.LeaseID{lease}, done) })
 		}
 		if err != nil {
 			w.t.Fatal(err)
@@ -183,7 +185,7 @@ func (w *world) kill(q *broker.Queue, n int) {
 	}
 	for again := true; again; again = q.Stats().DeadLettering > 0 {
 		moved := make(chan struct{})
-		b.DeadLettersMoved([]record.PartitionID{q.ID()}, func() { close(moved) })
+		b.Queues.DeadLettersMoved([]record.PartitionID{q.ID()}, func() { close(moved) })
 		<-moved
 	}
 }
@@ -221,12 +223,12 @@ func TestLogin(t *testing.T) {
 	w.queue("other", "")
 	w.host = "broker.example"
 	b := w.s.Broker()
-	for _, u := range []broker.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
-		if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.PutUser(&u, done) }); err != nil {
+	for _, u := range []metadata.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
+		if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(&u, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := await1(t.Context(), func(done func(error)) { b.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
+	if err := await1(t.Context(), func(done func(error)) { b.Metadata.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
 		t.Fatal(err)
 	}
 	login := func(user, password string) url.Values {
@@ -245,7 +247,7 @@ func TestLogin(t *testing.T) {
 	w.see("queues", "app.in")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"other"}, "to": {"app.in"}}, 403, "Read access to queue &#39;other&#39;")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"app.in"}, "to": {"other"}}, 403, "Write access to queue &#39;other&#39;")
-	if err := await1(t.Context(), func(done func(error)) { b.DeleteUser("ann", done) }); err != nil {
+	if err := await1(t.Context(), func(done func(error)) { b.Metadata.DeleteUser("ann", done) }); err != nil {
 		t.Fatal(err)
 	}
 	w.see("queues", "Password")
@@ -305,7 +307,7 @@ func TestRedrive(t *testing.T) {
 }
 
 // first returns the first message of a queue, which stays there.
-func (w *world) first(q *broker.Queue) (value string) {
+func (w *world) first(q *queues.Queue) (value string) {
 	w.t.Helper()
 	err := forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
 		value = string(r.Value)
@@ -318,10 +320,10 @@ func (w *world) first(q *broker.Queue) (value string) {
 }
 
 // topic makes a topic of some partitions.
-func (w *world) topic(name string, partitions int32) []*broker.Queue {
+func (w *world) topic(name string, partitions int32) []*queues.Queue {
 	w.t.Helper()
-	done := make(chan []broker.TopicResult, 1)
-	w.s.Broker().CreateTopics([]broker.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []broker.TopicResult) { done <- r })
+	done := make(chan []metadata.TopicResult, 1)
+	w.s.Broker().Metadata.CreateTopics([]metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false, func(r []metadata.TopicResult) { done <- r })
 	if r := <-done; r[0].Err != nil {
 		w.t.Fatal(r[0].Err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -117,7 +118,7 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 }
 
 // search looks for messages of the chosen cause that match the text.
-func (p *deadPage) search(q *request, target *broker.Queue) error {
+func (p *deadPage) search(q *request, target *queues.Queue) error {
 	match, err := q.c.decoder(target).parseFilter(p.Find)
 	if err != nil {
 		return wrong("%w", err)

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // deadTarget is a queue that dead letters go to.
 type deadTarget struct {
-	queue *broker.Queue
+	queue *queues.Queue
 	// from are the queues whose dead letters come here.
 	from []queueName
 	// next is the offset from which on its dead letters are not counted yet.
@@ -110,7 +112,7 @@ const deathsAtOnce = 2000
 
 // noteDeath counts a dead letter for the queue that it died in.
 func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
-	history, err := broker.Deaths(rec)
+	history, err := deadletter.Deaths(rec)
 	if err != nil || len(history) == 0 {
 		return
 	}

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -43,12 +43,12 @@ func TestUserPages(t *testing.T) {
 	w.do("permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"^app"}}, "What app may do in / was changed", "write <code>^app</code>")
 	w.refused(http.MethodPost, "put-user", url.Values{"user": {"new"}}, 400, "needs a password")
 	w.refused(http.MethodPost, "permit", url.Values{"user": {"app"}, "in": {"/"}, "write": {"("}}, 409, "")
-	if !b.Authenticate("app", "geheim", false) {
+	if !b.Metadata.Authenticate("app", "geheim", false) {
 		t.Error("app cannot log in")
 	}
 	w.do("put-user", url.Values{"user": {"app"}, "password": {"new"}}, "The user app was changed", "management, monitoring")
 	w.do("put-user", url.Values{"user": {"app"}, "shown": {"app"}}, "The user app was changed")
-	if tags := b.User("app").Tags; len(tags) > 0 {
+	if tags := b.Metadata.User("app").Tags; len(tags) > 0 {
 		t.Errorf("the form that showed the tags was emptied, and they are %q", tags)
 	}
 	w.do("put-user", url.Values{"user": {"app"}, "password": {"geheim"}, "tags": {"management, monitoring"}}, "The user app was changed")
@@ -57,10 +57,10 @@ func TestUserPages(t *testing.T) {
 	w.refused(http.MethodGet, "users", nil, 403, "Only administrators")
 	w.refused(http.MethodPost, "delete-user", url.Values{"user": {"guest"}}, 403, "Only administrators")
 	// Kafka's topics are in the default vhost, whatever a request says.
-	if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.CreateTenant("blue", broker.TenantInfo{}, done) }); err != nil {
+	if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.Metadata.CreateTenant("blue", metadata.TenantInfo{}, done) }); err != nil {
 		t.Fatal(err)
 	}
-	if err := await1(t.Context(), func(done func(error)) { b.SetPermission("app", "blue", ".*", ".*", ".*", done) }); err != nil {
+	if err := await1(t.Context(), func(done func(error)) { b.Metadata.SetPermission("app", "blue", ".*", ".*", ".*", done) }); err != nil {
 		t.Fatal(err)
 	}
 	w.topic("orders", 1)

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // exchangeRow is an exchange as the list has it.
 type exchangeRow struct {
-	*broker.Exchange
+	*metadata.Exchange
 	Bindings int
 	In, Out  int64 // messages since the server started
 }
@@ -49,11 +49,11 @@ type boundLine struct {
 func exchanges(q *request) (*view, error) {
 	p := &exchangesPage{}
 	var all []*exchangeRow
-	for x := range q.b.Exchanges(q.vhost) {
+	for x := range q.b.Metadata.Exchanges(q.vhost) {
 		if q.may(access.Describe, access.Exchange, x.Name) != nil {
 			continue
 		}
-		r := &exchangeRow{Exchange: x, Bindings: q.b.CountBindings(x)}
+		r := &exchangeRow{Exchange: x, Bindings: q.b.Metadata.CountBindings(x)}
 		if s := q.c.node.AMQP(); s != nil {
 			c := s.ExchangeCounts(q.vhost, x.Name)
 			r.In, r.Out = c.In, c.Out
@@ -94,18 +94,18 @@ const (
 // drawBindings draws the bindings of an exchange, or with "" of all that who asks may see; nil if
 // there are none.
 func (q *request) drawBindings(of string) (*drawing, error) {
-	all, err := await(q, func(done func([]broker.Binding, error)) {
-		take := func(bindings iter.Seq[broker.Binding]) { done(slices.Collect(bindings), nil) }
+	all, err := await(q, func(done func([]metadata.Binding, error)) {
+		take := func(bindings iter.Seq[metadata.Binding]) { done(slices.Collect(bindings), nil) }
 		if of == "" {
-			q.b.Bindings(q.vhost, take)
+			q.b.Metadata.Bindings(q.vhost, take)
 			return
 		}
-		q.b.BindingsFrom(q.vhost, of, take)
+		q.b.Metadata.BindingsFrom(q.vhost, of, take)
 	})
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	bySource := map[string][]broker.Binding{}
+	bySource := map[string][]metadata.Binding{}
 	var sources []string
 	for _, b := range all {
 		if q.may(access.Describe, access.Exchange, b.Source) != nil {
@@ -139,7 +139,7 @@ func (q *request) drawBindings(of string) (*drawing, error) {
 	return d, nil
 }
 
-func (q *request) drawBinding(b *broker.Binding, from, to int) boundLine {
+func (q *request) drawBinding(b *metadata.Binding, from, to int) boundLine {
 	half := (drawnFrom + drawnTo) / 2
 	l := boundLine{
 		Path: "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
@@ -165,11 +165,11 @@ type exchangePage struct {
 
 func exchangeView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	x := q.b.Exchange(q.vhost, name)
+	x := q.b.Metadata.Exchange(q.vhost, name)
 	if x == nil || name == "" {
 		return nil, missing("exchange", name)
 	}
-	p := &exchangePage{exchangeRow: &exchangeRow{Exchange: x, Bindings: q.b.CountBindings(x)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil}
+	p := &exchangePage{exchangeRow: &exchangeRow{Exchange: x, Bindings: q.b.Metadata.CountBindings(x)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil}
 	if s := q.c.node.AMQP(); s != nil {
 		c := s.ExchangeCounts(q.vhost, name)
 		p.In, p.Out = c.In, c.Out
@@ -181,8 +181,8 @@ func exchangeView(q *request) (*view, error) {
 
 func newExchange(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
-	spec := &broker.ExchangeSpec{Tenant: q.vhost, Name: name, Type: q.FormValue("type"), Durable: true}
-	if _, err := await(q, func(done func(bool, error)) { q.b.DeclareExchange(spec, done) }); err != nil {
+	spec := &metadata.ExchangeSpec{Tenant: q.vhost, Name: name, Type: q.FormValue("type"), Durable: true}
+	if _, err := await(q, func(done func(bool, error)) { q.b.Metadata.DeclareExchange(spec, done) }); err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The exchange %s is there.", name)
@@ -190,7 +190,7 @@ func newExchange(q *request) (*view, error) {
 
 func deleteExchange(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := wait(q, func(done func(error)) { q.b.DeleteExchange(q.vhost, name, false, done) }); err != nil {
+	if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteExchange(q.vhost, name, false, done) }); err != nil {
 		return nil, err
 	}
 	return q.done("exchanges", nil, "The exchange %s is gone.", name)
@@ -203,7 +203,7 @@ func bind(q *request) (*view, error) {
 	if err := q.mayWrite(to); err != nil {
 		return nil, err
 	}
-	b := &broker.Binding{Tenant: q.vhost, Source: name, Destination: to, Key: q.FormValue("key")}
+	b := &metadata.Binding{Tenant: q.vhost, Source: name, Destination: to, Key: q.FormValue("key")}
 	change, did := q.b.Bind, "goes"
 	if q.FormValue("do") == "unbind" {
 		change, did = q.b.Unbind, "no longer goes"

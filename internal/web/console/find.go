@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 )
 
 // hit is something that the search has found.
@@ -59,15 +59,15 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 				}
 			}
 		}
-		for x := range q.b.Queues(q.vhost) {
+		for x := range q.b.ListQueues(q.vhost) {
 			if q.mayLook(x.Name()) == nil && !yield(hit{"queue", x.Name(), q.link("queue", "name", x.Name()), ""}) {
 				return
 			}
 		}
-		if q.vhost != broker.DefaultTenant {
+		if q.vhost != metadata.DefaultTenant {
 			return
 		}
-		for t := range q.b.TopicsOf(q.vhost) {
+		for t := range q.b.Metadata.TopicsOf(q.vhost) {
 			if t.Definition == nil && q.mayLook(t.Name) == nil && !yield(hit{"topic", t.Name, q.link("topic", "name", t.Name), ""}) {
 				return
 			}

@@ -209,7 +209,7 @@ func (q *request) render(v *view) ([]byte, error) {
 		if f.User == "" {
 			f.User = "you, at this machine"
 		}
-		for name := range q.b.Tenants() {
+		for name := range q.b.Metadata.Tenants() {
 			if q.maySee(name) {
 				f.Vhosts = append(f.Vhosts, name)
 			}

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -16,13 +17,13 @@ import (
 )
 
 // commit has a group without members commit offsets of a topic's partitions.
-func (w *world) commit(name string, t *broker.Topic, offsets ...record.Offset) {
+func (w *world) commit(name string, t *shard.Topic, offsets ...record.Offset) {
 	w.t.Helper()
 	c := &group.Commit{Group: name, Generation: -1, Retention: -1, Topics: []group.CommitTopic{{Topic: t.ID, Name: t.Name}}}
 	for i, o := range offsets {
 		c.Topics[0].Partitions = append(c.Topics[0].Partitions, group.CommitPartition{Partition: int32(i), Offset: o, Epoch: -1})
 	}
-	if err := await1(w.t.Context(), func(done func(error)) { w.s.Broker().CommitOffsets(c, done) }); err != nil {
+	if err := await1(w.t.Context(), func(done func(error)) { w.s.Broker().Groups.CommitOffsets(c, done) }); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -119,14 +120,14 @@ func TestRedisGroup(t *testing.T) {
 	}
 	w.commit("billing", q.Topic(), 4)
 	b, create := w.s.Broker(), &redisstream.Create{In: redisstream.In{Partition: q.ID(), Group: "billing"}}
-	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.ProposeCursor(q.Partition(), nil, create, done) }); err != nil {
+	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.RedisGroups.ProposeCursor(q.Partition(), nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	next := func(want string) {
 		t.Helper()
 		var got string
 		_, err := ops.Await(t.Context(), func(done func(redisstream.Taken, error)) {
-			b.CursorGroup(q.Partition(), []byte("billing")).Deliver(&broker.CursorDelivery{
+			b.RedisGroups.CursorGroup(q.Partition(), []byte("billing")).Deliver(&redisgroups.Delivery{
 				Consumer: "worker", Most: 1, Done: done, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return false },
 			})
 		})

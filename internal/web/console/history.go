@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -65,7 +67,7 @@ const recentTicks = 12
 
 // queueTrack is a queue's past.
 type queueTrack struct {
-	before broker.QueueStats
+	before queues.QueueStats
 	now    [queueNumbers]float32
 	trace  *trace // nil while nothing has ever happened
 	ready  [recentTicks]int64
@@ -113,11 +115,11 @@ func (h *history) look() {
 	if h.count%groupTicks == 0 {
 		h.lookAtGroups(ctx, b)
 	}
-	var queues []*broker.Queue
-	for vhost := range b.Tenants() {
-		queues = slices.AppendSeq(queues, b.Queues(vhost))
+	var queuesView []*queues.Queue
+	for vhost := range b.Metadata.Tenants() {
+		queuesView = slices.AppendSeq(queuesView, b.ListQueues(vhost))
 	}
-	_ = ops.Recount(ctx, queues) // without a leader's answer this replica's numbers are shown
+	_ = ops.Recount(ctx, queuesView) // without a leader's answer this replica's numbers are shown
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count++
@@ -126,12 +128,12 @@ func (h *history) look() {
 	first := h.last.IsZero()
 	h.last = now
 	var written, handled float32
-	for _, q := range queues {
+	for _, q := range queuesView {
 		if t := h.lookAtQueue(q, now, seconds); t != nil {
 			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
-	for t := range b.Topics() {
+	for t := range b.Metadata.Topics() {
 		if t.Definition == nil {
 			written += h.lookAtTopic(t, seconds)
 		}
@@ -151,7 +153,7 @@ func (h *history) look() {
 }
 
 // lookAtQueue takes the numbers of a queue; nil if there are too many.
-func (h *history) lookAtQueue(q *broker.Queue, now time.Time, seconds float32) *queueTrack {
+func (h *history) lookAtQueue(q *queues.Queue, now time.Time, seconds float32) *queueTrack {
 	s := q.Stats()
 	t := h.queues[q.ID()]
 	if t == nil {
@@ -184,7 +186,7 @@ func (h *history) lookAtQueue(q *broker.Queue, now time.Time, seconds float32) *
 }
 
 // lookAtTopic returns how fast a topic is written, in records/s.
-func (h *history) lookAtTopic(x *broker.Topic, seconds float32) float32 {
+func (h *history) lookAtTopic(x *shard.Topic, seconds float32) float32 {
 	var end int64
 	for _, p := range x.Partitions {
 		end += int64(p.HighWatermark())

@@ -4,7 +4,8 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -13,21 +14,21 @@ func TestTopicWithAnAlias(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()
 	for _, name := range []string{"a:b", "a+b"} {
-		if _, err := ops.Await(t.Context(), func(done func(*broker.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
+		if _, err := ops.Await(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := await1(t.Context(), func(done func(error)) {
-		topics := []broker.NewTopic{{Name: "a.b", Partitions: 1, Replication: -1, AnyKafkaName: true}}
-		b.CreateTopics(topics, false, func(r []broker.TopicResult) { done(r[0].Err) })
+		topics := []metadata.NewTopic{{Name: "a.b", Partitions: 1, Replication: -1, AnyKafkaName: true}}
+		b.Metadata.CreateTopics(topics, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	}); err != nil {
 		t.Fatal(err)
 	}
-	w.see("queue?name=a%2Bb", "Kafka name", b.TopicOf("", "a+b").Spelled.Name)
+	w.see("queue?name=a%2Bb", "Kafka name", b.Metadata.TopicOf("", "a+b").Spelled.Name)
 	w.see("topics", "name=a.b")
 	w.do("grow-topic", url.Values{"name": {"a.b"}, "partitions": {"3"}}, "a.b has 3 partitions", "Its Kafka name is a.b-")
 	w.do("delete-topic", url.Values{"name": {"a.b"}}, "The topic a.b is gone")
-	if b.TopicOf("", "a.b") != nil || b.TopicOf("", "a:b") == nil {
+	if b.Metadata.TopicOf("", "a.b") != nil || b.Metadata.TopicOf("", "a:b") == nil {
 		t.Error("the wrong object was deleted")
 	}
 }

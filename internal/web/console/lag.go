@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -83,7 +84,7 @@ func (q *request) group() (*groupTrack, error) {
 // newGroupTrack joins a measurement to the group's past, which may be nil.
 func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}}
-	var past map[*broker.Partition]*partTrack
+	var past map[*shard.Partition]*partTrack
 	if old != nil {
 		g.Left, g.trace, g.written, g.handled, past = old.Left, old.trace, old.written, old.handled, old.byLog()
 	}
@@ -99,8 +100,8 @@ func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	return g
 }
 
-func (g *groupTrack) byLog() map[*broker.Partition]*partTrack {
-	parts := make(map[*broker.Partition]*partTrack, len(g.Parts))
+func (g *groupTrack) byLog() map[*shard.Partition]*partTrack {
+	parts := make(map[*shard.Partition]*partTrack, len(g.Parts))
 	for _, p := range g.Parts {
 		parts[p.Log] = p
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -22,7 +23,7 @@ type logRow struct {
 	Records    int64
 	Size       int64
 	In         float64 // a second
-	queue      *broker.Queue
+	queue      *queues.Queue
 	history    *history
 }
 
@@ -100,7 +101,7 @@ func messages(q *request) (*view, error) {
 }
 
 // logRow describes a topic, given its partitions, or a queue.
-func (q *request) logRow(parts []*broker.Queue) *logRow {
+func (q *request) logRow(parts []*queues.Queue) *logRow {
 	x := parts[0]
 	r := &logRow{Name: x.Name(), Kind: "topic", Parts: len(parts), queue: x, history: q.c.history}
 	for _, part := range parts {
@@ -125,13 +126,13 @@ func (q *request) logRow(parts []*broker.Queue) *logRow {
 // places lists the topics, queues and streams of the vhost.
 func places(q *request) (*view, error) {
 	var all []*logRow
-	for x := range q.b.Queues(q.vhost) {
+	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) == nil {
-			all = append(all, q.logRow([]*broker.Queue{x}))
+			all = append(all, q.logRow([]*queues.Queue{x}))
 		}
 	}
-	if q.vhost == broker.DefaultTenant {
-		for t := range q.b.TopicsOf(q.vhost) {
+	if q.vhost == metadata.DefaultTenant {
+		for t := range q.b.Metadata.TopicsOf(q.vhost) {
 			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && !strings.HasPrefix(t.Name, "__") && q.mayLook(t.Name) == nil {
 				all = append(all, q.logRow(parts))
 			}
@@ -148,7 +149,7 @@ func places(q *request) (*view, error) {
 }
 
 // describe says how the topic or queue is.
-func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
+func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 	for _, x := range parts {
 		p.Numbers = append(p.Numbers, x.Partition().Number())
 	}
@@ -194,7 +195,7 @@ func (p *messagesPage) describe(q *request, parts []*broker.Queue) {
 }
 
 // newestOf returns when the newest record was written, in ms; 0 if there is none.
-func newestOf(parts []*broker.Queue) (newest int64) {
+func newestOf(parts []*queues.Queue) (newest int64) {
 	for _, x := range parts {
 		if o, err := x.Last(); err == nil && o < x.Partition().HighWatermark() {
 			newest = max(newest, ops.AppendTime(x, o))
@@ -204,7 +205,7 @@ func newestOf(parts []*broker.Queue) (newest int64) {
 }
 
 // browsing reads where to look, and for what.
-func (q *request) browsing(parts []*broker.Queue) (*browsing, error) {
+func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 	d := q.c.decoder(parts[0])
 	match, err := d.parseFilter(q.FormValue("find"))
 	if err != nil {
@@ -255,7 +256,7 @@ func (q *request) browsing(parts []*broker.Queue) (*browsing, error) {
 }
 
 // choose shows one message: the one that the address names, else the first.
-func (p *messagesPage) choose(q *request, parts []*broker.Queue) error {
+func (p *messagesPage) choose(q *request, parts []*queues.Queue) error {
 	id := q.FormValue("one")
 	if id == "" && len(p.Rows) > 0 {
 		id = p.Rows[0].ID()

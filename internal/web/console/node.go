@@ -47,7 +47,7 @@ func nodeView(q *request) (*view, error) {
 	if len(q.alarms()) > 0 {
 		p.Headline = "This node needs attention."
 	}
-	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.ClusterName(), uint64(q.b.NodeID())
+	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.Metadata.ClusterName(), uint64(q.b.NodeID())
 	for _, n := range q.c.node.Members().Status().Nodes {
 		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
 		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.State == membership.Diverged {

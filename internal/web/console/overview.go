@@ -40,12 +40,12 @@ type port struct {
 
 func overview(q *request) (*view, error) {
 	p := &overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}
-	queues, groups := 0, q.c.history.groupsOf(q)
-	for x := range q.b.Queues(q.vhost) {
+	queuesView, groups := 0, q.c.history.groupsOf(q)
+	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) != nil {
 			continue
 		}
-		queues++
+		queuesView++
 		if n := q.needOfQueue(q.judge(x)); n != nil {
 			p.Needs = append(p.Needs, *n)
 		}
@@ -59,13 +59,13 @@ func overview(q *request) (*view, error) {
 		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
 	})
 	topics := 0
-	for t := range q.b.Topics() {
+	for t := range q.b.Metadata.Topics() {
 		if t.Definition == nil {
 			topics++
 		}
 	}
-	p.Empty = queues == 0 && topics == 0 && len(groups) == 0
-	p.say(queues, len(groups))
+	p.Empty = queuesView == 0 && topics == 0 && len(groups) == 0
+	p.say(queuesView, len(groups))
 	if len(p.Needs) > maxNeeds {
 		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues and Groups list all.", maxNeeds)
 	}
@@ -85,7 +85,7 @@ func overview(q *request) (*view, error) {
 }
 
 // say writes the headline.
-func (p *overviewPage) say(queues, groups int) {
+func (p *overviewPage) say(queuesView, groups int) {
 	var now, later int
 	for _, n := range p.Needs {
 		if n.Mark == "bad" {
@@ -117,7 +117,7 @@ func (p *overviewPage) say(queues, groups int) {
 	for _, x := range []struct {
 		n    int
 		word string
-	}{{groups, "group"}, {queues, "queue"}} {
+	}{{groups, "group"}, {queuesView, "queue"}} {
 		if x.n > 0 {
 			rest = append(rest, count(x.n, x.word))
 		}

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -52,7 +53,7 @@ func (m *message) Binary() bool { return m.As != "JSON" && m.As != "text" }
 type token struct{ Kind, Text string }
 
 // newMessage describes a record; with whole set all of its value.
-func newMessage(q *broker.Queue, rec *record.Record, whole bool) *message {
+func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 	m := &message{
 		Vhost: q.Tenant(), Queue: q.Name(), Partition: q.Partition().Number(), Offset: int64(rec.Offset), Time: rec.Timestamp,
 		Key: shown(rec.Key, maxPreview), Size: len(rec.Value), Null: rec.Value == nil,
@@ -178,14 +179,14 @@ func nextToken(text []byte) (t, rest []byte) {
 // ownHeaders are those that a protocol or the broker has added: they are shown by what they
 // mean.
 var ownHeaders = []string{
-	broker.HeaderDeaths, broker.HeaderExchange, broker.HeaderRoutingKey, broker.HeaderProperties, broker.HeaderBlindCopies,
+	deadletter.HeaderDeaths, deadletter.HeaderExchange, deadletter.HeaderRoutingKey, deadletter.HeaderProperties, deadletter.HeaderBlindCopies,
 	"sqs.types", "sqs.deduplication-id", "sqs.trace", "sqs.sender",
 }
 
 // describe sorts the headers into those of the sender and what a protocol says.
 func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
-	encoded, ofAMQP := rec.Headers.Get(broker.HeaderProperties)
+	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
 	m.Protocol = "Kafka, Kinesis or the console" // none of them adds a header
 	if ofAMQP {
@@ -200,7 +201,7 @@ func (m *message) describe(rec *record.Record) {
 		case strings.HasPrefix(key, "redis."):
 			m.Protocol = "Redis"
 		case slices.Contains(ownHeaders, key):
-			if key == broker.HeaderExchange || key == broker.HeaderRoutingKey {
+			if key == deadletter.HeaderExchange || key == deadletter.HeaderRoutingKey {
 				m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "amqp."), shown(value, maxPayload)})
 			}
 		case ofAMQP && isProperty(&p, key):

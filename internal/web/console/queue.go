@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -25,7 +27,7 @@ type queuePage struct {
 	Settings       []setting
 	Policy         string
 	Target         string // where its dead letters go
-	Delayed        []broker.Scheduled
+	Delayed        []queues.Scheduled
 	Size           int64
 	Durable        bool
 	Kind           string
@@ -80,9 +82,9 @@ func queueView(q *request) (*view, error) {
 }
 
 // look gathers what has to be asked for.
-func (p *queuePage) look(q *request, x *broker.Queue) error {
+func (p *queuePage) look(q *request, x *queues.Queue) error {
 	bindings, err := await(q, func(done func([]bindingRow, error)) {
-		q.b.BindingsTo(q.vhost, p.Name, false, func(all iter.Seq[broker.Binding]) {
+		q.b.Metadata.BindingsTo(q.vhost, p.Name, false, func(all iter.Seq[metadata.Binding]) {
 			var list []bindingRow
 			for b := range all {
 				if len(list) < pageRows {
@@ -97,7 +99,7 @@ func (p *queuePage) look(q *request, x *broker.Queue) error {
 	}
 	p.From = bindings
 	p.Policy, err = await(q, func(done func(string, error)) {
-		q.b.PoliciesOf([]*broker.Queue{x}, func(user, operator []*broker.Policy) {
+		q.b.PoliciesOf([]*queues.Queue{x}, func(user, operator []*metadata.Policy) {
 			var names []string
 			for _, policy := range slices.Concat(user, operator) {
 				if policy != nil {
@@ -118,7 +120,7 @@ func (p *queuePage) look(q *request, x *broker.Queue) error {
 	if p.Scheduled == 0 {
 		return nil
 	}
-	if p.Delayed, err = await(q, func(done func([]broker.Scheduled, error)) { x.Scheduled(0, 20, done) }); err == nil && len(p.Delayed) > 0 {
+	if p.Delayed, err = await(q, func(done func([]queues.Scheduled, error)) { x.Scheduled(0, 20, done) }); err == nil && len(p.Delayed) > 0 {
 		p.NextDelayed = span(time.Until(time.UnixMilli(p.Delayed[0].At)))
 	}
 	return err
@@ -157,7 +159,7 @@ func (q *request) connections() []amqp.ConnectionInfo {
 }
 
 // consumersOf lists the consumers that AMQP's clients have at a queue.
-func (q *request) consumersOf(x *broker.Queue) (all []consumerRow) {
+func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 	if x.Stats().Consumers == 0 {
 		return nil
 	}
@@ -187,14 +189,14 @@ func newQueue(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := broker.DefaultQueueSettings()
+	s := queues.DefaultQueueSettings()
 	s.DeliveryLimit = int32(limit)
 	if q.FormValue("failed") != "" {
 		s.DeadLetter, s.DeadLetterKey = true, name+".failed"
 		if err := q.may(createQueue.action, createQueue.on, s.DeadLetterKey); err != nil {
 			return nil, err
 		}
-		if err := q.declare(s.DeadLetterKey, broker.DefaultQueueSettings()); err != nil {
+		if err := q.declare(s.DeadLetterKey, queues.DefaultQueueSettings()); err != nil {
 			return nil, err
 		}
 	}
@@ -206,19 +208,19 @@ func newQueue(q *request) (*view, error) {
 
 // declare makes a queue as AMQP's clients do: its settings are arguments, so that a client that
 // declares it with the same ones finds what it expects.
-func (q *request) declare(name string, s broker.QueueSettings) error {
+func (q *request) declare(name string, s queues.QueueSettings) error {
 	spec := &broker.QueueSpec{Tenant: q.vhost, Name: name, Durable: true, Arguments: argumentsOf(&s)}
 	if err := amqp.CompleteQueue(q.b, spec, "queue '"+name+"'"); err != nil {
 		return wrong("%w", err)
 	}
 	_, err := await(q, func(done func(bool, error)) {
-		q.b.DeclareQueue(spec, func(_ *broker.Queue, created bool, err error) { done(created, err) })
+		q.b.DeclareQueue(spec, func(_ *queues.Queue, created bool, err error) { done(created, err) })
 	})
 	return err
 }
 
 // theQueue returns the queue that an action is about.
-func (q *request) theQueue() (*broker.Queue, error) {
+func (q *request) theQueue() (*queues.Queue, error) {
 	if x := q.b.Queue(q.vhost, q.FormValue("name")); x != nil {
 		return x, nil
 	}
@@ -263,7 +265,7 @@ func deliver(q *request) (*view, error) {
 			return nil, err
 		}
 	}
-	m := broker.Scheduled{At: at, Offset: record.Offset(offset), Priority: uint8(level)}
+	m := queues.Scheduled{At: at, Offset: record.Offset(offset), Priority: uint8(level)}
 	change, did := x.DeliverNow, "is on its way"
 	if q.FormValue("do") == "cancel" {
 		change, did = x.CancelScheduled, "was cancelled"
@@ -275,7 +277,7 @@ func deliver(q *request) (*view, error) {
 }
 
 // deadTargetName says where the dead letters of a queue go.
-func deadTargetName(s *broker.QueueSettings) string {
+func deadTargetName(s *queues.QueueSettings) string {
 	switch {
 	case !s.DeadLetter:
 		return ""

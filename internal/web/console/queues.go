@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
 // queueRow is a queue as lists show it.
@@ -13,14 +13,14 @@ type queueRow struct {
 	Name    string
 	Verdict verdict
 	Explain string
-	broker.QueueStats
+	queues.QueueStats
 	In, Out float64 // messages/s
 	Oldest  time.Duration
 	Spark   string
 	Dies    *deathTrack
 	Dead    bool // it takes dead letters
 	Href    string
-	queue   *broker.Queue
+	queue   *queues.Queue
 	past    queueTrack
 }
 
@@ -38,10 +38,10 @@ type queuesPage struct {
 	table[*queueRow]
 }
 
-func queues(q *request) (*view, error) {
+func queuesView(q *request) (*view, error) {
 	p := &queuesPage{}
 	var all []*queueRow
-	for x := range q.b.Queues(q.vhost) {
+	for x := range q.b.ListQueues(q.vhost) {
 		if q.mayLook(x.Name()) == nil {
 			all = append(all, q.judge(x))
 		}
@@ -83,7 +83,7 @@ const (
 )
 
 // judge describes a queue, and says whether it works.
-func (q *request) judge(x *broker.Queue) *queueRow {
+func (q *request) judge(x *queues.Queue) *queueRow {
 	h := q.c.history
 	r := &queueRow{Name: x.Name(), QueueStats: x.Stats(), queue: x, past: h.queue(x.ID()), Href: q.link("queue", "name", x.Name())}
 	r.In, r.Out = float64(r.past.now[queueIn]), float64(r.past.now[queueAcked])

@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -23,7 +24,7 @@ import (
 type job struct {
 	id       string
 	b        *broker.Broker
-	from, to *broker.Queue // to is nil if they are deleted
+	from, to *queues.Queue // to is nil if they are deleted
 	which    func(*dead, *record.Record) bool
 	offsets  []record.Offset // nil: all that which lets pass
 	changes  []change
@@ -253,7 +254,7 @@ func (x *job) editedValue(rec *record.Record) ([]byte, error) {
 }
 
 // publish sends a record to a queue or a topic.
-func publish(b *broker.Broker, to *broker.Queue, rec *record.Record, done func(error)) error {
+func publish(b *broker.Broker, to *queues.Queue, rec *record.Record, done func(error)) error {
 	var batch record.Builder
 	batch.Reset(record.Template(record.None))
 	batch.Add(*rec)
@@ -261,10 +262,10 @@ func publish(b *broker.Broker, to *broker.Queue, rec *record.Record, done func(e
 	if err != nil {
 		return fmt.Errorf("writing a record: %w", err)
 	}
-	b.Publish(&broker.Publish{
-		Batch: bytes, Targets: []*broker.Queue{b.TargetOf(to, rec)},
-		Info: broker.BatchInfo{Priority: deadletter.PriorityOf(rec, 0), Bytes: int64(len(rec.Value))},
-		Done: func(p *broker.Publish) { done(p.Err) },
+	b.Queues.Publish(&queues.Publish{
+		Batch: bytes, Targets: []*queues.Queue{b.TargetOf(to, rec)},
+		Info: queues.BatchInfo{Priority: deadletter.PriorityOf(rec, 0), Bytes: int64(len(rec.Value))},
+		Done: func(p *queues.Publish) { done(p.Err) },
 	})
 	return nil
 }
@@ -281,7 +282,7 @@ func (x *job) countAgain(ctx context.Context) {
 		return
 	}
 	_ = forward(ctx, x.from, x.seen, end, func(rec *record.Record, _ int64) bool { // asked again soon
-		history, err := broker.Deaths(rec)
+		history, err := deadletter.Deaths(rec)
 		if err == nil && len(history) > 0 && history[0].Queue == x.to.Name() && (len(history) > 1 || history[0].Count > 1) {
 			x.again++
 		}

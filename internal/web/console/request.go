@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -23,7 +24,7 @@ type request struct {
 	*http.Request
 	c     *console
 	w     http.ResponseWriter
-	route *route
+	route *pageRoute
 	b     *broker.Broker // nil while the node starts
 
 	who access.Principal
@@ -79,11 +80,11 @@ func (q *request) audit() {
 
 // be makes a user the one who asks, if the user may use the console.
 func (q *request) be(name string) bool {
-	u := q.b.User(name)
+	u := q.b.Metadata.User(name)
 	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
 		return false
 	}
-	q.who = q.b.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name)
+	q.who = q.b.Metadata.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name)
 	q.all = u.HasTag(access.AdministratorTag)
 	q.sees = q.all || u.HasTag("monitoring")
 	return true
@@ -97,11 +98,11 @@ func (q *request) enter() error {
 	}
 	stream := q.FormValue("stream")
 	if q.route.kafka || q.route.need == readGroup && stream == "" {
-		q.vhost = broker.DefaultTenant
+		q.vhost = metadata.DefaultTenant
 	}
 	if q.vhost == "" {
-		if q.vhost = broker.DefaultTenant; !q.maySee(q.vhost) {
-			for name := range q.b.Tenants() {
+		if q.vhost = metadata.DefaultTenant; !q.maySee(q.vhost) {
+			for name := range q.b.Metadata.Tenants() {
 				if q.maySee(name) {
 					q.vhost = name
 					break
@@ -109,7 +110,7 @@ func (q *request) enter() error {
 			}
 		}
 	}
-	if !q.b.Tenant(q.vhost) || !q.maySee(q.vhost) {
+	if !q.b.Metadata.Tenant(q.vhost) || !q.maySee(q.vhost) {
 		return missing("vhost", q.vhost)
 	}
 	if q.route.need == administrator && !q.all {
@@ -134,7 +135,9 @@ func (q *request) mayUseGroup(name, stream string) error {
 }
 
 // maySee reports whether who asks is shown what is in a vhost.
-func (q *request) maySee(vhost string) bool { return q.sees || q.b.MayEnter(q.who.Name, vhost) }
+func (q *request) maySee(vhost string) bool {
+	return q.sees || q.b.Metadata.MayEnter(q.who.Name, vhost)
+}
 
 // may returns nil if who asks may do something in the request's vhost.
 func (q *request) may(a access.Action, on access.Type, name string) error {
@@ -142,15 +145,15 @@ func (q *request) may(a access.Action, on access.Type, name string) error {
 		return nil
 	}
 	r := access.Resource{Tenant: q.vhost, Type: on, Name: name}
-	if q.vhost == broker.DefaultTenant {
+	if q.vhost == metadata.DefaultTenant {
 		r.Tenant = ""
 	}
 	who := q.who
 	who.Tenant = r.Tenant
 	// Pages look a topic up by its own name or by its Kafka name, which may be two objects.
-	byKafka := r.Tenant == "" && on == access.Topic && q.b.Topic(name) != nil
+	byKafka := r.Tenant == "" && on == access.Topic && q.b.Metadata.Topic(name) != nil
 	var err error
-	if !byKafka || q.b.TopicOf(q.vhost, name) != nil {
+	if !byKafka || q.b.Metadata.TopicOf(q.vhost, name) != nil {
 		err = q.b.Authorize(who, a, r)
 	}
 	if r.Naming = access.KafkaName; byKafka && err == nil {
@@ -187,7 +190,7 @@ func (q *request) link(page string, pairs ...string) string { return address(q.v
 // address writes the relative address of a page; empty values are left out.
 func address(vhost, page string, pairs ...string) string {
 	values := url.Values{}
-	if vhost != "" && vhost != broker.DefaultTenant {
+	if vhost != "" && vhost != metadata.DefaultTenant {
 		values.Set("vhost", vhost)
 	}
 	for i := 0; i+1 < len(pairs); i += 2 {

@@ -34,8 +34,8 @@ var (
 	deleteExchangeNeed = need{action: access.Delete, on: access.Exchange}
 )
 
-// route is a row of the table of pages and actions.
-type route struct {
+// pageRoute is a row of the table of pages and actions.
+type pageRoute struct {
 	pattern string
 	need    need
 	// handle returns the page to show, or nil if it has answered.
@@ -50,7 +50,7 @@ type route struct {
 }
 
 // routes is the table.
-var routes = []route{
+var routes = []pageRoute{
 	{pattern: "GET /login", need: nobody, handle: showLogin},
 	{pattern: "POST /login", need: nobody, handle: login},
 	{pattern: "POST /logout", need: nobody, handle: logout},
@@ -72,7 +72,7 @@ var routes = []route{
 	{pattern: "POST /redrive-group", need: administrator, handle: redriveGroup, kafka: true},
 	{pattern: "POST /delete-group", need: readGroup, handle: deleteGroup},
 
-	{pattern: "GET /queues", need: user, handle: queues, live: true},
+	{pattern: "GET /queues", need: user, handle: queuesView, live: true},
 	{pattern: "GET /queue", need: user, handle: queueView, live: true},
 	{pattern: "POST /new-queue", need: createQueue, handle: newQueue},
 	{pattern: "POST /purge", need: readQueue, handle: purge},

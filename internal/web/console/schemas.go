@@ -6,7 +6,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -18,13 +20,13 @@ type schemas struct {
 	compiled map[string]*schema.Schema
 }
 
-func schemaKey(vhost, name string) broker.ParameterKey {
-	return broker.ParameterKey{Component: schema.Component, Tenant: vhost, Name: name}
+func schemaKey(vhost, name string) metadata.ParameterKey {
+	return metadata.ParameterKey{Component: schema.Component, Tenant: vhost, Name: name}
 }
 
 // schemaOf returns the schema of a topic or queue, nil if it has none.
 func (c *console) schemaOf(vhost, name string) *schema.Schema {
-	value := c.node.Broker().Parameter(schemaKey(vhost, name))
+	value := c.node.Broker().Metadata.Parameter(schemaKey(vhost, name))
 	if value == nil {
 		return nil
 	}
@@ -47,7 +49,7 @@ type decoder struct {
 	vhost, name string
 }
 
-func (c *console) decoder(q *broker.Queue) decoder { return decoder{c, q.Tenant(), q.Name()} }
+func (c *console) decoder(q *queues.Queue) decoder { return decoder{c, q.Tenant(), q.Name()} }
 
 // schemaFor returns the schema of a record's value, nil if there is none. A dead letter
 // has that of the queue that it first died in, unless its present queue has one.
@@ -58,7 +60,7 @@ func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
 	if s := d.c.schemaOf(d.vhost, d.name); s != nil {
 		return s
 	}
-	if history, err := broker.Deaths(rec); err == nil && len(history) > 0 {
+	if history, err := deadletter.Deaths(rec); err == nil && len(history) > 0 {
 		return d.c.schemaOf(d.vhost, history[len(history)-1].Queue)
 	}
 	return nil
@@ -102,14 +104,14 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 // putSchema gives a topic or queue a schema; an empty one takes it away.
 func putSchema(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if q.b.TopicOf(q.vhost, name) == nil {
+	if q.b.Metadata.TopicOf(q.vhost, name) == nil {
 		return nil, missing("topic or queue", name)
 	}
 	key, back := schemaKey(q.vhost, name), []string{"name", name}
 	d := schema.Definition{Type: q.FormValue("type"), Text: q.FormValue("schema"), Message: strings.TrimSpace(q.FormValue("message"))}
 	if strings.TrimSpace(d.Text) == "" {
-		if q.b.Parameter(key) != nil {
-			if err := wait(q, func(done func(error)) { q.b.DeleteParameter(key, done) }); err != nil {
+		if q.b.Metadata.Parameter(key) != nil {
+			if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteParameter(key, done) }); err != nil {
 				return nil, err
 			}
 		}
@@ -120,7 +122,9 @@ func putSchema(q *request) (*view, error) {
 	if err != nil {
 		return nil, wrong("%w", err)
 	}
-	if _, err := await(q, func(done func(bool, error)) { q.b.PutParameter(&broker.Parameter{Key: key, Value: value}, done) }); err != nil {
+	if _, err := await(q, func(done func(bool, error)) {
+		q.b.Metadata.PutParameter(&metadata.Parameter{Key: key, Value: value}, done)
+	}); err != nil {
 		return nil, err
 	}
 	return q.done("messages", back, "The values of %s are read as %s.", name, s.Format)

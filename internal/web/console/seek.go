@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -30,7 +30,7 @@ type move struct {
 	Number       int32
 	Start, End   int64
 	From, Target int64
-	log          *broker.Partition
+	log          *shard.Partition
 }
 
 // plan reads where a group is to go on, and computes the offsets.
@@ -202,19 +202,19 @@ func (q *request) commit(name string, moves []move) error {
 		t := &commit.Topics[len(commit.Topics)-1]
 		t.Partitions = append(t.Partitions, group.CommitPartition{Partition: m.Number, Offset: record.Offset(m.Target), Epoch: -1})
 	}
-	return wait(q, func(done func(error)) { q.b.ResetOffsets(commit, done) })
+	return wait(q, func(done func(error)) { q.b.Groups.ResetOffsets(commit, done) })
 }
 
 // moveShares moves a share group, partition by partition.
 func (q *request) moveShares(name string, moves []move) error {
-	if err := wait(q, func(done func(error)) { q.b.CheckShareGroupEmpty(name, done) }); err != nil {
+	if err := wait(q, func(done func(error)) { q.b.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
 		return err
 	}
 	for _, m := range moves {
 		if m.Target == m.From {
 			continue
 		}
-		if err := wait(q, func(done func(error)) { q.b.SetShareOffset(name, m.log, record.Offset(m.Target), done) }); err != nil {
+		if err := wait(q, func(done func(error)) { q.b.ShareGroups.SetShareOffset(name, m.log, record.Offset(m.Target), done) }); err != nil {
 			return fmt.Errorf("moving it in %s/%d: %w", m.Topic, m.Number, err)
 		}
 	}
@@ -224,7 +224,7 @@ func (q *request) moveShares(name string, moves []move) error {
 // redriveGroup gives a share group again the records that it has given up.
 func redriveGroup(q *request) (*view, error) {
 	name := q.FormValue("name")
-	n, err := await(q, func(done func(int64, error)) { q.b.RedriveShares(name, done) })
+	n, err := await(q, func(done func(int64, error)) { q.b.ShareGroups.RedriveShares(name, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +236,7 @@ func redriveGroup(q *request) (*view, error) {
 func (q *request) moveCursor(name string, m *move) error {
 	c := &redisstream.Create{In: redisstream.In{Partition: m.log.ID(), Group: name}, Exists: true, End: true, At: redisstream.Position{Read: -1}}
 	for from := record.Offset(m.Target); c.End && from < m.log.LastStable(); {
-		var res broker.Result
+		var res shard.Result
 		next, err := m.log.Entries(&res, from, m.log.LastStable(), maxPayload, func(id record.EntryID, r *record.Record) error {
 			if id.Seq--; id.Seq == math.MaxUint64 {
 				id.Time--
@@ -252,8 +252,8 @@ func (q *request) moveCursor(name string, m *move) error {
 	return q.changeCursor(m.log, c)
 }
 
-func (q *request) changeCursor(log *broker.Partition, c redisstream.Command) error {
-	_, err := await(q, func(done func(any, error)) { q.b.ProposeCursor(log, nil, c, done) })
+func (q *request) changeCursor(log *shard.Partition, c redisstream.Command) error {
+	_, err := await(q, func(done func(any, error)) { q.b.RedisGroups.ProposeCursor(log, nil, c, done) })
 	return err
 }
 

@@ -38,7 +38,7 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	if x == nil {
 		return "", false
 	}
-	if u := q.b.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime {
+	if u := q.b.Metadata.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime {
 		delete(s.open, got.Value)
 		return "", false
 	}
@@ -105,7 +105,7 @@ func login(q *request) (*view, error) {
 		}
 		return again("There is no such user, or the password is another one.")
 	}
-	u := q.b.User(name)
+	u := q.b.Metadata.User(name)
 	if u == nil || !q.be(name) {
 		return again("This user may not use the console: it has none of the tags administrator, monitoring, policymaker and management.")
 	}

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // setting is one of a queue, as people see and change it.
@@ -23,16 +25,16 @@ type setting struct {
 // knob reads and changes a setting. set returns false for a value that cannot be.
 type knob struct {
 	name, label, help, none string
-	get                     func(*broker.QueueSettings) string
-	set                     func(*broker.QueueSettings, string) bool
+	get                     func(*queues.QueueSettings) string
+	set                     func(*queues.QueueSettings, string) bool
 }
 
 // knobs are the settings of queues that can be changed while they are used.
 var knobs = []knob{
 	{
 		"limit", "Dies after", "So many failed tries. With few, a short outage of what the consumers need kills messages.", "never",
-		func(s *broker.QueueSettings) string { return positive(int64(s.DeliveryLimit), 0) },
-		func(s *broker.QueueSettings, v string) bool { return whole32(v, -1, &s.DeliveryLimit) },
+		func(s *queues.QueueSettings) string { return positive(int64(s.DeliveryLimit), 0) },
+		func(s *queues.QueueSettings, v string) bool { return whole32(v, -1, &s.DeliveryLimit) },
 	},
 	{
 		"dead", "Then goes to", "The queue that takes what dies: rejected, expired, or pushed out. Without one it is gone.", "nowhere",
@@ -40,36 +42,36 @@ var knobs = []knob{
 	},
 	{
 		"ttl", "Waits at most", "Messages that nobody takes in this time die. For example 30s, 15m or 24h.", "for ever",
-		func(s *broker.QueueSettings) string { return lasting(s.MessageTTL) },
-		func(s *broker.QueueSettings, v string) bool { return time1(v, -1, &s.MessageTTL) },
+		func(s *queues.QueueSettings) string { return lasting(s.MessageTTL) },
+		func(s *queues.QueueSettings, v string) bool { return time1(v, -1, &s.MessageTTL) },
 	},
 	{
 		"length", "Holds at most", "So many messages; the oldest die to make room, unless the queue refuses new ones.", "any number",
-		func(s *broker.QueueSettings) string { return positive(s.MaxLength, 0) },
-		func(s *broker.QueueSettings, v string) bool { return whole64(v, -1, &s.MaxLength) },
+		func(s *queues.QueueSettings) string { return positive(s.MaxLength, 0) },
+		func(s *queues.QueueSettings, v string) bool { return whole64(v, -1, &s.MaxLength) },
 	},
 	{
 		"retry", "Tries again after", "A message that failed waits so long before the next try, and twice as long each time after.", "at once",
-		func(s *broker.QueueSettings) string { return lasting(positiveOr(s.Retry.First)) },
-		func(s *broker.QueueSettings, v string) bool {
+		func(s *queues.QueueSettings) string { return lasting(positiveOr(s.Retry.First)) },
+		func(s *queues.QueueSettings, v string) bool {
 			s.Retry.Factor = 2000
 			return time1(v, 0, &s.Retry.First)
 		},
 	},
 	{
 		"rate", "Delivers at most", "So many messages a second, to spare what the consumers use.", "any number",
-		func(s *broker.QueueSettings) string { return positive(int64(s.RateLimit), 1) },
-		func(s *broker.QueueSettings, v string) bool { return whole32(v, 0, &s.RateLimit) },
+		func(s *queues.QueueSettings) string { return positive(int64(s.RateLimit), 1) },
+		func(s *queues.QueueSettings, v string) bool { return whole32(v, 0, &s.RateLimit) },
 	},
 	{
 		"flight", "In hands at most", "So many messages may be with consumers at a time, all together.", "any number",
-		func(s *broker.QueueSettings) string { return positive(int64(s.InFlightLimit), 1) },
-		func(s *broker.QueueSettings, v string) bool { return whole32(v, 0, &s.InFlightLimit) },
+		func(s *queues.QueueSettings) string { return positive(int64(s.InFlightLimit), 1) },
+		func(s *queues.QueueSettings, v string) bool { return whole32(v, 0, &s.InFlightLimit) },
 	},
 	{
 		"retention", "Kept for replay", "Acknowledged messages can be read again for so long.", "not at all",
-		func(s *broker.QueueSettings) string { return lasting(positiveOr(s.Retention)) },
-		func(s *broker.QueueSettings, v string) bool { return time1(v, 0, &s.Retention) },
+		func(s *queues.QueueSettings) string { return lasting(positiveOr(s.Retention)) },
+		func(s *queues.QueueSettings, v string) bool { return time1(v, 0, &s.Retention) },
 	},
 }
 
@@ -132,7 +134,7 @@ func time1(v string, none int64, into *int64) bool {
 }
 
 // setDeadTarget takes the name of a queue. What is written otherwise is left as it is.
-func setDeadTarget(s *broker.QueueSettings, v string) bool {
+func setDeadTarget(s *queues.QueueSettings, v string) bool {
 	if v == deadTargetName(s) {
 		return true
 	}
@@ -141,8 +143,8 @@ func setDeadTarget(s *broker.QueueSettings, v string) bool {
 }
 
 // settingsOf lists the settings in force; own are those without policies.
-func settingsOf(s *broker.QueueSettings, own broker.QueueSettings) (all []setting) {
-	fresh := broker.DefaultQueueSettings()
+func settingsOf(s *queues.QueueSettings, own queues.QueueSettings) (all []setting) {
+	fresh := queues.DefaultQueueSettings()
 	for _, k := range knobs {
 		v := k.get(s)
 		all = append(all, setting{k.name, k.label, k.help, v, v == k.get(&fresh), v != k.get(&own), k.none})
@@ -168,7 +170,7 @@ func alter(q *request) (*view, error) {
 		if target := q.b.QueuesOf(q.vhost, s.DeadLetterKey); k.name == "dead" && s.DeadLetter && s.DeadLetterExchange == "" && !s.KeepKeys && len(target) == 0 {
 			return nil, missing("queue", s.DeadLetterKey)
 		}
-		c := &broker.QueueChange{Was: x.Topic().ProtocolAttributes, ProtocolAttributes: x.Topic().ProtocolAttributes, Settings: &s}
+		c := &metadata.QueueChange{Was: x.Topic().ProtocolAttributes, ProtocolAttributes: x.Topic().ProtocolAttributes, Settings: &s}
 		if err := wait(q, func(done func(error)) { q.b.AlterQueue(x, c, done) }); err != nil {
 			return nil, err
 		}
@@ -178,7 +180,7 @@ func alter(q *request) (*view, error) {
 }
 
 // argumentsOf writes the settings that a new queue is given as AMQP's arguments.
-func argumentsOf(s *broker.QueueSettings) broker.Table {
+func argumentsOf(s *queues.QueueSettings) route.Table {
 	var t wire.Table
 	if s.DeadLetter {
 		t = t.AppendString("x-dead-letter-exchange", "").AppendString("x-dead-letter-routing-key", s.DeadLetterKey)
@@ -186,5 +188,5 @@ func argumentsOf(s *broker.QueueSettings) broker.Table {
 	if s.DeliveryLimit >= 0 {
 		t = t.AppendInt("x-delivery-limit", int64(s.DeliveryLimit))
 	}
-	return broker.Table(t)
+	return route.Table(t)
 }

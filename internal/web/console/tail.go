@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -53,9 +53,9 @@ func follow(q *request) {
 		if err != nil || len(rows) > 0 && (!q.stillReads(parts[0].Name()) || !q.sendRows(e, "rows", rows)) {
 			return
 		}
-		var wanted []broker.Interest
+		var wanted []shard.Interest
 		for _, x := range b.parts {
-			wanted = append(wanted, broker.Interest{Partition: x.Partition(), Seen: next[x.Partition().Number()], Stable: true})
+			wanted = append(wanted, shard.Interest{Partition: x.Partition(), Seen: next[x.Partition().Number()], Stable: true})
 		}
 		w.Wait(wanted, 1, tailPause)
 		select {

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -28,8 +29,8 @@ type topicsPage struct {
 func topics(q *request) (*view, error) {
 	p := &topicsPage{Partitions: q.b.DefaultPartitions()}
 	var all []*topicRow
-	if q.vhost == broker.DefaultTenant {
-		for t := range q.b.TopicsOf(q.vhost) {
+	if q.vhost == metadata.DefaultTenant {
+		for t := range q.b.Metadata.TopicsOf(q.vhost) {
 			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && q.mayLook(t.Name) == nil {
 				all = append(all, &topicRow{*q.logRow(parts), keeps(t)})
 			}
@@ -46,7 +47,7 @@ func topics(q *request) (*view, error) {
 }
 
 // keeps says in a few words how long a topic keeps its records.
-func keeps(t *broker.Topic) string {
+func keeps(t *shard.Topic) string {
 	var all []string
 	s := t.Settings
 	if s.Compact {
@@ -94,8 +95,8 @@ type configRow struct {
 
 func topicView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	t := q.b.TopicOf(q.vhost, name)
-	if t == nil || t.Definition != nil || q.vhost != broker.DefaultTenant {
+	t := q.b.Metadata.TopicOf(q.vhost, name)
+	if t == nil || t.Definition != nil || q.vhost != metadata.DefaultTenant {
 		return nil, missing("topic", name)
 	}
 	if err := q.mayLook(name); err != nil {
@@ -112,18 +113,18 @@ func topicView(q *request) (*view, error) {
 			part.Number(), int64(part.LogStartOffset()), int64(part.HighWatermark()), part.Size(), part.Leader(), int64(part.HighWatermark() - part.LastStable()),
 		})
 	}
-	p.settings(t, q.b.DynamicSettings())
+	p.settings(t, q.b.Metadata.DynamicSettings())
 	return &view{page: "topic", Title: name, Data: p}, nil
 }
 
 // settings lists all of a topic's settings.
-func (p *topicPage) settings(t *broker.Topic, brokers *dynamic.Snapshot) {
+func (p *topicPage) settings(t *shard.Topic, brokers *dynamic.Snapshot) {
 	for d := range topic.ConfigDefs() {
 		row := configRow{Name: d.Name, Value: d.Default, Default: d.Default, Doc: d.Doc}
 		if t.InheritsDefaults() {
 			row.Value, row.Default = brokers.Default(d), brokers.Default(d)
 		}
-		i := slices.IndexFunc(t.Config, func(c broker.Config) bool { return c.Name == d.Name })
+		i := slices.IndexFunc(t.Config, func(c metadata.Config) bool { return c.Name == d.Name })
 		if i >= 0 {
 			row.Value = t.Config[i].Value
 		}
@@ -157,8 +158,10 @@ func says(name, value string) string {
 }
 
 // topicResult waits for an answer about one topic.
-func topicResult(q *request, ask func(done func([]broker.TopicResult))) error {
-	all, err := await(q, func(done func([]broker.TopicResult, error)) { ask(func(all []broker.TopicResult) { done(all, nil) }) })
+func topicResult(q *request, ask func(done func([]metadata.TopicResult))) error {
+	all, err := await(q, func(done func([]metadata.TopicResult, error)) {
+		ask(func(all []metadata.TopicResult) { done(all, nil) })
+	})
 	if err == nil && len(all) == 1 {
 		err = all[0].Err
 	}
@@ -171,14 +174,16 @@ func newTopic(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := broker.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1}
+	t := metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1}
 	if keep := q.FormValue("keep"); keep != "" {
-		t.Config = []broker.Config{{Name: "retention.ms", Value: keep}}
+		t.Config = []metadata.Config{{Name: "retention.ms", Value: keep}}
 		if keep == "compact" {
-			t.Config = []broker.Config{{Name: "cleanup.policy", Value: keep}}
+			t.Config = []metadata.Config{{Name: "cleanup.policy", Value: keep}}
 		}
 	}
-	if err := topicResult(q, func(done func([]broker.TopicResult)) { q.b.CreateTopics([]broker.NewTopic{t}, false, done) }); err != nil {
+	if err := topicResult(q, func(done func([]metadata.TopicResult)) {
+		q.b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, done)
+	}); err != nil {
 		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "The topic %s is there.", name)
@@ -187,7 +192,7 @@ func newTopic(q *request) (*view, error) {
 // kafkaName returns the name that the broker's topic operations take for a topic's own name.
 // The two differ if another object had that Kafka name first.
 func (q *request) kafkaName(name string) string {
-	if t := q.b.TopicOf(broker.DefaultTenant, name); t != nil && t.Spelled != nil {
+	if t := q.b.Metadata.TopicOf(metadata.DefaultTenant, name); t != nil && t.Spelled != nil {
 		return t.Spelled.Name
 	}
 	return name
@@ -196,12 +201,12 @@ func (q *request) kafkaName(name string) string {
 // alterTopic changes a setting of a topic; an empty value is the default.
 func alterTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	c := broker.ConfigChange{Op: broker.ConfigSet, Name: q.FormValue("setting"), Value: strings.TrimSpace(q.FormValue("value"))}
+	c := metadata.ConfigChange{Op: metadata.ConfigSet, Name: q.FormValue("setting"), Value: strings.TrimSpace(q.FormValue("value"))}
 	if c.Value == "" {
-		c.Op = broker.ConfigDelete
+		c.Op = metadata.ConfigDelete
 	}
-	err := topicResult(q, func(done func([]broker.TopicResult)) {
-		q.b.AlterTopics([]broker.AlterTopic{{Name: q.kafkaName(name), Changes: []broker.ConfigChange{c}}}, false, done)
+	err := topicResult(q, func(done func([]metadata.TopicResult)) {
+		q.b.Metadata.AlterTopics([]metadata.AlterTopic{{Name: q.kafkaName(name), Changes: []metadata.ConfigChange{c}}}, false, done)
 	})
 	if err != nil {
 		return nil, err
@@ -215,8 +220,8 @@ func growTopic(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = topicResult(q, func(done func([]broker.TopicResult)) {
-		q.b.CreatePartitions([]broker.GrowTopic{{Name: q.kafkaName(name), Partitions: int32(n)}}, false, done)
+	err = topicResult(q, func(done func([]metadata.TopicResult)) {
+		q.b.Metadata.CreatePartitions([]metadata.GrowTopic{{Name: q.kafkaName(name), Partitions: int32(n)}}, false, done)
 	})
 	if err != nil {
 		return nil, err
@@ -226,8 +231,8 @@ func growTopic(q *request) (*view, error) {
 
 func deleteTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	err := topicResult(q, func(done func([]broker.TopicResult)) {
-		q.b.DeleteTopics([]broker.TopicRef{{Name: q.kafkaName(name)}}, done)
+	err := topicResult(q, func(done func([]metadata.TopicResult)) {
+		q.b.Metadata.DeleteTopics([]metadata.TopicRef{{Name: q.kafkaName(name)}}, done)
 	})
 	if err != nil {
 		return nil, err
@@ -238,7 +243,7 @@ func deleteTopic(q *request) (*view, error) {
 // emptyTopic deletes all records that a topic has.
 func emptyTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	t := q.b.Topic(q.kafkaName(name))
+	t := q.b.Metadata.Topic(q.kafkaName(name))
 	if t == nil {
 		return nil, missing("topic", name)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -26,15 +26,15 @@ type usersPage struct {
 }
 
 func users(q *request) (*view, error) {
-	p := &usersPage{Guest: q.b.Authenticate(access.GuestName, access.GuestName, true)}
+	p := &usersPage{Guest: q.b.Metadata.Authenticate(access.GuestName, access.GuestName, true)}
 	var all []*userRow
-	for _, u := range q.b.Users() {
+	for _, u := range q.b.Metadata.Users() {
 		r := &userRow{Name: u.Name, Tags: strings.Join(u.Tags, ", ")}
 		for i := range u.Permissions {
 			x := &u.Permissions[i]
-			r.Permissions = append(r.Permissions, permissionRow{cmp.Or(x.Tenant, broker.DefaultTenant), x.Configure.String(), x.Write.String(), x.Read.String()})
+			r.Permissions = append(r.Permissions, permissionRow{cmp.Or(x.Tenant, metadata.DefaultTenant), x.Configure.String(), x.Write.String(), x.Read.String()})
 		}
-		for _, rule := range q.b.RulesOf(u.Name) {
+		for _, rule := range q.b.Metadata.RulesOf(u.Name) {
 			r.Rules = append(r.Rules, rule.String())
 		}
 		all = append(all, r)
@@ -48,7 +48,7 @@ func users(q *request) (*view, error) {
 
 // putUser creates a user, or changes tags and, if one is given, the password.
 func putUser(q *request) (*view, error) {
-	spec := &broker.UserSpec{Name: strings.TrimSpace(q.PostFormValue("user")), Password: q.PostFormValue("password")}
+	spec := &metadata.UserSpec{Name: strings.TrimSpace(q.PostFormValue("user")), Password: q.PostFormValue("password")}
 	spec.KeepPassword = spec.Password == ""
 	for tag := range strings.SplitSeq(q.PostFormValue("tags"), ",") {
 		if tag = strings.TrimSpace(tag); tag != "" {
@@ -57,10 +57,10 @@ func putUser(q *request) (*view, error) {
 	}
 	// An empty field removes the tags only if the form showed this user's tags.
 	spec.KeepTags = len(spec.Tags) == 0 && q.PostFormValue("shown") != spec.Name
-	if spec.KeepPassword && q.b.User(spec.Name) == nil {
+	if spec.KeepPassword && q.b.Metadata.User(spec.Name) == nil {
 		return nil, wrong("a new user needs a password")
 	}
-	created, err := await(q, func(done func(bool, error)) { q.b.PutUser(spec, done) })
+	created, err := await(q, func(done func(bool, error)) { q.b.Metadata.PutUser(spec, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func deleteUser(q *request) (*view, error) {
 	if name == q.who.Name {
 		return nil, wrong("you are logged in as %s", name)
 	}
-	if err := wait(q, func(done func(error)) { q.b.DeleteUser(name, done) }); err != nil {
+	if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteUser(name, done) }); err != nil {
 		return nil, err
 	}
 	if s := q.c.node.AMQP(); s != nil {
@@ -90,10 +90,10 @@ func permit(q *request) (*view, error) {
 	patterns := []string{q.PostFormValue("configure"), q.PostFormValue("write"), q.PostFormValue("read")}
 	err := wait(q, func(done func(error)) {
 		if slices.Equal(patterns, []string{"", "", ""}) {
-			q.b.ClearPermission(name, vhost, done)
+			q.b.Metadata.ClearPermission(name, vhost, done)
 			return
 		}
-		q.b.SetPermission(name, vhost, patterns[0], patterns[1], patterns[2], done)
+		q.b.Metadata.SetPermission(name, vhost, patterns[0], patterns[1], patterns[2], done)
 	})
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func permit(q *request) (*view, error) {
 
 // permissionFields and personFields fill in forms; without a permission those of a new one.
 func permissionFields(user string, p any) map[string]string {
-	f := map[string]string{"user": user, "in": broker.DefaultTenant, "configure": "", "write": "", "read": ""}
+	f := map[string]string{"user": user, "in": metadata.DefaultTenant, "configure": "", "write": "", "read": ""}
 	if r, ok := p.(permissionRow); ok {
 		f["in"], f["configure"], f["write"], f["read"] = r.Vhost, r.Configure, r.Write, r.Read
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -18,16 +18,16 @@ const window = 1000
 
 // waiting returns which records in [from, to) are still wanted: all of a stream or a topic
 // that nobody uses as a queue.
-func waiting(ctx context.Context, q *broker.Queue, from, to record.Offset) ([]broker.Span, error) {
+func waiting(ctx context.Context, q *queues.Queue, from, to record.Offset) ([]queues.Span, error) {
 	if q.IsStream() || q.Definition() == nil {
-		return []broker.Span{{First: from, Last: to - 1}}, nil
+		return []queues.Span{{First: from, Last: to - 1}}, nil
 	}
-	return ops.Await(ctx, func(done func([]broker.Span, error)) { q.Waiting(from, to, done) })
+	return ops.Await(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, to, done) })
 }
 
 // forward calls fn with the wanted records in [from, to), in order, until it returns false. The
 // bytes are lent.
-func forward(ctx context.Context, q *broker.Queue, from, to record.Offset, fn func(rec *record.Record, appended int64) bool) error {
+func forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn func(rec *record.Record, appended int64) bool) error {
 	for from = max(from, q.Partition().LogStartOffset()); from < to; {
 		end := min(to, from+1<<16)
 		spans, err := waiting(ctx, q, from, end)
@@ -44,7 +44,7 @@ func forward(ctx context.Context, q *broker.Queue, from, to record.Offset, fn fu
 
 // among is forward for the records of some spans. It reads what lies between them, too, and
 // reports whether fn wants more.
-func among(ctx context.Context, q *broker.Queue, spans []broker.Span, fn func(*record.Record, int64) bool) (on bool, err error) {
+func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn func(*record.Record, int64) bool) (on bool, err error) {
 	if len(spans) == 0 {
 		return true, nil
 	}
@@ -86,7 +86,7 @@ func among(ctx context.Context, q *broker.Queue, spans []broker.Span, fn func(*r
 // false, most records or maxScanBytes of values were read. It returns how far it came: there is
 // nothing below the floor.
 func newestFirst(
-	ctx context.Context, q *broker.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
+	ctx context.Context, q *queues.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
 ) (left record.Offset, err error) {
 	type found struct {
 		rec      record.Record
@@ -124,8 +124,8 @@ func newestFirst(
 }
 
 // one returns the record at an offset, nil if it is gone.
-func one(ctx context.Context, q *broker.Queue, o record.Offset) (rec *record.Record, appended int64, err error) {
-	_, err = among(ctx, q, []broker.Span{{First: o, Last: o}}, func(r *record.Record, at int64) bool {
+func one(ctx context.Context, q *queues.Queue, o record.Offset) (rec *record.Record, appended int64, err error) {
+	_, err = among(ctx, q, []queues.Span{{First: o, Last: o}}, func(r *record.Record, at int64) bool {
 		c := r.Clone()
 		rec, appended = &c, at
 		return false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
@@ -167,14 +167,14 @@ func writeDetailedClients(s *scrape, ofConnections []figure[connection], ofChann
 // whichever are named.
 func writeDefinitions(s *scrape, groups []string) {
 	type exchange struct {
-		*broker.Exchange
+		*metadata.Exchange
 		vhost string
 	}
 	var exchanges []exchange
 	vhosts := map[string]float64{}
-	for vhost := range s.broker.Tenants() {
+	for vhost := range s.broker.Metadata.Tenants() {
 		vhosts[vhost] = 1
-		for x := range s.broker.Exchanges(vhost) {
+		for x := range s.broker.Metadata.Exchanges(vhost) {
 			if x.Name != "" && !x.Internal {
 				exchanges = append(exchanges, exchange{x, vhost})
 			}
@@ -185,7 +185,7 @@ func writeDefinitions(s *scrape, groups []string) {
 	}
 	t := newTable(s, exchanges, func(x exchange) labels { return label("exchange", x.Name, "type", x.Type, "vhost", x.vhost) })
 	if slices.Contains(groups, "exchange_bindings") {
-		t.ints(gauge, "rabbitmq_cluster_exchange_bindings", "Bindings that an exchange is the source of.", func(x exchange) int64 { return int64(s.broker.CountBindings(x.Exchange)) })
+		t.ints(gauge, "rabbitmq_cluster_exchange_bindings", "Bindings that an exchange is the source of.", func(x exchange) int64 { return int64(s.broker.Metadata.CountBindings(x.Exchange)) })
 	}
 	if slices.Contains(groups, "exchange_names") {
 		t.ints(gauge, "rabbitmq_cluster_exchange_name", "1 for each exchange.", func(exchange) int64 { return 1 })

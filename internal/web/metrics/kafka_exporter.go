@@ -1,7 +1,7 @@
 package metrics
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -11,8 +11,8 @@ func writeKafkaExporter(s *scrape) {
 	shards, nodes := s.replication()
 	s.one(gauge, "kafka_brokers", "Nodes that can be reached.", float64(nodes))
 	topics := s.kafkaTopics()
-	newTable(s, topics, func(t *broker.Topic) labels { return label("topic", t.Name) }).
-		ints(gauge, "kafka_topic_partitions", "Partitions of a topic.", func(t *broker.Topic) int64 { return int64(len(t.Partitions)) })
+	newTable(s, topics, func(t *shard.Topic) labels { return label("topic", t.Name) }).
+		ints(gauge, "kafka_topic_partitions", "Partitions of a topic.", func(t *shard.Topic) int64 { return int64(len(t.Partitions)) })
 
 	parts := newTable(s, partitionsOf(topics), func(p partition) labels { return label("partition", number(p.Number()), "topic", p.topic.Name) })
 	parts.ints(gauge, "kafka_topic_partition_current_offset", "Offset that the next record gets.", partition.end)

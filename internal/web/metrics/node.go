@@ -32,7 +32,7 @@ func writeNode(s *scrape) {
 // writeBacklog writes what there is and what waits, as sums.
 func writeBacklog(s *scrape, queues []*queue) {
 	var topics, partitions int
-	for t := range s.broker.Topics() {
+	for t := range s.broker.Metadata.Topics() {
 		topics, partitions = topics+1, partitions+len(t.Partitions)
 	}
 	s.one(gauge, "polylog_topics", "Topics of the cluster, as Kafka's clients see them.", float64(topics))
@@ -115,7 +115,7 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
 	s.one(gauge, "polylog_memory_limit_bytes", "Above this much produces are refused; 0: never.", float64(h.Memory.Limit))
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
-	items, itemLimit := s.broker.ItemMemory()
+	items, itemLimit := s.broker.Items.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
 	s.one(gauge, "polylog_memory_items_limit_bytes", "Above this much they may not grow; 0: no limit.", float64(itemLimit))
 	writeBudget(s)

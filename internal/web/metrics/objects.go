@@ -3,7 +3,7 @@ package metrics
 import (
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -34,9 +34,9 @@ func writeEachQueue(s *scrape, queues []*queue) {
 }
 
 func writeEachPartition(s *scrape) {
-	var logs []*broker.Topic
-	for tenant := range s.broker.Tenants() {
-		for t := range s.broker.TopicsOf(tenant) {
+	var logs []*shard.Topic
+	for tenant := range s.broker.Metadata.Tenants() {
+		for t := range s.broker.Metadata.TopicsOf(tenant) {
 			if s.isLog(t) {
 				logs = append(logs, t)
 			}

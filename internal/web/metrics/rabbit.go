@@ -5,8 +5,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -30,7 +32,7 @@ type rabbitNumbers struct {
 	amqp   amqp.Counts
 	queues queueSums
 	broker *broker.Broker
-	health broker.Health
+	health shard.Health
 	uptime time.Duration // of the server
 }
 
@@ -86,11 +88,11 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("queues", "Queues.", func(n *rabbitNumbers) float64 { return float64(n.queues.count) }),
 	churn("queues_declared", "Declarations of queues by AMQP, of those that exist too.", func(c *amqp.Counts) int64 { return c.Declared }),
 	{"queues_created_total", "Queues that were created.", counter, func(n *rabbitNumbers) float64 {
-		created, _ := n.broker.QueueChurn()
+		created, _ := n.broker.Metadata.QueueChurn()
 		return float64(created)
 	}},
 	{"queues_deleted_total", "Queues that were deleted.", counter, func(n *rabbitNumbers) float64 {
-		_, deleted := n.broker.QueueChurn()
+		_, deleted := n.broker.Metadata.QueueChurn()
 		return float64(deleted)
 	}},
 
@@ -108,13 +110,13 @@ var rabbitFamilies = []rabbitFamily{
 // queueFamilies are those that a queue has.
 var queueFamilies = []struct {
 	name, help string
-	value      func(broker.QueueStats) int64
+	value      func(queues.QueueStats) int64
 }{
-	{"queue_messages_ready", "Messages that can be delivered.", func(s broker.QueueStats) int64 { return s.Ready }},
-	{"queue_messages_unacked", "Messages that were delivered and not acknowledged.", func(s broker.QueueStats) int64 { return s.Unacked }},
-	{"queue_messages", "Both together.", func(s broker.QueueStats) int64 { return s.Ready + s.Unacked }},
-	{"queue_messages_bytes", "Size of their bodies.", func(s broker.QueueStats) int64 { return s.Bytes }},
-	{"queue_consumers", "Consumers of a queue.", func(s broker.QueueStats) int64 { return s.Consumers }},
+	{"queue_messages_ready", "Messages that can be delivered.", func(s queues.QueueStats) int64 { return s.Ready }},
+	{"queue_messages_unacked", "Messages that were delivered and not acknowledged.", func(s queues.QueueStats) int64 { return s.Unacked }},
+	{"queue_messages", "Both together.", func(s queues.QueueStats) int64 { return s.Ready + s.Unacked }},
+	{"queue_messages_bytes", "Size of their bodies.", func(s queues.QueueStats) int64 { return s.Bytes }},
+	{"queue_consumers", "Consumers of a queue.", func(s queues.QueueStats) int64 { return s.Consumers }},
 }
 
 // linkFamilies count the links to other servers by what they do, in RabbitMQ's words.
@@ -148,9 +150,9 @@ const (
 )
 
 // writeRabbit writes the families; those of queues for each, or as sums.
-func writeRabbit(s *scrape, queues []*queue, perObject bool) {
-	var sums broker.QueueStats
-	for _, q := range queues {
+func writeRabbit(s *scrape, list []*queue, perObject bool) {
+	var sums queues.QueueStats
+	for _, q := range list {
 		sums.Ready += q.Ready
 		sums.Unacked += q.Unacked
 		sums.Bytes += q.Bytes
@@ -158,7 +160,7 @@ func writeRabbit(s *scrape, queues []*queue, perObject bool) {
 	}
 	if perObject {
 		writeIdentity(s, "per-object")
-		t := newTable(s, queues, (*queue).labels)
+		t := newTable(s, list, (*queue).labels)
 		for _, f := range queueFamilies {
 			t.ints(gauge, "rabbitmq_"+f.name, f.help, func(q *queue) int64 { return f.value(q.QueueStats) })
 		}
@@ -169,7 +171,7 @@ func writeRabbit(s *scrape, queues []*queue, perObject bool) {
 		}
 	}
 	n := numbersOf(s)
-	n.queues = queueSums{count: int64(len(queues)), consumers: sums.Consumers}
+	n.queues = queueSums{count: int64(len(list)), consumers: sums.Consumers}
 	for _, f := range rabbitFamilies {
 		s.one(f.kind, "rabbitmq_"+f.name, f.help, f.value(n))
 	}
@@ -186,7 +188,7 @@ func writeRabbit(s *scrape, queues []*queue, perObject bool) {
 // writeIdentity writes which node answers at which of RabbitMQ's endpoints; its dashboards select by that.
 func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
-	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.ClusterName(),
+	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
 		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
 	s.one(gauge, "rabbitmq_build_info", "What runs; always 1.", 1,
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.server.Version(), "rabbitmq_version", amqp.DefaultVersion)

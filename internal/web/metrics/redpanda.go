@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -59,7 +59,7 @@ func processorTime() float64 {
 func writeRedpandaTopics(s *scrape) {
 	shards, _ := s.replication()
 	topics := s.kafkaTopics()
-	if s.broker.Controller() == s.broker.NodeID() {
+	if s.broker.Metadata.Controller() == s.broker.NodeID() {
 		var all, leaderless float64
 		for _, p := range partitionsOf(topics) {
 			all, leaderless = all+1, leaderless+truth(p.Leader() == 0)
@@ -69,9 +69,9 @@ func writeRedpandaTopics(s *scrape) {
 		s.one(gauge, "redpanda_cluster_partitions", "Partitions.", all)
 		s.one(gauge, "redpanda_cluster_unavailable_partitions", "Partitions without a leader.", leaderless)
 	}
-	t := newTable(s, topics, func(t *broker.Topic) labels { return label("redpanda_namespace", "kafka", "redpanda_topic", t.Name) })
-	t.ints(gauge, "redpanda_kafka_partitions", "Partitions of a topic.", func(t *broker.Topic) int64 { return int64(len(t.Partitions)) })
-	t.ints(gauge, "redpanda_kafka_replicas", "Replicas that vote.", func(t *broker.Topic) int64 { return shards[t.Partitions[0].Shard()].all })
+	t := newTable(s, topics, func(t *shard.Topic) labels { return label("redpanda_namespace", "kafka", "redpanda_topic", t.Name) })
+	t.ints(gauge, "redpanda_kafka_partitions", "Partitions of a topic.", func(t *shard.Topic) int64 { return int64(len(t.Partitions)) })
+	t.ints(gauge, "redpanda_kafka_replicas", "Replicas that vote.", func(t *shard.Topic) int64 { return shards[t.Partitions[0].Shard()].all })
 
 	const traffic = "redpanda_kafka_request_bytes_total"
 	s.family(counter, traffic, "Record bytes written by any protocol, and fetched by Kafka's.")

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
@@ -13,20 +14,20 @@ import (
 // This file gathers the objects that pages have series for.
 
 // leads reports whether this node is the one that reports a partition.
-func (s *scrape) leads(p *broker.Partition) bool { return p.Leader() == s.broker.NodeID() }
+func (s *scrape) leads(p *shard.Partition) bool { return p.Leader() == s.broker.NodeID() }
 
 // queue is a queue or a stream with its numbers of one moment.
 type queue struct {
-	*broker.Queue
-	broker.QueueStats
+	*queues.Queue
+	queues.QueueStats
 }
 
 func (q *queue) labels() labels { return label("queue", q.Name(), "vhost", q.Tenant()) }
 
 // queues returns the queues and streams that this node leads.
 func (s *scrape) queues() (all []*queue) {
-	for tenant := range s.broker.Tenants() {
-		for q := range s.broker.Queues(tenant) {
+	for tenant := range s.broker.Metadata.Tenants() {
+		for q := range s.broker.ListQueues(tenant) {
 			if s.leads(q.Partition()) {
 				all = append(all, &queue{q, q.Stats()})
 			}
@@ -46,19 +47,19 @@ func (s *scrape) parked() (all []*queue) {
 }
 
 // isLog reports whether t is a topic or a stream, and not a queue.
-func (s *scrape) isLog(t *broker.Topic) bool {
+func (s *scrape) isLog(t *shard.Topic) bool {
 	return t.Definition == nil || s.broker.QueueOf(t.Partitions[0]).IsStream()
 }
 
 // kafkaTopics returns the topics and streams, by the names that Kafka's clients use.
-func (s *scrape) kafkaTopics() []*broker.Topic {
-	return slices.DeleteFunc(slices.Collect(s.broker.Topics()), func(t *broker.Topic) bool { return !s.isLog(t) })
+func (s *scrape) kafkaTopics() []*shard.Topic {
+	return slices.DeleteFunc(slices.Collect(s.broker.Metadata.Topics()), func(t *shard.Topic) bool { return !s.isLog(t) })
 }
 
 // partition is a partition under one of its topic's names.
 type partition struct {
-	*broker.Partition
-	topic *broker.Topic
+	*shard.Partition
+	topic *shard.Topic
 }
 
 func (p partition) start() int64 { return int64(p.LogStartOffset()) }
@@ -66,7 +67,7 @@ func (p partition) end() int64   { return int64(p.HighWatermark()) }
 
 func number(n int32) string { return strconv.Itoa(int(n)) }
 
-func partitionsOf(topics []*broker.Topic) (all []partition) {
+func partitionsOf(topics []*shard.Topic) (all []partition) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			all = append(all, partition{p, t})
@@ -76,7 +77,7 @@ func partitionsOf(topics []*broker.Topic) (all []partition) {
 }
 
 // ledPartitions returns the partitions of some topics that this node leads.
-func (s *scrape) ledPartitions(topics []*broker.Topic) []partition {
+func (s *scrape) ledPartitions(topics []*shard.Topic) []partition {
 	return slices.DeleteFunc(partitionsOf(topics), func(p partition) bool { return !s.leads(p.Partition) })
 }
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // need is what a user must be to make a request.
@@ -50,15 +50,15 @@ var lacking = map[need]string{
 	needUser: "management", needUserOrMonitor: "management", needPolicymaker: "policymaker", needMonitoring: "monitor", needAdministrator: "administrator",
 }
 
-// route is a row of the table of the API.
-type route struct {
+// apiRoute is a row of the table of the API.
+type apiRoute struct {
 	pattern string
 	need    need
 	handle  func(*api, *request)
 }
 
 // routes is the table. What is not in it is answered with 404.
-var routes = []route{
+var routes = []apiRoute{
 	{"GET /api/overview", needUserOrMonitor, (*api).overview},
 	{"GET /api/whoami", needUser, (*api).whoami},
 	{"GET /api/auth", needNothing, (*api).loginPage},
@@ -220,9 +220,9 @@ type request struct {
 }
 
 // guard lets in who may make a request, and answers when nobody can be.
-func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
-	if route.need == needNothing { // probes are answered at once
-		route.handle(a, &request{w: w, r: r, broker: a.node.Broker()})
+func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) {
+	if apiRoute.need == needNothing { // probes are answered at once
+		apiRoute.handle(a, &request{w: w, r: r, broker: a.node.Broker()})
 		return
 	}
 	if err := a.node.Await(r.Context()); err != nil {
@@ -243,15 +243,15 @@ func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusUnauthorized, "not_authorized", reason)
 		return
 	}
-	u := b.User(who.Name)
-	if u == nil || !slices.ContainsFunc(tags[route.need], u.HasTag) {
-		fail(w, http.StatusUnauthorized, "not_authorised", "Not "+lacking[route.need]+" user")
+	u := b.Metadata.User(who.Name)
+	if u == nil || !slices.ContainsFunc(tags[apiRoute.need], u.HasTag) {
+		fail(w, http.StatusUnauthorized, "not_authorised", "Not "+lacking[apiRoute.need]+" user")
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	q := &request{w: w, r: r, broker: b, user: who.Name, host: who.Host, admin: u.HasTag(access.AdministratorTag)}
-	q.sees = q.admin || route.need == needUserOrMonitor && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
-	if vhost := r.PathValue("vhost"); vhost != "" && route.need <= needPolicymaker && b.Tenant(vhost) && !q.maySee(vhost) {
+	q.sees = q.admin || apiRoute.need == needUserOrMonitor && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
+	if vhost := r.PathValue("vhost"); vhost != "" && apiRoute.need <= needPolicymaker && b.Metadata.Tenant(vhost) && !q.maySee(vhost) {
 		fail(w, http.StatusUnauthorized, "not_authorised", "User not authorised to access virtual host")
 		return
 	}
@@ -261,7 +261,7 @@ func (a *api) guard(route *route, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	a.handle(route, q)
+	a.handle(apiRoute, q)
 }
 
 // short refuses a name that AMQP would cut.
@@ -273,7 +273,7 @@ func short(what, text string) error {
 }
 
 // mayEnter reports whether the user may connect to a vhost.
-func (q *request) mayEnter(vhost string) bool { return q.broker.MayEnter(q.user, vhost) }
+func (q *request) mayEnter(vhost string) bool { return q.broker.Metadata.MayEnter(q.user, vhost) }
 
 // maySee reports whether the user is shown what is in a vhost.
 func (q *request) maySee(vhost string) bool { return q.sees || q.mayEnter(vhost) }
@@ -282,13 +282,13 @@ func (q *request) maySee(vhost string) bool { return q.sees || q.mayEnter(vhost)
 // that the user sees. Without an answer to give it has answered.
 func (q *request) tenants() (names []string, ok bool) {
 	if vhost := q.r.PathValue("vhost"); vhost != "" {
-		if !q.broker.Tenant(vhost) {
+		if !q.broker.Metadata.Tenant(vhost) {
 			q.noVhost()
 			return nil, false
 		}
 		return []string{vhost}, true
 	}
-	for name := range q.broker.Tenants() {
+	for name := range q.broker.Metadata.Tenants() {
 		if q.maySee(name) {
 			names = append(names, name)
 		}

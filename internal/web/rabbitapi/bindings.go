@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -29,7 +31,7 @@ type bindingInfo struct {
 	table wire.Table
 }
 
-func describeBinding(vhost string, x *broker.Binding) bindingInfo {
+func describeBinding(vhost string, x *metadata.Binding) bindingInfo {
 	t := wire.Table(x.Arguments)
 	info := bindingInfo{
 		Source: x.Source, Vhost: vhost, Destination: x.Destination, Kind: "queue", Key: x.Key, Arguments: object(t),
@@ -54,7 +56,7 @@ func propertiesKey(key string, args wire.Table) string {
 }
 
 // implicit is the binding of a queue to the default exchange.
-func implicit(queue *broker.Queue) bindingInfo {
+func implicit(queue *queues.Queue) bindingInfo {
 	return bindingInfo{
 		Vhost: queue.Tenant(), Destination: queue.Name(), Kind: "queue", Key: queue.Name(), Arguments: arguments{},
 		Properties: propertiesKey(queue.Name(), nil),
@@ -62,9 +64,9 @@ func implicit(queue *broker.Queue) bindingInfo {
 }
 
 // found waits for bindings that a broker finds, and describes them.
-func found(vhost string, find func(done func(iter.Seq[broker.Binding]))) (all []bindingInfo) {
-	answered := make(chan iter.Seq[broker.Binding], 1)
-	find(func(list iter.Seq[broker.Binding]) { answered <- list })
+func found(vhost string, find func(done func(iter.Seq[metadata.Binding]))) (all []bindingInfo) {
+	answered := make(chan iter.Seq[metadata.Binding], 1)
+	find(func(list iter.Seq[metadata.Binding]) { answered <- list })
 	for x := range <-answered {
 		all = append(all, describeBinding(vhost, &x))
 	}
@@ -76,7 +78,7 @@ func allBindings(b *broker.Broker, vhosts []string) []bindingInfo {
 	all := []bindingInfo{}
 	for _, vhost := range vhosts {
 		all = append(all, bindingsFrom(b, vhost, "")...)
-		all = append(all, found(vhost, func(done func(iter.Seq[broker.Binding])) { b.Bindings(vhost, done) })...)
+		all = append(all, found(vhost, func(done func(iter.Seq[metadata.Binding])) { b.Metadata.Bindings(vhost, done) })...)
 	}
 	return ordered(all)
 }
@@ -84,9 +86,9 @@ func allBindings(b *broker.Broker, vhosts []string) []bindingInfo {
 // bindingsFrom returns the bindings of an exchange.
 func bindingsFrom(b *broker.Broker, vhost, source string) (all []bindingInfo) {
 	if source != "" {
-		return found(vhost, func(done func(iter.Seq[broker.Binding])) { b.BindingsFrom(vhost, source, done) })
+		return found(vhost, func(done func(iter.Seq[metadata.Binding])) { b.Metadata.BindingsFrom(vhost, source, done) })
 	}
-	for queue := range b.Queues(vhost) {
+	for queue := range b.ListQueues(vhost) {
 		all = append(all, implicit(queue))
 	}
 	return all
@@ -97,7 +99,9 @@ func bindingsTo(b *broker.Broker, vhost, destination string, toExchange bool) (a
 	if queue := b.Queue(vhost, destination); !toExchange && queue != nil && queue.Definition() != nil {
 		all = append(all, implicit(queue))
 	}
-	return append(all, found(vhost, func(done func(iter.Seq[broker.Binding])) { b.BindingsTo(vhost, destination, toExchange, done) })...)
+	return append(all, found(vhost, func(done func(iter.Seq[metadata.Binding])) {
+		b.Metadata.BindingsTo(vhost, destination, toExchange, done)
+	})...)
 }
 
 func ordered(all []bindingInfo) []bindingInfo {

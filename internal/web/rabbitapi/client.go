@@ -17,7 +17,7 @@ type own struct{ *client.Conn }
 // as runs fn as an AMQP client with the request's credentials, and answers when
 // that fails.
 func (a *api) as(q *request, vhost string, fn func(own) error) bool {
-	if !q.broker.Tenant(vhost) {
+	if !q.broker.Metadata.Tenant(vhost) {
 		fail(q.w, http.StatusNotFound, "not_found", "vhost_not_found")
 		return false
 	}

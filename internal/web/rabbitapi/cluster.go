@@ -40,10 +40,10 @@ func (r *recorded) Write(b []byte) (int, error) {
 }
 
 // answeredBy returns the node that has to answer a request.
-func answeredBy(route *route, q *request) record.NodeID {
-	switch p := route.pattern; {
+func answeredBy(apiRoute *apiRoute, q *request) record.NodeID {
+	switch p := apiRoute.pattern; {
 	case strings.Contains(p, "/api/shovels"), strings.Contains(p, "/api/federation-links"):
-		return q.broker.Controller()
+		return q.broker.Metadata.Controller()
 	case strings.Contains(p, "/api/nodes/"), strings.Contains(p, "/api/auth/attempts/"), strings.Contains(p, "/api/healthchecks/node/"):
 		for _, n := range q.broker.Nodes() {
 			if amqp.NameOfNode(n.ID) == q.r.PathValue("name") {
@@ -55,17 +55,17 @@ func answeredBy(route *route, q *request) record.NodeID {
 }
 
 // handle has a request that was let in answered, here or by another node.
-func (a *api) handle(route *route, q *request) {
-	node := answeredBy(route, q)
+func (a *api) handle(apiRoute *apiRoute, q *request) {
+	node := answeredBy(apiRoute, q)
 	if node == q.broker.NodeID() {
-		route.handle(a, q)
+		apiRoute.handle(a, q)
 		return
 	}
 	values := map[string]string{}
 	for _, name := range []string{"vhost", "name", "id", "node"} {
 		values[name] = q.r.PathValue(name)
 	}
-	switch answer := a.forward(q, node, route.pattern, values); {
+	switch answer := a.forward(q, node, apiRoute.pattern, values); {
 	case answer == nil:
 		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", "the node that knows this does not answer")
 	case len(answer.Body) == 0:
@@ -92,7 +92,7 @@ func (a *api) serveForwarded(text []byte) []byte {
 	}
 	method, _, _ := strings.Cut(f.Pattern, " ")
 	r, err := http.NewRequestWithContext(context.Background(), method, f.URL, http.NoBody)
-	i := slices.IndexFunc(routes, func(x route) bool { return x.pattern == f.Pattern })
+	i := slices.IndexFunc(routes, func(x apiRoute) bool { return x.pattern == f.Pattern })
 	if err != nil || i < 0 {
 		return nil
 	}

@@ -106,7 +106,7 @@ func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionI
 // visible returns the connections that the user may see: all with a tag for it,
 // else their own; those of the vhost or the user that the path names.
 func (a *api) visible(q *request) []amqp.ConnectionInfo {
-	u := q.broker.User(q.user)
+	u := q.broker.Metadata.User(q.user)
 	all := u != nil && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
 	vhost, user := q.r.PathValue("vhost"), q.r.PathValue("user")
 	return slices.DeleteFunc(a.open(q.r), func(c amqp.ConnectionInfo) bool {

@@ -52,7 +52,7 @@ func (a *api) exportDefinitions(q *request) {
 	d.Policies = allPolicies(q.broker, vhosts, false)
 	private := map[[2]string]bool{} // exclusive queues
 	for _, vhost := range vhosts {
-		for x := range q.broker.Exchanges(vhost) {
+		for x := range q.broker.Metadata.Exchanges(vhost) {
 			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
 				d.Exchanges = append(d.Exchanges, describeExchange(vhost, x))
 			}
@@ -61,7 +61,7 @@ func (a *api) exportDefinitions(q *request) {
 		if !whole {
 			said = ""
 		}
-		for t := range q.broker.TopicsOf(vhost) {
+		for t := range q.broker.Metadata.TopicsOf(vhost) {
 			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:
 				private[[2]string{vhost, t.Name}] = true
@@ -87,7 +87,7 @@ func (a *api) exportDefinitions(q *request) {
 
 // addGlobal exports what is in no vhost.
 func (d *definitions) addGlobal(b *broker.Broker) {
-	for _, u := range b.Users() {
+	for _, u := range b.Metadata.Users() {
 		info := describeUser(b, u)
 		for _, v := range u.Verifiers {
 			info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})

@@ -3,7 +3,7 @@ package rabbitapi
 import (
 	"net/http"
 
-	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
@@ -29,7 +29,7 @@ type exchangeDetails struct {
 	Outgoing []any `json:"outgoing"`
 }
 
-func describeExchange(vhost string, x *broker.Exchange) exchangeInfo {
+func describeExchange(vhost string, x *metadata.Exchange) exchangeInfo {
 	return exchangeInfo{
 		Name: x.Name, Vhost: vhost, Type: x.Type, Durable: flag(x.Durable), AutoDelete: flag(x.AutoDelete), Internal: flag(x.Internal),
 		Arguments: object(wire.Table(x.Arguments)),
@@ -37,7 +37,7 @@ func describeExchange(vhost string, x *broker.Exchange) exchangeInfo {
 }
 
 // showExchange is describeExchange with what was counted.
-func (a *api) showExchange(q *request, vhost string, x *broker.Exchange) exchangeInfo {
+func (a *api) showExchange(q *request, vhost string, x *metadata.Exchange) exchangeInfo {
 	info := describeExchange(vhost, x)
 	if x.Policy != nil {
 		info.Policy = x.Policy.Name
@@ -55,7 +55,7 @@ func (a *api) exchanges(q *request) {
 	}
 	type named struct {
 		vhost string
-		*broker.Exchange
+		*metadata.Exchange
 	}
 	l := listing[named, exchangeInfo]{
 		name: func(x named) string { return x.Name },
@@ -74,7 +74,7 @@ func (a *api) exchanges(q *request) {
 		},
 	}
 	for _, vhost := range vhosts {
-		for x := range q.broker.Exchanges(vhost) {
+		for x := range q.broker.Metadata.Exchanges(vhost) {
 			l.all = append(l.all, named{vhost, x})
 		}
 	}
@@ -92,7 +92,7 @@ func exchangeName(name string) string {
 
 func (a *api) exchange(q *request) {
 	vhost := q.r.PathValue("vhost")
-	x := q.broker.Exchange(vhost, exchangeName(q.r.PathValue("name")))
+	x := q.broker.Metadata.Exchange(vhost, exchangeName(q.r.PathValue("name")))
 	if x == nil {
 		q.notFound()
 		return
@@ -104,7 +104,7 @@ func (a *api) exchange(q *request) {
 
 func (a *api) putExchange(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
-	old := q.broker.Exchange(vhost, name)
+	old := q.broker.Metadata.Exchange(vhost, name)
 	x := exchangeInfo{Type: "direct", Durable: flag(old != nil && old.Durable)}
 	if !q.read(&x) {
 		return
@@ -124,7 +124,7 @@ func (a *api) putExchange(q *request) {
 
 func (a *api) deleteExchange(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
-	if q.broker.Exchange(vhost, name) == nil {
+	if q.broker.Metadata.Exchange(vhost, name) == nil {
 		q.notFound()
 		return
 	}

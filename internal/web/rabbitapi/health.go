@@ -26,7 +26,7 @@ func (a *api) aliveness(q *request) {
 		fail(q.w, http.StatusServiceUnavailable, "failed", why)
 		return
 	}
-	if q.broker.CutOff() {
+	if q.broker.Metadata.CutOff() {
 		q.unhealthy("the node has no contact with a majority of its cluster", nil)
 		return
 	}
@@ -100,7 +100,7 @@ func (a *api) checkReady(q *request) {
 		q.unhealthy("the rabbit node is not currently available to serve", nil)
 	case !slices.ContainsFunc(a.node.Listening(), func(l server.Listener) bool { return l.Protocol == "amqp" }):
 		q.unhealthy("no active listeners for AMQP/AMQPS", nil)
-	case q.broker.CutOff():
+	case q.broker.Metadata.CutOff():
 		q.unhealthy("the node has no contact with a majority of its cluster", nil)
 	case listen.Clients().Full():
 		q.unhealthy("node connection limit is reached", map[string]any{"connections": a.rates.counts().Connections})

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -218,7 +219,7 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 		im.note(field, passed{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
 	}
 	if im.homeless > 0 {
-		im.note("definitions without a vhost", passed{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.homeless, broker.DefaultTenant)})
+		im.note("definitions without a vhost", passed{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.homeless, metadata.DefaultTenant)})
 	}
 	if im.fatal != nil {
 		im.report.Error = im.fatal.Error()
@@ -374,5 +375,5 @@ func (im *importing) home(vhost string) string {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	im.homeless++
-	return broker.DefaultTenant
+	return metadata.DefaultTenant
 }

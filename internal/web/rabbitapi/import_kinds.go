@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
-	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // kind is a kind of definitions.
@@ -142,7 +144,7 @@ func (u *userInfo) definition(im *importing) definition {
 			return err
 		}
 		// A hash that no password has here: who has the user's rights must stay the same.
-		spec := &broker.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.User(u.Name) != nil}
+		spec := &metadata.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.Metadata.User(u.Name) != nil}
 		if _, failed := putUser(im.broker, spec); failed != nil {
 			return failed
 		}
@@ -157,10 +159,10 @@ func (v *vhostInfo) definition(im *importing) definition {
 			return err
 		}
 		protected, said := v.Metadata[parameter.Protected].(bool)
-		if !said || protected == im.broker.TenantProtected(v.Name) {
+		if !said || protected == im.broker.Metadata.TenantProtected(v.Name) {
 			return nil
 		}
-		return wait(func(done func(error)) { im.broker.ProtectTenant(v.Name, protected, done) })
+		return wait(func(done func(error)) { im.broker.Metadata.ProtectTenant(v.Name, protected, done) })
 	}}
 }
 
@@ -172,7 +174,7 @@ func (im *importing) putVhost(v *vhostInfo) error {
 	}
 	if old, ok := im.vhosts[v.Name]; ok { // what is not said stays
 		was := old.info()
-		info = broker.TenantInfo{
+		info = metadata.TenantInfo{
 			Description: cmp.Or(info.Description, was.Description), Tags: cmp.Or(info.Tags, was.Tags), QueueType: cmp.Or(info.QueueType, was.QueueType),
 		}
 		if info == was {
@@ -185,14 +187,16 @@ func (im *importing) putVhost(v *vhostInfo) error {
 
 func (p *permissionInfo) definition(im *importing) definition {
 	return definition{called("permission of user", p.User, p.Vhost), func() error {
-		return wait(func(done func(error)) { im.broker.SetPermission(p.User, p.Vhost, p.Configure, p.Write, p.Read, done) })
+		return wait(func(done func(error)) {
+			im.broker.Metadata.SetPermission(p.User, p.Vhost, p.Configure, p.Write, p.Read, done)
+		})
 	}}
 }
 
 func (p *topicPermissionInfo) definition(im *importing) definition {
 	return definition{called("topic permission of user", p.User, p.Vhost), func() error {
 		return wait(func(done func(error)) {
-			im.broker.SetTopicPermission(p.User, p.Vhost, p.Exchange, p.Write, p.Read, done)
+			im.broker.Metadata.SetTopicPermission(p.User, p.Vhost, p.Exchange, p.Write, p.Read, done)
 		})
 	}}
 }
@@ -239,7 +243,7 @@ type policyID struct {
 func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
 	if im.policies == nil {
 		im.policies = map[policyID]policyInfo{}
-		vhosts := slices.Collect(im.broker.Tenants())
+		vhosts := slices.Collect(im.broker.Metadata.Tenants())
 		for _, operator := range []bool{false, true} {
 			for _, old := range allPolicies(im.broker, vhosts, operator) {
 				im.policies[policyID{old.Vhost, old.Name, operator}] = old
@@ -265,11 +269,13 @@ func (x *exchangeInfo) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
-		spec := &broker.ExchangeSpec{
+		spec := &metadata.ExchangeSpec{
 			Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
-			Arguments: broker.Table(args),
+			Arguments: route.Table(args),
 		}
-		err = wait(func(done func(error)) { im.broker.DeclareExchange(spec, func(_ bool, err error) { done(err) }) })
+		err = wait(func(done func(error)) {
+			im.broker.Metadata.DeclareExchange(spec, func(_ bool, err error) { done(err) })
+		})
 		return pass(kept(err), broker.ErrReserved)
 	}}
 }
@@ -299,8 +305,8 @@ func (x *bindingInfo) definition(im *importing) definition {
 		case x.Kind != "queue" && x.Kind != "exchange":
 			return fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
 		}
-		binding := &broker.Binding{
-			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: broker.Table(args),
+		binding := &metadata.Binding{
+			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
 		}
 		err = wait(func(done func(error)) { im.broker.Bind(binding, nil, done) })
 		// Those of clients that were connected to RabbitMQ are exported too.

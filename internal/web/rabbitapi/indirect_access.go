@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	routing "github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -37,7 +37,7 @@ func (q *request) authorize(a access.Action, vhost string, t access.Type, name s
 }
 
 func (q *request) denies(a access.Action, vhost, queue string) bool {
-	return q.broker.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
+	return q.broker.Metadata.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
 }
 
 // withoutLogin returns the vhosts of this server that URIs may enter with rights that the server
@@ -60,7 +60,7 @@ func (q *request) mayAdmitGuest(u *client.URI) bool {
 		ip = ip.WithZone("").Unmap()
 		return ip.IsLoopback() || ip.IsUnspecified()
 	}
-	return u.Local() || strings.EqualFold(u.Host, "localhost") || q.broker.User(access.GuestName) != nil
+	return u.Local() || strings.EqualFold(u.Host, "localhost") || q.broker.Metadata.User(access.GuestName) != nil
 }
 
 // authorizeParameter returns why the user may not set a valid parameter.
@@ -111,7 +111,7 @@ func (q *request) authorizeDestination(vhost string, to *shovel.Destination) err
 		return cmp.Or(err, q.authorizeDeclare(vhost, *to.Queue, to.Arguments, to.Predeclared))
 	case to.Exchange != nil:
 		return q.authorizeExchange(access.Produce, vhost, *to.Exchange, to.Key)
-	case !q.broker.AccessSnapshot().PermitsAll(q.user, access.Produce, shard.TenantKey(vhost)):
+	case !q.broker.Metadata.AccessSnapshot().PermitsAll(q.user, access.Produce, shard.TenantKey(vhost)):
 		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", q.user, vhost)
 	}
 	return nil
@@ -123,12 +123,12 @@ func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key
 		return err
 	}
 	if key != nil {
-		return q.broker.AuthorizeKey(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}, *key)
+		return q.broker.Metadata.AuthorizeKey(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}, *key)
 	}
 	limits := func(t access.TopicPermission) bool {
 		return t.Tenant == shard.TenantKey(vhost) && t.Exchange == exchange
 	}
-	if u := q.broker.User(q.user); u == nil || slices.ContainsFunc(u.Topics, limits) {
+	if u := q.broker.Metadata.User(q.user); u == nil || slices.ContainsFunc(u.Topics, limits) {
 		return fmt.Errorf("user '%s' may use only some routing keys at exchange '%s': give the shovel a dest-exchange-key", q.user, exchange)
 	}
 	return nil
@@ -139,7 +139,7 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 	if predeclared {
 		return nil
 	}
-	if q.broker.TopicOf(vhost, queue) == nil {
+	if q.broker.Metadata.TopicOf(vhost, queue) == nil {
 		err = q.authorize(access.Create, vhost, access.Topic, queue)
 	}
 	if v, ok := arguments.Get("x-dead-letter-exchange"); ok {
@@ -159,7 +159,7 @@ func (q *request) authorizeUpstream(p *parameterInfo) error {
 	if err := link.URIs(&uris, fields["uri"], p.Vhost); err != nil {
 		return err
 	}
-	rights := q.broker.AccessSnapshot()
+	rights := q.broker.Metadata.AccessSnapshot()
 	for _, vhost := range q.withoutLogin(uris) {
 		tenant := shard.TenantKey(vhost)
 		lacks := func(a access.Action) bool { return !rights.PermitsAll(q.user, a, tenant) }
@@ -206,7 +206,7 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 // authorizeScope refuses a policy whose pattern covers a name on which the user has a denial,
 // whether or not an object has that name yet.
 func (q *request) authorizeScope(p *policyInfo) error {
-	denials := q.broker.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
+	denials := q.broker.Metadata.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
 	if q.admin || len(denials) == 0 || p.ApplyTo == routing.ToExchanges {
 		return nil
 	}
@@ -223,7 +223,7 @@ func (q *request) authorizeScope(p *policyInfo) error {
 		}
 	}
 	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
-	for t := range q.broker.TopicsOf(p.Vhost) { // a denial may be on another of its names
+	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a denial may be on another of its names
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
 			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
 		}

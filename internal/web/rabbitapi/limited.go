@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
@@ -39,7 +40,7 @@ func (a *api) userLimits(q *request) {
 		return
 	}
 	list := []userLimits{}
-	for _, u := range q.broker.Users() {
+	for _, u := range q.broker.Metadata.Users() {
 		if name := q.r.PathValue("user"); name != "" && name != u.Name {
 			continue
 		}
@@ -52,8 +53,8 @@ func (a *api) userLimits(q *request) {
 
 // limitKey returns the key of the limit that the path names; ok is false if
 // there is nobody to be limited, and the request is answered.
-func (q *request) limitKey() (k broker.ParameterKey, ok bool) {
-	k = broker.ParameterKey{Component: parameter.UserLimits, Tenant: q.r.PathValue("user"), Name: q.r.PathValue("name")}
+func (q *request) limitKey() (k metadata.ParameterKey, ok bool) {
+	k = metadata.ParameterKey{Component: parameter.UserLimits, Tenant: q.r.PathValue("user"), Name: q.r.PathValue("name")}
 	if k.Tenant != "" {
 		return k, q.theUser() != nil
 	}
@@ -84,7 +85,7 @@ func (a *api) deleteLimit(q *request) {
 		return
 	}
 	q.settled(false, func(done func(error)) {
-		q.broker.DeleteParameter(k, func(err error) {
+		q.broker.Metadata.DeleteParameter(k, func(err error) {
 			if errors.Is(err, broker.ErrUnknownParameter) {
 				err = nil
 			}

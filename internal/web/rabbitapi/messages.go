@@ -96,7 +96,7 @@ func (a *api) publish(q *request) {
 		return
 	}
 	name := q.r.PathValue("name")
-	if vhost := q.r.PathValue("vhost"); q.broker.Exchange(vhost, exchangeName(name)) == nil {
+	if vhost := q.r.PathValue("vhost"); q.broker.Metadata.Exchange(vhost, exchangeName(name)) == nil {
 		// RabbitMQ's status, too.
 		fail(q.w, http.StatusBadRequest, "bad_request", "404 NOT_FOUND - no exchange '"+name+"' in vhost '"+vhost+"'")
 		return

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
@@ -75,7 +77,7 @@ const kafkaOffsets = "__consumer_offsets"
 
 // add exports a topic, queue or stream, and reports whether these lists are enough to create
 // it. vhost is what they are to say of its vhost.
-func (o *objects) add(b *broker.Broker, t *broker.Topic, vhost string) (whole bool) {
+func (o *objects) add(b *broker.Broker, t *shard.Topic, vhost string) (whole bool) {
 	if d, own := sqs.DefinitionOf(b.QueueOf(t.Partitions[0])); d != nil && len(t.Partitions) == 1 {
 		o.SQSQueues, whole = append(o.SQSQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
 	}
@@ -97,10 +99,10 @@ type objectID struct{ vhost, name string }
 
 // creating runs create, and notes if that has created the object.
 func (im *importing) creating(vhost, name string, create func() error) error {
-	if !im.broker.Tenant(vhost) {
+	if !im.broker.Metadata.Tenant(vhost) {
 		return fmt.Errorf("there is no vhost '%s'; list it under 'vhosts', or create it with 'polylog vhost create'", vhost)
 	}
-	existed := im.broker.TopicOf(vhost, name) != nil
+	existed := im.broker.Metadata.TopicOf(vhost, name) != nil
 	err := create()
 	if err == nil && !existed {
 		im.created.Store(objectID{vhost, name}, true)
@@ -131,7 +133,7 @@ func (im *importing) define(vhost, name string, d protocolDefinition) error {
 
 // vhostOf is home for the objects of protocols that know no vhosts: leaving it out is usual.
 func (im *importing) vhostOf(vhost string) string {
-	return cmp.Or(im.vhost, vhost, broker.DefaultTenant)
+	return cmp.Or(im.vhost, vhost, metadata.DefaultTenant)
 }
 
 func (x *topicInfo) definition(im *importing) definition {
@@ -143,7 +145,7 @@ func (x *topicInfo) definition(im *importing) definition {
 
 // create creates the topic. displaced allows it a Kafka name other than its own name.
 func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
-	t := broker.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
+	t := metadata.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
 	if x.Partitions != nil {
 		t.Partitions = *x.Partitions
 	}
@@ -151,14 +153,14 @@ func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
 		return errors.New("partitions is 0; give at least 1, or leave it out for the server's default")
 	}
 	if displaced {
-		if err := wait(func(done func(error)) { b.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
+		if err := wait(func(done func(error)) { b.Metadata.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
 			return err
 		}
 	}
 	err := wait(func(done func(error)) {
-		b.CreateTopics([]broker.NewTopic{t}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+		b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
-	has := b.TopicOf(x.Vhost, x.Name)
+	has := b.Metadata.TopicOf(x.Vhost, x.Name)
 	switch {
 	case !errors.Is(err, broker.ErrTopicExists) || has == nil:
 		return err
@@ -175,7 +177,7 @@ func (x *sqsInfo) definition(im *importing) definition {
 	what := called("SQS queue", d.Name, d.Tenant)
 	return definition{what, func() error {
 		moved := im.vhost != "" && d.MoveRedriveSources()
-		if err := wait(func(done func(error)) { im.broker.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
+		if err := wait(func(done func(error)) { im.broker.Metadata.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
 			return fmt.Errorf("its Kafka name is taken: %w", err)
 		}
 		if err := im.define(d.Tenant, d.Name, d); err != nil {
@@ -197,7 +199,7 @@ func (x *kinesisInfo) definition(im *importing) definition {
 	what := called("Kinesis stream", x.Name, x.Tenant)
 	return definition{what, func() error {
 		err := im.define(x.Tenant, x.Name, &x.Definition)
-		if t := im.broker.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
+		if t := im.broker.Metadata.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
 			im.note(what, passed{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
 				"its shards are all open and end with number %d", len(t.Partitions)-1)})
 		}

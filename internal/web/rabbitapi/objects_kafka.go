@@ -9,8 +9,10 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // This file has the definitions of what only Kafka knows of other protocols' objects: their
@@ -40,22 +42,22 @@ type topicConfigInfo struct {
 
 // kafkaNameOf returns an object's Kafka name, "" if it has none. displaced means that it would
 // have another if no other object had taken that.
-func kafkaNameOf(b *broker.Broker, t *broker.Topic) (name string, displaced bool) {
+func kafkaNameOf(b *broker.Broker, t *shard.Topic) (name string, displaced bool) {
 	if t.Hidden && t.Spelled == nil {
 		return "", false
 	}
-	if seen := b.TopicByID(t.UUID); seen != nil {
+	if seen := b.Metadata.TopicByID(t.UUID); seen != nil {
 		name = seen.Name
 	}
 	return name, name != topic.Spelling(t.Name)
 }
 
 // addKafka exports an object's Kafka name and topic settings, unless creating it yields them.
-func (o *objects) addKafka(b *broker.Broker, t *broker.Topic, vhost string) {
+func (o *objects) addKafka(b *broker.Broker, t *shard.Topic, vhost string) {
 	if name, displaced := kafkaNameOf(b, t); displaced {
 		o.KafkaNames = append(o.KafkaNames, kafkaNameInfo{t.Name, name})
 	}
-	if altered := b.AlteredConfig(t); len(altered) > 0 {
+	if altered := b.Metadata.AlteredConfig(t); len(altered) > 0 {
 		o.TopicConfigs = append(o.TopicConfigs, topicConfigInfo{t.Name, vhost, textsOf(altered)})
 	}
 }
@@ -75,7 +77,7 @@ func (im *importing) readKafkaNames(text json.RawMessage) {
 	}
 	im.displaced = map[objectID]*displacedObject{}
 	for _, x := range list {
-		im.displaced[objectID{broker.DefaultTenant, x.Name}] = &displacedObject{kafkaNameInfo: x}
+		im.displaced[objectID{metadata.DefaultTenant, x.Name}] = &displacedObject{kafkaNameInfo: x}
 	}
 }
 
@@ -113,8 +115,8 @@ func (im *importing) makeDisplaced() {
 // reportDisplaced names the new objects that did not get their usual Kafka names although
 // kafka_names does not list them.
 func (im *importing) reportDisplaced() {
-	for t := range im.broker.TopicsOf(broker.DefaultTenant) {
-		id := objectID{broker.DefaultTenant, t.Name}
+	for t := range im.broker.Metadata.TopicsOf(metadata.DefaultTenant) {
+		id := objectID{metadata.DefaultTenant, t.Name}
 		name, displaced := kafkaNameOf(im.broker, t)
 		if !displaced || !im.hasCreated(id) || im.displaced[id] != nil {
 			continue
@@ -130,11 +132,11 @@ func (im *importing) reportDisplaced() {
 func (x *kafkaNameInfo) definition(im *importing) definition {
 	vhost := im.vhostOf("")
 	return definition{called("Kafka name of", x.Name, vhost), func() error {
-		t := im.broker.TopicOf(vhost, x.Name)
+		t := im.broker.Metadata.TopicOf(vhost, x.Name)
 		switch {
 		case t == nil:
 			return errNoSuchObject
-		case vhost != broker.DefaultTenant: // no object has a Kafka name there
+		case vhost != metadata.DefaultTenant: // no object has a Kafka name there
 			return nil
 		}
 		if name, _ := kafkaNameOf(im.broker, t); name != x.KafkaName {
@@ -149,24 +151,24 @@ var errNoSuchObject = errors.New("there is no such topic, queue or stream")
 func (x *topicConfigInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	return definition{called("topic settings of", x.Name, x.Vhost), func() error {
-		t := im.broker.TopicOf(x.Vhost, x.Name)
+		t := im.broker.Metadata.TopicOf(x.Vhost, x.Name)
 		switch {
 		case t == nil:
 			return errNoSuchObject
 		case !im.hasCreated(objectID{x.Vhost, x.Name}):
-			return kept(compareConfig(slices.Concat(t.Config, im.broker.AlteredConfig(t)), x.Config.config()))
+			return kept(compareConfig(slices.Concat(t.Config, im.broker.Metadata.AlteredConfig(t)), x.Config.config()))
 		}
-		alter := broker.AlterTopic{UUID: t.UUID}
+		alter := metadata.AlterTopic{UUID: t.UUID}
 		for _, c := range x.Config.config() {
-			alter.Changes = append(alter.Changes, broker.ConfigChange{Name: c.Name, Op: broker.ConfigSet, Value: c.Value})
+			alter.Changes = append(alter.Changes, metadata.ConfigChange{Name: c.Name, Op: metadata.ConfigSet, Value: c.Value})
 		}
 		return wait(func(done func(error)) {
-			im.broker.AlterTopics([]broker.AlterTopic{alter}, false, func(r []broker.TopicResult) { done(r[0].Err) })
+			im.broker.Metadata.AlterTopics([]metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 		})
 	}}
 }
 
-func textsOf(config []broker.Config) texts {
+func textsOf(config []metadata.Config) texts {
 	t := texts{}
 	for _, c := range config {
 		t[c.Name] = c.Value
@@ -175,15 +177,15 @@ func textsOf(config []broker.Config) texts {
 }
 
 // config returns the texts as topic settings, sorted by name.
-func (t texts) config() (config []broker.Config) {
+func (t texts) config() (config []metadata.Config) {
 	for _, name := range slices.Sorted(maps.Keys(t)) {
-		config = append(config, broker.Config{Name: name, Value: t[name]})
+		config = append(config, metadata.Config{Name: name, Value: t[name]})
 	}
 	return config
 }
 
 // compareConfig returns an error that wraps broker.ErrNotEquivalent if a wanted setting is missing.
-func compareConfig(has, wanted []broker.Config) error {
+func compareConfig(has, wanted []metadata.Config) error {
 	for _, c := range wanted {
 		if !slices.Contains(has, c) {
 			return fmt.Errorf("%w: its %s is not set to %s", broker.ErrNotEquivalent, c.Name, c.Value)

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -27,7 +29,7 @@ type redisInfo struct {
 }
 
 // addRedis exports the partitions of a topic or stream that have groups or settings of Redis.
-func (o *objects) addRedis(surveyed map[*broker.Partition]broker.CursorStream, t *broker.Topic, vhost string) {
+func (o *objects) addRedis(surveyed map[*shard.Partition]redisgroups.Stream, t *shard.Topic, vhost string) {
 	for _, p := range t.Partitions {
 		s, ok := surveyed[p]
 		if !ok {
@@ -49,9 +51,9 @@ func (o *objects) addRedis(surveyed map[*broker.Partition]broker.CursorStream, t
 }
 
 // surveyRedis returns the groups and settings of all streams that have any.
-func surveyRedis(b *broker.Broker) (all map[*broker.Partition]broker.CursorStream, err error) {
+func surveyRedis(b *broker.Broker) (all map[*shard.Partition]redisgroups.Stream, err error) {
 	err = wait(func(done func(error)) {
-		b.SurveyStreams(func(found map[*broker.Partition]broker.CursorStream, err error) { all = found; done(err) })
+		b.RedisGroups.SurveyStreams(func(found map[*shard.Partition]redisgroups.Stream, err error) { all = found; done(err) })
 	})
 	return all, err
 }
@@ -62,7 +64,7 @@ func (x *redisInfo) definition(im *importing) definition {
 		if x.IdmpDuration < 0 || x.IdmpDuration > redisstream.MaxWindowSeconds || x.IdmpMaxSize < 0 || x.IdmpMaxSize > redisstream.MaxWindowSize {
 			return fmt.Errorf("idmp_duration is at most %d, and idmp_maxsize at most %d", redisstream.MaxWindowSeconds, redisstream.MaxWindowSize)
 		}
-		var p *broker.Partition
+		var p *shard.Partition
 		err := im.creating(x.Vhost, x.Name, func() (err error) {
 			p, err = x.partition(im.broker)
 			return err
@@ -85,11 +87,11 @@ func (x *redisInfo) definition(im *importing) definition {
 
 // partition returns the partition that the definition is about, and creates the stream if
 // there is none.
-func (x *redisInfo) partition(b *broker.Broker) (*broker.Partition, error) {
-	t := b.TopicOf(x.Vhost, x.Name)
+func (x *redisInfo) partition(b *broker.Broker) (*shard.Partition, error) {
+	t := b.Metadata.TopicOf(x.Vhost, x.Name)
 	if t == nil && x.Partition == 0 {
 		err := wait(func(done func(error)) {
-			b.CreateStream(x.Vhost, x.Name, func(created *broker.Topic, err error) { t = created; done(err) })
+			b.CreateStream(x.Vhost, x.Name, func(created *shard.Topic, err error) { t = created; done(err) })
 		})
 		if err != nil {
 			return nil, err
@@ -105,13 +107,13 @@ func (x *redisInfo) partition(b *broker.Broker) (*broker.Partition, error) {
 }
 
 // configure sets the window of idempotent producers, unless the stream has been given one.
-func (x *redisInfo) configure(b *broker.Broker, p *broker.Partition) error {
+func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 {
 		return nil
 	}
 	var has redisstream.Window
 	err := wait(func(done func(error)) {
-		b.ViewCursors(p, func(v broker.CursorView) { has = v.State.Stream(p.ID()).Window }, done)
+		b.RedisGroups.ViewCursors(p, func(v redisgroups.View) { has = v.State.Stream(p.ID()).Window }, done)
 	})
 	if errors.Is(err, redisstream.ErrUnknown) { // this node's replica has yet to create the stream
 		has, err = redisstream.DefaultWindow(), nil
@@ -126,6 +128,6 @@ func (x *redisInfo) configure(b *broker.Broker, p *broker.Partition) error {
 	}
 }
 
-func proposeCursor(b *broker.Broker, p *broker.Partition, c redisstream.Command) error {
-	return wait(func(done func(error)) { b.ProposeCursor(p, nil, c, func(_ any, err error) { done(err) }) })
+func proposeCursor(b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
+	return wait(func(done func(error)) { b.RedisGroups.ProposeCursor(p, nil, c, func(_ any, err error) { done(err) }) })
 }

@@ -118,7 +118,7 @@ func TestDefinitionsSayWhatTheyCannotCreate(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", c.definitions, left, c.why)
 		}
 	}
-	if b := m.node.Broker(); b.TopicOf("", "v") != nil || b.Queue("", "q").Settings().Age != 0 {
+	if b := m.node.Broker(); b.Metadata.TopicOf("", "v") != nil || b.Queue("", "q").Settings().Age != 0 {
 		t.Error("a refused definition has had an effect")
 	}
 }
@@ -145,7 +145,7 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	}
 	kafkaName := func(m *managed, name string) string {
 		b := m.node.Broker()
-		return b.TopicByID(b.TopicOf("", name).UUID).Name
+		return b.Metadata.TopicByID(b.Metadata.TopicOf("", name).UUID).Name
 	}
 	for _, name := range []string{"ann.b@x", "ann+b@x", "ann.b.x", "k:1", "k.1"} {
 		if got, want := kafkaName(to, name), kafkaName(from, name); got != want {
@@ -190,7 +190,7 @@ func TestImportLeavesNoObjectWithoutItsKafkaName(t *testing.T) {
 	m.imported("/api/definitions", definitions)
 	b := m.node.Broker()
 	for _, name := range []string{"a:b", "a+b", "c:fifo", "c.fifo", "d:e", "d+e"} {
-		if x := b.TopicOf("", name); x == nil || b.TopicByID(x.UUID) == nil {
+		if x := b.Metadata.TopicOf("", name); x == nil || b.Metadata.TopicByID(x.UUID) == nil {
 			t.Errorf("Kafka clients do not see %s", name)
 		}
 	}

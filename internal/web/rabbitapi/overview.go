@@ -34,10 +34,10 @@ func (a *api) overview(q *request) {
 	objects := map[string]int{"connections": 0, "channels": 0, "consumers": 0, "exchanges": 0, "queues": 0}
 	tenants, _ := q.tenants()
 	for _, vhost := range tenants {
-		for range q.broker.Exchanges(vhost) {
+		for range q.broker.Metadata.Exchanges(vhost) {
 			objects["exchanges"]++
 		}
-		for queue := range q.broker.Queues(vhost) {
+		for queue := range q.broker.ListQueues(vhost) {
 			s := queue.Stats()
 			totals.add(s)
 			objects["queues"]++
@@ -52,7 +52,7 @@ func (a *api) overview(q *request) {
 	past := a.rates.of("", now)
 	q.answer(map[string]any{
 		"management_version": amqp.DefaultVersion, "rabbitmq_version": amqp.DefaultVersion,
-		"product_name": "Polylog", "product_version": a.node.Version(), "cluster_name": q.broker.ClusterName(), "node": amqp.NodeName(q.broker),
+		"product_name": "Polylog", "product_version": a.node.Version(), "cluster_name": q.broker.Metadata.ClusterName(), "node": amqp.NodeName(q.broker),
 		"erlang_version": "", "erlang_full_version": runtime.Version(), "rates_mode": "basic", "sample_retention_policies": retention,
 		"exchange_types": exchangeTypes(), "queue_totals": queueTotalsOf(totals, past.totals(ageOf(q.r, lengths))), "object_totals": objects, "message_stats": past.stats(firstMessage, messageNames, now, ageOf(q.r, messageRates)),
 		"churn_rates": past.stats(firstChurn, churnNames, now, ageOf(q.r, messageRates)),
@@ -125,7 +125,7 @@ func (a *api) listeners(b *broker.Broker) []listener {
 }
 
 func (a *api) whoami(q *request) {
-	u := q.broker.User(q.user)
+	u := q.broker.Metadata.User(q.user)
 	if u == nil {
 		q.notFound()
 		return

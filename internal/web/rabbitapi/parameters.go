@@ -10,10 +10,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
-	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
@@ -61,7 +62,7 @@ func (p *parameterInfo) judge() (vhosts []string, err error) {
 // parameter, as in RabbitMQ.
 func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	all := []parameterInfo{}
-	for _, p := range b.Parameters() {
+	for _, p := range b.Metadata.Parameters() {
 		vhost := tenantName(p.Tenant)
 		switch p.Component {
 		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata:
@@ -86,7 +87,7 @@ func (p *parameterInfo) put(b *broker.Broker) (created bool, err error) {
 		created = len(limitsOf(b, p.Component, p.Vhost)) == 0
 		return created, p.putLimits(b)
 	}
-	return putParameter(b, broker.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
+	return putParameter(b, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
 }
 
 // putLimits sets all limits of a vhost, and takes those away that are not there.
@@ -102,23 +103,23 @@ func (p *parameterInfo) putLimits(b *broker.Broker) error {
 func setLimits(b *broker.Broker, component, whose string, value map[string]json.RawMessage) error {
 	for name := range limitsOf(b, component, whose) {
 		if _, stays := value[name]; !stays {
-			k := broker.ParameterKey{Component: component, Tenant: whose, Name: name}
-			if err := wait(func(done func(error)) { b.DeleteParameter(k, done) }); err != nil {
+			k := metadata.ParameterKey{Component: component, Tenant: whose, Name: name}
+			if err := wait(func(done func(error)) { b.Metadata.DeleteParameter(k, done) }); err != nil {
 				return err
 			}
 		}
 	}
 	for name, text := range value {
-		if _, err := putParameter(b, broker.ParameterKey{Component: component, Tenant: whose, Name: name}, text); err != nil {
+		if _, err := putParameter(b, metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func putParameter(b *broker.Broker, k broker.ParameterKey, value json.RawMessage) (created bool, err error) {
+func putParameter(b *broker.Broker, k metadata.ParameterKey, value json.RawMessage) (created bool, err error) {
 	err = wait(func(done func(error)) {
-		b.PutParameter(&broker.Parameter{Key: k, Value: value}, func(is bool, err error) {
+		b.Metadata.PutParameter(&metadata.Parameter{Key: k, Value: value}, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -130,7 +131,7 @@ func putParameter(b *broker.Broker, k broker.ParameterKey, value json.RawMessage
 func limitsOf(b *broker.Broker, component, whose string) map[string]json.RawMessage {
 	value := map[string]json.RawMessage{}
 	for _, name := range []string{parameter.MaxConnections, parameter.MaxChannels, parameter.MaxQueues} {
-		if v := b.Parameter(broker.ParameterKey{Component: component, Tenant: whose, Name: name}); v != nil {
+		if v := b.Metadata.Parameter(metadata.ParameterKey{Component: component, Tenant: whose, Name: name}); v != nil {
 			value[name] = v
 		}
 	}
@@ -230,8 +231,8 @@ func (a *api) deleteParameter(q *request) {
 	case p.Component == parameter.TenantLimits:
 		q.settled(false, func(done func(error)) { done(setLimits(q.broker, p.Component, p.Vhost, nil)) })
 	default:
-		k := broker.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}
-		q.settled(false, func(done func(error)) { q.broker.DeleteParameter(k, done) })
+		k := metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}
+		q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
 	}
 }
 
@@ -248,7 +249,7 @@ const clusterIDParameter = "internal_cluster_id"
 func globals(b *broker.Broker) []globalInfo {
 	id, _ := json.Marshal("rabbitmq-cluster-id-" + uuid.UUID(b.ClusterID()).String())
 	all := []globalInfo{{clusterIDParameter, id}}
-	for _, p := range b.Parameters() {
+	for _, p := range b.Metadata.Parameters() {
 		if p.Component == parameter.Global {
 			all = append(all, globalInfo{p.Name, p.Value})
 		}
@@ -288,12 +289,12 @@ func (a *api) putGlobalParameter(q *request) {
 }
 
 func (g *globalInfo) put(b *broker.Broker) (created bool, err error) {
-	return putParameter(b, broker.ParameterKey{Component: parameter.Global, Name: g.Name}, g.Value)
+	return putParameter(b, metadata.ParameterKey{Component: parameter.Global, Name: g.Name}, g.Value)
 }
 
 func (a *api) deleteGlobalParameter(q *request) {
-	k := broker.ParameterKey{Component: parameter.Global, Name: q.r.PathValue("name")}
-	err := wait(func(done func(error)) { q.broker.DeleteParameter(k, done) })
+	k := metadata.ParameterKey{Component: parameter.Global, Name: q.r.PathValue("name")}
+	err := wait(func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
 	switch {
 	case errors.Is(err, broker.ErrUnknownParameter):
 		q.notFound()
@@ -304,7 +305,9 @@ func (a *api) deleteGlobalParameter(q *request) {
 	}
 }
 
-func (a *api) clusterName(q *request) { q.answer(map[string]string{"name": q.broker.ClusterName()}) }
+func (a *api) clusterName(q *request) {
+	q.answer(map[string]string{"name": q.broker.Metadata.ClusterName()})
+}
 
 func (a *api) putClusterName(q *request) {
 	var body struct{ Name string }
@@ -314,5 +317,5 @@ func (a *api) putClusterName(q *request) {
 	if q.lacks(map[string]bool{"name": body.Name != ""}) {
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.SetClusterName(body.Name, done) })
+	q.settled(false, func(done func(error)) { q.broker.Metadata.SetClusterName(body.Name, done) })
 }

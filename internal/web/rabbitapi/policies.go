@@ -2,7 +2,9 @@ package rabbitapi
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // policyInfo is a policy, in answers and in definitions.
@@ -19,8 +21,8 @@ type policyInfo struct {
 func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo {
 	all := []policyInfo{}
 	for _, vhost := range vhosts {
-		answered := make(chan []*broker.Policy, 1)
-		b.Policies(vhost, operator, func(found []*broker.Policy) { answered <- found })
+		answered := make(chan []*metadata.Policy, 1)
+		b.Metadata.Policies(vhost, operator, func(found []*metadata.Policy) { answered <- found })
 		for _, p := range <-answered {
 			all = append(all, policyInfo{vhost, p.Name, p.Pattern, p.ApplyTo, object(wire.Table(p.Definition)), p.Priority})
 		}
@@ -37,11 +39,11 @@ func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err err
 	if p.ApplyTo == "" {
 		p.ApplyTo = "all"
 	}
-	policy := &broker.Policy{
-		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: broker.Table(t),
+	policy := &metadata.Policy{
+		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
 	}
 	err = wait(func(done func(error)) {
-		b.PutPolicy(policy, func(is bool, err error) {
+		b.Metadata.PutPolicy(policy, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -100,7 +102,7 @@ func (s policySet) put(_ *api, q *request) {
 
 func (s policySet) remove(_ *api, q *request) {
 	if p := s.find(q); p != nil && !q.forbidden(q.authorizeScope(p)) {
-		q.settled(false, func(done func(error)) { q.broker.DeletePolicy(p.Vhost, p.Name, s.operator, done) })
+		q.settled(false, func(done func(error)) { q.broker.Metadata.DeletePolicy(p.Vhost, p.Name, s.operator, done) })
 	}
 }
 

@@ -7,8 +7,11 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // queueInfo is what a queue was declared as, in answers and in definitions.
@@ -76,7 +79,7 @@ type replicas struct {
 	Dying   int64    `json:"messages_dlx"`
 }
 
-func describeQueue(queue *broker.Queue) (info queueInfo, exclusive, declared bool) {
+func describeQueue(queue *queues.Queue) (info queueInfo, exclusive, declared bool) {
 	d := queue.Definition()
 	if d == nil {
 		return info, false, false
@@ -93,15 +96,15 @@ func (x *queueInfo) declare(b *broker.Broker) error {
 	if err != nil {
 		return err
 	}
-	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: broker.Table(args)}
+	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: route.Table(args)}
 	spec.NeedsKafkaName = true
 	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
 		return err
 	}
-	return wait(func(done func(error)) { b.DeclareQueue(spec, func(_ *broker.Queue, _ bool, err error) { done(err) }) })
+	return wait(func(done func(error)) { b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { done(err) }) })
 }
 
-func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *broker.Queue) (queueState, bool) {
+func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) (queueState, bool) {
 	info, exclusive, ok := describeQueue(queue)
 	if !ok {
 		return queueState{}, false
@@ -127,9 +130,9 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *broker.Queue) 
 }
 
 // governed notes which policies apply to queues.
-func governed(b *broker.Broker, queues []*broker.Queue, states []queueState) {
+func governed(b *broker.Broker, queues []*queues.Queue, states []queueState) {
 	answered := make(chan struct{})
-	b.PoliciesOf(queues, func(user, operator []*broker.Policy) {
+	b.PoliciesOf(queues, func(user, operator []*metadata.Policy) {
 		for i := range states {
 			s := &states[i]
 			s.Effective = map[string]any{}
@@ -163,23 +166,23 @@ func (a *api) queues(q *request) {
 	if !ok {
 		return
 	}
-	l := listing[*broker.Queue, queueState]{
-		name:   (*broker.Queue).Name,
-		column: func(path string, all []*broker.Queue) ([]any, bool) { return a.queueColumn(q.broker, path, all) },
-		make:   func(some []*broker.Queue) []queueState { return a.showQueues(q, some) },
+	l := listing[*queues.Queue, queueState]{
+		name:   (*queues.Queue).Name,
+		column: func(path string, all []*queues.Queue) ([]any, bool) { return a.queueColumn(q.broker, path, all) },
+		make:   func(some []*queues.Queue) []queueState { return a.showQueues(q, some) },
 	}
 	for _, vhost := range vhosts {
-		l.all = slices.AppendSeq(l.all, q.broker.Queues(vhost))
+		l.all = slices.AppendSeq(l.all, q.broker.ListQueues(vhost))
 	}
 	l.answer(q)
 }
 
 // showQueues describes queues, without those that are gone. The policies are looked up a
 // few at a time: others wait for that.
-func (a *api) showQueues(q *request, queues []*broker.Queue) []queueState {
-	states := make([]queueState, 0, len(queues))
-	for some := range slices.Chunk(queues, governedAtOnce) {
-		first, shown := len(states), make([]*broker.Queue, 0, len(some))
+func (a *api) showQueues(q *request, matching []*queues.Queue) []queueState {
+	states := make([]queueState, 0, len(matching))
+	for some := range slices.Chunk(matching, governedAtOnce) {
+		first, shown := len(states), make([]*queues.Queue, 0, len(some))
 		for _, queue := range some {
 			if s, ok := a.showQueue(q.r, q.broker, queue); ok {
 				states, shown = append(states, s), append(shown, queue)
@@ -191,9 +194,9 @@ func (a *api) showQueues(q *request, queues []*broker.Queue) []queueState {
 }
 
 // queueColumn returns a field of queues, if it is one that tools sort by.
-func (a *api) queueColumn(b *broker.Broker, path string, all []*broker.Queue) (values []any, ok bool) {
+func (a *api) queueColumn(b *broker.Broker, path string, all []*queues.Queue) (values []any, ok bool) {
 	if path != "policy" && path != "operator_policy" {
-		return column(all, func(queue *broker.Queue) (any, bool) { return a.queueField(queue, path) })
+		return column(all, func(queue *queues.Queue) (any, bool) { return a.queueField(queue, path) })
 	}
 	for some := range slices.Chunk(all, governedAtOnce) {
 		states := make([]queueState, len(some))
@@ -205,7 +208,7 @@ func (a *api) queueColumn(b *broker.Broker, path string, all []*broker.Queue) (v
 	return values, true
 }
 
-func (a *api) queueField(queue *broker.Queue, path string) (v any, ok bool) {
+func (a *api) queueField(queue *queues.Queue, path string) (v any, ok bool) {
 	if v, ok = declaredField(queue, path); ok {
 		return v, true
 	}
@@ -243,7 +246,7 @@ func (a *api) queueField(queue *broker.Queue, path string) (v any, ok bool) {
 }
 
 // declaredField returns a field that says what a queue was declared as.
-func declaredField(queue *broker.Queue, path string) (v any, ok bool) {
+func declaredField(queue *queues.Queue, path string) (v any, ok bool) {
 	switch path {
 	case "name":
 		return queue.Name(), true
@@ -270,7 +273,7 @@ func declaredField(queue *broker.Queue, path string) (v any, ok bool) {
 }
 
 // typeOf returns the type of a queue.
-func typeOf(d *broker.QueueDefinition) string {
+func typeOf(d *queues.QueueDefinition) string {
 	if v, ok := d.Arguments.Lookup("x-queue-type"); ok {
 		if t, ok := v.Text(); ok {
 			return t
@@ -280,7 +283,7 @@ func typeOf(d *broker.QueueDefinition) string {
 }
 
 // named returns the queue of the path; without one it has answered.
-func (q *request) named() *broker.Queue {
+func (q *request) named() *queues.Queue {
 	queue := q.broker.Queue(q.r.PathValue("vhost"), q.r.PathValue("name"))
 	if queue == nil {
 		q.notFound()
@@ -299,7 +302,7 @@ func (a *api) queue(q *request) {
 		return
 	}
 	one := []queueState{s}
-	governed(q.broker, []*broker.Queue{queue}, one)
+	governed(q.broker, []*queues.Queue{queue}, one)
 	s = one[0]
 	details := []consumerInfo{}
 	if s.Consumers > 0 { // else no connection has to be asked

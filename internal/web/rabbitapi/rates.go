@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/server"
 )
@@ -19,7 +20,7 @@ type queueTotals struct {
 	Unacked  int64 `json:"messages_unacknowledged"`
 }
 
-func (t *queueTotals) add(s broker.QueueStats) {
+func (t *queueTotals) add(s queues.QueueStats) {
 	t.Ready += s.Ready
 	t.Unacked += s.Unacked
 	t.Messages += s.Ready + s.Unacked
@@ -69,7 +70,7 @@ var (
 // numbers are those of an object at one moment.
 type numbers []int64
 
-func queueNumbers(s broker.QueueStats) numbers {
+func queueNumbers(s queues.QueueStats) numbers {
 	return numbers{
 		s.Ready + s.Unacked, s.Ready, s.Unacked,
 		s.Published, s.Delivered, s.Delivered, s.Redelivered, s.Settled,
@@ -98,7 +99,7 @@ func vhostNumbers(t queueTotals, c amqp.Counts) numbers {
 // serverNumbers are those of totalNames, messageNames, churnNames and nodeNames.
 func (s *sampler) serverNumbers(b *broker.Broker, t queueTotals, c amqp.Counts) numbers {
 	n := append(numbers{t.Messages, t.Ready, t.Unacked}, messageNumbers(c)...)
-	created, deleted := b.QueueChurn()
+	created, deleted := b.Metadata.QueueChurn()
 	n = append(n, c.ConnectionsOpened, c.ConnectionsClosed, c.ChannelsOpened, c.ChannelsClosed, c.Declared, created, deleted)
 	m, h := processNow(), b.Health()
 	return append(n, m.files, c.Connections, int64(h.Memory.Used), int64(h.Free), m.goroutines)
@@ -270,9 +271,9 @@ func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 	}
 	var all queueTotals
 	counts := s.countsByVhost()
-	for tenant := range b.Tenants() {
+	for tenant := range b.Metadata.Tenants() {
 		var own queueTotals
-		for q := range b.Queues(tenant) {
+		for q := range b.ListQueues(tenant) {
 			stats := q.Stats()
 			all.add(stats)
 			own.add(stats)
@@ -283,7 +284,7 @@ func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 		if len(next) < maxRated {
 			take(vhostSeries(tenant), vhostNumbers(own, counts[tenant]))
 		}
-		for x := range b.Exchanges(tenant) {
+		for x := range b.Metadata.Exchanges(tenant) {
 			if n := exchangeNumbers(s.exchange(tenant, x.Name)); len(next) < maxRated && n[0] > 0 {
 				take(exchangeSeries(tenant, x.Name), n)
 			}

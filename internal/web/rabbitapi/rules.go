@@ -84,14 +84,14 @@ func (x *ruleInfo) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
-		return wait(func(done func(error)) { im.broker.PutRules([]access.Rule{r}, done) })
+		return wait(func(done func(error)) { im.broker.Metadata.PutRules([]access.Rule{r}, done) })
 	}}
 }
 
 // allRules returns the rules that no permission stands for.
 func allRules(b *broker.Broker) []ruleInfo {
 	var list []ruleInfo
-	for _, r := range b.OwnRules() {
+	for _, r := range b.Metadata.OwnRules() {
 		list = append(list, ruleInfo{DescribeRule(r)})
 	}
 	return list

@@ -3,10 +3,10 @@ package rabbitapi
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
 // shovelInfo is what a shovel does. URIs are without name and password.
@@ -88,8 +88,8 @@ func (a *api) shovel(q *request) {
 }
 
 func (a *api) deleteShovel(q *request) {
-	k := broker.ParameterKey{Component: shovel.Component, Tenant: q.r.PathValue("vhost"), Name: q.r.PathValue("name")}
-	q.settled(false, func(done func(error)) { q.broker.DeleteParameter(k, done) })
+	k := metadata.ParameterKey{Component: shovel.Component, Tenant: q.r.PathValue("vhost"), Name: q.r.PathValue("name")}
+	q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
 }
 
 func (a *api) restartShovel(q *request) {

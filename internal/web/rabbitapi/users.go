@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -46,8 +47,8 @@ func describeUser(b *broker.Broker, u *access.User) userInfo {
 }
 
 // spec reads what a request, or a definition, says of a user.
-func (u *userInfo) spec(name string) (*broker.UserSpec, error) {
-	s := &broker.UserSpec{Name: name, Tags: tagList(u.Tags)}
+func (u *userInfo) spec(name string) (*metadata.UserSpec, error) {
+	s := &metadata.UserSpec{Name: name, Tags: tagList(u.Tags)}
 	for _, v := range u.Scram {
 		for _, m := range []access.Mechanism{access.ScramSHA256, access.ScramSHA512} {
 			if m.String() == v.Mechanism {
@@ -83,9 +84,9 @@ func (u *userInfo) load(b *broker.Broker) error {
 	return setLimits(b, parameter.UserLimits, u.Name, u.Limits)
 }
 
-func putUser(b *broker.Broker, s *broker.UserSpec) (created bool, err error) {
+func putUser(b *broker.Broker, s *metadata.UserSpec) (created bool, err error) {
 	err = wait(func(done func(error)) {
-		b.PutUser(s, func(is bool, err error) {
+		b.Metadata.PutUser(s, func(is bool, err error) {
 			created = is
 			done(err)
 		})
@@ -95,7 +96,7 @@ func putUser(b *broker.Broker, s *broker.UserSpec) (created bool, err error) {
 
 func (a *api) users(q *request) {
 	list := []userInfo{}
-	for _, u := range q.broker.Users() {
+	for _, u := range q.broker.Metadata.Users() {
 		list = append(list, describeUser(q.broker, u))
 	}
 	rows(q, list)
@@ -103,7 +104,7 @@ func (a *api) users(q *request) {
 
 func (a *api) usersWithoutPermissions(q *request) {
 	list := []userInfo{}
-	for _, u := range q.broker.Users() {
+	for _, u := range q.broker.Metadata.Users() {
 		if len(u.Permissions) == 0 {
 			list = append(list, describeUser(q.broker, u))
 		}
@@ -118,7 +119,7 @@ func (a *api) deleteUsers(q *request) {
 		return
 	}
 	for _, name := range body.Users {
-		if q.broker.User(name) == nil {
+		if q.broker.Metadata.User(name) == nil {
 			fail(q.w, http.StatusBadRequest, "bad_request", "no_such_user: "+name)
 			return
 		}
@@ -132,7 +133,7 @@ func (a *api) deleteUsers(q *request) {
 
 // theUser returns the user of the path; without one it has answered.
 func (q *request) theUser() *access.User {
-	u := q.broker.User(q.r.PathValue("user"))
+	u := q.broker.Metadata.User(q.r.PathValue("user"))
 	if u == nil {
 		q.notFound()
 	}
@@ -156,7 +157,7 @@ func (a *api) putUser(q *request) {
 	}
 	spec, err := body.spec(q.r.PathValue("user"))
 	if err == nil && body.Password == nil && body.Hash == "" {
-		spec.KeepPassword = q.broker.User(spec.Name) != nil
+		spec.KeepPassword = q.broker.Metadata.User(spec.Name) != nil
 	}
 	if err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
@@ -183,7 +184,7 @@ func (a *api) deleteUser(q *request) {
 
 // dropUser deletes a user and closes the user's connections.
 func (a *api) dropUser(b *broker.Broker, name string) error {
-	if err := wait(func(done func(error)) { b.DeleteUser(name, done) }); err != nil {
+	if err := wait(func(done func(error)) { b.Metadata.DeleteUser(name, done) }); err != nil {
 		return err
 	}
 	if s := a.node.AMQP(); s != nil {
@@ -207,14 +208,14 @@ type permissionInfo struct {
 // there.
 func tenantName(tenant string) string {
 	if tenant == "" {
-		return broker.DefaultTenant
+		return metadata.DefaultTenant
 	}
 	return tenant
 }
 
 func allPermissions(b *broker.Broker) []permissionInfo {
 	list := []permissionInfo{}
-	for _, u := range b.Users() {
+	for _, u := range b.Metadata.Users() {
 		for _, p := range u.Permissions {
 			list = append(list, permissionInfo{u.Name, tenantName(p.Tenant), p.Configure.String(), p.Write.String(), p.Read.String(), nil})
 		}
@@ -227,15 +228,15 @@ func allPermissions(b *broker.Broker) []permissionInfo {
 // rules that add to it. A user who has rules alone has a permission for nothing.
 func permissionsAndRules(b *broker.Broker) []permissionInfo {
 	list := allPermissions(b)
-	for _, u := range b.Users() {
-		rules := b.RulesOf(u.Name)
+	for _, u := range b.Metadata.Users() {
+		rules := b.Metadata.RulesOf(u.Name)
 		if len(rules) == 0 {
 			continue
 		}
-		i := slices.IndexFunc(list, func(p permissionInfo) bool { return p.User == u.Name && p.Vhost == broker.DefaultTenant })
+		i := slices.IndexFunc(list, func(p permissionInfo) bool { return p.User == u.Name && p.Vhost == metadata.DefaultTenant })
 		if i < 0 {
 			i = 0
-			list = slices.Insert(list, i, permissionInfo{User: u.Name, Vhost: broker.DefaultTenant})
+			list = slices.Insert(list, i, permissionInfo{User: u.Name, Vhost: metadata.DefaultTenant})
 		}
 		for _, r := range rules {
 			list[i].Rules = append(list[i].Rules, r.String())
@@ -284,8 +285,8 @@ func (a *api) permission(q *request) {
 // both returns the user and the vhost of the path; without them it has
 // answered.
 func (q *request) both() (user, vhost string, ok bool) {
-	u, vhost := q.broker.User(q.r.PathValue("user")), q.r.PathValue("vhost")
-	if u == nil || !q.broker.Tenant(vhost) {
+	u, vhost := q.broker.Metadata.User(q.r.PathValue("user")), q.r.PathValue("vhost")
+	if u == nil || !q.broker.Metadata.Tenant(vhost) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "vhost_or_user_not_found")
 		return "", "", false
 	}
@@ -310,9 +311,9 @@ func (a *api) putPermission(q *request) {
 	if q.lacks(map[string]bool{"configure": body.Configure != nil, "write": body.Write != nil, "read": body.Read != nil}) {
 		return
 	}
-	created := !slices.ContainsFunc(q.broker.User(user).Permissions, func(p access.Permission) bool { return tenantName(p.Tenant) == vhost })
+	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return tenantName(p.Tenant) == vhost })
 	q.settled(created, func(done func(error)) {
-		q.broker.SetPermission(user, vhost, *body.Configure, *body.Write, *body.Read, done)
+		q.broker.Metadata.SetPermission(user, vhost, *body.Configure, *body.Write, *body.Read, done)
 	})
 }
 
@@ -322,7 +323,7 @@ func (a *api) deletePermission(q *request) {
 		q.notFound()
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.ClearPermission(user, vhost, done) })
+	q.settled(false, func(done func(error)) { q.broker.Metadata.ClearPermission(user, vhost, done) })
 }
 
 // topicPermissionInfo limits the routing keys of a user at a topic exchange.
@@ -336,7 +337,7 @@ type topicPermissionInfo struct {
 
 func allTopicPermissions(b *broker.Broker) []topicPermissionInfo {
 	list := []topicPermissionInfo{}
-	for _, u := range b.Users() {
+	for _, u := range b.Metadata.Users() {
 		for _, p := range u.Topics {
 			list = append(list, topicPermissionInfo{u.Name, tenantName(p.Tenant), p.Exchange, p.Write.String(), p.Read.String()})
 		}
@@ -385,7 +386,7 @@ func (a *api) putTopicPermission(q *request) {
 		return
 	}
 	q.settled(true, func(done func(error)) {
-		q.broker.SetTopicPermission(user, vhost, *body.Exchange, *body.Write, *body.Read, done)
+		q.broker.Metadata.SetTopicPermission(user, vhost, *body.Exchange, *body.Write, *body.Read, done)
 	})
 }
 
@@ -395,6 +396,6 @@ func (a *api) deleteTopicPermission(q *request) {
 		return
 	}
 	q.settled(false, func(done func(error)) {
-		q.broker.ClearTopicPermission(q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"), done)
+		q.broker.Metadata.ClearTopicPermission(q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"), done)
 	})
 }

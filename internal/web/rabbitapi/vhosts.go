@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -28,7 +29,7 @@ type vhostInfo struct {
 // describeVhosts returns all vhosts by name.
 func describeVhosts(b *broker.Broker) map[string]vhostInfo {
 	all := make(chan map[string]vhostInfo, 1)
-	b.DescribeTenants(func(names []string, infos []broker.TenantInfo) {
+	b.Metadata.DescribeTenants(func(names []string, infos []metadata.TenantInfo) {
 		m := map[string]vhostInfo{}
 		for i, name := range names {
 			v := vhostInfo{Name: name, Description: infos[i].Description, QueueType: infos[i].QueueType, Tags: []string{}}
@@ -36,7 +37,7 @@ func describeVhosts(b *broker.Broker) map[string]vhostInfo {
 				v.Tags = strings.Split(infos[i].Tags, ",")
 			}
 			v.Metadata = map[string]any{"description": v.Description, "tags": v.Tags}
-			if v.Protected = b.TenantProtected(name); v.Protected {
+			if v.Protected = b.Metadata.TenantProtected(name); v.Protected {
 				v.Metadata[parameter.Protected] = true
 			}
 			m[name] = v
@@ -48,8 +49,8 @@ func describeVhosts(b *broker.Broker) map[string]vhostInfo {
 
 // info reads what a definition says of a vhost: what some versions of RabbitMQ
 // say beside its name, others say in its metadata.
-func (v *vhostInfo) info() broker.TenantInfo {
-	info := broker.TenantInfo{Description: v.Description, Tags: strings.Join(v.Tags, ","), QueueType: v.QueueType}
+func (v *vhostInfo) info() metadata.TenantInfo {
+	info := metadata.TenantInfo{Description: v.Description, Tags: strings.Join(v.Tags, ","), QueueType: v.QueueType}
 	if text, ok := v.Metadata["description"].(string); ok && info.Description == "" {
 		info.Description = text
 	}
@@ -71,7 +72,7 @@ func (a *api) showVhosts(q *request, names []string) []vhostInfo {
 			continue // deleted since
 		}
 		v.queueTotals = &queueTotals{}
-		for queue := range q.broker.Queues(name) {
+		for queue := range q.broker.ListQueues(name) {
 			v.add(queue.Stats())
 		}
 		now := vhostNumbers(*v.queueTotals, counts[name])
@@ -119,7 +120,7 @@ func (a *api) putVhost(q *request) {
 	if !q.read(&body) {
 		return
 	}
-	info := broker.TenantInfo{Description: body.Description, Tags: strings.Join(tagList(body.Tags), ","), QueueType: body.QueueType}
+	info := metadata.TenantInfo{Description: body.Description, Tags: strings.Join(tagList(body.Tags), ","), QueueType: body.QueueType}
 	name := q.r.PathValue("vhost")
 	created, err := createVhost(q.broker, q.user, name, info)
 	if err != nil {
@@ -140,22 +141,22 @@ func (a *api) traced(vhost string) bool {
 
 // createVhost makes a vhost, in which its maker may do everything, as RabbitMQ's
 // API has it.
-func createVhost(b *broker.Broker, user, name string, info broker.TenantInfo) (created bool, err error) {
+func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) (created bool, err error) {
 	err = wait(func(done func(error)) {
-		b.CreateTenant(name, info, func(is bool, err error) {
+		b.Metadata.CreateTenant(name, info, func(is bool, err error) {
 			created = is
 			done(err)
 		})
 	})
-	if err != nil || !created || b.User(user) == nil {
+	if err != nil || !created || b.Metadata.User(user) == nil {
 		return created, err
 	}
-	return true, wait(func(done func(error)) { b.SetPermission(user, name, ".*", ".*", ".*", done) })
+	return true, wait(func(done func(error)) { b.Metadata.SetPermission(user, name, ".*", ".*", ".*", done) })
 }
 
 func (a *api) deleteVhost(q *request) {
 	name := q.r.PathValue("vhost")
-	if !q.broker.Tenant(name) {
+	if !q.broker.Metadata.Tenant(name) {
 		q.notFound()
 		return
 	}
@@ -181,7 +182,7 @@ func (a *api) exposeVhost(q *request) { q.protect(false) }
 // protect says whether the vhost of the path can be deleted.
 func (q *request) protect(protected bool) {
 	if _, ok := q.tenants(); ok {
-		q.settled(false, func(done func(error)) { q.broker.ProtectTenant(q.r.PathValue("vhost"), protected, done) })
+		q.settled(false, func(done func(error)) { q.broker.Metadata.ProtectTenant(q.r.PathValue("vhost"), protected, done) })
 	}
 }
 
