@@ -69,9 +69,7 @@ func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	if id == record.MetadataShard {
 		err = b.Metadata.AwaitDefinitions()
 	} else {
-		answer := make(chan error, 1)
-		b.ReadBarrier(id, func(err error) { answer <- err })
-		err = <-answer
+		err = Await(func(done func(error)) { b.ReadBarrier(id, done) })
 	}
 	if b.node.Clock.Mono()-began >= shard.AbandonDelay && gone() {
 		return ErrAbandoned

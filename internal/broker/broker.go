@@ -70,14 +70,7 @@ func Open(opts Options) (*Broker, error) {
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
 	b.node.Transactions = groups
-	cursorComponent, itemComponent := b.openState()
-	var shareComponent func(*shard.Shard) shard.Component
-	b.ShareGroups, shareComponent = sharegroups.New(sharegroups.Options{
-		Node: b.node, Definitions: b.Metadata, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
-	})
-	b.node.Components = func(s *shard.Shard) []shard.Component {
-		return append(groups.Components(s), b.queueHooks.Component(s), cursorComponent(s), itemComponent(s), shareComponent(s))
-	}
+	b.node.Components = b.openComponents(groups)
 	b.node.AddShards(opts.Joins)
 	if err := b.metadataHooks.Open(b.queueHooks, groups); err != nil {
 		return nil, err
@@ -94,12 +87,18 @@ func Open(opts Options) (*Broker, error) {
 	return b, nil
 }
 
-// openState creates the cursor groups and the items, and returns the
-// constructors of their shard components.
-func (b *Broker) openState() (ofCursors, ofItems func(*shard.Shard) shard.Component) {
-	b.RedisGroups, ofCursors = redisgroups.New(b.node, b.DeleteStream)
+// openComponents creates the remaining parts, and returns the function that builds all state
+// machines of one data shard. A shard applies and ticks them in this order.
+func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []shard.Component {
+	var ofRedisGroups, ofItems, ofShareGroups func(*shard.Shard) shard.Component
+	b.RedisGroups, ofRedisGroups = redisgroups.New(b.node, b.DeleteStream)
 	b.Items, ofItems = items.New(b.node)
-	return ofCursors, ofItems
+	b.ShareGroups, ofShareGroups = sharegroups.New(sharegroups.Options{
+		Node: b.node, Definitions: b.Metadata, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
+	})
+	return func(s *shard.Shard) []shard.Component {
+		return append(groups.Components(s), b.queueHooks.Component(s), ofRedisGroups(s), ofItems(s), ofShareGroups(s))
+	}
 }
 
 // Ready is closed once every shard of this node has a leader and, where this

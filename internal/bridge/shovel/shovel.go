@@ -126,9 +126,8 @@ func (sh *shovel) remove() error {
 		if p.Key != sh.key || string(p.Value) != sh.value {
 			continue
 		}
-		answered := make(chan error, 1)
-		sh.opts.Broker.Metadata.DeleteParameter(sh.key, func(err error) { answered <- err })
-		if err := <-answered; err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
+		err := broker.Await(func(done func(error)) { sh.opts.Broker.Metadata.DeleteParameter(sh.key, done) })
+		if err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
 			return fmt.Errorf("deleting the parameter of a shovel that is done: %w", err)
 		}
 	}

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -19,7 +20,8 @@ import (
 // but Member.
 type machine struct {
 	*shard.Member
-	meta *Metadata
+	meta       *Metadata
+	components []component
 
 	catalog *topic.Catalog
 	routes  *route.State
@@ -58,25 +60,17 @@ type machine struct {
 
 func newMachine(b *Metadata) *machine {
 	m := &machine{Member: b.node.NewMetadataMember(), meta: b}
+	m.components = m.listComponents()
 	m.reset()
 	return m
 }
 
 func (m *machine) reset() {
-	m.catalog = topic.NewCatalog()
 	m.pages = shard.Pages{}
-	m.pages.Add(shard.PageCatalog, m.catalog)
-	m.routes = route.New()
-	m.pages.Add(shard.PageRoutes, m.routes)
-	m.users = access.New()
-	m.pages.Add(shard.PageAccess, m.users)
-	m.parameters = parameter.New()
-	m.pages.Add(shard.PageParameter, m.parameters)
+	for _, c := range m.components {
+		m.pages.Add(c.kind, c.reset())
+	}
 	m.pages.Add(shard.PageSenders, m.ResetSenders())
-	m.settings = dynamic.New(topic.ConfigDefs())
-	m.pages.Add(shard.PageSetting, m.settings)
-	m.members = member.New()
-	m.pages.Add(shard.PageMember, m.members)
 	m.owned, m.queues = map[route.Owner][]topic.ID{}, map[string]int{}
 	m.waiting = map[topic.ID][]func(*topic.Topic, error){}
 	m.sending = map[record.ShardID]bool{}
@@ -154,23 +148,11 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 		if !more {
 			break
 		}
-		switch kind {
-		case shard.KindCatalog:
-			err = m.applyCatalog(e.Now, payload)
-		case shard.KindRoute:
-			err = m.applyRoute(e.Now, payload)
-		case shard.KindAccess:
-			err = m.applyAccess(payload)
-		case shard.KindParameter:
-			err = m.applyParameter(payload)
-		case shard.KindSetting:
-			err = m.applySettings(payload)
-		case shard.KindMember:
-			err = m.applyMember(e.Now, payload)
-		default:
-			err = fmt.Errorf("%w: command of unknown kind %d", shard.ErrBody, kind)
+		i := slices.IndexFunc(m.components, func(c component) bool { return c.kind == kind })
+		if i < 0 {
+			return fmt.Errorf("%w: command of unknown kind %d", shard.ErrBody, kind)
 		}
-		if err != nil {
+		if err := m.components[i].apply(e.Now, payload); err != nil {
 			return err
 		}
 	}
@@ -185,11 +167,11 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 
 // publish makes the present state readable from any goroutine.
 func (m *machine) publish() {
-	m.meta.node.Routes.Publish(m.routes.Snapshot())
-	m.meta.publishAccess(m.users.Snapshot())
-	m.meta.publishParameters(m.parameters.Snapshot())
-	m.meta.settings.Store(m.settings.Snapshot())
-	m.meta.publishMembers(m.members.Snapshot())
+	for _, c := range m.components {
+		if c.publish != nil {
+			c.publish()
+		}
+	}
 }
 
 // sweep removes the bindings of deleted exchanges, a few at a time.

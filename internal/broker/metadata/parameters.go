@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -119,7 +120,7 @@ func (m *machine) proposeParameter(cmd parameter.Command, done func(created bool
 }
 
 // applyParameter applies a command about parameters.
-func (m *machine) applyParameter(payload []byte) error {
+func (m *machine) applyParameter(_ record.LogTime, payload []byte) error {
 	cmd, err := parameter.DecodeCommand(payload)
 	if err != nil {
 		return err

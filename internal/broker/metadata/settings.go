@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -49,7 +50,7 @@ func (m *machine) checkSettings(cmd *dynamic.Alter) error {
 }
 
 // applySettings applies a change of settings, and what follows from it for topics.
-func (m *machine) applySettings(payload []byte) error {
+func (m *machine) applySettings(_ record.LogTime, payload []byte) error {
 	cmd, err := dynamic.Decode(payload)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -311,7 +312,7 @@ func (m *machine) proposeUnless(err error, cmd access.Command, done func(created
 }
 
 // applyAccess applies a command about users.
-func (m *machine) applyAccess(payload []byte) error {
+func (m *machine) applyAccess(_ record.LogTime, payload []byte) error {
 	cmd, err := access.DecodeCommand(payload)
 	if err != nil {
 		return err

@@ -67,9 +67,8 @@ func (d *dispatcher) repeatReceive(g *request) bool {
 	if len(ids) == 0 || !d.holdsAll(ids) || int64(d.q.logTime()-d.Set().TimedLease(ids[0].Offset).Since) >= attemptWindowMs {
 		return false
 	}
-	c := &claim{d: d, chosen: ids, found: map[record.Offset]*bufferedRecord{}}
 	d.q.shard.RunInBackground(func() {
-		err := c.read()
+		found, err := d.reread(ids)
 		d.q.shard.Post(func() {
 			switch {
 			case d.closed:
@@ -79,18 +78,40 @@ func (d *dispatcher) repeatReceive(g *request) bool {
 			case !d.holdsAll(ids):
 				d.receive(g)
 			default:
-				d.finishRepeat(g, c)
+				d.finishRepeat(g, ids, found)
 			}
 		})
 	})
 	return true
 }
 
+// reread reads the leased records that still exist. It may run on any goroutine.
+func (d *dispatcher) reread(ids []LeaseID) (map[record.Offset]*bufferedRecord, error) {
+	found := map[record.Offset]*bufferedRecord{}
+	var r readBuffer
+	defer r.release()
+	for _, id := range ids {
+		f, known := r.seek(id.Offset)
+		if !known {
+			r.release()
+			l := readRequest{from: id.Offset, limit: d.part.HighWatermark(), size: 1}
+			if err := l.readInto(&r, d.queue); err != nil {
+				return nil, err
+			}
+			f, _ = r.seek(id.Offset)
+		}
+		if f != nil && f.record.Offset == id.Offset {
+			found[id.Offset] = &bufferedRecord{record: f.record.Clone(), time: f.time, level: f.level}
+		}
+	}
+	return found, nil
+}
+
 // finishRepeat delivers the reread records and restarts their lease time.
-func (d *dispatcher) finishRepeat(g *request, c *claim) {
+func (d *dispatcher) finishRepeat(g *request, ids []LeaseID, found map[record.Offset]*bufferedRecord) {
 	var got []Delivery
-	for _, id := range c.chosen {
-		if f := c.found[id.Offset]; f != nil {
+	for _, id := range ids {
+		if f := found[id.Offset]; f != nil {
 			d.ExtendTimedLease(id, g.receive.For)
 			got = append(got, Delivery{
 				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.level,

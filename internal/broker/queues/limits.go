@@ -45,7 +45,7 @@ const (
 	// at which no more are added.
 	maxDeadLetters = shard.MaxLetters
 	transferBytes  = 256 << 10
-	// maxReceive bounds the records of one Receive or Claim; none are added
+	// maxReceive bounds the records of one Receive; none are added
 	// once they reach receiveBytes. maxOwner bounds an owner's name, in bytes.
 	maxReceive   = 1 << 12
 	receiveBytes = 1 << 20

@@ -33,7 +33,7 @@ const (
 	reqCancelReceive
 	reqSettleTimedLease
 	reqExtend
-	reqListTimedLease
+	_ // reserved: no release sends this type
 	reqDiscard
 	reqWaiting
 	reqStats
@@ -184,28 +184,6 @@ func readDeliveries(r *codec.Reader) []Delivery {
 		}
 	}
 	return ds
-}
-
-func appendTimedLease(dst []byte, list []TimedLease) []byte {
-	dst = codec.AppendUvarint(dst, uint(len(list)))
-	for i := range list {
-		l := &list[i]
-		dst = codec.AppendBytes(appendLease(dst, l.Lease), l.Owner)
-		dst = codec.AppendVarint(codec.AppendVarint(dst, l.Idle), l.Left)
-		dst = codec.AppendBool(codec.AppendVarint(dst, l.Attempts), l.Over)
-	}
-	return dst
-}
-
-func readTimedLease(r *codec.Reader) []TimedLease {
-	list := make([]TimedLease, r.Count(math.MaxInt32, 8))
-	for i := range list {
-		l := &list[i]
-		l.Lease, l.Owner = readLease(r), r.String(maxOwner)
-		l.Idle, l.Left = r.Varint(0, math.MaxInt64), r.Varint(math.MinInt64, math.MaxInt64)
-		l.Attempts, l.Over = int32(r.Varint(math.MinInt32, math.MaxInt32)), r.Bool()
-	}
-	return list
 }
 
 func appendSpans(dst []byte, list []Span) []byte {

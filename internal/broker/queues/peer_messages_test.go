@@ -2,7 +2,6 @@ package queues
 
 import (
 	"errors"
-	"reflect"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -55,16 +54,11 @@ func TestErrorsRoundTrip(t *testing.T) {
 }
 
 func TestRepliesRoundTrip(t *testing.T) {
-	list := []TimedLease{{Lease: LeaseID{Partition: 1, Offset: 2, Term: 3, Counter: 4}, Owner: "who", Idle: 5, Left: -1, Attempts: 6, Over: true}}
-	r := codec.NewReader(appendTimedLease(nil, list))
-	if got := readTimedLease(&r); !reflect.DeepEqual(got, list) || r.Close() != nil {
-		t.Errorf("%+v became %+v", list, got)
-	}
 	var leader, follower Queue
 	for i, n := range leader.stats.counters() {
 		n.Store(int64(i + 1))
 	}
-	r = codec.NewReader(leader.appendCounts(nil))
+	r := codec.NewReader(leader.appendCounts(nil))
 	follower.readCounts(&r)
 	if q := &follower.stats; r.Close() != nil || q.ready.Load() != 1 || q.consumers.Load() != 6 || q.letters.Load() != 11 {
 		t.Error("the counts have changed on the way")
@@ -77,7 +71,7 @@ func FuzzPeerMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, read := range []func(*codec.Reader){
 			func(r *codec.Reader) { readDeliveries(r) }, func(r *codec.Reader) { readLeases(r) },
-			func(r *codec.Reader) { readErrors(r) }, func(r *codec.Reader) { readTimedLease(r) },
+			func(r *codec.Reader) { readErrors(r) },
 			func(r *codec.Reader) { readSessionLeases(r, func(uint64) *Session { return nil }) }, new(shardQueues).readCounts,
 		} {
 			_, _, _, _, r := readHeader(b)

@@ -308,9 +308,6 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqExtend:
 		ms, most, ids := r.Varint(math.MinInt64, math.MaxInt64), r.Varint(0, math.MaxInt64), readLeases(r)
 		q.extend(ids, ms, most, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
-	case reqListTimedLease:
-		from, limit := record.Offset(r.Varint(0, math.MaxInt64)), int(r.Uvarint(maxReceive))
-		q.listTimedLease(from, limit, nil, func(list []TimedLease, err error) { p.reply(number, err, appendTimedLease(nil, list)) })
 	case reqDiscard:
 		offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
 		sizes := make([]int, len(offsets))

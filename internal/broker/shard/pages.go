@@ -23,11 +23,6 @@ const (
 	PageTopics    = KindTopic
 	PageCatalog   = KindCatalog
 	PageSchedule  = KindSchedule
-	PageRoutes    = KindRoute
-	PageAccess    = KindAccess
-	PageParameter = KindParameter
-	PageMember    = KindMember
-	PageSetting   = KindSetting
 
 	PageDedupKeys PageKind = 10
 	PageSenders            = KindSequenced

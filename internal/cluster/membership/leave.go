@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -123,9 +124,7 @@ func (m *Manager) needed() bool {
 func (m *Manager) CatchUp(ctx context.Context) error {
 	for _, id := range m.groups() {
 		for {
-			done := make(chan error, 1)
-			m.host.Group(id).ReadIndex(func(err error) { done <- err })
-			err := <-done // an unanswered ReadIndex times out soon
+			err := broker.Await(m.host.Group(id).ReadIndex) // an unanswered ReadIndex times out soon
 			if err == nil {
 				break
 			}

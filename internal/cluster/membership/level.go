@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -39,9 +40,7 @@ var ErrNotUpgraded = errors.New("the upgrade cannot be finished")
 func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	s := m.members()
 	if !s.Founded() {
-		done := make(chan error, 1)
-		m.broker.RequireLevel(member.HighestLevel, func(err error) { done <- err })
-		return <-done
+		return broker.Await(func(done func(error)) { m.broker.RequireLevel(member.HighestLevel, done) })
 	}
 	if s.FeatureLevel() >= member.HighestLevel {
 		return nil

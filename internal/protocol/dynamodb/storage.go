@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -73,7 +73,7 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 		if isBeingDeleted(v) {
 			write = r.Broker.Items.ForceItem // the mark is a little longer, and deleting must work at the limit
 		}
-		_, err = aws.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
+		_, err = broker.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
 		if !errors.Is(err, item.ErrChanged) {
 			return v, err
 		}

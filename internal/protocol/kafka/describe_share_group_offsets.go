@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -38,13 +39,10 @@ func (c *call) shareGroupOffsets(g *kmsg.DescribeShareGroupOffsetsRequestGroup) 
 		answer.ErrorCode = errGroupAuthorizationFailed
 		return answer
 	}
-	var found []sharegroups.Offset
-	done := make(chan error, 1)
-	c.server.opts.Broker.ShareGroups.ShareOffsets(g.GroupID, func(all []sharegroups.Offset, err error) {
-		found = all
-		done <- err
+	found, err := broker.AwaitValue(func(done func([]sharegroups.Offset, error)) {
+		c.server.opts.Broker.ShareGroups.ShareOffsets(g.GroupID, done)
 	})
-	if err := <-done; err != nil {
+	if err != nil {
 		answer.ErrorCode, answer.ErrorMessage = coordinatorCode(err), messageOf(err)
 		return answer
 	}

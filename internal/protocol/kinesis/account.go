@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -57,7 +58,7 @@ func (*accountRef) locate(r *request) error { return r.allowed(access.Cluster, "
 // account returns the settings of the account, and the command that would replace them.
 func (r *request) account() (*accountSettings, *item.Put, error) {
 	put := &item.Put{Key: item.Key{Tenant: r.tenant, Table: "kinesis", Name: "commitment"}}
-	if err := aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.Items.ItemShard(put.Key, false), done) }); err != nil {
+	if err := broker.Await(func(done func(error)) { r.Broker.ReadBarrier(r.Broker.Items.ItemShard(put.Key, false), done) }); err != nil {
 		return nil, nil, err
 	}
 	s := &accountSettings{commitment{Status: disabled}}
@@ -97,6 +98,6 @@ func (r *request) updateAccount(in *updateAccountInput) (*accountSettings, error
 	if put.Value, err = json.Marshal(s.Commitment); err != nil {
 		return nil, fmt.Errorf("encoding the settings of an account: %w", err)
 	}
-	_, err = aws.AwaitValue(func(done func(*item.Item, error)) { r.Broker.Items.PutItem(put, false, done) })
+	_, err = broker.AwaitValue(func(done func(*item.Item, error)) { r.Broker.Items.PutItem(put, false, done) })
 	return s, err
 }

@@ -200,5 +200,5 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 		return err
 	}
-	return aws.Await(func(done func(error)) { b.AnnotateTopic(t, c, done) })
+	return broker.Await(func(done func(error)) { b.AnnotateTopic(t, c, done) })
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -141,7 +140,7 @@ func (r *request) change(edit func(*notes) error) error {
 		if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
 			return err
 		}
-		err = aws.Await(func(done func(error)) { r.Broker.AnnotateTopic(t, c, done) })
+		err = broker.Await(func(done func(error)) { r.Broker.AnnotateTopic(t, c, done) })
 		if !errors.Is(err, broker.ErrChanged) {
 			return err
 		}

@@ -1,6 +1,7 @@
 package kinesis
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -28,7 +29,7 @@ type position struct {
 // one: so that is said only by the latest lineage.
 func (r *request) shard(number int32) (*topic.KinesisShard, error) {
 	for number >= r.stream.Lineage().Next() {
-		next, err := aws.AwaitValue(func(done func(int32, error)) { r.Broker.Metadata.NextKinesisShard(r.stream.Topic, done) })
+		next, err := broker.AwaitValue(func(done func(int32, error)) { r.Broker.Metadata.NextKinesisShard(r.stream.Topic, done) })
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +51,7 @@ func (r *request) fresh(s *topic.KinesisShard) error {
 	if s.Partition == topic.NoPartition {
 		return nil
 	}
-	return aws.Await(func(done func(error)) { r.Broker.ReadBarrier(r.stream.Partitions[s.Partition].Shard(), done) })
+	return broker.Await(func(done func(error)) { r.Broker.ReadBarrier(r.stream.Partitions[s.Partition].Shard(), done) })
 }
 
 // seek returns the cursor at a position in the shard of an id.

@@ -24,7 +24,7 @@ func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 			return err
 		}
 		cmd := &topic.Reshard{UUID: r.stream.UUID, Next: r.stream.Lineage().Next(), Expired: r.horizon(), Steps: steps}
-		_, err = aws.AwaitValue(func(done func(*shard.Topic, error)) { r.Broker.Metadata.Reshard(cmd, done) })
+		_, err = broker.AwaitValue(func(done func(*shard.Topic, error)) { r.Broker.Metadata.Reshard(cmd, done) })
 		if !errors.Is(err, broker.ErrChanged) {
 			return err
 		}
@@ -61,7 +61,7 @@ func (r *request) mayRest(shards ...*topic.KinesisShard) error {
 		if err := r.fresh(s); err != nil {
 			return err
 		}
-		last, err := aws.AwaitValue(r.stream.Partitions[s.Partition].LastUnfenced)
+		last, err := broker.AwaitValue(r.stream.Partitions[s.Partition].LastUnfenced)
 		if err != nil {
 			return err
 		}

@@ -90,7 +90,7 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 		return nil, err
 	}
 	if !r.Broker.Metadata.Tenant(r.tenant) {
-		if _, err := aws.AwaitValue(func(done func(bool, error)) { r.Broker.Metadata.CreateTenant(r.tenant, metadata.TenantInfo{}, done) }); err != nil {
+		if _, err := broker.AwaitValue(func(done func(bool, error)) { r.Broker.Metadata.CreateTenant(r.tenant, metadata.TenantInfo{}, done) }); err != nil {
 			return nil, err
 		}
 	}
@@ -108,7 +108,7 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 // createTopic creates a stream's topic, under another Kafka name if its own is taken.
 func createTopic(b *broker.Broker, t metadata.NewTopic) error {
 	t.AnyKafkaName = true
-	if err := aws.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
+	if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
 		return err
 	}
 	return awaitTopic(func(done func([]metadata.TopicResult)) {
@@ -125,7 +125,7 @@ func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(),
 
 // awaitTopic waits for a change of one topic.
 func awaitTopic(start func(done func([]metadata.TopicResult))) error {
-	return aws.Await(func(done func(error)) {
+	return broker.Await(func(done func(error)) {
 		start(func(results []metadata.TopicResult) { done(results[0].Err) })
 	})
 }

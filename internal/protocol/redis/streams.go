@@ -3,6 +3,7 @@ package redis
 import (
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -143,10 +144,10 @@ func (s *session) make(key []byte) (*stream, bool) {
 
 // await has the broker do something, and returns when it has.
 func (s *session) await(do func(done func(error))) error {
-	answer := make(chan error, 1)
-	do(func(err error) { answer <- err })
-	if len(s.flying) > 0 {
-		s.help() // a loop sleeps on behind a quiet append, whatever else it is handed
-	}
-	return <-answer
+	return broker.Await(func(done func(error)) {
+		do(done)
+		if len(s.flying) > 0 {
+			s.help() // a loop with a quiet append pending stays asleep, even when it gets more work
+		}
+	})
 }

@@ -58,9 +58,8 @@ func (e *overBroker) Queues(tenant string) iter.Seq[Queue] {
 
 func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error) {
 	if !e.b.Metadata.Tenant(tenant) {
-		done := make(chan error, 1)
-		e.b.Metadata.CreateTenant(tenant, metadata.TenantInfo{}, func(_ bool, err error) { done <- err })
-		if err := <-done; err != nil {
+		_, err := broker.AwaitValue(func(done func(bool, error)) { e.b.Metadata.CreateTenant(tenant, metadata.TenantInfo{}, done) })
+		if err != nil {
 			return nil, false, err
 		}
 	}
@@ -166,27 +165,22 @@ func (q *queue) Change(fn func(*Config) error) error {
 		case c.moving() != nil:
 			return broker.ErrNotQueue
 		}
-		done := make(chan error, 1)
-		q.e.b.AlterQueue(q.q, change, func(err error) { done <- err })
-		if err := <-done; !errors.Is(err, broker.ErrChanged) {
+		if err := broker.Await(func(done func(error)) { q.e.b.AlterQueue(q.q, change, done) }); !errors.Is(err, broker.ErrChanged) {
 			return err
 		}
 	}
 }
 
 func (q *queue) Delete() error {
-	done := make(chan error, 1)
-	q.e.b.DeleteQueue(q.q, false, false, func(_ int64, err error) { done <- err })
-	return <-done
+	_, err := broker.AwaitValue(func(done func(int64, error)) { q.e.b.DeleteQueue(q.q, false, false, done) })
+	return err
 }
 
 func (q *queue) Purge(by *aws.Call) error {
 	if err := by.AdmitChange(q.q.Partition().Shard()); err != nil {
 		return err
 	}
-	done := make(chan error, 1)
-	q.e.b.EmptyQueue(q.q, func(err error) { done <- err })
-	return <-done
+	return broker.Await(func(done func(error)) { q.e.b.EmptyQueue(q.q, done) })
 }
 
 func (q *queue) Counts() Counts {

@@ -334,52 +334,6 @@ func TestLentSurvives(t *testing.T) {
 	}
 }
 
-func TestClaim(t *testing.T) {
-	n := Start(t, Options{})
-	q := n.CreateQueue("q")
-	mustPublish(t, n, q, values(0, 5)...)
-	l := lending(t, n)
-	owner := func(name string) func(*queues.ReceiveSpec) { return func(s *queues.ReceiveSpec) { s.Owner = name } }
-	l.receive(q, 2, -1, owner("ann"))
-	n.Advance(10 * time.Second)
-	l.receive(q, 2, -1, owner("bob"))
-	n.Advance(10 * time.Second)
-	list := func() string {
-		out := ""
-		q.ListTimedLease(0, 10, nil, func(all []queues.TimedLease, err error) {
-			for _, x := range all {
-				out += fmt.Sprintf("%d %s %d s %d, ", x.Lease.Offset, x.Owner, x.Idle/1000, x.Attempts)
-			}
-			if err != nil {
-				out = err.Error()
-			}
-		})
-		n.Settle()
-		return out
-	}
-	want(t, "pending", list(), "0 ann 20 s 0, 1 ann 20 s 0, 2 bob 10 s 0, 3 bob 10 s 0, ")
-	claim := func(s queues.ClaimSpec) string {
-		out := "no answer"
-		s.Done = func(c queues.Claimed, err error) {
-			out = fmt.Sprint(l.describe(c.Deliveries), c.Gone, c.Next, err)
-		}
-		q.Claim(&s)
-		n.Settle()
-		return out
-	}
-	old := l.leases["m1"]
-	want(t, "claimed", claim(queues.ClaimSpec{Owner: "cid", For: -1, Offsets: []record.Offset{1, 3, 4}, MinIdle: 15_000, Attempts: queues.CountUp}), "m1*1[] -1 <nil>")
-	l.leases["old"] = old
-	want(t, "by the old owner", l.settle(q, queues.Accept, "old"), "old: the lease has another owner. ")
-	want(t, "of all", claim(queues.ClaimSpec{Owner: "dan", For: 1000, Max: 2, MinIdle: 5_000, Attempts: queues.CountKeep, IDs: true}), "#0* #2*[] 3 <nil>")
-	want(t, "further", claim(queues.ClaimSpec{Owner: "dan", For: 1000, From: 3, Max: 2, Attempts: 7, Idle: 3000}), "m3*7[] -1 <nil>")
-	want(t, "pending", list(), "0 dan 0 s 0, 1 cid 0 s 1, 2 dan 0 s 0, 3 dan 3 s 7, ")
-	want(t, "settled", l.settle(q, queues.Accept, "m1"), "")
-	n.Advance(1100 * time.Millisecond)
-	want(t, "over, and claimed", claim(queues.ClaimSpec{Owner: "eve", For: -1, Offsets: []record.Offset{2}, Attempts: queues.CountUp}), "m2*2[] -1 <nil>")
-	want(t, "the others", *l.receive(q, 10, 1000, nil), "m0*1 m3*8 m4")
-}
-
 func TestReceiveWithinLimits(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.InFlightLimit, s.RateLimit = 5, 100 })

@@ -1,0 +1,61 @@
+package metadata
+
+import (
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// component is one state machine of the metadata group. Its functions run on the group's loop.
+type component struct {
+	// kind identifies the component's commands and its checkpoint pages.
+	kind shard.Kind
+	// reset replaces the state with an empty one, and returns it.
+	reset func() shard.Section
+	// apply executes one command. An error means that the command cannot be decoded, and ends
+	// the process; a refusal goes to the proposer through machine.locals.
+	apply func(now record.LogTime, payload []byte) error
+	// publish, if not nil, makes the current state readable from other goroutines. It is
+	// called after every entry and after a restore.
+	publish func()
+}
+
+// listComponents returns all state machines of the metadata group, in the order in which they
+// are restored and published.
+func (m *machine) listComponents() []component {
+	return []component{{
+		kind:  shard.KindCatalog,
+		reset: func() shard.Section { m.catalog = topic.NewCatalog(); return m.catalog },
+		apply: m.applyCatalog, // it publishes each topic when the topic's shards have applied it
+	}, {
+		kind:    shard.KindRoute,
+		reset:   func() shard.Section { m.routes = route.New(); return m.routes },
+		apply:   m.applyRoute,
+		publish: func() { m.meta.node.Routes.Publish(m.routes.Snapshot()) },
+	}, {
+		kind:    shard.KindAccess,
+		reset:   func() shard.Section { m.users = access.New(); return m.users },
+		apply:   m.applyAccess,
+		publish: func() { m.meta.publishAccess(m.users.Snapshot()) },
+	}, {
+		kind:    shard.KindParameter,
+		reset:   func() shard.Section { m.parameters = parameter.New(); return m.parameters },
+		apply:   m.applyParameter,
+		publish: func() { m.meta.publishParameters(m.parameters.Snapshot()) },
+	}, {
+		kind:    shard.KindSetting,
+		reset:   func() shard.Section { m.settings = dynamic.New(topic.ConfigDefs()); return m.settings },
+		apply:   m.applySettings,
+		publish: func() { m.meta.settings.Store(m.settings.Snapshot()) },
+	}, {
+		kind:    shard.KindMember,
+		reset:   func() shard.Section { m.members = member.New(); return m.members },
+		apply:   m.applyMember,
+		publish: func() { m.meta.publishMembers(m.members.Snapshot()) },
+	}}
+}
