@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 )
 
-// The components of parameters that federation reads.
+// The runtime parameter components that configure federation.
 const (
 	// Upstream is the component for upstream servers.
 	Upstream = "federation-upstream"
@@ -22,13 +22,13 @@ const (
 
 // upstream is the configuration of an upstream server.
 type upstream struct {
-	vhost string        // here
-	uris  []*client.URI // one that answers is used
+	vhost string        // the local vhost
+	uris  []*client.URI // any reachable one is used
 	// exchange and queue are the upstream names; "" means the local name.
 	exchange, queue string
-	tag             string // of the consumer of a queue
+	tag             string // consumer tag, for a federated queue
 	prefetch        uint16
-	delay           time.Duration // after a failure
+	delay           time.Duration // reconnect delay
 	ack             link.AckMode
 	hops            int64 // max-hops
 	trust           bool  // keep messages' user-id instead of removing it
@@ -60,8 +60,8 @@ var settings = link.Settings[upstream]{
 	"resource-cleanup-mode": func(u *upstream, v any) error { return link.OneOf(&u.cleanup, v, "default", never) },
 	"queue-type":            func(u *upstream, v any) error { return link.OneOf(&u.queueType, v, "classic", "quorum") },
 
-	// They mean nothing here: there is one channel, binding never waits, and queues
-	// are not mirrored.
+	// These are accepted and ignored: there is one channel, binding never waits, and queues are
+	// not mirrored.
 	"bind-nowait":      func(_ *upstream, v any) error { return link.Boolean(new(bool), v) },
 	"channel-use-mode": func(_ *upstream, v any) error { return link.OneOf(new(string), v, "multiple", "single") },
 	"ha-policy":        func(_ *upstream, v any) error { return link.Text(new(string), v) },
@@ -73,7 +73,7 @@ func integer(to *int64, v any) error {
 	return err
 }
 
-// parse reads the fields of an upstream of this name in a vhost.
+// parse builds the configuration of the named upstream in a vhost from its fields.
 func parse(vhost, name string, fields link.Fields) (*upstream, error) {
 	u := &upstream{
 		vhost: vhost, tag: "federation-link-" + name, prefetch: link.DefaultPrefetch, delay: link.DefaultDelay, ack: link.OnConfirm, hops: 1,
@@ -99,7 +99,7 @@ func Check(component, vhost, name string, value []byte) (vhosts []string, err er
 	return link.Vhosts(u.uris), err
 }
 
-// members reads a set of upstreams.
+// members parses the value of an upstream set.
 func members(name string, value []byte) (list []link.Fields, err error) {
 	d := json.NewDecoder(bytes.NewReader(value))
 	d.UseNumber()

@@ -31,20 +31,21 @@ type exchangeEnd struct {
 	relay     *relay // of the last session; nil before the first
 }
 
-// relay is where the bindings are mirrored to.
+// relay is the internal exchange at the upstream that mirrors the local bindings.
 type relay struct {
 	to           link.End
 	name, source string
 	reach        route.Reach // selects the bindings to propagate
 	info         wire.Table  // this server's entry for x-bound-from
 	bound        map[binding]struct{}
-	made         time.Time // when all of them were sent
+	made         time.Time // when all bindings were last sent
 }
 
-// binding is one at the upstream.
+// binding is a binding at the upstream.
 type binding struct{ key, arguments string }
 
-// internal marks what federation declares for itself, in RabbitMQ's words.
+// internal returns the argument with which RabbitMQ marks federation's internal queues and
+// exchanges.
 func internal() wire.Table {
 	return wire.Table(nil).AppendString("x-internal-purpose", "federation")
 }
@@ -60,7 +61,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 	if err := x.relayTo(ctx, s.Source, queue); err != nil {
 		if closed, is := errors.AsType[*client.ClosedError](err); is && !x.plain && strings.Contains(closed.Text, "unknown exchange type") {
 			x.plain = true
-			return nil, errAgain // the upstream has closed the connection for that
+			return nil, errAgain // that error closed the connection
 		}
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 	return x.publish(s), nil
 }
 
-// queue names the queue at the upstream as RabbitMQ does.
+// queue returns the name of the upstream queue, following RabbitMQ's naming.
 func (x *exchangeEnd) queue(up link.End) string {
 	name := "federation: " + x.key.remote + " -> " + x.key.cluster
 	switch {
@@ -85,7 +86,7 @@ func (x *exchangeEnd) queue(up link.End) string {
 	return name
 }
 
-// declare makes the queue, and the exchange unless there is one.
+// declare declares the upstream queue, and the upstream exchange if it is missing.
 func (x *exchangeEnd) declare(c link.End, queue string) error {
 	arguments := internal()
 	for _, a := range []struct {
@@ -122,8 +123,8 @@ func exists(c link.End, exchange string) (bool, error) {
 	return err == nil, err
 }
 
-// relayTo makes a new relay to the queue, with the bindings that there are, and deletes
-// the old one.
+// relayTo creates a new relay to the queue, with the current bindings, and deletes the old
+// relay.
 func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) error {
 	old, next := queue+" B", queue+" A"
 	first, err := exists(c, old)
@@ -134,7 +135,7 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 		old, next = next, old
 	} else if second, err := exists(c, next); err != nil {
 		return err
-	} else if second { // a session ended halfway, and neither may have all bindings
+	} else if second { // after an interrupted session, both may be incomplete
 		x.mirror(ctx, c, old)
 	}
 	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(next)}, &wire.ExchangeDeleteOk{}); err != nil {
@@ -153,10 +154,10 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 		return fmt.Errorf("binding the upstream's queue: %w", err)
 	}
 	x.mirror(ctx, c, next)
-	if ctx.Err() != nil { // it may lack bindings that the old one has
+	if ctx.Err() != nil { // the new relay may still lack bindings
 		return ctx.Err()
 	}
-	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // answered after all bindings
+	if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(old)}, &wire.ExchangeDeleteOk{}); err != nil { // the reply confirms the bindings too
 		return fmt.Errorf("mirroring the bindings: %w", err)
 	}
 	return nil
@@ -246,7 +247,7 @@ func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool)
 func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 	name := []byte(x.key.name)
 	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}
-	var hops [2]wire.Table // of messages that are delivered again, and of others
+	var hops [2]wire.Table // for redelivered messages, and for the rest
 	for i, again := range []bool{true, false} {
 		hops[i] = wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
 		if cluster, ok := s.Source.Server().Get("cluster_name"); ok {

@@ -35,7 +35,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A policy names upstreams one by one, by a set, by a pattern, or all of them.
+// A policy can select one upstream, a set, the upstreams that match a pattern, or all
+// upstreams.
 func TestPolicyNamesUpstreams(t *testing.T) {
 	all := upstreamsOf([]metadata.Parameter{
 		{Key: metadata.ParameterKey{Component: UpstreamSet, Name: "set"}, Value: []byte(`[{"upstream":"b1","exchange":"y"},{"upstream":"gone"}]`)},
@@ -65,8 +66,8 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 	}
 }
 
-// What changes about an upstream leaves its links what waits for them there, unless it
-// is another server.
+// Changing an upstream keeps its links' upstream backlog, unless the change points to another
+// server.
 func TestLinksOfChangedUpstream(t *testing.T) {
 	keyed := func(value string) key {
 		all := upstreamsOf([]metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
@@ -89,7 +90,7 @@ func TestLinksOfChangedUpstream(t *testing.T) {
 	}
 }
 
-// hops returns a list of tables with these texts.
+// hops returns an array with one table for each of the given strings, stored under name.
 func hops(name string, all ...string) (list wire.Array) {
 	for _, text := range all {
 		list = list.Append(wire.Value{Tag: wire.TagTable, Raw: wire.Table(nil).AppendString(name, text).AppendString("vhost", "/").AppendInt("hops", 2)})
@@ -97,13 +98,13 @@ func hops(name string, all ...string) (list wire.Array) {
 	return list
 }
 
-// A binding goes on to the upstream as far as messages can come from there.
+// A binding is propagated upstream only as many hops as messages may travel back.
 func TestBindingsGoOn(t *testing.T) {
 	r := &relay{reach: route.Reach{Hops: 9, Cluster: "up", Tenant: "/"}}
 	for _, c := range []struct {
-		from []string // servers that the binding came over
-		hops int64    // of the upstream
-		left int64    // what it says there; 0: it stays here
+		from []string // servers that the binding passed through
+		hops int64    // the upstream's max-hops
+		left int64    // expected remaining hops; 0: not propagated
 	}{
 		{nil, 1, 1}, {nil, 3, 3}, {[]string{"down"}, 3, 1}, {[]string{"down"}, 1, 1}, {[]string{"down", "up"}, 3, 0}, {nil, 0, 0},
 	} {
@@ -127,7 +128,8 @@ func TestBindingsGoOn(t *testing.T) {
 	}
 }
 
-// A message says which queues it came over, how often, and how it got into the first.
+// A message's headers record the queues that it passed through, how often, and its original
+// exchange and routing key.
 func TestQueueNotes(t *testing.T) {
 	from := func(uri string) wire.Table {
 		return wire.Table(nil).AppendString("uri", uri).AppendString("queue", "q")

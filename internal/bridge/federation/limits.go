@@ -14,7 +14,7 @@ const (
 	// duration of the last one, which bounds their CPU share.
 	minRest   = 10 * time.Millisecond
 	restShare = 20
-	// policiesAtOnce is how many queues the metadata group is asked about at a time.
+	// policiesAtOnce is the number of queues per policy lookup in the metadata group.
 	policiesAtOnce = 256
 	// maxName is AMQP's maximum name length, in bytes.
 	maxName = 255

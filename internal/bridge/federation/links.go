@@ -39,7 +39,7 @@ type Status struct {
 	// Remote the upstream one.
 	Queue        bool
 	Name, Remote string
-	Upstream     string // the parameter
+	Upstream     string // name of the upstream's parameter
 	// URI is the upstream's address, without secrets. Connection names the local
 	// connection.
 	URI, Connection string
@@ -57,7 +57,7 @@ func New(o Options) *Links { return &Links{opts: o} }
 func (l *Links) Run(ctx context.Context) {
 	defer l.fleet.Wait()
 	for {
-		routes := l.opts.Broker.WatchRoutes() // first: no change is missed
+		routes := l.opts.Broker.WatchRoutes() // watch before reading, to miss no change
 		parameters, changed := l.opts.Broker.Metadata.WatchParameters()
 		began := time.Now()
 		servers := upstreamsOf(parameters)
@@ -119,10 +119,10 @@ func (l *Links) Restart(vhost, id string) bool {
 	return false
 }
 
-// servers are the upstreams of a vhost, and its sets of them.
+// servers holds a vhost's upstreams and upstream sets.
 type servers struct {
 	upstreams map[string]link.Fields
-	places    map[string]string // of the upstreams: their URIs, without secrets
+	places    map[string]string // each upstream's URIs, without secrets
 	sets      map[string][]link.Fields
 }
 
@@ -140,7 +140,7 @@ func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 				all[vhost] = &servers{map[string]link.Fields{}, map[string]string{}, map[string][]link.Fields{}}
 			}
 			var uris []*client.URI
-			_ = link.URIs(&uris, fields["uri"], vhost) // its link says what is wrong
+			_ = link.URIs(&uris, fields["uri"], vhost) // the link reports any error
 			all[vhost].upstreams[p.Name], all[vhost].places[p.Name] = fields, fmt.Sprint(uris)
 		}
 	}
@@ -152,7 +152,7 @@ func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 	return all
 }
 
-// of returns the upstreams that a policy names: each as the member of a set.
+// of returns the upstreams that a policy selects, each in the form of an upstream set member.
 func (s *servers) of(p *metadata.Policy) []link.Fields {
 	if p == nil {
 		return nil
@@ -164,7 +164,7 @@ func (s *servers) of(p *metadata.Policy) []link.Fields {
 	if set != "all" && names == "" {
 		return s.sets[set]
 	}
-	re, err := regex.Compile(names) // "" is for all
+	re, err := regex.Compile(names) // "" matches all upstreams
 	var list []link.Fields
 	for upstream := range s.upstreams {
 		if err == nil && re.Match(upstream) {
@@ -174,7 +174,7 @@ func (s *servers) of(p *metadata.Policy) []link.Fields {
 	return list
 }
 
-// wanted returns the links that there should be.
+// wanted returns the links that should be running.
 func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]terms {
 	links, cluster := map[key]terms{}, l.opts.Broker.Metadata.ClusterName()
 	for vhost, s := range all {
@@ -200,8 +200,8 @@ func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]ter
 	return links
 }
 
-// alone reports whether a queue is never federated: a stream, one of a single
-// connection, or one that is federation's own.
+// alone reports whether a queue is never federated: a stream, an exclusive queue, or one of
+// federation's internal queues.
 func alone(q *queues.Queue) bool {
 	d := q.Definition()
 	return d == nil || d.IsStream() || d.Exclusive || d.Arguments.Text("x-internal-purpose") != ""
@@ -225,12 +225,12 @@ func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
 			k.remote = name
 		}
 		k.place = fmt.Sprint(s.places[k.upstream], fields["expires"], fields["message-ttl"], fields["queue-type"])
-		text, _ := json.Marshal(fields) // it came as JSON
+		text, _ := json.Marshal(fields) // cannot fail: parsed from JSON
 		links[k] = terms{string(text), p.Name}
 	}
 }
 
-// build makes a link.
+// build creates a link.
 func (l *Links) build(k key, t terms, r *link.Runner) *member {
 	m := &member{Runner: r, opts: &l.opts, key: k, terms: t}
 	m.log = l.opts.Logger.With("upstream", k.upstream, "vhost", k.vhost)

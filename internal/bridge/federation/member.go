@@ -19,13 +19,13 @@ import (
 // key identifies a link. A link with a different key inherits no upstream state.
 type key struct {
 	vhost string
-	// exchange is 0 for the link of a queue, and queue nil for that of an exchange.
+	// exchange is 0 for a queue's link, and queue is nil for an exchange's link.
 	exchange route.ID
 	queue    *queues.Queue
-	// name is that of the exchange or queue here, remote at the upstream.
+	// name is the local name of the exchange or queue; remote is its name at the upstream.
 	name, remote string
 	upstream     string
-	// place says which server the upstream is, and how an exchange's queue is declared
+	// place identifies the upstream server and the arguments of a federated exchange's queue
 	// there.
 	place string
 	// cluster is the local cluster name, used in upstream queue names and for loop
@@ -36,8 +36,8 @@ type key struct {
 // terms are a link's settings. Changing them restarts the link but keeps its upstream
 // backlog.
 type terms struct {
-	fields string // of the upstream, as JSON
-	policy string // its name
+	fields string // the upstream's settings, as JSON
+	policy string // policy name
 }
 
 // end is the part of a link that differs between exchanges and queues.
@@ -47,7 +47,7 @@ type end interface {
 	prepare(context.Context, *link.Session) (link.Publisher, error)
 	// reconcile propagates local changes to the upstream.
 	reconcile(context.Context)
-	// tidy deletes what was declared at the upstream.
+	// tidy deletes the resources that prepare declared at the upstream.
 	tidy(context.Context)
 }
 
@@ -65,7 +65,7 @@ type member struct {
 
 	mu    sync.Mutex
 	uri   string // of the current, last or next upstream
-	local string // the connection to this server, as it is shown
+	local string // display name of the local connection
 }
 
 // Run fetches messages until the link is stopped.
@@ -117,7 +117,7 @@ func (m *member) session(ctx context.Context) error {
 	return err
 }
 
-// connection is how both servers show the connections of the link.
+// connection returns the connection name that the link reports to both servers.
 func (m *member) connection() string {
 	return fmt.Sprintf("Federation link (upstream: %s, policy: %s)", m.key.upstream, m.terms.policy)
 }
@@ -129,8 +129,9 @@ func (k key) id() string {
 	return fmt.Sprintf("%08x", h.Sum32())
 }
 
-// publisher returns a Publisher that lets to set each message's exchange, key and
-// properties. If to returns false, an unroutable empty message is published instead.
+// publisher returns a Publisher that calls the function to, which sets each message's exchange,
+// routing key and properties. If that returns false, an unroutable empty message is published
+// instead.
 func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
 	frameMax := s.Dest.FrameMax()
 	return func(b []byte, d *wire.BasicDeliver, c client.Content) ([]byte, error) {
@@ -140,7 +141,7 @@ func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.Ba
 		}
 		var publish wire.BasicPublish
 		if !to(&publish, d, &p) {
-			publish, c.Body = wire.BasicPublish{}, nil // no queue has an empty name
+			publish, c.Body = wire.BasicPublish{}, nil // unroutable: no queue has an empty name
 		}
 		if !m.up.trust {
 			p.Flags &^= wire.HasUserID

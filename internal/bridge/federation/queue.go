@@ -36,7 +36,8 @@ func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher
 	}), nil
 }
 
-// declare makes the queue at the upstream as it was declared here, unless there is one.
+// declare declares the upstream queue with the local queue's settings, unless it already
+// exists.
 func (q *queueEnd) declare(c link.End) error {
 	here := q.key.queue.Definition()
 	_, err := c.EnsureQueue(wire.QueueDeclare{
@@ -45,8 +46,8 @@ func (q *queueEnd) declare(c link.End) error {
 	return err
 }
 
-// follow consumes from the upstream, at a lower priority than its own consumers, while
-// local consumers have unused credit.
+// follow consumes from the upstream queue while local consumers have unused credit. It uses a
+// lower priority than the upstream's own consumers.
 func (q *queueEnd) follow(ctx context.Context, c link.End) {
 	tag, consumes := []byte(q.up.tag), false
 	for {
@@ -81,7 +82,7 @@ func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
 		p.Headers = p.Headers.Without(nil, "x-original-exchange").Without(nil, "x-original-routing-key")
 		p.Headers = p.Headers.AppendString("x-original-exchange", string(d.Exchange)).AppendString("x-original-routing-key", string(d.RoutingKey))
 	}
-	if copies, ok := p.Headers.Get("CC"); ok { // it is in its queue, and goes to no others
+	if copies, ok := p.Headers.Get("CC"); ok { // do not route it to the CC queues again
 		p.Headers = p.Headers.Without(nil, "CC").AppendValue("x-original-cc", copies)
 	}
 	var others wire.Array // the hops of other queues
@@ -104,7 +105,7 @@ func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
 	p.Flags |= wire.HasHeaders
 }
 
-// same reports whether two tables have the same text under a name.
+// same reports whether the named field has the same value in both tables.
 func same(a, b wire.Table, name string) bool {
 	v, _ := a.Get(name)
 	w, _ := b.Get(name)

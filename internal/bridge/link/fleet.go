@@ -8,7 +8,7 @@ import (
 
 // Member is one link in a fleet.
 type Member interface {
-	// Run returns once it is done, or its runner is stopped.
+	// Run returns when the link has finished or its Runner is stopped.
 	Run()
 }
 

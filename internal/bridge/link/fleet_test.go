@@ -32,8 +32,9 @@ func (s *sleeper) Run() {
 	})
 }
 
-// Members begin after those that they replace. Who ends with the fleet, or is replaced,
-// leaves things as they are; who is no longer wanted does not, unless the fleet ends.
+// A new member starts only after the member that it replaces has stopped. A removed member
+// cleans up, unless the fleet is shutting down. A member that is replaced or stopped with the
+// fleet does not clean up.
 func TestFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f Fleet[string, int, *sleeper]
@@ -45,7 +46,7 @@ func TestFleet(t *testing.T) {
 		}
 		for _, c := range []struct {
 			wanted map[string]int
-			stop   time.Duration // 0: not
+			stop   time.Duration // 0: the fleet keeps running
 			want   string
 		}{
 			{map[string]int{"a": 1, "b": 1, "c": 1}, 0, "0s+a1, 0s+b1, 0s+c1"},

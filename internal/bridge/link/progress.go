@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// Unlimited is the limit of a session that goes on for ever.
+// Unlimited is the Session.Limit of a session with no message limit.
 const Unlimited = math.MaxUint64
 
 // progress counts a session's publishes and their outcomes, to detect when it is
@@ -15,14 +15,14 @@ type progress struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	sent    uint64 // messages published
-	settled uint64 // of those, answered
-	moved   uint64 // of those, taken by the destination
-	limit   uint64 // of sent
+	settled uint64 // publishes acked or nacked
+	moved   uint64 // publishes acked
+	limit   uint64 // maximum value of sent
 	stopped bool
 	over    bool
-	refused bool // since the last call of pause
+	refused bool // a nack arrived since the last call of pause
 
-	total *atomic.Uint64 // moved, by earlier sessions too
+	total *atomic.Uint64 // messages moved, including by earlier sessions
 }
 
 func newProgress(limit uint64, total *atomic.Uint64) *progress {
@@ -104,7 +104,7 @@ func (p *progress) complete() (bool, uint64) {
 	return !p.stopped && p.sent == p.limit && p.settled == p.sent, p.moved
 }
 
-// pause reports whether a message was refused since it was last asked.
+// pause reports whether a message was nacked since the previous call.
 func (p *progress) pause() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,8 +115,8 @@ func (p *progress) pause() bool {
 
 // tally computes how many publishes a single or cumulative confirm newly covers.
 type tally struct {
-	floor uint64              // all up to it are answered
-	above map[uint64]struct{} // and these
+	floor uint64              // all publishes up to this number are confirmed
+	above map[uint64]struct{} // confirmed publishes with higher numbers
 }
 
 func (t *tally) answer(number uint64, multiple bool) (n uint64) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever the order of answers, each publish is counted once.
+// Each publish is counted once, in whatever order the confirms arrive.
 func TestTally(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))

@@ -16,14 +16,14 @@ const (
 	Starting   State = "starting"
 	Running    State = "running"
 	Blocked    State = "blocked"    // the destination has blocked the connection
-	Terminated State = "terminated" // it has failed; it will start again after its delay
+	Terminated State = "terminated" // failed; restarts after the reconnect delay
 )
 
 // Status is a link's current state.
 type Status struct {
 	State State
 	Since time.Time
-	// Reason is why it has terminated.
+	// Reason is why the link has terminated.
 	Reason string
 }
 
@@ -93,8 +93,8 @@ func (r *Runner) Restart() {
 	r.restart()
 }
 
-// Try calls once until it returns nil or the runner is stopped. After a failure it
-// waits for delay, or for Restart if delay is 0.
+// Try calls the function once repeatedly, until it returns nil or the runner is stopped. After
+// a failure it waits for delay, or for Restart if delay is 0.
 func (r *Runner) Try(log *slog.Logger, delay time.Duration, once func(context.Context) error) {
 	for told := ""; r.ctx.Err() == nil; {
 		ctx, restart := context.WithCancel(r.ctx)

@@ -22,9 +22,9 @@ type Server interface {
 
 // Dialer connects to AMQP servers.
 type Dialer struct {
-	// Server is this one, for URIs without a host.
+	// Server is the local server, used for URIs without a host.
 	Server Server
-	// FS has the files that URIs name.
+	// FS is used to read the files named in URIs.
 	FS vfs.FS
 }
 
@@ -111,8 +111,7 @@ type Session struct {
 	Source, Dest End
 	Ack          AckMode
 	Publish      Publisher
-	// Limit is how many messages are to be moved, and Moved counts them, and those of
-	// other sessions.
+	// Limit is the number of messages to move. Moved counts the moved messages across sessions.
 	Limit uint64
 	Moved *atomic.Uint64
 	// Blocked is called when the destination blocks or unblocks the connection.
@@ -194,7 +193,7 @@ func (s *Session) run(ctx context.Context) error {
 		s.fail()
 		s.Abort()
 	}
-	both.Wait() // the first error has led to another
+	both.Wait() // the second error only follows from the first
 	return err
 }
 
@@ -205,9 +204,9 @@ func (s *Session) finish() {
 	time.AfterFunc(finishTime, s.Abort)
 }
 
-// forward publishes what the source delivers.
+// forward publishes the source's deliveries to the destination.
 func (s *Session) forward(ctx context.Context) error {
-	var out []byte // n publishes, the last that of the delivery d
+	var out []byte // holds n publishes; the last is for delivery d
 	var n uint64
 	var d wire.BasicDeliver
 	flush := func() {
@@ -242,7 +241,7 @@ next:
 		for !s.take() {
 			flush()
 			if !s.wait() {
-				continue next // the source gets it back
+				continue next // the source will requeue it
 			}
 		}
 		if err := d.Parse(args); err != nil {
@@ -268,9 +267,9 @@ func (s *Session) published(last, n uint64) {
 	}
 }
 
-// settleAll tells the source what the destination has confirmed.
+// settleAll relays the destination's confirms to the source as acknowledgements.
 func (s *Session) settleAll() error {
-	var out []byte // answers, of so many messages
+	var out []byte // acks and nacks for moved + refused messages
 	var moved, refused uint64
 	var answered tally
 	for {
@@ -303,7 +302,7 @@ func (s *Session) settleAll() error {
 			err = ErrReturned
 		case wire.IDConnectionBlocked, wire.IDConnectionUnblocked:
 			s.Blocked(id == wire.IDConnectionBlocked)
-		default: // nothing else is asked of it
+		default: // other methods need no handling
 		}
 		if err != nil {
 			return fmt.Errorf("publishing: %w", err)

@@ -15,10 +15,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 )
 
-// Fields are those of a parameter's value.
+// Fields holds the fields of a runtime parameter's JSON value.
 type Fields map[string]any
 
-// ReadFields reads a value that is an object; some tools write an empty one as [].
+// ReadFields parses a JSON object. It accepts [] too, which some tools write for an empty
+// object.
 func ReadFields(value []byte) (Fields, error) {
 	fields := Fields{}
 	d := json.NewDecoder(bytes.NewReader(value))
@@ -29,7 +30,7 @@ func ReadFields(value []byte) (Fields, error) {
 	return fields, nil
 }
 
-// Has reports whether there is a field.
+// Has reports whether the named field is present.
 func (f Fields) Has(name string) bool { _, there := f[name]; return there }
 
 // Settings maps each allowed field to the function that applies it to a C.
@@ -72,7 +73,7 @@ func Actually(should string, v any) error {
 
 // Show formats a value for an error message.
 func Show(v any) string {
-	text, _ := json.Marshal(v) // it came as JSON
+	text, _ := json.Marshal(v) // cannot fail: parsed from JSON
 	return string(text)
 }
 
@@ -143,7 +144,7 @@ func URIs(to *[]*client.URI, v any, vhost string) error {
 	for i, v := range list {
 		s, ok := v.(string)
 		if !ok {
-			return errors.New("should be a URI or a list of them") // v may hold one, with its password
+			return errors.New("should be a URI or a list of them") // do not quote v: it may contain a password
 		}
 		u, err := client.ParseURI(s, vhost)
 		if err != nil {

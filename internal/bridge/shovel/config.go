@@ -18,29 +18,29 @@ type Config struct {
 	Source      Source
 	Destination Destination
 	Ack         link.AckMode
-	// Delay is how long it waits before it connects again; 0: it never does.
+	// Delay is the reconnect delay; 0 disables reconnecting.
 	Delay time.Duration
 }
 
-// Source is where messages come from: a queue, or an exchange that a queue of the
-// shovel's own is bound to.
+// Source is where messages come from: a queue, or an exchange to which the shovel binds a
+// private queue.
 type Source struct {
-	URIs          []*client.URI // one that answers is used
+	URIs          []*client.URI // any reachable one is used
 	Queue         string
 	Exchange, Key string
-	Arguments     wire.Table // of the queue, if it has to be made
+	Arguments     wire.Table // queue arguments, used if the queue is created
 	Consumer      wire.Table // arguments of the consumer
-	Predeclared   bool       // the queue is never made
+	Predeclared   bool       // never create the queue
 	Prefetch      uint16     // 0: no limit
 	// Count is how many messages are moved before the shovel deletes itself: Never,
 	// QueueLength or a number.
 	Count int64
 }
 
-// What Count can be besides a number.
+// Special values of Source.Count.
 const (
 	Never       = -1
-	QueueLength = -2 // as many as there are when it begins
+	QueueLength = -2 // the queue's length when the shovel starts
 )
 
 // Destination is where messages go. A nil Exchange or Key keeps the message's own.
@@ -49,14 +49,14 @@ type Destination struct {
 	Queue, Exchange, Key *string
 	Arguments            wire.Table
 	Predeclared          bool
-	// Properties replace those of the messages.
+	// Properties override the properties of each message.
 	Properties wire.Properties
 	// ForwardHeaders adds the x-shovelled header, Timestamp x-shovelled-timestamp.
 	ForwardHeaders, Timestamp bool
 }
 
-// Parse reads the value of a shovel's parameter. Errors are in RabbitMQ's words, a
-// line each, and hold nothing secret.
+// Parse parses the value of a shovel's parameter. Errors use RabbitMQ's wording, one per line,
+// and contain no secrets.
 func Parse(name string, value []byte) (*Config, error) {
 	fields, err := link.ReadFields(value)
 	if err != nil {
@@ -151,7 +151,7 @@ func given(to **string, v any) error {
 }
 
 func table(to *wire.Table, v any) error {
-	if list, ok := v.([]any); ok && len(list) == 0 { // some tools write an empty object so
+	if list, ok := v.([]any); ok && len(list) == 0 { // some tools write an empty object as []
 		return nil
 	}
 	o, ok := v.(map[string]any)

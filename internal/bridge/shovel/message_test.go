@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// published returns what a destination gets of a delivery with the exchange x, the
-// key k and headers.
+// published returns the publish that a shovel builds from a delivery with exchange "x", routing
+// key "k" and the given headers.
 func published(t *testing.T, value string, headers wire.Table) (wire.BasicPublish, wire.Properties) {
 	t.Helper()
 	c, err := Parse("name", []byte(`{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q"`+value+`}`))

@@ -35,13 +35,13 @@ func (c *Config) prepare(s *link.Session, left int64) (count uint64, err error) 
 	return uint64(left), nil
 }
 
-// ensure makes a queue unless there is one, and returns how many messages wait in it.
+// ensure declares a queue if it is missing, and returns its message count.
 func ensure(c link.End, queue string, arguments wire.Table, predeclared bool) (waiting uint32, err error) {
 	return c.EnsureQueue(wire.QueueDeclare{Queue: []byte(queue), Passive: predeclared, Durable: true, Arguments: arguments})
 }
 
-// private binds a queue of the shovel's own to an exchange. The queue that was
-// declared last is the channel's "".
+// private declares an exclusive queue and binds it to an exchange. In AMQP, the empty queue
+// name refers to the channel's last declared queue.
 func private(c link.End, exchange, key string) error {
 	if err := c.Call(&wire.QueueDeclare{Exclusive: true}, &wire.QueueDeclareOk{}); err != nil {
 		return err
@@ -49,7 +49,7 @@ func private(c link.End, exchange, key string) error {
 	return c.Call(&wire.QueueBind{Exchange: []byte(exchange), RoutingKey: []byte(key)}, &wire.QueueBindOk{})
 }
 
-// consume begins to consume.
+// consume starts consuming from the source.
 func (c *Config) consume(s *link.Session) error {
 	from := &c.Source
 	if err := s.Prefetch(from.Prefetch); err != nil {

@@ -32,8 +32,8 @@ type Shovels struct {
 type Status struct {
 	Vhost, Name string
 	link.Status
-	// Config is what it does; Source and Destination are the servers that it is
-	// connected to, without secrets.
+	// Config is the shovel's configuration. Source and Destination are the URIs of the
+	// connected servers, without secrets.
 	Config              *Config
 	Source, Destination string
 	// Moved is how many messages the destination has taken since the parameter was set,

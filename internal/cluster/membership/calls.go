@@ -36,7 +36,7 @@ func (c *Calls) Handle(service string, handler func(body []byte) (answer []byte)
 	c.handlers.Store(service, handler)
 }
 
-// Tell sends a message that wants no answer, and reports whether the node is connected.
+// Tell sends a one-way message, and reports whether the node is connected.
 func (c *Calls) Tell(node record.NodeID, service string, body []byte) bool {
 	return c.send(node, sayCall, 0, service, body)
 }
@@ -81,7 +81,7 @@ func (c *Calls) send(node record.NodeID, kind byte, number uint64, service strin
 	return m != nil && m.Work(node, 0, callStream, append(head, body...))
 }
 
-// received takes a call, or the answer to one.
+// received handles an incoming call or the reply to a call.
 func (c *Calls) received(from record.NodeID, kind byte, message []byte) error {
 	r := codec.NewReader(message)
 	number, service := r.Uvarint(math.MaxUint64), r.String(math.MaxUint8)

@@ -13,22 +13,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// The first byte of a message between managers. Values from sayBroker on are the
-// brokers'.
+// The first byte of a message between managers. Values from sayBroker up are reserved for
+// brokers.
 const (
 	sayBroker  = 16
 	sayCommand = 1 // an 8-byte request id, a membership command
 	sayAnswer  = 2 // the request id, an answer as JSON
 	sayReport  = 3 // a report as JSON
 	sayDrain   = 4 // the receiver must hand over all groups it leads
-	sayCall    = 5 // a number, a service, its message; see Calls
-	sayReturn  = 6 // the same with the answer
+	sayCall    = 5 // call number, service name, request body; see Calls
+	sayReturn  = 6 // call number, service name, reply body
 )
 
 // answer is a command's result.
 type answer struct {
 	member.Result
-	// Code names the error, see errorCodes; 0: there is none.
+	// Code is an index into errorCodes; 0 means success.
 	Code int    `json:"code,omitempty"`
 	Text string `json:"text,omitempty"`
 }
@@ -106,7 +106,7 @@ func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Resul
 	}
 }
 
-// try is one try of command.
+// try makes a single attempt to propose a command.
 func (m *Manager) try(ctx context.Context, cmd member.Command) (member.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -146,7 +146,7 @@ func (a *asks) end(id uint64) {
 	delete(a.waiting, id)
 }
 
-// answered takes an answer.
+// answered passes a reply to the forwarded command that is waiting for it.
 func (a *asks) answered(id uint64, text []byte) error {
 	var got answer
 	if err := json.Unmarshal(text, &got); err != nil {
@@ -162,7 +162,7 @@ func (a *asks) answered(id uint64, text []byte) error {
 	return nil
 }
 
-// Linked implements cluster.Worker.
+// Linked implements transport.Worker.
 func (m *Manager) Linked(node record.NodeID, session uint64) {
 	if !m.open.Load() {
 		return
@@ -174,7 +174,7 @@ func (m *Manager) Linked(node record.NodeID, session uint64) {
 	m.broker.Linked(node, session)
 }
 
-// Received implements cluster.Worker.
+// Received implements transport.Worker.
 func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	if !m.open.Load() || len(body) == 0 {
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A node gives away the groups that it cannot read, and only those, to a node that can.
+// A node hands over only the groups that it cannot read, and to a node that can read them.
 func TestDamageDecidesWhoLeads(t *testing.T) {
 	spoiled := func(groups ...record.ShardID) *report {
 		return &report{condition: condition{Damaged: true, Unreadable: true}, UnreadableGroups: groups}

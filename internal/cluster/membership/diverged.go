@@ -9,12 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// divergence is what a node's replicas have found out about those of other nodes; see
-// replica.Status. Reports carry it from feature level 2 on.
+// divergence lists the nodes whose replicas were found to differ from this node's; see
+// replica.Status. Status reports include it from feature level 2 on.
 type divergence struct {
 	Differs  []record.NodeID `json:"differs,omitempty"`
 	Diverged []record.NodeID `json:"diverged,omitempty"`
-	// Outsiders are the nodes that it has seen on the other side of a split.
+	// Outsiders are the nodes that the reporting node has seen on the other side of a cluster
+	// split.
 	Outsiders []transport.Outsider `json:"outsiders,omitempty"`
 }
 

@@ -30,25 +30,28 @@ const (
 type identity struct {
 	Format  int           `json:"format"`
 	Cluster uuid.UUID     `json:"cluster"`
-	Node    record.NodeID `json:"node,omitempty"` // 0: it has asked to join, and has no answer yet
+	Node    record.NodeID `json:"node,omitempty"` // 0 while a join request is unanswered
 	// Key is the node's private key, Certificate its certificate, and Authority the issuer's.
 	Key         []byte `json:"key"`
 	Certificate []byte `json:"certificate,omitempty"`
 	Authority   []byte `json:"authority,omitempty"`
-	// Founding is the authority's key until the log has it.
+	// Founding holds the certificate authority's private key until that key is in the log.
 	Founding []byte `json:"founding,omitempty"`
 	// Starts counts the node's starts; see member.Start.
 	Starts uint64 `json:"starts"`
-	// Outdated: the folder was found to be an old copy, and is a member no more.
+	// Outdated is set if the folder was found to be an old copy. The node is then no longer a
+	// member.
 	Outdated bool `json:"outdated,omitempty"`
-	// Diverged says why it is Outdated: it has committed other entries than the majority.
+	// Diverged is set with Outdated if the node has committed entries that differ from the
+	// majority's.
 	Diverged bool `json:"diverged,omitempty"`
 	// Damage says why the node's data is unusable, if the next start is to rebuild the node.
 	Damage string `json:"damage,omitempty"`
 	// Successor is the private key of the node that replaces this one in a rebuild. Once it is
 	// set, the data may be partly moved aside, and this identity is never used in Raft again.
 	Successor []byte `json:"successor,omitempty"`
-	// Bound is where it listens for others, Advertise where they reach it.
+	// Bound is the address on which the node listens for peers; Advertise is the address that
+	// they dial.
 	Bound     string `json:"listen"`
 	Advertise string `json:"advertise"`
 	// Shards are the data shards of the cluster that was joined.
@@ -61,8 +64,8 @@ type identity struct {
 	Abandoned []string `json:"abandoned,omitempty"`
 }
 
-// Folder is the part of a data folder that has to do with the cluster. A node on its own
-// has none of it. It belongs to one goroutine at a time.
+// Folder is the cluster-related part of a data folder. A standalone node has no such data. It
+// is not safe for concurrent use.
 type Folder struct {
 	fs  vfs.FS
 	dir string
@@ -109,7 +112,7 @@ func (f *Folder) save() error {
 		return fmt.Errorf("writing who the node is: %w", err)
 	}
 	if own, ok := file.(interface{ Chmod(mode os.FileMode) error }); ok { // in-memory files have no mode
-		err = own.Chmod(0o600) // it has keys
+		err = own.Chmod(0o600) // the file holds private keys
 	}
 	if err == nil {
 		_, err = file.Write(append(text, '\n'))
@@ -137,7 +140,7 @@ func (f *Folder) syncDir() error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// start counts a start, durably; see Manager.Begin.
+// start durably increments the node's start counter; see Manager.Begin.
 func (f *Folder) start() (nonce uint64, err error) {
 	if !f.Member() || f.Founding != nil {
 		return 0, nil
@@ -149,7 +152,7 @@ func (f *Folder) start() (nonce uint64, err error) {
 	return newNonce()
 }
 
-// newNonce draws a number that is not 0.
+// newNonce returns a random non-zero number.
 func newNonce() (uint64, error) {
 	var b [8]byte
 	if _, err := rand.Read(b[:]); err != nil {
@@ -176,8 +179,8 @@ func (f *Folder) admitted(a *transport.Admission) error {
 	return f.save()
 }
 
-// found makes the node the first of a cluster. Until founded is called the authority's
-// key is in the folder alone.
+// found makes the node the first member of a new cluster. Until founded is called, the
+// certificate authority's key is stored only in the folder.
 func (f *Folder) found(id [16]byte, node record.NodeID) (member.Authority, error) {
 	if err := f.needKey(); err != nil {
 		return member.Authority{}, err
@@ -211,7 +214,7 @@ func (f *Folder) info(of func(peers string) member.Info) member.Info {
 	return i
 }
 
-// self is the node as its peers see it.
+// self returns the identity that the node presents to its peers.
 func (f *Folder) self(nonce uint64) transport.Self {
 	return transport.Self{
 		Cluster: f.Cluster, Node: f.Node, Key: f.Key, Certificate: f.Certificate, Authority: f.Authority,

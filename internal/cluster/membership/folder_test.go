@@ -39,7 +39,7 @@ func newDisk(t *testing.T) *crashfs.FS {
 	return fs
 }
 
-// TestFoundingGoesOnAfterACrash: until the log has the authority's key, the folder has it.
+// The folder keeps the certificate authority's key until that key is in the log.
 func TestFoundingGoesOnAfterACrash(t *testing.T) {
 	fs := newDisk(t)
 	if f := open(t, fs); f.Member() {
@@ -66,8 +66,7 @@ func TestFoundingGoesOnAfterACrash(t *testing.T) {
 	}
 }
 
-// TestStartsAreNotForgotten: whatever a crash leaves, the next start has a higher number
-// than any that others may have heard of.
+// After any crash, the next start has a higher number than any that other nodes may have seen.
 func TestStartsAreNotForgotten(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -96,7 +95,7 @@ func TestStartsAreNotForgotten(t *testing.T) {
 	}
 }
 
-// TestErrorsTravel: a node tells apart what another one refuses for good.
+// Permanent errors keep their identity when they are sent to another node.
 func TestErrorsTravel(t *testing.T) {
 	for code, want := range errorCodes {
 		a := answerOf(member.Result{Node: 7}, nil)

@@ -20,7 +20,7 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	}
 }
 
-// TestHealthOfACopy: a node without a vote never campaigns, so it still knows its leader.
+// A learner never campaigns, so it still knows its leader.
 func TestHealthOfACopy(t *testing.T) {
 	for state, want := range map[State]string{Alive: HealthCopying, Unreachable: HealthDegraded} {
 		s := Status{

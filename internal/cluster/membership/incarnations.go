@@ -10,15 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// absence is a node that no other one reaches, as the leader of the metadata group sees it.
+// absence tracks, on the metadata group's leader, a node that no other node can reach.
 type absence struct {
 	since time.Time
 	// ended is set once EndIncarnation is proposed for the node, and cleared if that fails.
 	ended atomic.Bool
 }
 
-// endLives deletes the exclusive queues of nodes that are dead: silent for long, or
-// without a process.
+// endIncarnations deletes the exclusive queues of dead nodes: nodes that have been silent for a
+// long time or have no running process.
 func (m *Manager) endLives() {
 	for id := range m.told {
 		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
@@ -53,7 +53,7 @@ func (m *Manager) turnAway(why error) {
 	m.o.Fatal(&TurnedAway{why})
 }
 
-// HostFailed takes the error with which the node's replica.Host ends.
+// HostFailed handles the error that stopped the node's replica.Host.
 func (m *Manager) HostFailed(err error) {
 	if errors.Is(err, replica.ErrRolledBack) || errors.Is(err, replica.ErrDiverged) {
 		m.turnAway(err)

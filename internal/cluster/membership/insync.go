@@ -8,15 +8,16 @@ import (
 )
 
 // inSync lists, for each group, the replicas that follow its leader closely. It is derived from
-// the leaders' reports, and is the one judgement of lag behind the cluster's health, a node's
-// readiness and safe-to-stop.
+// the leaders' reports. Cluster health, node readiness and safe-to-stop all use it as their
+// only measure of lag.
 //
-// A replica enters when a leader reports it caught up, and leaves when leaders have reported the
-// opposite for lagTime. So neither a change of leaders nor a short burst takes a node out of a
-// load balancer. The value is the time of the first such report, zero while it is caught up.
+// A replica is added when a leader reports it as caught up, and removed when leaders have
+// reported it as lagging for lagTime. So neither a leader change nor a short burst takes a node
+// out of a load balancer. The value is the time of the first report of lag, or zero while the
+// replica is caught up.
 type inSync map[record.ShardID]map[record.NodeID]time.Time
 
-// note takes in a node's report.
+// note updates the in-sync sets from a node's report.
 func (s inSync) note(from record.NodeID, r *report) {
 	for id, l := range r.Leads {
 		if s[id] == nil {
@@ -38,7 +39,8 @@ func (s inSync) note(from record.NodeID, r *report) {
 	}
 }
 
-// forget removes a node whose connection has ended: its next process may lack anything.
+// forget removes a node whose connection has ended, because it may restart with any amount of
+// lag.
 func (s inSync) forget(node record.NodeID) {
 	for _, replicas := range s {
 		delete(replicas, node)

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Found makes a node that was on its own the first of a cluster, and listens for others.
-// It does nothing if the node is a member.
+// Found turns a standalone node into the first member of a new cluster, and listens for peers.
+// It does nothing if the node is already a member.
 func (m *Manager) Found(ctx context.Context, at Addresses) error {
 	m.folder.Lock()
 	defer m.folder.Unlock()
@@ -92,8 +92,8 @@ func (m *Manager) finishFounding(ctx context.Context, f *Folder) error {
 	return f.founded()
 }
 
-// Invite opens an invitation for one node. The first one makes the node listen for others,
-// at Options.Addresses where at has none.
+// Invite creates an invitation for one node. The first invitation makes this node listen for
+// peers; empty fields of at default to Options.Addresses.
 func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, error) {
 	at.Listen, at.Advertise = cmp.Or(at.Listen, m.o.Addresses.Listen), cmp.Or(at.Advertise, m.o.Addresses.Advertise)
 	if err := m.Found(ctx, at); err != nil {
@@ -116,7 +116,7 @@ func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, e
 	return t, nil
 }
 
-// Address is where other nodes reach this one, "" of a node on its own.
+// Address returns the address at which other nodes reach this one, or "" for a standalone node.
 func (m *Manager) Address() string {
 	m.folder.Lock()
 	defer m.folder.Unlock()
@@ -126,7 +126,7 @@ func (m *Manager) Address() string {
 	return m.o.Folder.Advertise
 }
 
-// Admit implements cluster.Gate.
+// Admit implements transport.Gate.
 func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.Admission, error) {
 	if !m.open.Load() { // this node is still searching for a cluster
 		return m.empty()
@@ -143,7 +143,7 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 		cmd.Secret = sha256.Sum256(r.Secret)
 	}
 	if refusal := m.refusePlace(s, r); refusal != nil {
-		if !r.Vouched && !s.Invited(cmd.Secret) { // a stranger learns nothing about the nodes
+		if !r.Vouched && !s.Invited(cmd.Secret) { // reveal nothing to an unauthenticated node
 			refusal = &transport.Refusal{Reason: member.ErrInvitation.Error()}
 		}
 		return nil, refusal
@@ -175,7 +175,7 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	return a, nil
 }
 
-// refusePlace returns why the cluster has no place for a node, or nil if it has one.
+// refusePlace returns the reason why a node cannot join the cluster, or nil if it can.
 func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transport.Refusal {
 	if s.ByKey(r.Key) != nil { // it was admitted, and the answer was lost
 		return nil
@@ -207,7 +207,7 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	return nil
 }
 
-// empty answers other nodes that look for a cluster too.
+// empty builds the reply that says this node is also still looking for a cluster.
 func (m *Manager) empty() (*transport.Admission, error) {
 	public, err := transport.PublicKey(m.o.Folder.Key)
 	return &transport.Admission{Empty: true, Key: public}, err

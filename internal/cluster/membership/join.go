@@ -17,24 +17,26 @@ import (
 
 // Joining says how a node with an empty folder finds its cluster.
 type Joining struct {
-	// Token is its invitation. If it is nil, the node asks the Seeds, which share Secret.
+	// Token is the node's invitation. If it is nil, the node asks the Seeds, which share
+	// Secret.
 	Token  *transport.Token
 	Seeds  []string
 	Secret []byte
-	// Replaces is the node whose place it is to take, 0 if none.
+	// Replaces is the node that the joining node replaces, 0 if none.
 	Replaces record.NodeID
 	Info     func(peers string) member.Info
 	Logger   *slog.Logger
-	// Waiting is told what the node waits for, whenever that may have changed.
+	// Waiting is called with the reason why the node is waiting, whenever that may have
+	// changed.
 	Waiting func(reason string)
 	// KeepSecretsKey durably stores the key that the cluster hands over, before the node counts
 	// as a member.
 	KeepSecretsKey func(key []byte) error
-	// Data is raised to the format of the cluster's feature level, also before that.
+	// Data's format is raised to the cluster's feature level before the node becomes a member.
 	Data DataFormat
 }
 
-// NoteWaiting is a Joining.Waiting that keeps the reason for WaitsFor.
+// NoteWaiting stores the reason that WaitsFor returns. Pass it as Joining.Waiting.
 func (m *Manager) NoteWaiting(reason string) { m.waitsFor.Store(&reason) }
 
 // WaitsFor returns the latest reason why the node could not join, "" if there was none. It may
@@ -46,11 +48,11 @@ func (m *Manager) WaitsFor() string {
 	return ""
 }
 
-// ErrNobody is returned when no node that can let others in has answered.
+// ErrNobody is returned when no node that can admit new members has answered.
 var ErrNobody = errors.New("no node of the cluster has answered")
 
-// Join asks the nodes of an invitation to let this one in, and keeps the answer in the
-// folder. A *cluster.Refusal says why not.
+// Join asks the nodes listed in an invitation to admit this node, and saves the admission in
+// the folder. It returns a *transport.Refusal if they refuse.
 func (f *Folder) Join(ctx context.Context, j *Joining) error {
 	if err := f.needKey(); err != nil {
 		return err

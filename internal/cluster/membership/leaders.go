@@ -15,14 +15,14 @@ import (
 // shard's id determines its preferred voter, so leadership is balanced without an agreed
 // plan.
 
-// candidate is a living voter of a group.
+// candidate is a live voter of a group.
 type candidate struct {
 	id record.NodeID
 	*report
 	caughtUp bool
 }
 
-// rank says how well suited a node is to lead; 0 is not at all.
+// rank scores how well suited a node is to lead; 0 means that it must not lead.
 func (r *report) rank() int {
 	switch {
 	case r.Draining || r.Full || r.Unreadable || r.Stalled >= slowDisk.Milliseconds():
@@ -37,7 +37,7 @@ func (r *report) rank() int {
 	return 4
 }
 
-// in returns the report as it concerns one group: damage in others does not count.
+// in returns the report as it applies to one group, ignoring damage in other groups.
 func (r *report) in(id record.ShardID) *report {
 	if !r.Unreadable || slices.Contains(r.UnreadableGroups, id) {
 		return r
@@ -47,9 +47,9 @@ func (r *report) in(id record.ShardID) *report {
 	return &c
 }
 
-// successor returns the node that should lead a group instead of own, 0 if none. others
-// are the other living voters. A leader yields at once to a node of higher rank, and to
-// the preferred one of equal rank when that is steady.
+// successor returns the node that should take over a group from this node, 0 if none. own is
+// this node's report, and others are the other live voters. A leader yields at once to a node
+// of higher rank. At equal rank it yields only to the preferred node, once that node is Steady.
 func successor(own *report, others []candidate, preferred record.NodeID) (to record.NodeID) {
 	best := 0
 	for _, c := range others {
@@ -92,7 +92,7 @@ func (m *Manager) lead(s *member.Snapshot) {
 		}
 		preferred := voters[int(id)%len(voters)]
 		if id == record.MetadataShard {
-			preferred = self // shovels move with it
+			preferred = self // moving it would restart the shovels
 		}
 		if to := successor(own.in(id), others, preferred); to != 0 {
 			m.handOver(id, to)
@@ -118,7 +118,7 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	})
 }
 
-// condition says how suited this node is to lead.
+// condition returns the facts that decide how suited this node is to lead.
 func (m *Manager) condition(s *member.Snapshot) condition {
 	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
 	if n := s.Node(m.broker.NodeID()); n != nil {
@@ -142,7 +142,8 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	return c
 }
 
-// reachedByOthers reports whether a node that this one hears reaches the given node.
+// reachedByOthers reports whether any peer that this node is in contact with can reach the
+// given node.
 func (m *Manager) reachedByOthers(id record.NodeID) bool {
 	for other := range m.told {
 		if r := m.reports.get(other); r != nil && m.hears(other) && slices.Contains(r.Reaches, id) {

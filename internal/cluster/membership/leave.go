@@ -53,8 +53,8 @@ func (m *Manager) Drain(ctx context.Context) error {
 // ErrNoSuccessor is returned for a node that leads a shard which no other node can lead.
 var ErrNoSuccessor = errors.New("no other node can take over")
 
-// DrainNode is Drain for any node. After member.ErrUnknownNode and ErrNoSuccessor nothing
-// has changed.
+// DrainNode is Drain for any node. If it returns member.ErrUnknownNode or ErrNoSuccessor,
+// nothing has changed.
 func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	self := m.broker.NodeID()
 	if n := m.members().Node(id); id != self && (n == nil || n.Retired) {

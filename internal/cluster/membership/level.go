@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// An upgrade becomes final in two steps. First the node that finishes it asks all nodes, in
-// its reports, to raise their data format. When all have reported that, it logs the level.
-// So no folder holds anything new while an older program would still open it.
+// An upgrade is finalized in two steps. First the finalizing node asks all nodes, through its
+// status reports, to raise their data format. When all have confirmed that, it logs the new
+// feature level. So no folder holds new-format data while an older version could still open it.
 
 // upgrade is the part of a report that is about the feature level.
 type upgrade struct {
@@ -19,7 +19,7 @@ type upgrade struct {
 	// has applied.
 	Format uint32 `json:"format,omitempty"`
 	Logged uint32 `json:"logged,omitempty"`
-	// Finishing is the level that the node is about to log, 0 if none.
+	// Finishing is the feature level that the node is about to log, 0 if none.
 	Finishing uint32 `json:"finishing,omitempty"`
 }
 

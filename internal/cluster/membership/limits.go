@@ -11,11 +11,13 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
-	// unheardAfter is how long a node's connection may be silent: two of its probes are missing.
+	// unheardAfter is how long a node's connection may be silent; it corresponds to two missed
+	// heartbeats.
 	unheardAfter = 1100 * time.Millisecond
-	// A node gives up leadership when its disk has stalled for slowDisk, or it has not heard a
-	// node that others reach for partialAfter, which lets them notice a dead one too. After a cut
-	// between two nodes that must happen well before their requests fail, at 4 s. It leads again
+	// A node gives up leadership when its disk has stalled for slowDisk, or when for
+	// partialAfter it has not heard from a node that others still reach. That delay gives the
+	// others time to notice if the node is dead. After a partition between two nodes, the
+	// hand-over must happen well before their requests time out at 4 s. A node may lead again
 	// after steadyAfter without trouble. handOverRest is the pause after a failed hand-over.
 	slowDisk     = time.Second
 	partialAfter = 900 * time.Millisecond
@@ -23,16 +25,18 @@ const (
 	handOverRest = 5 * time.Second
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
-	// adviceAfter is how long a finding must last before it is logged. A node that is about to
-	// stop sees no majority for a moment, and a node that starts sees old addresses.
+	// adviceAfter is how long a problem must last before it is logged. Brief problems are
+	// normal: a stopping node sees no majority for a moment, and a starting node sees old
+	// addresses.
 	adviceAfter = 2 * time.Second
 	// callTime bounds the wait for an answer of Calls.
 	callTime = 3 * time.Second
-	// commandTime bounds a command about members, answerTime one try of it.
+	// commandTime is the timeout of a membership command, answerTime that of a single attempt.
 	commandTime = 10 * time.Second
 	answerTime  = 2 * time.Second
 	retryDelay  = 100 * time.Millisecond
-	// seedDelay is how often seeds are asked anew, seedTime how long one may take.
+	// seedDelay is the pause between rounds of asking the seeds; seedTime is the timeout per
+	// seed.
 	seedDelay = 300 * time.Millisecond
 	seedTime  = 2 * time.Second
 	// remindEvery is how often a node that waits for a seed logs that. Only the reminders are

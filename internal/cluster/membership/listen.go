@@ -14,13 +14,13 @@ import (
 // Addresses say where a node listens for other nodes. Empty fields keep their previous
 // values or are detected.
 type Addresses struct {
-	// Listen is bound, Advertise is where others reach it.
+	// Listen is the address to bind; Advertise is the address that other nodes dial.
 	Listen, Advertise string
 	// Toward is another node's address. The route to it shows which local address other
 	// nodes can reach.
 	Toward string
-	// Seeds are the addresses of all nodes. The one that leads here is the default of Advertise:
-	// a name stays valid when the machine gets another IP address.
+	// Seeds are the addresses of all nodes. Advertise defaults to the seed that resolves to
+	// this node, because a host name stays valid when the machine's IP address changes.
 	Seeds []string
 }
 
@@ -31,7 +31,7 @@ var ErrNoAddress = errors.New("the server has no address for other nodes")
 // ErrNoAdvertise is ErrNoAddress for a node that listens on all interfaces.
 var ErrNoAdvertise = errors.New("the server would listen on all interfaces, and cannot know by which one other nodes reach it")
 
-// ErrListen wraps why an address cannot be listened on.
+// ErrListen wraps the error from binding the peer address.
 var ErrListen = errors.New("listening for other nodes")
 
 // Listen binds the address for other nodes and remembers it, but does not save it.
@@ -75,7 +75,7 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 	if address != "" {
 		l, err := lc.Listen(ctx, "tcp", address)
 		moved := a.Listen == "" && len(a.Seeds) > 0 && errors.Is(err, syscall.EADDRNOTAVAIL)
-		if !moved { // else the machine has lost the remembered address
+		if !moved { // moved: the machine no longer has the saved address
 			return l, err
 		}
 		a.Toward = a.Seeds[0]
@@ -91,7 +91,8 @@ func (f *Folder) bind(ctx context.Context, a Addresses) (net.Listener, error) {
 	return l, err
 }
 
-// ownSeed returns the first seed that leads to a listener on this machine, "" if none does.
+// ownSeed returns the first seed that resolves to the bound address on this machine, "" if none
+// does.
 func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
 	for _, seed := range seeds {
 		host, port, err := net.SplitHostPort(seed)
@@ -112,14 +113,14 @@ func ownSeed(ctx context.Context, seeds []string, bound netip.AddrPort) string {
 
 // isLocal reports whether an IP address is one of this machine's.
 func isLocal(ip netip.Addr) bool {
-	own, _ := net.InterfaceAddrs() // without them, loopback is all that is known
+	own, _ := net.InterfaceAddrs() // on error, only loopback matches
 	return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
 		n, ok := a.(*net.IPNet)
 		return ok && n.IP.Equal(ip.AsSlice())
 	})
 }
 
-// ownHost returns the address of this machine from which it reaches another one.
+// ownHost returns the local IP address that this machine uses to reach the address toward.
 func ownHost(ctx context.Context, toward string) (string, error) {
 	if toward == "" {
 		return "", ErrNoAddress

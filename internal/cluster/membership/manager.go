@@ -54,11 +54,11 @@ type Metadata interface {
 type Options struct {
 	Folder *Folder
 	Data   DataFormat
-	// Addresses are those of the node's settings. An invitation may name others.
+	// Addresses are the configured peer addresses. Invite can override them.
 	Addresses Addresses
 	// Info returns the node's description, given its address for peers.
 	Info func(peers string) member.Info
-	// Version is the program's.
+	// Version is the version of this program.
 	Version string
 	Logger  *slog.Logger
 	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
@@ -67,8 +67,8 @@ type Options struct {
 	Calls *Calls
 	// UpgradeAfter is how long all nodes run a newer program before its level is logged.
 	UpgradeAfter time.Duration
-	// SecretsKey returns the key of access keys for a node that joins, nil for none. It is
-	// called only after Attach, and may itself be nil.
+	// SecretsKey returns the key that encrypts access keys, to be sent to a joining node, or
+	// nil if there is none. It is called only after Attach. The field may be nil.
 	SecretsKey func() []byte
 	// Store tells whether the node needs a rebuild. It may be nil.
 	Store CheckedStore
@@ -82,7 +82,7 @@ type Manager struct {
 	*transport.Peers
 	o Options
 
-	nonce uint64 // of this start, 0 if the start is not to be logged
+	nonce uint64 // identifies this start; 0 if it is not to be logged
 	// Set by Attach.
 	host     *replica.Host
 	broker   Broker
@@ -100,9 +100,9 @@ type Manager struct {
 	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
 	diverged atomic.Pointer[[]record.NodeID]
 
-	// These belong to Run.
+	// Only Run's goroutine uses the fields below.
 	told     map[record.NodeID]string // the addresses last passed to Peers.Know
-	started  bool                     // logging this start has begun
+	started  bool                     // the Start command has been issued
 	starting atomic.Bool
 	planning atomic.Bool
 	draining atomic.Bool
@@ -110,7 +110,7 @@ type Manager struct {
 	settled  sync.Map // record.ShardID: the placement that was carried out
 	refused  sync.Map // record.ShardID: when a hand-over failed
 	ready    atomic.Bool
-	// greet says that a connection has come or gone, which is reported without delay.
+	// greet is set when a connection opens or closes, so that the next report is sent at once.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
 	// formatFailed is set while the data format cannot be raised, which is logged once.
@@ -119,12 +119,13 @@ type Manager struct {
 	triedRebuild time.Time
 	// warning, advice and split are the latest findings of logFindings.
 	warning, advice, split finding
-	// began is when the process started, missingSince since when it has not heard a node that
-	// others reach (zero if it hears all), troubledAt when it was last unfit to lead.
+	// began is when the process started. missingSince is when this node lost contact with a
+	// node that others still reach (zero if there is none). troubledAt is when it was last
+	// unfit to lead.
 	began, missingSince, troubledAt time.Time
 }
 
-// New returns a manager that is to be attached.
+// New returns a manager. The caller must call Attach before using it.
 func New(o Options) *Manager {
 	m := &Manager{o: o, wake: make(chan struct{}, 1), told: map[record.NodeID]string{}}
 	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
@@ -145,7 +146,7 @@ type TurnedAway struct{ Err error }
 func (e *TurnedAway) Error() string { return "the cluster has turned this node away: " + e.Err.Error() }
 func (e *TurnedAway) Unwrap() error { return e.Err }
 
-// hostOf hands messages to the host once there is one.
+// hostOf forwards messages to the replica.Host once Attach has set it.
 type hostOf struct{ m *Manager }
 
 func (h hostOf) Receive(from record.NodeID, m replica.Message) {
@@ -171,7 +172,7 @@ func (m *Manager) members() *member.Snapshot {
 	return s
 }
 
-// Begin counts a start of a member, durably. It is to be called before Attach.
+// Begin durably increments a member's start counter. Call it before Attach.
 func (m *Manager) Begin() (err error) {
 	if m.o.Folder.Diverged {
 		return &TurnedAway{replica.ErrDiverged}
@@ -186,7 +187,7 @@ func (m *Manager) Begin() (err error) {
 	return err
 }
 
-// Listening reports whether the node listens for others.
+// Listening reports whether the node listens for peers.
 func (m *Manager) Listening() bool {
 	m.folder.Lock()
 	defer m.folder.Unlock()
@@ -220,7 +221,7 @@ func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listene
 // serve accepts other nodes on l. The caller holds m.folder, or the folder is not shared yet.
 func (m *Manager) serve(l net.Listener) {
 	if l == nil {
-		return // it listens already
+		return // already listening
 	}
 	m.listening = true
 	m.serving.Go(func() {
@@ -294,7 +295,8 @@ func (m *Manager) follow(s *member.Snapshot) {
 	if len(now) == 0 || maps.Equal(now, m.told) {
 		return
 	}
-	// Only what has changed in the log: a node's own word, or a search at the seeds, is newer.
+	// Pass on only the addresses that have changed in the log. For the others, an address from
+	// the node's hello or from a search of the seeds may be newer.
 	known := maps.Clone(now)
 	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.told[id] == address })
 	for id := range m.told {

@@ -32,7 +32,7 @@ const cannotRebuild = "this damaged node cannot be rebuilt yet: keep the data of
 type CheckedStore interface {
 	// CheckpointDamage returns damage that cannot be repaired in place, or nil.
 	CheckpointDamage() error
-	// CanSetAside is that of DamagedData.
+	// CanSetAside is the same as DamagedData.CanSetAside.
 	CanSetAside() error
 }
 
@@ -41,7 +41,7 @@ func (f *Folder) Rebuildable() bool {
 	return f.Member() && f.Founding == nil && !f.Outdated && len(f.Nodes) > 0
 }
 
-// MarkDamaged durably notes that the next start is to call Rebuild.
+// MarkDamaged durably records that the next start must call Rebuild.
 func (f *Folder) MarkDamaged(damage error) error {
 	f.Damage = damage.Error()
 	return f.save()
@@ -104,7 +104,7 @@ func (f *Folder) Rebuild(ctx context.Context, data DamagedData, info func(peers 
 	return nil
 }
 
-// rebuild is a damaged node's side of the exchange.
+// rebuild holds the damaged node's state while it asks to be replaced.
 type rebuild struct {
 	f      *Folder
 	info   member.Info

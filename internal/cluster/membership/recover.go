@@ -11,7 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// formerPeers returns the addresses of the other nodes, and of those that a recovery has given up.
+// formerPeers returns the addresses of the other nodes, including nodes abandoned by a
+// recovery.
 func (f *Folder) formerPeers() []string {
 	addresses := slices.Clone(f.Abandoned)
 	for id, address := range f.Nodes {
@@ -30,8 +31,8 @@ func (f *Folder) RunningPeers(ctx context.Context) (string, error) {
 	return describeOutsiders(running), err
 }
 
-// Alone gives up the other nodes permanently, and durably gives the node a certificate with a
-// new recovery id, signed by the cluster's authority a.
+// Alone abandons the other nodes permanently, and durably stores a certificate with a new
+// recovery id, signed by the cluster's certificate authority a.
 func (f *Folder) Alone(a member.Authority) error {
 	public, err := transport.PublicKey(f.Key)
 	if err != nil {

@@ -15,44 +15,46 @@ import (
 // report is the status that a node sends each second.
 type report struct {
 	Version string `json:"version"`
-	// Leads are the groups that it leads.
+	// Leads are the groups that the node leads.
 	Leads map[record.ShardID]led `json:"leads,omitempty"`
 	condition
 	upgrade
 	divergence
-	// UnreadableGroups are the groups of which it cannot read some records.
+	// UnreadableGroups are the groups in which the node cannot read some records.
 	UnreadableGroups []record.ShardID `json:"unreadableGroups,omitempty"`
-	// Reaches are the other nodes that it hears; see Manager.hears.
+	// Reaches are the peers that the node is in contact with; see Manager.hears.
 	Reaches []record.NodeID `json:"reaches,omitempty"`
-	// Level is the highest that its program knows, Uptime how long that has run, in milliseconds.
+	// Level is the highest feature level that the node supports. Uptime is its process's uptime
+	// in milliseconds.
 	Level  uint32 `json:"level"`
 	Uptime int64  `json:"uptime"`
-	// Stalled is for how long its disk has not finished a write, in milliseconds.
+	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
 	Stalled int64 `json:"stalled,omitempty"`
 
 	at time.Time
 }
 
-// condition is what decides whether a node should lead.
+// condition holds the facts that decide whether a node should lead.
 type condition struct {
-	// Draining: it is to lead nothing. Starting: it does not serve clients yet.
+	// Draining means that the node must not lead any group; Starting, that it does not serve
+	// clients yet.
 	Draining bool `json:"draining,omitempty"`
 	Starting bool `json:"starting,omitempty"`
-	// Full: its disk takes no records.
+	// Full means that the node's disk is too full to accept records.
 	Full bool `json:"full,omitempty"`
-	// Damaged: it has files that are not repaired yet. Unreadable: it cannot read some of their
-	// records, which are of the groups in report.UnreadableGroups.
+	// Damaged means that the node has files that are not repaired yet. Unreadable means that it
+	// cannot read some records in them; report.UnreadableGroups lists the affected groups.
 	Damaged    bool `json:"damaged,omitempty"`
 	Unreadable bool `json:"unreadable,omitempty"`
-	// Partial: it does not reach a node that others reach.
+	// Partial means that the node cannot reach a peer that other nodes reach.
 	Partial bool `json:"partial,omitempty"`
-	// Loopback: Kafka's clients on other machines cannot reach it.
+	// Loopback means that Kafka clients on other machines cannot reach the node.
 	Loopback bool `json:"loopback,omitempty"`
-	// Steady: it has neither restarted nor been in trouble for steadyAfter.
+	// Steady means that the node has neither restarted nor been unfit to lead for steadyAfter.
 	Steady bool `json:"steady,omitempty"`
 }
 
-// led is a group as its leader sees it.
+// led is a leader's report on one of its groups.
 type led struct {
 	// Holds lists the members that have caught up.
 	Holds []record.NodeID `json:"holds,omitempty"`
@@ -85,7 +87,7 @@ func (r *reports) put(from record.NodeID, got *report) {
 	r.inSync.note(from, got)
 }
 
-// forget takes a node for dead until it reports again: its connection has ended.
+// forget treats a node whose connection has ended as dead until it reports again.
 func (r *reports) forget(id record.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,7 +105,7 @@ func (r *reports) get(id record.NodeID) *report {
 	return nil
 }
 
-// reached reports whether some living node says that it reaches a node.
+// reached reports whether any live node is in contact with the given node.
 func (r *reports) reached(id record.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,8 +154,8 @@ func (m *Manager) report(members *member.Snapshot) {
 	m.reports.put(m.broker.NodeID(), r)
 }
 
-// hears reports whether a node is alive and its connection delivers. It notices a network cut
-// well before the node's latest report expires.
+// hears reports whether a node is alive and data is arriving on its connection. It detects a
+// network partition well before the node's latest report expires.
 func (m *Manager) hears(id record.NodeID) bool {
 	return m.reports.get(id) != nil && !m.SilentFor(id, unheardAfter)
 }

@@ -14,7 +14,7 @@ import (
 type Status struct {
 	Nodes  []NodeStatus
 	Shards []ShardStatus
-	// Alone: no cluster has been founded.
+	// Alone is true for a standalone node: no cluster has been founded.
 	Alone bool
 	// Outsiders are the running nodes on the other side of a split.
 	Outsiders []transport.Outsider
@@ -26,27 +26,29 @@ type NodeStatus struct {
 	State   State
 	Version string
 	Stalled int64 // ms
-	// Leads and Keeps count the groups that it leads and has a replica of.
+	// Leads is the number of groups that the node leads, and Keeps the number that it has a
+	// replica of.
 	Leads, Keeps int
-	// differs lists the nodes whose committed entries it has found to differ from its own.
+	// differs lists the peers whose committed entries the node has found to differ from its
+	// own.
 	differs []record.NodeID
-	// misses lists the nodes that it does not reach, although this node does.
+	// misses lists the peers that the described node cannot reach, although the local node can.
 	misses []record.NodeID
 }
 
 // Reachable reports whether the node has sent a report lately.
 func (n *NodeStatus) Reachable() bool { return n.State != Unreachable && n.State != Diverged }
 
-// State is what a node's latest report says of it.
+// State is a node's state, derived from its latest report.
 type State string
 
-// The states. A node that is alive or drained counts toward every majority, and one that is
-// behind toward those of the shards in which it is in sync.
+// The node states. An alive or drained node counts toward the majority of every shard. A node
+// that is behind counts only in the shards where it is in sync.
 const (
 	Alive       State = "alive"
 	Drained     State = "drained"
 	Behind      State = "behind"
-	Damaged     State = "damaged" // it counts, except in the shards of which it cannot read records
+	Damaged     State = "damaged" // counts toward majorities, except in its unreadable shards
 	Starting    State = "starting"
 	DiskFull    State = "disk full"
 	SlowDisk    State = "slow disk"
@@ -54,7 +56,7 @@ const (
 	Diverged    State = "diverged"
 )
 
-// troubles words the states in which a node does not count toward a majority.
+// troubles maps each state in which a node does not count toward a majority to its description.
 var troubles = map[State]string{
 	Starting: "is starting", DiskFull: "has a full disk", SlowDisk: "has a slow disk", Unreachable: "cannot be reached",
 	Diverged: "has stopped because its data differs from the majority's",
@@ -141,7 +143,7 @@ func (m *Manager) Status() Status {
 	return s
 }
 
-// addUnreadable notes the shards of which a node cannot read records.
+// addUnreadable records the shards in which a node cannot read some records.
 func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
 	for i := range s.Shards {
 		if shard := &s.Shards[i]; slices.Contains(groups, shard.ID) {
@@ -153,7 +155,7 @@ func (s *Status) addUnreadable(id record.NodeID, groups []record.ShardID) {
 // The kinds of health.
 const (
 	HealthAlone    = "alone"    // one node: losing it stops everything
-	HealthCopying  = "copying"  // one node votes; others have copies, or get them
+	HealthCopying  = "copying"  // one voter; the other nodes are learners
 	HealthOK       = "ok"       // one node can be lost
 	HealthDegraded = "degraded" // a split, or some shard has no leader or too few good replicas to lose another node
 )
@@ -227,7 +229,8 @@ func (s *Status) SafeToStop(id record.NodeID) string {
 	return ""
 }
 
-// retired says that a node is no member any more, and which one has taken its address.
+// retired returns a message that a node is no longer a member, naming the node that now has its
+// address.
 func (s *Status) retired(old *member.Node) string {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Peers == old.Peers {
@@ -237,7 +240,8 @@ func (s *Status) retired(old *member.Node) string {
 	return fmt.Sprintf("node %d was retired; ask about the id that its machine has now", old.ID)
 }
 
-// Lag says in how many shards a node is not in sync with the leader, "" if in none.
+// Lag returns a message with the number of shards in which a node is not in sync, or "" if
+// there are none.
 func (s *Status) Lag(id record.NodeID) string {
 	lagging := 0
 	for i := range s.Shards {
@@ -275,7 +279,8 @@ func (s *Status) leftWithout(shard *ShardStatus, stopped record.NodeID) (most in
 	return most
 }
 
-// causes lists the nodes that do not work, after a colon, and what to do about diverged ones.
+// causes returns a message suffix that starts with a colon, lists the unhealthy nodes, and
+// gives advice for diverged nodes.
 func (s *Status) causes() string {
 	var troubled []string
 	for i := range s.Nodes {

@@ -29,9 +29,9 @@ func (s *Status) Warning() string {
 	return ""
 }
 
-// advertising returns the reachable nodes that have an address for a protocol. A lost node
-// does not count, since its replacement may have the same. Nor does a starting node, whose
-// addresses may be those of its previous start.
+// advertising returns the reachable nodes that advertise the given address for a protocol. It
+// skips unreachable nodes, whose replacement may use the same address, and starting nodes,
+// whose addresses may be left from their previous start.
 func (s *Status) advertising(protocol, address string) (ids []record.NodeID) {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Reachable() && n.State != Starting && strings.EqualFold(n.Address(protocol), address) {
@@ -63,7 +63,7 @@ type finding struct {
 	logged bool
 }
 
-// due takes the present text, "" for none, and reports whether it is to be logged now.
+// due records the current text ("" for none) and reports whether it should be logged now.
 func (f *finding) due(text string) bool {
 	if text != f.text {
 		*f = finding{text: text, since: time.Now()}
@@ -75,7 +75,7 @@ func (f *finding) due(text string) bool {
 	return true
 }
 
-// logFindings logs what only an operator can correct, whenever it changes.
+// logFindings logs the problems that only an operator can correct, whenever they change.
 func (m *Manager) logFindings(s *Status) {
 	if m.warning.due(s.Warning()) {
 		m.o.Logger.Warn(m.warning.text)

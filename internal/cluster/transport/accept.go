@@ -34,11 +34,10 @@ type inboundConn struct {
 	hello *hello
 	alive chan struct{} // signals a pong; closed when the connection ends
 	past  *past
-	guard *stallGuard // of a work connection
+	guard *stallGuard // set for work connections only
 }
 
-// Serve accepts other nodes, and those that want to join, until the listener or the
-// peers are closed.
+// Serve accepts connections from members and joining nodes until l or p is closed.
 func (p *Peers) Serve(l net.Listener) error {
 	stop := context.AfterFunc(p.ctx, func() { _ = l.Close() })
 	defer stop()
@@ -48,7 +47,7 @@ func (p *Peers) Serve(l net.Listener) error {
 		case p.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return nil
 		case err != nil:
-			p.o.Logger.Warn("accepting a node", "error", err) // too many files are open
+			p.o.Logger.Warn("accepting a node", "error", err) // e.g. too many open files
 			if !pause(p.ctx, firstRedial) {
 				return nil
 			}
@@ -58,8 +57,8 @@ func (p *Peers) Serve(l net.Listener) error {
 	}
 }
 
-// enter begins to serve a new connection. It returns false at the limit of unidentified ones,
-// and after Close, which would not wait for it.
+// enter starts serving a new connection. It returns false if maxUnidentified is reached, and
+// after Close, which would not wait for the connection.
 func (p *Peers) enter(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,8 +128,9 @@ func (p *Peers) serveConn(raw net.Conn) {
 	p.o.Logger.Debug("a node's connection has ended", "node", uint64(v.hello.from), "for", v.hello.class.String(), "reason", err)
 }
 
-// bufferedSocket is the socket below an accepted TLS connection. TLS asks for one record at a
-// time, so once the node is known, from reads ahead to save system calls.
+// bufferedSocket is the socket below an accepted TLS connection. TLS reads one record at a
+// time, so once the peer is identified, from is replaced by a buffered reader to save system
+// calls.
 type bufferedSocket struct {
 	net.Conn
 	from io.Reader
@@ -148,7 +148,7 @@ func host(conn net.Conn) string {
 	return address
 }
 
-// readHello reads the dialling node's hello, checks it and sends the verdict.
+// readHello reads the dialling node's hello, checks it and sends the result.
 func (p *Peers) readHello(conn *tls.Conn) (*inboundConn, error) {
 	b, err := readBlock(conn, maxHello)
 	if err != nil {
@@ -200,8 +200,9 @@ func (p *Peers) judge(v *inboundConn) verdict {
 	return welcome
 }
 
-// take registers a node's connection, replacing the earlier one of its lane. If another
-// process is connected as that node and answers a ping, the new one is refused as a clone.
+// take registers a node's connection, replacing the earlier one of the same traffic class. If
+// another process is connected as that node and answers a ping, the new one is refused as a
+// clone.
 func (p *Peers) take(v *inboundConn) verdict {
 	h := v.hello
 	p.mu.Lock()
@@ -271,7 +272,7 @@ func (v *inboundConn) send(kind byte, timeout time.Duration) error {
 	return err
 }
 
-// close ends a connection, if there is one.
+// close closes the connection. v may be nil.
 func (v *inboundConn) close() {
 	if v != nil {
 		_ = v.NetConn().Close()

@@ -21,7 +21,8 @@ type contact struct {
 	refuses atomic.Bool
 }
 
-// changeContact tells the Worker of a change, if change reports that it has made one.
+// changeContact applies change to a node's contact, and notifies the Worker if change returns
+// true.
 func (p *Peers) changeContact(id record.NodeID, change func(*contact) bool) {
 	n := (*p.known.Load())[id]
 	if n == nil {
@@ -75,7 +76,7 @@ func (p *Peers) Refuses(id record.NodeID) bool {
 // past records a node's Raft acknowledgements to this process.
 type past struct {
 	replica.Promises
-	nonce uint64 // of its latest accepted process; guarded by Peers.mu
+	nonce uint64 // nonce of the node's last accepted process; guarded by Peers.mu
 }
 
 // remembers reports whether the dialling process has recovered everything that the

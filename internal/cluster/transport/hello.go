@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// class is one of the connections to a node.
+// class is a traffic class. Each class has its own connection to a node.
 type class uint8
 
 const (
@@ -25,7 +25,7 @@ const (
 	classes
 )
 
-// String names the lane in logs.
+// String returns the traffic class's name for logs.
 func (l class) String() string { return [...]string{"urgent", "log", "work", "bulk"}[min(l, bulk)] }
 
 // hello opens every connection. It names the dialling node and the node it expects to reach.
@@ -33,17 +33,17 @@ type hello struct {
 	cluster  [16]byte
 	from, to record.NodeID
 	class    class
-	level    uint32 // the highest that the program knows
-	// count and nonce are those of the process (member.Start).
+	level    uint32 // highest supported feature level
+	// count and nonce identify the dialling process; see member.Start.
 	count, nonce uint64
 	// session numbers the connections of the process.
 	session uint64
-	address string // where others reach it
+	address string // the dialling node's advertised address
 	// recovered holds the log positions that the process recovered from its data folder.
 	recovered map[record.ShardID]replica.Position
 }
 
-// verdict is how a hello is answered. The numbers are part of the protocol.
+// helloResult is the reply to a hello. The numbers are part of the protocol.
 type verdict uint8
 
 const (
@@ -52,8 +52,8 @@ const (
 	otherNode // the address now belongs to another node
 	retired
 	cloned   // another process of the same node still answers
-	outdated // it has acknowledged more than its folder has
-	tooOld   // its program does not know the cluster's level
+	outdated // the node's folder lacks entries that it acknowledged
+	tooOld   // the node does not support the cluster's feature level
 	notNow
 	verdicts
 )
@@ -66,7 +66,7 @@ var (
 	ErrCloned = errors.New("another process runs as this node")
 	// ErrOutdated: the data folder lacks data that the node has acknowledged.
 	ErrOutdated = replica.ErrRolledBack
-	// ErrLevel: the cluster has moved to a level that only a newer version supports.
+	// ErrLevel: the cluster has moved to a feature level that only a newer version supports.
 	ErrLevel = errors.New("the cluster needs a newer version")
 )
 
@@ -124,8 +124,8 @@ func writeBlock(w io.Writer, b []byte) error {
 	return nil
 }
 
-// readBlock reads what writeBlock wrote, at most limit bytes. Memory grows with what
-// arrives.
+// readBlock reads a block written by writeBlock, of at most limit bytes. It allocates memory
+// only as the bytes arrive.
 func readBlock(r io.Reader, limit int64) ([]byte, error) {
 	var length [4]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {

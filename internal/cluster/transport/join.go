@@ -22,7 +22,7 @@ type Request struct {
 	Secret []byte      `json:"secret,omitempty"`
 	Proof  []byte      `json:"proof,omitempty"`
 	Info   member.Info `json:"info"`
-	// Replaces is the node whose place it is to take, 0 if none.
+	// Replaces is the node that the joining node replaces, 0 if none.
 	Replaces record.NodeID `json:"replaces,omitempty"`
 	// Rebuild is set by a member that cannot use its data. It names itself in Replaces, and shows
 	// its key. Successor is the public key of the new node that is to replace it; without one, the
@@ -64,7 +64,7 @@ type Admission struct {
 // Refusal is why a node cannot join.
 type Refusal struct {
 	Reason string
-	// Way tells the operator what to do, if the refusing node knows.
+	// Way is advice for the operator, if the refusing node has any.
 	Way string
 	// Later: a retry may succeed.
 	Later bool
@@ -74,9 +74,9 @@ func (r *Refusal) Error() string { return r.Reason }
 
 // Applicant is a node that wants to join.
 type Applicant struct {
-	// Key is its private key.
+	// Key is the joining node's private key.
 	Key []byte
-	// Token is its invitation. If it is nil, the cluster's shared Secret is used.
+	// Token is the node's invitation. If it is nil, the cluster's shared Secret is used.
 	Token  *Token
 	Secret []byte
 	Request
@@ -161,7 +161,7 @@ func (p *Peers) admit(conn *tls.Conn) {
 		if r, ok := errors.AsType[*Refusal](err); ok {
 			answer.Way, answer.Later = r.Way, r.Later
 		}
-		if answer.Later { // the applicant asks again, and logs it if that lasts
+		if answer.Later { // the applicant retries, and logs a lasting failure itself
 			p.o.Logger.Debug("a node cannot join yet", "from", host(conn), "reason", err)
 		} else {
 			p.complain("a node that wants to join is refused", "from", host(conn), err)

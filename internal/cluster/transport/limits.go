@@ -15,15 +15,15 @@ const (
 	// maxHello bounds Hello and its answer, maxJoin a request to join and its answer.
 	maxHello = 1 << 20
 	maxJoin  = 1 << 20
-	// plainBuffer is how much is read from TLS at a time, which is one of its records.
+	// plainBuffer is the size of a read from TLS: one TLS record.
 	plainBuffer = 16 << 10
 
 	// maxUrgent bounds the votes, heartbeats and replies queued for a connection. maxQueued
 	// bounds the queued bytes of entries or snapshots, but a single message may be larger.
 	maxUrgent = 4096
 	maxQueued = 64 << 20
-	// maxWork bounds the bytes that wait for the work connection. Its users have windows of
-	// their own, which keep them far below.
+	// maxWork bounds the bytes queued for the work connection. Senders have their own
+	// flow-control windows, which keep the queue far smaller.
 	maxWork = 512 << 20
 	// beatEvery is how often each connection is probed; it ends after silenceTime without a byte.
 	beatEvery   = 500 * time.Millisecond
@@ -44,18 +44,18 @@ const (
 	// answerTime is how long a process has to answer a ping when another one claims to
 	// be the same node.
 	answerTime = time.Second
-	// complainEvery is how often the same refusal is logged, maxComplaints how many
-	// there are in that time.
+	// The same refusal is logged at most once per complainEvery, and at most maxComplaints
+	// refusals are logged in that time.
 	complainEvery = time.Minute
 	maxComplaints = 256
 	// startGrace is how long a node that was never reached may take to start before the log warns.
 	startGrace = 15 * time.Second
-	// probeEvery is how often a recovered node looks for outsiders, outsiderTime how long one
-	// counts after it was seen. maxOutsiders bounds their number.
+	// probeEvery is how often a recovered node looks for outsiders, and outsiderTime how long
+	// an outsider is remembered after it was last seen. maxOutsiders bounds their number.
 	probeEvery   = 3 * time.Second
 	outsiderTime = 10 * time.Second
 	maxOutsiders = 16
-	// joinTime bounds one try to join.
+	// joinTime is the timeout of one attempt to join.
 	joinTime = 10 * time.Second
 	// maxUnidentified bounds the connections that have not identified themselves.
 	maxUnidentified = 64

@@ -19,8 +19,8 @@ type link struct {
 	queue *queue
 	// hurry ends the wait before the next attempt: the node has been heard from.
 	hurry chan struct{}
-	// graceEnds is the time until which failures are no warnings, since the node may still be
-	// starting. The first connection clears it.
+	// graceEnds is the time until which failures are not logged as warnings, since the node may
+	// still be starting. The first connection clears it.
 	graceEnds time.Time
 }
 
@@ -51,8 +51,8 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// wanted waits until there is a message to send. The work lane always connects, because
-// the Worker sends only while a connection exists.
+// wanted waits until there is a message to send. The work class always connects, because the
+// Worker sends only while a connection exists.
 func (l *link) wanted(ctx context.Context) bool {
 	if l.queue.class == work {
 		return true
@@ -103,8 +103,8 @@ func (l *link) dial(ctx context.Context) (*gathered, uint64, error) {
 
 var errNoAddress = errors.New("its address is not known")
 
-// greet sends the hello and reads the verdict. That may take as long as the peer needs
-// to ping another process with this node's id.
+// greet sends the hello and reads the result. That may take as long as the peer needs to ping
+// another process with this node's id.
 func greet(conn net.Conn, h *hello) error {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
 		return fmt.Errorf("greeting a node: %w", err)
@@ -160,7 +160,8 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 				return err
 			}
 		case <-beat.C:
-			// Not whenever the queue is empty: a busy link would allocate them for every entry.
+			// Release the buffers only here, not whenever the queue is empty: a busy link would
+			// reallocate them for every entry.
 			buffer = nil
 			conn.raw.dropBuffer()
 			if err := conn.send([]byte{frameBeat}); err != nil {
@@ -237,7 +238,7 @@ func (g *gatherer) gather() {
 	g.gathering = true
 }
 
-// flush writes what was gathered.
+// flush writes the buffered TLS records to the socket.
 func (g *gatherer) flush() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -252,7 +253,8 @@ func (g *gatherer) dropBuffer() {
 	g.buffer = nil
 }
 
-// send writes b, and fails if that makes no progress. One goroutine calls it.
+// send writes b, and fails if that takes longer than progressTime. Only one goroutine may call
+// it.
 func (g *gathered) send(b []byte) error {
 	err := g.raw.SetWriteDeadline(time.Now().Add(progressTime))
 	if err == nil {

@@ -121,7 +121,7 @@ func appendRaft(dst []byte, m *raftpb.Message, history []byte) []byte {
 	if history != nil {
 		dst = codec.AppendBytes(dst, history)
 	}
-	if m.Snapshot != nil { // an offer: members, index and term
+	if m.Snapshot != nil { // a snapshot offer: members, index and term
 		meta, err := proto.Marshal(m.Snapshot)
 		if err != nil {
 			meta = nil // cannot happen: it has no required fields and no strings

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// samples are a message of every kind.
+// samples returns one message of every kind.
 func samples() []replica.Message {
 	app := &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), To: new(uint64(2 + 7<<32)), From: new(uint64(1)), Term: new(uint64(3)), LogTerm: new(uint64(2)),
@@ -107,8 +107,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// TestStreamsTakeTurns: a large message delays none of another stream, and all arrive
-// whole and in the order of their stream.
+// A large message does not delay other streams. All messages arrive intact and in order within
+// their stream.
 func TestStreamsTakeTurns(t *testing.T) {
 	q := newQueue(work)
 	rng := rand.New(rand.NewPCG(1, 2))

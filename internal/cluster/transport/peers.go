@@ -38,7 +38,7 @@ type Worker interface {
 	Received(from record.NodeID, session uint64, body []byte)
 }
 
-// Gate lets new nodes in.
+// Gate admits new nodes to the cluster.
 type Gate interface {
 	// Admit answers a join request.
 	Admit(ctx context.Context, r *Request) (*Admission, error)
@@ -52,11 +52,11 @@ type Options struct {
 	Gate   Gate
 	// Members returns the members as far as this node knows them.
 	Members func() *member.Snapshot
-	// Level is the highest cluster level that this program supports.
+	// Level is the highest feature level that this program supports.
 	Level uint32
 	// Secret admits any node that knows it. If it is empty, joining needs an invitation.
 	Secret []byte
-	// Seeds are the addresses at which to look for a node that is not at its known one.
+	// Seeds are the addresses to try when a node does not answer at its known address.
 	Seeds []string
 	// Refused is called, from any goroutine, when a peer rejects this node permanently:
 	// an error that wraps ErrRetired, ErrCloned, ErrOutdated or ErrLevel.
@@ -67,13 +67,14 @@ type Options struct {
 type Self struct {
 	Cluster [16]byte
 	Node    record.NodeID
-	// Key is its private key, Certificate its certificate, and Authority the issuer's.
+	// Key and Certificate are the node's private key and certificate; Authority is the issuer's
+	// certificate.
 	Key, Certificate, Authority []byte
-	// Count and Nonce are those of this start; see member.Start.
+	// Count and Nonce identify this start of the node; see member.Start.
 	Count, Nonce uint64
-	// Recovered holds its groups' log positions at this start.
+	// Recovered holds the log position of each group at this start.
 	Recovered map[record.ShardID]replica.Position
-	// Address is where others reach it.
+	// Address is the address that other nodes dial.
 	Address string
 }
 
@@ -109,7 +110,7 @@ type Peers struct {
 	end         context.CancelFunc
 	running     sync.WaitGroup
 
-	known atomic.Pointer[map[record.NodeID]*peer] // replaced, never changed
+	known atomic.Pointer[map[record.NodeID]*peer] // copy-on-write
 	mu    sync.Mutex                              // guards replacing known, and the fields below
 	// addresses includes nodes that were never dialled.
 	addresses    map[record.NodeID]string
@@ -151,9 +152,9 @@ func (p *Peers) Become(s Self) error {
 // called after Become.
 func (p *Peers) Recovery() string { return p.self.Load().recovery }
 
-// Know updates other nodes' addresses. Nodes not listed keep theirs; an empty address
-// means that the node has left: its connections are closed, so that it learns that from the
-// refusal of the next.
+// Know updates other nodes' addresses. Unlisted nodes keep their addresses. An empty address
+// means that the node has left the cluster: its connections are closed, and it learns of its
+// removal when its next connection is refused.
 func (p *Peers) Know(addresses map[record.NodeID]string) {
 	self := p.self.Load()
 	if self == nil {
@@ -197,7 +198,7 @@ func (p *Peers) address(id record.NodeID) string {
 	return p.addresses[id]
 }
 
-// Close ends all connections and returns when they have.
+// Close closes all connections and waits for their goroutines to exit.
 func (p *Peers) Close() {
 	p.mu.Lock()
 	p.end()
@@ -237,7 +238,7 @@ func classOf(m *replica.Message) class {
 // overhead is the approximate size of a message without its data.
 const overhead = 128
 
-// linked notes a new connection.
+// linked handles a new outbound connection.
 func (p *Peers) linked(l *link, session uint64) {
 	p.o.Logger.Debug("connected to a node", "node", uint64(l.to), "for", l.queue.class.String())
 	if l.queue.class == work {
@@ -269,7 +270,7 @@ func (p *Peers) broken(l *link, why error) {
 		}
 	}
 	switch {
-	case errors.Is(why, errNoAddress): // it has left the cluster
+	case errors.Is(why, errNoAddress): // the node has left the cluster
 	case time.Now().Before(l.graceEnds):
 		p.o.Logger.Debug("no connection to a node yet", "node", uint64(l.to), "for", l.queue.class.String(), "reason", why)
 	default:

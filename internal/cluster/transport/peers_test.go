@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// town is a cluster's authority and members, and the nodes that run.
+// testCluster holds a cluster's certificate authority, members and running nodes.
 type town struct {
 	t         *testing.T
 	cluster   [16]byte
@@ -40,7 +40,7 @@ func newTown(t *testing.T, name string) *town {
 	return w
 }
 
-// apply carries out a command about members.
+// apply applies a membership command.
 func (w *town) apply(cmd member.Command) record.NodeID {
 	w.t.Helper()
 	r, err := w.state.Apply(1, cmd)
@@ -51,7 +51,7 @@ func (w *town) apply(cmd member.Command) record.NodeID {
 	return r.Node
 }
 
-// heard is what arrives at a node.
+// heard is a message that a node has received.
 type heard struct {
 	from    record.NodeID
 	message replica.Message
@@ -104,7 +104,7 @@ func (w *town) start(id record.NodeID, nonce uint64) *node {
 		Logger: slog.New(slog.DiscardHandler), Host: n, Worker: n, Gate: n, Members: w.members.Load, Level: 1, Secret: []byte("what all know"),
 		Refused: func(err error) { n.refused <- err },
 	})
-	n.pingTimeout = time.Hour // however busy the machine is
+	n.pingTimeout = time.Hour // never time out, even on a busy machine
 	key, err := NewKey(rand.Reader)
 	if err != nil {
 		w.t.Fatal(err)
@@ -160,7 +160,7 @@ func TestNodesTalk(t *testing.T) {
 	if h := a.until(b, vote(7)); h.from != 1 || h.message.Raft.GetTerm() != 7 {
 		t.Errorf("got %+v", h)
 	}
-	if h := b.until(a, vote(8)); h.from != 2 || h.message.Raft.GetTerm() != 8 { // it knows where from the hello
+	if h := b.until(a, vote(8)); h.from != 2 || h.message.Raft.GetTerm() != 8 { // b learned a's address from the hello
 		t.Errorf("got %+v", h)
 	}
 	session := <-a.linked
@@ -227,7 +227,7 @@ func TestWhoIsRefused(t *testing.T) {
 
 	stranger := newTown(t, "elsewhere").start(1, 1)
 	stranger.Know(map[record.NodeID]string{2: a.address})
-	for range 2 { // tries
+	for range 2 { // connection attempts
 		stranger.Send(2, vote(3))
 		select {
 		case <-stranger.unreachable:
@@ -242,8 +242,7 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 }
 
-// TestAProcessReplacesItsPredecessor: a node that was restarted is let in as soon as the
-// process before it has gone, or is silent.
+// A restarted node is accepted as soon as its previous process has exited or stopped answering.
 func TestAProcessReplacesItsPredecessor(t *testing.T) {
 	w := newTown(t, "town")
 	a, b := w.start(1, 1), w.start(2, 1)
@@ -330,8 +329,8 @@ func TestARolledBackNodeIsRefused(t *testing.T) {
 	}
 }
 
-// TestTheSidesOfASplitDoNotMix: both have the same authority and node ids. The newcomer of one side
-// is unknown to the other, so no key gives it away.
+// Both sides of a split have the same certificate authority and node ids. A node that joined
+// one side is unknown to the other, so comparing keys cannot detect it.
 func TestTheSidesOfASplitDoNotMix(t *testing.T) {
 	w := newTown(t, "town")
 	w.recovery = "first"
@@ -339,7 +338,7 @@ func TestTheSidesOfASplitDoNotMix(t *testing.T) {
 	w.recovery = "second"
 	b := w.start(5, 1)
 	b.Know(map[record.NodeID]string{4: a.address})
-	for range 2 { // tries
+	for range 2 { // connection attempts
 		b.Send(4, vote(1))
 		select {
 		case <-b.unreachable:

@@ -17,13 +17,13 @@ type queue struct {
 	closed   bool   // messages are dropped until open
 	session  uint64 // of the current connection, 0 if none
 	streams  map[uint32]*stream
-	turns    []*stream // those with something to send
+	turns    []*stream // streams with messages to send
 	messages int
 	bytes    int
 	lost     bool // something was dropped
 }
 
-// stream is the messages of a group, or of some work.
+// stream holds the queued messages of one Raft group or one stream of broker messages.
 type stream struct {
 	id      uint32
 	waiting []outgoing
@@ -43,7 +43,7 @@ func newQueue(l class) *queue {
 	return &queue{class: l, wake: make(chan struct{}, 1), streams: map[uint32]*stream{}}
 }
 
-// add takes a message, or drops it and reports false.
+// add queues a message, or drops it and returns false.
 func (q *queue) add(id uint32, o outgoing) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -80,8 +80,8 @@ func (q *queue) addTo(session uint64, id uint32, o outgoing) bool {
 	q.mu.Lock()
 	now := q.session
 	q.mu.Unlock()
-	// If the connection changes here, the receiver gets a message meant for the old
-	// session; the caller is told of the change and attaches again.
+	// If the connection changes here, the receiver gets a message meant for the old session.
+	// The caller is notified of the change and attaches again.
 	return now != 0 && (session == 0 || session == now) && q.add(id, o)
 }
 
@@ -100,7 +100,7 @@ const (
 	frameBeat = 3 // periodic heartbeat, also one byte; the peer echoes it
 )
 
-// fill appends frames, in turn, up to about maxFrame bytes.
+// fill appends frames from the streams, round-robin, up to about maxFrame bytes.
 func (q *queue) fill(dst []byte) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -149,7 +149,7 @@ func (q *queue) frame(dst []byte, s *stream) []byte {
 	return dst
 }
 
-// missed reports whether something was dropped since it was last asked.
+// missed reports whether a message was dropped since the previous call.
 func (q *queue) missed() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -158,14 +158,15 @@ func (q *queue) missed() bool {
 	return lost
 }
 
-// empty reports whether nothing waits.
+// empty reports whether no message is queued.
 func (q *queue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.turns) == 0
 }
 
-// open accepts messages for a connection, or with 0 while one is being dialled.
+// open starts accepting messages for the given session. session is 0 while the connection is
+// being dialled.
 func (q *queue) open(session uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

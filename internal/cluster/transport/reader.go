@@ -18,10 +18,10 @@ type reader struct {
 	held    int                // bytes of memory in partial
 }
 
-// partial is the frames of a message that has not ended yet. They are joined when it has,
-// so that its memory grows with what arrives and its bytes are copied once.
+// partial holds the frames of an incomplete message. They are joined after the last frame, so
+// memory is allocated only as data arrives and the bytes are copied once.
 type partial struct {
-	frames [][]byte // of frameBuffers
+	frames [][]byte // buffers from frameBuffers
 	size   int
 }
 

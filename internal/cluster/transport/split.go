@@ -67,7 +67,8 @@ func (p *Peers) WatchAbandoned(addresses []string) {
 	}
 }
 
-// probeOutsider notes an outsider at an address, if there is one, and tells it this node's address.
+// probeOutsider records the outsider at an address, if there is one, and sends it this node's
+// address.
 func (p *Peers) probeOutsider(address string) {
 	self := p.self.Load()
 	conn, other, err := self.probe(p.ctx, address)
@@ -75,7 +76,7 @@ func (p *Peers) probeOutsider(address string) {
 		return
 	}
 	defer func() { _ = conn.raw.Close() }()
-	// A member has no recovery id if a version that knows none has admitted it.
+	// A member has no recovery id if it was admitted by a version without recovery ids.
 	n := p.o.Members().Node(other.node)
 	isMember := n != nil && !n.Retired && n.ID != self.Node && bytes.Equal(n.Key, other.key)
 	if other.recovery == self.recovery || other.recovery == "" && isMember {

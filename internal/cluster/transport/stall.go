@@ -12,10 +12,10 @@ import (
 // errStalled ends a work connection whose bytes arrive after a stall.
 var errStalled = errors.New("it was stalled, so its messages may be out of date")
 
-// stallGuard reads a work connection, and fails instead of returning bytes that follow a gap
-// of more than stallTime. TCP delivers what was sent during a network cut, or to a frozen
-// process, when that ends; by then the clients whose commands these are may have given up.
-// After the new connection the sender repeats what is still wanted.
+// stallGuard reads a work connection, and fails instead of returning bytes that follow a gap of
+// more than stallTime. After a network partition or a process freeze, TCP delivers the data
+// sent in the meantime, but the clients that issued those commands may have given up. After
+// reconnecting, the sender resends the commands that are still needed.
 type stallGuard struct {
 	from  io.Reader
 	began time.Time

@@ -10,14 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// Token is an invitation as it is handed to a person.
+// Token is an invitation in the form that the operator passes to the joining node.
 type Token struct {
 	Cluster [16]byte
 	// Authority is the hash of the authority's certificate, with which the joining node
 	// verifies that it has reached the inviting cluster.
 	Authority [32]byte
 	Secret    [32]byte
-	// Addresses are those of nodes that let others in.
+	// Addresses lists the nodes that the joining node can ask for admission.
 	Addresses []string
 }
 
@@ -44,7 +44,7 @@ func (t *Token) String() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:4]...))
 }
 
-// ParseToken reads a token's text. ErrToken.
+// ParseToken parses a token's text. It returns ErrToken if the text is malformed.
 func ParseToken(text string) (*Token, error) {
 	encoded, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
 	if !ok || len(encoded) > maxToken {

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Entry says who asked for what. Empty fields are left out of the line.
+// Entry describes a request and its client. Empty fields are left out of the log line.
 type Entry struct {
 	Protocol string
 	// Who is the client. In a failed login its name is the one that was claimed.
@@ -51,7 +51,8 @@ type Log struct {
 
 	mu       sync.Mutex
 	failures failures
-	// The current window: when it began, the refusals written in it, and how many were not.
+	// The current rate-limit window: its start, the refusals logged in it, and the number
+	// suppressed.
 	began      time.Duration
 	written    map[Entry]struct{}
 	suppressed int
@@ -113,8 +114,8 @@ func (l *Log) Flush() {
 	l.endWindow()
 }
 
-// refused writes a refusal, unless the window has the same one or is full. Anybody can cause
-// refusals, and must not be able to fill the disk with them.
+// refused logs a refusal, unless the current window already has the same refusal or is full.
+// Any client can cause refusals, and must not be able to fill the disk with them.
 func (l *Log) refused(event string, e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

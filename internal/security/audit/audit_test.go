@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// stopwatch is a clock that the test moves. Its timers fire at once, and move it too.
+// stopwatch is a manual clock. Its timers fire at once and advance it by their duration.
 type stopwatch struct {
 	clock.Clock
 	now time.Duration

@@ -11,7 +11,7 @@ type failures map[string]failure
 
 type failure struct {
 	delay time.Duration
-	at    time.Duration // by the clock's Mono
+	at    time.Duration // monotonic time (Clock.Mono)
 }
 
 // delay notes a failed login and returns the delay of its answer, which doubles with each
@@ -27,7 +27,7 @@ func (f failures) delay(who access.Principal, now time.Duration) time.Duration {
 	case known && now-last.at <= failureMemory:
 		next.delay = min(2*last.delay, maxDelay)
 	case !known && len(f) >= maxAddresses:
-		for other := range f { // any one makes room
+		for other := range f { // evict an arbitrary address
 			delete(f, other)
 			break
 		}

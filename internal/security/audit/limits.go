@@ -3,7 +3,7 @@ package audit
 import "time"
 
 const (
-	// Within one window each distinct refusal is written once, and at most maxRefusals are.
+	// Within one window, each distinct refusal is logged once, up to maxRefusals in total.
 	window      = 10 * time.Second
 	maxRefusals = 1000
 	// maxField bounds one field of a line, in bytes.

@@ -3,12 +3,12 @@ package audit
 import "context"
 
 // An HTTP request is recorded by the outermost handler, which sees its status. Inner handlers
-// learn who asks and about what, and pass that outward through the request's context.
+// determine the user and the target, and pass them outward through the request's context.
 
-// Request is the entry of a request under way. It belongs to the request's goroutine.
+// Request is the audit entry of a request in progress. Only the request's goroutine may use it.
 type Request struct {
 	Entry
-	// Recorded says that the request has its line already, as a failed login.
+	// Recorded is set if the request has already been logged as a failed login.
 	Recorded bool
 }
 
@@ -19,8 +19,8 @@ func WithRequest(ctx context.Context, r *Request) context.Context {
 	return context.WithValue(ctx, requestKey{}, r)
 }
 
-// RequestOf returns the entry of the request that ctx belongs to. If the request is not
-// audited, it returns one that nobody reads.
+// RequestOf returns the audit entry of ctx's request. If the request is not audited, it returns
+// a throwaway entry.
 func RequestOf(ctx context.Context) *Request {
 	if r, ok := ctx.Value(requestKey{}).(*Request); ok {
 		return r

@@ -28,7 +28,7 @@ type keyCache struct {
 
 	current atomic.Pointer[keySet] // nil before the first load that succeeds
 	loading sync.Mutex
-	nextTry time.Duration // by the clock's Mono; guarded by loading
+	nextTry time.Duration // monotonic time; guarded by loading
 }
 
 // keySet is the result of one load. It never changes.
@@ -37,7 +37,7 @@ type keySet struct {
 	loaded time.Duration
 }
 
-// named returns the keys with an id, or all for a token that names none.
+// named returns the keys with the given id, or all keys if id is empty.
 func (s *keySet) named(id string) []jose.JSONWebKey {
 	switch {
 	case s == nil:
@@ -59,7 +59,8 @@ func (c *keyCache) get() *keySet {
 	return c.loadIfDue()
 }
 
-// reload is get for a token that no key verifies: the provider may have rotated its keys.
+// reload reloads the key set, if a load is due, after no key has verified a token: the provider
+// may have rotated its keys.
 func (c *keyCache) reload() *keySet {
 	c.loading.Lock()
 	defer c.loading.Unlock()

@@ -102,7 +102,7 @@ func verifySignature(token *jwt.JSONWebToken, set *keySet) (*claims, error) {
 	return nil, errors.New("the token's signature is wrong, or its claims are malformed")
 }
 
-// check judges the claims of a token whose signature is right. Expiry has no leeway, because
+// check validates the claims of a token whose signature is valid. Expiry has no leeway, because
 // the session would end at once.
 func (v *Verifier) check(c *jwt.Claims) error {
 	switch now := v.opts.Clock.Now(); {

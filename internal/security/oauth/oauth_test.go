@@ -20,7 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
-// Tokens and key sets are made without the JOSE library that reads them.
+// The tests build tokens and key sets without the JOSE library that parses them.
 
 var encode = base64.RawURLEncoding.EncodeToString
 
