@@ -19,7 +19,7 @@ type methodRow struct {
 	channel    func(*channel, []byte) error
 }
 
-// anyPhase is that of a method that may come at any time.
+// anyPhase marks a method that is valid in every phase.
 const anyPhase phase = 255
 
 // permission is an action on a type of resource. A queue is a topic.
@@ -28,8 +28,7 @@ type permission struct {
 	on     access.Type
 }
 
-// methods is the table, ordered by id. What the server alone sends is not in
-// it.
+// methods lists the methods that clients send, ordered by id.
 var methods = []methodRow{
 	{id: wire.IDConnectionStartOk, during: starting, connection: onConnection(connectionStartOk)},
 	{id: wire.IDConnectionTuneOk, during: tuning, connection: onConnection(connectionTuneOk)},
@@ -98,8 +97,8 @@ var methods = []methodRow{
 	{id: wire.IDTxRollback, channel: on(txRollback)},
 }
 
-// on makes a handler of a function that takes a decoded method, whose byte
-// slices alias the frame.
+// on adapts fn, which takes a decoded method, to a channel handler. The method's byte slices
+// alias the frame.
 func on[T any, M interface {
 	*T
 	wire.Method
@@ -113,7 +112,7 @@ func on[T any, M interface {
 	}
 }
 
-// onConnection is on for the methods of channel 0.
+// onConnection is like the function on, for the methods of channel 0.
 func onConnection[T any, M interface {
 	*T
 	wire.Method
@@ -127,7 +126,7 @@ func onConnection[T any, M interface {
 	}
 }
 
-// methodTable is the rows by id.
+// methodTable indexes the rows by method id.
 type methodTable struct {
 	byID map[wire.ID]*methodRow
 }

@@ -102,8 +102,8 @@ func contentOf(m wire.Method) []byte {
 
 const matrixFile = "../../../docs/protocol/amqp.md"
 
-// TestSupportMatrix holds the tables in the documentation against those in the
-// program. Run with -rewrite to bring them up to date.
+// TestSupportMatrix compares the tables in the documentation with those in the code. Run with
+// -rewrite to update them.
 func TestSupportMatrix(t *testing.T) {
 	doc, err := os.ReadFile(matrixFile)
 	if err != nil {

@@ -30,8 +30,8 @@ type declaration struct {
 	tooLong bool
 }
 
-// arguments is the table. An argument that is not in it is kept, compared with
-// nothing and means nothing, as in RabbitMQ.
+// arguments lists the supported queue arguments. As in RabbitMQ, any other argument is stored
+// but neither compared nor interpreted.
 var arguments = []argument{
 	{
 		"x-message-ttl", "integer, 0 to 10 years in ms", "older messages expire when they reach the head",

@@ -80,7 +80,7 @@ func TestArguments(t *testing.T) {
 	}
 }
 
-// TestTypeNames: every tag that can be read has a name of its own.
+// Every supported field type tag has a distinct name.
 func TestTypeNames(t *testing.T) {
 	seen := map[string]byte{}
 	for _, tag := range []byte("tbBsuIilfdDSxATFV") {
@@ -92,8 +92,7 @@ func TestTypeNames(t *testing.T) {
 	}
 }
 
-// TestDefaultQueueType: a vhost's default is the type of queues that do not say one,
-// unless they can only be classic.
+// Queues declared without a type get the vhost's default type, unless they can only be classic.
 func TestDefaultQueueType(t *testing.T) {
 	b := openBroker(t)
 	put := func(kind string) error {
@@ -123,10 +122,10 @@ func TestDefaultQueueType(t *testing.T) {
 		case "durable":
 			want = "quorum"
 		case "before":
-			want = "" // it stays what it is
+			want = "" // an existing queue keeps its type
 		}
 		p.queue(1, m)
-		p.queue(1, m) // the same again
+		p.queue(1, m) // redeclare
 		if got := b.Queue("/", string(m.Queue)).Definition().Arguments.Text("x-queue-type"); got != want {
 			t.Errorf("%s is of type %q, want %q", m.Queue, got, want)
 		}

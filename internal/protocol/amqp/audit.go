@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
-// Connections from within the process are not audited. They act for a request to the
-// management API, or for a shovel or link made by one, and that request has its own line.
+// In-process connections are not audited. They act for a management API request, or for a
+// shovel or federation link that such a request created, and the request has its own audit
+// entry.
 
 // auditDenied audits a method that was refused for lack of a permission.
 func (s *session) auditDenied(method wire.ID, f *exception) {
@@ -34,7 +35,7 @@ func (s *session) auditTarget(operation, target string) {
 	}
 }
 
-// failLogin audits a failed login, and returns when it may be answered.
+// failLogin audits a failed login, and blocks until the refusal may be sent.
 func (s *session) failLogin(mechanism, user string) {
 	e := audit.Entry{Protocol: protocolName, Who: s.principal, Operation: mechanism, Error: "wrong name or credentials"}
 	e.Who.Name = user

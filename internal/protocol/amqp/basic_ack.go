@@ -5,9 +5,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// basic.ack, basic.nack, basic.reject, basic.recover. Tag 0 with multiple is
-// everything; any other tag that is not outstanding is refused (406). What is
-// requeued goes to its old place in the order, with the redelivered flag.
+// basic.ack, basic.nack, basic.reject, basic.recover. Tag 0 with multiple covers all
+// outstanding deliveries; any other tag that is not outstanding is refused (406). A requeued
+// message returns to its original position, with the redelivered flag.
 
 func basicAck(ch *channel, args []byte) error {
 	m := &ch.session.ack
@@ -25,7 +25,8 @@ func basicReject(ch *channel, m *wire.BasicReject) error {
 	return ch.settle(m.DeliveryTag, false, verdictOf(m.Requeue))
 }
 
-// verdictOf maps a nack's requeue flag to a counted return or a rejection.
+// verdictOf maps a nack's requeue flag to an outcome: a requeue that counts towards the
+// delivery limit, or a rejection.
 func verdictOf(requeue bool) queues.Outcome {
 	if requeue {
 		return queues.ReleaseCounted

@@ -141,7 +141,7 @@ func (ch *channel) attachConsumer(c *consumer, exclusive bool, priority int32, j
 	return err
 }
 
-// argumentsOf returns what a queue was declared with.
+// argumentsOf returns the arguments that a queue was declared with.
 func argumentsOf(q *queues.Queue) route.Table {
 	if d := q.Definition(); d != nil {
 		return d.Arguments
@@ -167,8 +167,8 @@ func consumerPriority(args wire.Table, kind, where string) (int32, error) {
 	return int32(n), nil
 }
 
-// basic.cancel ends a consumer. What was delivered to it stays unacknowledged;
-// a tag that is not known is no error.
+// basic.cancel stops a consumer. Its deliveries stay unacknowledged. An unknown tag is not an
+// error.
 func basicCancel(ch *channel, m *wire.BasicCancel) error {
 	tag := cleanName(m.ConsumerTag)
 	if r := ch.replier; r != nil && r.tag == tag {
@@ -225,7 +225,7 @@ func (ch *channel) dropHeld(c *consumer) {
 	ch.touch()
 }
 
-// basic.cancel-ok answers a cancel of the server's, which awaits no answer.
+// basic.cancel-ok is ignored: the server does not wait for a reply to its basic.cancel.
 func basicCancelOk(*channel, *wire.BasicCancelOk) error { return nil }
 
 // serverName generates a unique random name.

@@ -15,18 +15,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// basic.publish: a message goes to the queues that its exchange, key and headers
-// lead to. Messages of a burst that go to the same queues and have the same
-// priority, lifetime and delay are one batch (batch.go).
+// basic.publish routes a message to queues by its exchange, routing key and headers. Messages
+// of a burst with the same queues, priority, TTL and delay form one batch (batch.go).
 //
-// immediate is refused (540), like RabbitMQ does. Persistent or not, a message
-// is on the disk before it is confirmed.
+// As in RabbitMQ, immediate is refused (540). Persistent or not, a message is on disk before it
+// is confirmed.
 
-// publishState is what the channels of a connection share to publish. Its buffers are used
-// again for every message.
+// publishState holds the publishing state that a connection's channels share. Its buffers are
+// reused for every message.
 type publishState struct {
 	router  *queues.Router
-	keys    [][]byte       // of the message that is being routed
+	keys    [][]byte       // routing keys of the current message
 	tracer  *queues.Router // see trace.go; nil before the first copy
 	blocked bool           // the connection is blocked by a resource alarm
 
@@ -50,7 +49,7 @@ func (ch *channel) publishMessage(body []byte) error {
 	if err := p.Parse(c.properties); err != nil {
 		return fmt.Errorf("properties: %w", err)
 	}
-	p.Headers.Normalize() // in c.properties
+	p.Headers.Normalize() // modifies c.properties in place
 	ch.router = ch.routerOf()
 	if err := ch.allowsPublish(); err != nil {
 		return err
@@ -65,7 +64,7 @@ func (ch *channel) publishMessage(body []byte) error {
 		ch.sendDirectReply(body)
 		return nil
 	}
-	if ch.server.opts.Broker.Metadata.Interrupted() { // its routes may be out of date
+	if ch.server.opts.Broker.Metadata.Interrupted() { // the node's routes may be stale
 		if err := ch.admitPublish(); err != nil || ch.closing {
 			return err
 		}
@@ -137,7 +136,7 @@ func (s *session) routerOf() *queues.Router {
 	return s.router
 }
 
-// impersonatorTag is the tag of users that may publish in the names of others.
+// impersonatorTag is the user tag that allows publishing with another user's user-id.
 const impersonatorTag = "impersonator"
 
 // impersonates reports whether the client may publish with another user's user-id.
@@ -189,8 +188,7 @@ func (ch *channel) checkProperties(p *wire.Properties, body []byte) (queues.Batc
 	return f, nil
 }
 
-// parseExpiration reads a lifetime in ms; why says in RabbitMQ's words what is
-// wrong with it.
+// parseExpiration parses a TTL in ms. If it is invalid, why is RabbitMQ's error text.
 func parseExpiration(s []byte) (ttl int64, why string) {
 	digits := 0
 	for digits < len(s) && (s[digits] >= '0' && s[digits] <= '9' || digits == 0 && len(s) > 1 && (s[0] == '-' || s[0] == '+')) {
@@ -295,7 +293,7 @@ func (ch *channel) unroutable(body []byte) {
 		if ch.tx == nil {
 			ch.confirmDirectly()
 		}
-		ch.touch() // to be counted
+		ch.touch() // so that endBurst updates the counters
 		return
 	}
 	ch.counts.count(returnedUnroutable)
@@ -328,7 +326,7 @@ func (ch *channel) sendReturn(exchange, key, properties, body []byte) {
 	})
 }
 
-// confirmDirectly confirms a publish that the broker has no part in.
+// confirmDirectly confirms a publish that is not submitted to the broker.
 func (ch *channel) confirmDirectly() {
 	if !ch.confirms.active() {
 		return
@@ -376,7 +374,7 @@ func (s *session) unblocked() bool {
 	return s.server.blockedBy() == "" && !s.server.opts.Broker.Metadata.Interrupted()
 }
 
-// blockedBy says why publishers have to wait, "" if they do not.
+// blockedBy returns the reason that publishers are blocked, or "".
 func (s *Server) blockedBy() string {
 	health := s.opts.Broker.Health()
 	if low := health.Low(); low != nil {

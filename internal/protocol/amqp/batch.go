@@ -18,16 +18,16 @@ type batch struct {
 
 	ch      *channel
 	builder record.Builder // backs Publish.Batch
-	spans   []uint64       // of the channel's confirms, none if it is not in confirm mode
-	single  bool           // takes no more messages: it is accepted or refused as it is
+	spans   []uint64       // confirm spans; empty outside confirm mode
+	single  bool           // closed to further messages
 	limit   int            // bytes of the largest batch that all targets accept
 	stage   atomic.Int32
-	memory  budget.Reservation // of its large messages
+	memory  budget.Reservation // reserved for its large messages
 	// onResult, if set, receives the result instead of the channel's confirms.
 	onResult func(error)
 }
 
-// newBatch returns an empty batch, perhaps one that was used before.
+// newBatch returns an empty batch from the pool.
 func (s *Server) newBatch() *batch {
 	if b, ok := s.batches.Get().(*batch); ok {
 		return b
@@ -132,7 +132,7 @@ func (p *openBatches) find(queues []*queues.Queue, f queues.BatchInfo) *batch {
 func (p *openBatches) add(b *batch) {
 	p.open = append(p.open, b)
 	switch len(p.open) {
-	case 1: // alone it needs no looking up
+	case 1: // a single batch needs no index
 		return
 	case 2:
 		if p.last == nil {
@@ -149,7 +149,8 @@ func (p *openBatches) index(b *batch) {
 	}
 }
 
-// endRun numbers the publishes that went into the latest batch in a row.
+// endRun assigns confirm sequence numbers to the consecutive publishes just added to the latest
+// batch.
 func (ch *channel) endRun() {
 	p := &ch.batches
 	if p.run > 0 && ch.confirms.active() {
@@ -231,11 +232,11 @@ func (ch *channel) send(b *batch) bool {
 const (
 	stageSubmitting int32 = iota // send has not returned
 	stageInFlight                // in flight; done recycles it
-	stageBusy                    // there was no room: send tries again
+	stageBusy                    // back-pressure: send retries
 	stageDone                    // completed before send returned; send recycles it
 )
 
-// done takes the broker's answer.
+// done receives the broker's result.
 func (b *batch) done() {
 	if isBackPressure(b.Err) && b.stage.CompareAndSwap(stageSubmitting, stageBusy) {
 		return
@@ -264,7 +265,7 @@ func (b *batch) finish() {
 		// The queue was deleted meanwhile, so the message would be gone anyway.
 		b.settle(committed)
 	case err != nil:
-		// Neither ack nor nack: what became of the message is not known.
+		// Neither ack nor nack: the outcome of the publish is unknown.
 		ch.post(func() { ch.failUnknownOutcome(err) })
 	default:
 		b.settle(committed)
@@ -272,7 +273,7 @@ func (b *batch) finish() {
 	b.ch, b.Targets, b.onResult, b.Err = nil, nil, nil, nil
 	b.memory.Release()
 	if errors.Is(err, broker.ErrUnknownFate) {
-		b.builder, b.Batch = record.Builder{}, nil // which may yet be written to the log
+		b.builder, b.Batch = record.Builder{}, nil // the log may still write from this buffer
 	}
 	ch.finish(1)
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestPackingKeepsOrder: whatever queues the messages of a burst go to, alone or
-// together, each queue has its own in the order of the publishes, and all are
-// confirmed, in order.
+// However a burst's messages are routed, each queue receives them in publish order, and all are
+// confirmed in order.
 func TestPackingKeepsOrder(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -33,9 +32,9 @@ func TestPackingKeepsOrder(t *testing.T) {
 	for n := 0; n < 3000; {
 		var burst []byte
 		for range 1 + r.IntN(200) {
-			k := r.IntN(len(keys) + 1) // the last leads nowhere
+			k := r.IntN(len(keys) + 1) // the last key is unroutable
 			props := wire.Properties{}
-			if r.IntN(5) == 0 { // what lives for another time is another batch
+			if r.IntN(5) == 0 { // a different TTL needs a separate batch
 				props.Flags, props.Expiration = wire.HasExpiration, []byte("900000")
 			}
 			m := &wire.BasicPublish{Exchange: []byte("amq.direct"), RoutingKey: fmt.Append(nil, k)}

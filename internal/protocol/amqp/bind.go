@@ -104,7 +104,7 @@ func (ch *channel) bind(x *metadata.Binding) error {
 	return ch.bindingDone("bind", x, err)
 }
 
-// unbind takes a binding away.
+// unbind removes a binding.
 func (ch *channel) unbind(x *metadata.Binding) error {
 	ch.awaitPending()
 	var err error
@@ -112,7 +112,7 @@ func (ch *channel) unbind(x *metadata.Binding) error {
 		ch.server.opts.Broker.Unbind(x, ch.owner, func(e error) { err = e; done() })
 	})
 	if errors.Is(err, broker.ErrUnknownExchange) || errors.Is(err, broker.ErrUnknownQueue) {
-		return nil // nothing of it is bound
+		return nil // so the binding does not exist either
 	}
 	return ch.bindingDone("unbind", x, err)
 }

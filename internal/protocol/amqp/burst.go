@@ -12,12 +12,12 @@ import (
 // A burst is the frames of one read. Channels collect its publishes, settlements and
 // credit grants, and submit them to the broker when it ends.
 
-// burst is what the reader gathers for the end of the burst.
+// burst is the work that the reader collects until the burst ends.
 type burst struct {
 	time  int64      // when it began, in ms since the Unix epoch
-	dirty []*channel // those that have something for endBurst
+	dirty []*channel // channels with work for endBurst
 	quiet bool       // publishes wake no other goroutine: the reader helps the broker (shouldHelp)
-	// behind is a queue that the burst has published to and whose consumers are behind.
+	// behind is a queue that the burst published to and whose consumers lag.
 	behind *queues.Queue
 	// deadLettering lists the queues in which this connection may have caused dead letters
 	// since the last call of awaitPending.

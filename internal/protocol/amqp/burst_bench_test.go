@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// BenchmarkPublishInTurn publishes to queues in turn, with confirms, in bursts as
-// large as the read buffer. cpu-ns/msg is the processor time of everything: the
-// session, the broker, the store in memory.
+// BenchmarkPublishInTurn publishes to queues round-robin, with confirms, in bursts as large as
+// the read buffer. cpu-ns/msg is the total CPU time of the session, the broker and the
+// in-memory store.
 func BenchmarkPublishInTurn(b *testing.B) {
 	for _, queues := range []int{1, 10, 1000} {
 		b.Run(fmt.Sprint(queues, " queues"), func(b *testing.B) {

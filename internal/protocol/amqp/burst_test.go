@@ -45,8 +45,8 @@ func pair(t *testing.T, prefetch uint16, consume *wire.BasicConsume) (publisher,
 	return publisher, consumer
 }
 
-// TestOutrun publishes to a queue with a consumer until the publisher is asked to
-// give way. A connection that consumes is not asked.
+// TestOutrun publishes to a queue with a lagging consumer until the publisher is throttled. A
+// connection that also consumes is not throttled.
 func TestOutrun(t *testing.T) {
 	publisher, consumer := pair(t, 1, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("c")})
 	m := message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, strings.Repeat("x", 100_000))
@@ -77,8 +77,8 @@ func TestOutrun(t *testing.T) {
 	}
 }
 
-// TestMessagesAllocateNothing publishes bursts that a consumer takes: what a burst
-// allocates must not grow with its messages.
+// The allocations for publishing and consuming a burst must not grow with its number of
+// messages.
 func TestMessagesAllocateNothing(t *testing.T) {
 	publisher, consumer := pair(t, 0, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("c"), NoAck: true})
 	const messages = 1000

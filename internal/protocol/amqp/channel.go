@@ -16,17 +16,17 @@ type channel struct {
 	touched bool // see burst.go
 	counts  *counterSet
 
-	// lastQueue is what "" stands for as the name of a queue.
+	// lastQueue is the queue declared last, which an empty queue name refers to.
 	lastQueue string
 
 	content content
 	batches openBatches
-	// settling are the verdicts that the burst has gathered.
+	// settling holds the settlements collected during the burst.
 	settling settling
 	confirms confirms
 	// tx is the open transaction, nil if the channel has none.
 	tx *transaction
-	// txReserved is the bytes of the memory budget that it holds.
+	// txReserved is the bytes of the memory budget that the transaction holds.
 	txReserved int
 
 	// leases is the broker session that owns the deliveries; created on first use.
@@ -104,8 +104,8 @@ func (ch *channel) whileClosing(f wire.Frame) error {
 	return nil
 }
 
-// flush hands over what the burst has gathered. It returns false if the poller had
-// to leave some of it.
+// flush submits the channel's work from the burst. It returns false if the poller had to defer
+// some of it.
 func (ch *channel) flush() bool {
 	ch.countExchange()
 	if !ch.flushBatches() {
@@ -170,11 +170,11 @@ func (ch *channel) timedOut(timeout int64) {
 	}
 	_ = ch.fail(ch, 0, refuse(codePreconditionFailed, "delivery acknowledgement on channel %d timed out. "+
 		"Timeout value used: %d ms. This timeout value can be configured, see consumers doc guide to learn more",
-		ch.number, timeout), false) // it ends the channel only: there is nothing to pass on
+		ch.number, timeout), false) // closes only the channel, so it returns nil
 }
 
-// queueName returns the name that a method gives a queue: an empty one is that of
-// the queue which was declared last on the channel.
+// queueName resolves a method's queue name. An empty name means the queue declared last on the
+// channel.
 func (ch *channel) queueName(name []byte) (string, error) {
 	if len(name) > 0 {
 		return cleanName(name), nil
@@ -185,8 +185,8 @@ func (ch *channel) queueName(name []byte) (string, error) {
 	return ch.lastQueue, nil
 }
 
-// queues returns what a method names: a queue, if it exists and this connection
-// may use it, or the partitions of a topic.
+// queues resolves a name to a queue that this connection may use, or to the partitions of a
+// topic.
 func (ch *channel) queues(name string) ([]*queues.Queue, error) {
 	queues := ch.server.opts.Broker.QueuesOf(ch.tenant, name)
 	if len(queues) == 0 {

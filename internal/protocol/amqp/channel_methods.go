@@ -12,11 +12,10 @@ func channelClose(ch *channel, _ *wire.ChannelClose) error {
 	return nil
 }
 
-// channel.close-ok on a channel that was not closed means nothing.
+// channel.close-ok on an open channel is ignored.
 func channelCloseOk(*channel, *wire.ChannelCloseOk) error { return nil }
 
-// channel.flow: stopping the server's deliveries is refused, as RabbitMQ does;
-// basic.qos is for that.
+// channel.flow: as in RabbitMQ, pausing deliveries is refused; clients use basic.qos instead.
 func channelFlow(ch *channel, m *wire.ChannelFlow) error {
 	if !m.Active {
 		return refuse(codeNotImplemented, "active=false")
@@ -27,7 +26,7 @@ func channelFlow(ch *channel, m *wire.ChannelFlow) error {
 
 func channelFlowOk(*channel, *wire.ChannelFlowOk) error { return nil }
 
-// access.request is from AMQP 0-8; tickets mean nothing.
+// access.request is from AMQP 0-8; tickets are ignored.
 func accessRequest(ch *channel, _ *wire.AccessRequest) error {
 	ch.reply(&wire.AccessRequestOk{Ticket: 1})
 	return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Cluster reaches the AMQP servers of other nodes; *membership.Calls implements it and
-// says what the methods promise.
+// Cluster reaches the AMQP servers of other nodes. *membership.Calls implements it and
+// documents the methods.
 type Cluster interface {
 	Handle(service string, handler func(body []byte) (answer []byte))
 	Tell(node record.NodeID, service string, body []byte) bool
@@ -18,7 +18,7 @@ type Cluster interface {
 	AskAll(ctx context.Context, service string, body []byte) [][]byte
 }
 
-// noCluster is the Cluster of a server that has none.
+// noCluster is the Cluster of a standalone server.
 type noCluster struct{}
 
 func (noCluster) Handle(string, func([]byte) []byte)                        {}
@@ -26,12 +26,12 @@ func (noCluster) Tell(record.NodeID, string, []byte) bool                   { re
 func (noCluster) Ask(context.Context, record.NodeID, string, []byte) []byte { return nil }
 func (noCluster) AskAll(context.Context, string, []byte) [][]byte           { return nil }
 
-// The services that servers have for each other.
+// The services that the nodes' AMQP servers call on each other.
 const (
 	serviceReply       = "amqp.reply"       // address, properties, body
 	serviceReplier     = "amqp.replier"     // an address; answered if it is in use
 	serviceConnections = "amqp.connections" // answered with []ConnectionInfo as JSON
-	serviceClose       = "amqp.close"       // name, a zero byte, reason; answered if there is one
+	serviceClose       = "amqp.close"       // name, a zero byte, reason; answered if the connection exists
 	serviceEndVhost    = "amqp.end-vhost"
 	serviceEndUser     = "amqp.end-user"
 )
@@ -67,7 +67,7 @@ func (s *Server) serveCluster() {
 	})
 }
 
-// ClusterConnections is Connections of all nodes that answer.
+// ClusterConnections returns the connections of all nodes that respond.
 func (s *Server) ClusterConnections(ctx context.Context) []ConnectionInfo {
 	all := s.Connections(ctx)
 	for _, text := range s.opts.Cluster.AskAll(context.WithoutCancel(ctx), serviceConnections, nil) {
@@ -98,8 +98,8 @@ func (s *Server) EndUser(user string) {
 	s.opts.Cluster.AskAll(context.Background(), serviceEndUser, []byte(user))
 }
 
-// CloseOnLapse closes all connections whenever the other nodes take this one for dead, so
-// that clients go where they can work. It returns when ctx is done.
+// CloseOnLapse closes all connections whenever the other nodes consider this node failed, so
+// that clients reconnect to a working node. It returns when ctx is done.
 func (s *Server) CloseOnLapse(ctx context.Context) {
 	for {
 		select {

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
-// TestNoMethodLeaves: what clients may send.
+// No method that clients could send in a release is removed.
 func TestNoMethodLeaves(t *testing.T) {
 	var has []string
 	for i := range methods {

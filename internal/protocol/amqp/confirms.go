@@ -13,7 +13,7 @@ import (
 type confirms struct {
 	mu    sync.Mutex
 	next  uint64 // number of the next publish; 0: not in confirm mode
-	first uint64 // number of spans[0], counting spans
+	first uint64 // span number of spans[0]
 	spans []span // oldest first
 	head  int    // spans[:head] are already confirmed
 	// queued is set while the channel is queued in the outbox.

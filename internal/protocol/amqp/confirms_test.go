@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// told is what the writer would say now.
+// told returns the confirms that the writer would send now.
 func told(t *testing.T, c *confirms) string {
 	t.Helper()
 	var out []string
@@ -81,8 +81,8 @@ func TestNackIsNeverCovered(t *testing.T) {
 	}
 }
 
-// TestConfirmsTellEachPublishOnce: whatever the order of commits, every publish
-// is told exactly once, as it went; what is returned is told at once.
+// Whatever the order of commits, every publish is confirmed exactly once with its outcome, and
+// returned messages are acked immediately.
 func TestConfirmsTellEachPublishOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	c := confirms{counts: new(counterSet)}
@@ -154,9 +154,8 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 	}
 }
 
-// TestReturnsAreConfirmedAtOnce: the confirmation of what is returned directly follows it,
-// whatever else is under way. lapin takes a returned message for the publish that is
-// confirmed next.
+// The ack of a returned message directly follows basic.return, even with other publishes in
+// flight. lapin matches a return with the next confirm.
 func TestReturnsAreConfirmedAtOnce(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -180,7 +179,7 @@ func TestReturnsAreConfirmedAtOnce(t *testing.T) {
 	}
 }
 
-// TestConfirmsBeforeReturns: what goes nowhere is confirmed before a later one is returned.
+// An unroutable message is confirmed before a later message is returned.
 func TestConfirmsBeforeReturns(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -198,8 +197,8 @@ func TestConfirmsBeforeReturns(t *testing.T) {
 	}
 }
 
-// A client may close its channel behind its publishes: their confirms go before
-// the answer, and none after it.
+// If a client closes its channel right after publishing, the confirms precede close-ok and none
+// follows it.
 func TestConfirmsBeforeTheCloseOfTheirChannel(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)

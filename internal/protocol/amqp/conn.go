@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// newConn makes a connection of a socket.
+// newConn creates the connection for a socket.
 func (s *Server) newConn(nc net.Conn) *conn {
 	c := &conn{
 		nc: nc, server: s, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
@@ -55,13 +55,13 @@ type conn struct {
 	aborted chan struct{}
 	ending  atomic.Bool // the reader is done: the writer empties the outbox and ends
 
-	// Owned by the reader, which is the poller while the socket is lent.
+	// Owned by the reader, which is the poller while the poller has the socket.
 	buf        []byte
-	start, end int    // of what is not parsed yet
+	start, end int    // bounds of the unparsed bytes in buf
 	idle       int    // reads in a row that needed little of the buffer
 	resume     func() // given to the broker when it asks for a pause
 	wakeReader chan struct{}
-	deadline   time.Time // for the next bytes; zero: none
+	deadline   time.Time // read deadline; zero: none
 	silent     bool      // nothing was received since the deadline was last set
 	shutdownBy time.Time // during shutdown, the deadline for sending connection.close
 
@@ -69,11 +69,11 @@ type conn struct {
 	received, reads int64
 	sent, writes    atomic.Int64
 	armed           time.Time // the read deadline that is set, if hasArmed
-	armedAt         int64     // and how many reads there were then
+	armedAt         int64     // value of reads when it was set
 	hasArmed        bool
 
 	// Writer state.
-	writer   atomic.Bool   // a writer is running, or has ended for good
+	writer   atomic.Bool   // a writer is running, or has exited permanently
 	finished chan struct{} // closed after the last write
 
 	// Heartbeat state.
@@ -200,7 +200,7 @@ func (c *conn) interruptRead() {
 	signal(c.wakeReader)
 }
 
-// readLoop handles what the client sends, until the connection ends or breaks.
+// readLoop handles the client's frames until the connection ends or fails.
 func (c *conn) readLoop() error {
 	c.deadline = time.Now().Add(c.server.times.handshake)
 	for was := c.session.phase; ; {
@@ -273,7 +273,7 @@ func (c *conn) lend() error {
 	}
 	c.buf, c.start, c.end = nil, 0, 0
 	c.session.resizeBuffer(0)
-	if c.writing.TryLock() { // the writer may be waiting for a client that waits to be read
+	if c.writing.TryLock() { // the writer may be blocked until the client's input is read
 		c.spare = c.session.out.recycle(nil, true)
 		c.writing.Unlock()
 	}
@@ -321,13 +321,13 @@ func (c *conn) read(need int) error {
 		}
 	}
 	if n > 0 {
-		c.session.runPosted() // it may have happened before the client sent these frames
+		c.session.runPosted() // posted events may predate these frames
 		return nil
 	}
 	return err
 }
 
-// fill reads once.
+// fill reads from the socket into buf, with one read.
 func (c *conn) fill() (n int, err error) {
 	switch s, requests := c.session, &c.session.memory.Requests; {
 	case c.end > 0 || s.assembling > 0:
@@ -370,7 +370,7 @@ func (c *conn) delayRefusal(err error) error {
 	return err
 }
 
-// pause waits while the broker, or this connection, has too much under way.
+// pause waits while the broker or this connection has too many publishes in flight.
 func (c *conn) pause() error {
 	for c.session.overLimit() || !c.server.opts.Broker.Accepting(c.resume) {
 		if c.session.overLimit() {
@@ -509,7 +509,7 @@ func (c *conn) writerMayExit() bool {
 	}
 }
 
-// writeAll writes what there is, and reports whether there was anything.
+// writeAll writes all pending output, and reports whether there was any.
 func (c *conn) writeAll(out *outbox) (some bool, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -535,7 +535,7 @@ func (c *conn) startHeartbeats(seconds uint16) {
 	}
 }
 
-// heartbeat sends one if nothing was written since the last time.
+// heartbeat sends a heartbeat frame if nothing was written since the last call.
 func (c *conn) heartbeat() {
 	select {
 	case <-c.aborted:
@@ -551,7 +551,7 @@ func (c *conn) heartbeat() {
 	c.beat.Reset(c.beatInterval)
 }
 
-// write writes b in parts.
+// write writes b in chunks of at most maxWrite bytes.
 func (c *conn) write(b []byte) error {
 	for len(b) > 0 {
 		part := b[:min(len(b), maxWrite)]

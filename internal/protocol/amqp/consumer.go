@@ -12,37 +12,36 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// consumeState is what a connection keeps for its consumers and their deliveries.
+// consumeState is a connection's state for its consumers and their deliveries.
 type consumeState struct {
-	creditRequests creditRequests // guards itself
-	creditMemory   creditMemory   // guards itself
-	streamer       streamer       // guards itself
+	creditRequests creditRequests // has its own lock
+	creditMemory   creditMemory   // has its own lock
+	streamer       streamer       // has its own lock
 	// topicConsumers are the consumers of topics; partitionsCheckedAt is when they were last
 	// checked for new partitions, in ms.
 	topicConsumers      []*consumer
 	partitionsCheckedAt int64
-	turn                int           // of the partitions, for basic.get
-	ack                 wire.BasicAck // the one that is being read
+	turn                int           // rotates basic.get over a topic's partitions
+	ack                 wire.BasicAck // reused for decoding
 	// consumed is set by the first basic.consume. Any goroutine may read it.
 	consumed atomic.Bool
 }
 
-// consumer is a consumer of a channel. What changes in it is guarded by the
-// channel's mu.
+// consumer is a consumer of a channel. The channel's mu guards its mutable fields.
 type consumer struct {
 	ch       *channel
 	tag      []byte
 	queue    *queues.Queue
 	noAck    bool
-	prefetch int // 0: any number
+	prefetch int // 0: unlimited
 	broker   *queues.Consumer
-	topic    *topicConsumer // what it is a part of, if it consumes a topic
+	topic    *topicConsumer // shared state, if it consumes a topic's partition
 	stream   *stream        // set instead of broker, if it reads a log
 
 	unacked   int // delivered, or held, and not acknowledged
-	credit    int // what the broker may still deliver
+	credit    int // deliveries that the broker may still send
 	want      int // target credit, for a part of a topic consumer
-	average   int // of the sizes of its messages, in bytes
+	average   int // mean message size in bytes
 	requested bool
 	ended     bool
 
@@ -160,11 +159,11 @@ func (c *consumer) retractLocked() {
 	}
 }
 
-// overheadGuess is what a message costs besides its body, in bytes.
+// overheadGuess is the estimated size of a message without its body, in bytes.
 const overheadGuess = 128
 
-// appendLocked appends a delivery to what goes out, or holds it if the channel
-// has its limit of unacknowledged ones.
+// appendLocked appends a delivery to the output, or holds it back if the channel has reached
+// its prefetch limit.
 func (c *consumer) appendLocked(b []byte, d *queues.Delivery) []byte {
 	ch := c.ch
 	m := c.convert.delivered(d, c.queue)
@@ -206,7 +205,7 @@ func (c *consumer) sendLocked(b []byte, m *message, again bool, tag uint64) []by
 	return wire.AppendBody(b, ch.number, m.body, ch.frameMax)
 }
 
-// heldDelivery is a delivery that the channel's limit keeps from the client.
+// heldDelivery is a delivery held back by the channel's prefetch limit.
 type heldDelivery struct {
 	consumer    *consumer
 	lease       queues.LeaseID
@@ -214,7 +213,7 @@ type heldDelivery struct {
 	message     message
 }
 
-// clone copies what the message aliases.
+// clone returns a deep copy of the message.
 func (m *message) clone() message {
 	return message{
 		exchange: slices.Clone(m.exchange), key: slices.Clone(m.key),
@@ -264,7 +263,7 @@ func (ch *channel) sendHeldLocked() {
 // changed.
 func (c *consumer) cancelled(reason error) {
 	if errors.Is(reason, broker.ErrConsumerTimeout) {
-		return // the channel is closed for it
+		return // timedOut closes the channel instead
 	}
 	ch := c.ch
 	ch.mu.Lock()

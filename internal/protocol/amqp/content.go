@@ -10,8 +10,9 @@ type content struct {
 	expects expectation
 	// exchange and key come from basic.publish. All buffers are reused between messages.
 	exchange, key []byte
-	name          string // the exchange's, from message to message
-	// allowedBy is the snapshot by which the client may publish there with any key, or nil.
+	name          string // exchange name, cached between messages
+	// allowedBy is the access snapshot that allowed publishing to that exchange with any
+	// routing key, or nil.
 	allowedBy *access.Snapshot
 	// in and out are pending increments for that exchange's count (exchange_counts.go),
 	// which is nil until looked up.
@@ -20,7 +21,7 @@ type content struct {
 	mandatory, immediate bool
 	properties           []byte // encoded
 	size                 uint64 // of the body
-	body                 []byte // as far as it has come, if it comes in several frames
+	body                 []byte // received so far, if it spans several frames
 	buffer               []byte // holds a large body, with room to become its batch; else nil
 	reserved             int    // bytes of the memory budget; see input.go
 }

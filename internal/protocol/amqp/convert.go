@@ -38,8 +38,7 @@ const (
 	fieldKey = "key"
 )
 
-// message is what AMQP's readers get of a record. Its bytes alias the record or
-// the converter.
+// message is a record as AMQP consumers see it. Its bytes alias the record or the converter.
 type message struct {
 	exchange, key []byte
 	properties    []byte // encoded
@@ -47,8 +46,8 @@ type message struct {
 	dead          bool // it was dead-lettered
 }
 
-// converter turns messages into records and back. Its memory is used again from
-// one to the next; it is for one goroutine at a time.
+// converter turns messages into records and back, reusing its buffers. It is not safe for
+// concurrent use.
 type converter struct {
 	headers record.Headers
 	text    []byte
@@ -84,7 +83,7 @@ func (c *converter) toRecord(exchange, key, encoded []byte, p *wire.Properties, 
 	return record.Record{Timestamp: now, Value: notNil(body), Headers: c.headers}
 }
 
-// setHeaders sets c.headers to those that a message is stored with.
+// setHeaders fills c.headers with the record headers for a message.
 func (c *converter) setHeaders(exchange, key, encoded []byte, p *wire.Properties) {
 	h := &c.headers
 	h.Reset()
@@ -105,7 +104,7 @@ func (c *converter) setHeaders(exchange, key, encoded []byte, p *wire.Properties
 		h.Add(headerTimestamp, c.text)
 	}
 	for name, v := range p.Headers.All() {
-		if record.InternalHeader(name) { // a copy would be taken for the real one
+		if record.InternalHeader(name) { // clients must not forge internal headers
 			continue
 		}
 		c.text = appendText(c.text[:0], v)
@@ -116,7 +115,7 @@ func (c *converter) setHeaders(exchange, key, encoded []byte, p *wire.Properties
 	}
 }
 
-// notNil keeps what is empty from becoming null.
+// notNil returns an empty slice for nil, which would be stored as null.
 func notNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -159,8 +158,7 @@ func (c *converter) fromRecord(r *record.Record, topic string) message {
 	return m
 }
 
-// foreign makes properties of the headers of a record that another protocol
-// wrote.
+// foreign builds AMQP properties from the headers of a record that another protocol wrote.
 func (c *converter) foreign(r *record.Record) []byte {
 	p := wire.Properties{Flags: wire.HasDeliveryMode, DeliveryMode: persistent}
 	t := c.table[:0]
@@ -213,7 +211,7 @@ func reservedEntry(name []byte) bool { return string(record.Stem(name)) == field
 // persistent is the delivery mode of messages that outlive a restart.
 const persistent = 2
 
-// textValue returns b as a string, or as bytes if it is none.
+// textValue returns b as a string value, or as a byte array if it is not valid text.
 func textValue(b []byte) wire.Value {
 	if utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 {
 		return wire.Value{Tag: wire.TagString, Raw: b}
@@ -304,7 +302,7 @@ func (c *converter) delivered(d *queues.Delivery, q *queues.Queue) message {
 	m := c.fromRecord(&d.Record, q.Name())
 	returned := d.Attempts
 	if q.Settings().DeliveryLimit < 0 {
-		returned = 0 // returns are not counted
+		returned = 0 // requeues are not counted
 	}
 	if !m.dead && returned == 0 {
 		return m

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// stored is a record as it comes back from a batch.
+// stored returns r after a round trip through a batch.
 func stored(t *testing.T, r record.Record) record.Record {
 	t.Helper()
 	var b record.Builder

@@ -11,17 +11,17 @@ const (
 	routed                            // messages times the queues that they were routed to
 	confirmed                         // publishes that were acknowledged
 	returnedUnroutable                // unroutable messages that were returned
-	dropped                           // and those that were not
+	dropped                           // unroutable messages that were dropped
 	deliveredManual                   // messages sent to consumers that acknowledge
-	deliveredAuto                     // and to those that do not
+	deliveredAuto                     // messages sent to no-ack consumers
 	gotManual                         // messages fetched with basic.get, to be acknowledged
-	gotAuto                           // and not to be
+	gotAuto                           // messages fetched with basic.get and no-ack
 	gotEmpty                          // basic.get of an empty queue
 	redelivered                       // messages sent or fetched again
 	acknowledged                      // messages that clients have acknowledged
-	declared                          // answered queue.declare, of queues that exist too
-	receivedBytes                     // bodies of messages that were published
-	received                          // those messages; from here on a counter for each class of sizes
+	declared                          // successful queue.declare, also of existing queues
+	receivedBytes                     // body bytes of published messages
+	received                          // published messages; first of one counter per size class
 	counters           = received + counter(len(SizeClasses)+1)
 )
 
@@ -63,13 +63,13 @@ type Counts struct {
 	DeliveredManual, DeliveredAuto, GotManual, GotAuto, GotNothing       int64
 	Redelivered, Acknowledged, Declared                                  int64
 	ConnectionsOpened, ConnectionsClosed, ChannelsOpened, ChannelsClosed int64
-	// Logins are those that were tried, LoginsFailed those that were refused.
+	// Logins counts login attempts, LoginsFailed the refused ones.
 	Logins, LoginsFailed int64
-	// Connections, Channels and Publishers are how many there are: publishers are
-	// channels that have published.
+	// Connections, Channels and Publishers are current numbers. A publisher is a channel that
+	// has published.
 	Connections, Channels, Publishers int64
-	// ReceivedBytes are the bodies of the Received, and Sizes how many there were of
-	// each of SizeClasses and beyond.
+	// ReceivedBytes is the total body size of the Received messages, and Sizes their histogram;
+	// see SizeClasses.
 	ReceivedBytes int64
 	Sizes         [len(SizeClasses) + 1]int64
 }
@@ -90,7 +90,7 @@ func (c *Counts) add(t *counterSet) {
 	}
 }
 
-// Counts returns what was counted since the server started.
+// Counts returns the totals since the server started.
 func (s *Server) Counts() Counts {
 	c := s.stats
 	c.mu.Lock()
@@ -110,8 +110,8 @@ func (s *Server) Counts() Counts {
 	return sum
 }
 
-// CountsByVhost returns what was counted of messages since the server started,
-// for each vhost that had a channel.
+// CountsByVhost returns the message counters since the server started, for each vhost that had
+// a channel.
 func (s *Server) CountsByVhost() map[string]Counts {
 	c := s.stats
 	c.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestCounts sends messages all ways there are and looks at what was counted.
+// TestCounts publishes and consumes in every possible way and checks the counters.
 func TestCounts(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p := open(t, s)

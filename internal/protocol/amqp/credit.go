@@ -22,7 +22,7 @@ type creditMemory struct {
 	reserved budget.Reservation
 	promised int  // bytes of reserved that credit was granted for
 	waiting  bool // a goroutine waits for the budget
-	admitted bool // and has succeeded: the next consumer gets credit
+	admitted bool // the wait succeeded: the next consumer gets credit
 }
 
 // take reserves up to n messages of size bytes, and returns how many.
@@ -63,7 +63,7 @@ func (s *session) awaitCredit(size int) {
 		r.Move(&m.reserved, size)
 		m.waiting, m.admitted = false, true
 		m.mu.Unlock()
-		s.out.wakeWriter() // which grants credit
+		s.out.wakeWriter() // the writer grants credit
 	}()
 }
 
@@ -76,8 +76,8 @@ func MessageSize(q *queues.Queue) int {
 	return int(max(s.Bytes, 0)/(s.Ready+max(s.Unacked+s.Scheduled, 0))) + overheadGuess
 }
 
-// affordableLocked returns for how many of n more deliveries there is memory, and the size
-// that it has assumed. An empty queue reserves nothing unless memory is scarce.
+// affordableLocked returns how many of n more deliveries fit the memory budget, and the message
+// size that it assumed. An empty queue reserves nothing unless memory is scarce.
 func (c *consumer) affordableLocked(n int) (affordable, size int) {
 	s := c.ch.session
 	if n <= 0 {
@@ -95,8 +95,8 @@ func (c *consumer) affordableLocked(n int) (affordable, size int) {
 	return n, size
 }
 
-// grantLocked brings the consumer's credit towards what it should have. It returns false if
-// the consumer has none for lack of memory, and must ask again.
+// grantLocked adjusts the consumer's credit towards its target. It returns false if the
+// consumer has none for lack of memory, and must ask again.
 func (c *consumer) grantLocked() bool {
 	want := c.creditDeltaLocked()
 	n, size := c.affordableLocked(want)

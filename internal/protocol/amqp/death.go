@@ -8,14 +8,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// The broker keeps why a message died in a header of its own
-// (broker.HeaderDeaths). AMQP's clients read it in the headers table, where
-// RabbitMQ writes it: x-death, an array with the latest death first, and
-// x-first-death-* and x-last-death-*.
+// The broker records why a message was dead-lettered in an internal header
+// (deadletter.HeaderDeaths). AMQP clients see that history in the headers table, as in
+// RabbitMQ: x-death, an array with the latest entry first, and x-first-death-* and
+// x-last-death-*.
 //
-// A client that republishes a dead letter sends x-death along, and may use it to count
-// retries. Its counts are therefore continued, as in RabbitMQ 3 (4 resets them), but
-// only in the delivered headers.
+// A client that republishes a dead letter sends x-death along, and may use it to count retries.
+// Its counts are therefore continued, as in RabbitMQ 3 (4 resets them), but only in the
+// delivered headers.
 
 const (
 	fieldDeaths        = "x-death"
@@ -25,14 +25,14 @@ const (
 	fieldCC            = "CC"
 )
 
-// deathFields are the fields of a headers table that describe deaths.
+// deathFields are the fields of a headers table that hold the dead-letter history.
 var deathFields = [...]string{
 	fieldDeaths, fieldFirst + "reason", fieldFirst + "queue", fieldFirst + "exchange",
 	fieldLast + "reason", fieldLast + "queue", fieldLast + "exchange",
 }
 
-// annotate writes a message's deaths and how often it was returned into its
-// properties. A message that cannot be read stays as it is.
+// annotate writes a message's dead-letter history and requeue count into its properties.
+// Properties that cannot be parsed are left unchanged.
 func (c *converter) annotate(m *message, history []deadletter.Death, returned int32) {
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {
@@ -52,9 +52,9 @@ func (c *converter) annotate(m *message, history []deadletter.Death, returned in
 	m.properties = c.encoded
 }
 
-// appendDeaths appends the history to a headers table that is the caller's own. The
-// copies (CC) are among the keys of the first death, and go when the message has got
-// another key.
+// appendDeaths appends the history to t, which the caller owns. The CC keys are listed among
+// the routing keys of the first x-death entry, and the CC header is removed if dead-lettering
+// replaced the routing key.
 func appendDeaths(t wire.Table, p *wire.Properties, history []deadletter.Death) wire.Table {
 	first, rekeyed := len(history)-1, false
 	for i := range history {

@@ -48,7 +48,7 @@ func TestDeathsInTheHeadersTable(t *testing.T) {
 	}
 }
 
-// TestDeathsToldTwice: the first of several entries about a queue and reason counts.
+// Of several x-death entries for one queue and reason, the first is kept.
 func TestDeathsToldTwice(t *testing.T) {
 	entry := func(queue string) wire.Table {
 		return wire.Table(nil).AppendString("queue", queue).AppendString("reason", "expired")
@@ -71,7 +71,7 @@ func TestDeathsToldTwice(t *testing.T) {
 	}
 }
 
-// TestDeathsThatAClientTellsOf count: it has taken a dead letter and published it again.
+// The x-death entries of a dead letter that a client republishes keep counting.
 func TestDeathsThatAClientTellsOf(t *testing.T) {
 	entry := func(queue, reason string, count int64) wire.Value {
 		return wire.Value{Tag: wire.TagTable, Raw: wire.Table(nil).AppendInt("count", count).AppendString("queue", queue).AppendString("reason", reason)}
@@ -127,8 +127,8 @@ func TestDeadLetters(t *testing.T) {
 	}
 }
 
-// TestDeadLettersAreRoutedAsRabbitMQDoes: the exchange sees the headers, and a
-// message without a new key keeps its copies, the blind ones too.
+// The dead-letter exchange sees the headers, and a message without a new routing key keeps its
+// CC and BCC keys.
 func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -170,7 +170,7 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 		p.send(1, &wire.BasicReject{DeliveryTag: tag})
 		p.send(1, &wire.QueueUnbind{Queue: []byte(c.queue), Exchange: []byte("in")})
 		expect[wire.QueueUnbindOk](p, 1)
-		if q := p.s.server.opts.Broker.Queue("/", c.queue); q != nil { // its dead letters are on their way
+		if q := p.s.server.opts.Broker.Queue("/", c.queue); q != nil { // wait for dead-lettering to finish
 			for q.Stats().DeadLettering+q.Stats().Unacked > 0 {
 				runtime.Gosched()
 			}
@@ -192,8 +192,8 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 	}
 }
 
-// TestDeadLettersAreThereAtOnce looks for each dead letter right after the client has
-// caused it, by a reject and by one message too many.
+// TestDeadLettersAreThereAtOnce looks for each dead letter right after the client caused it, by
+// a reject or by exceeding the max length.
 func TestDeadLettersAreThereAtOnce(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file keeps a node of a cluster from answering by outdated definitions, and from
-// carrying out methods that their clients gave up while it was frozen or cut off.
+// This file keeps a cluster node from answering with stale definitions, and from executing
+// methods that clients abandoned while the node was frozen or partitioned.
 
 // admit is Broker.AdmitRequest for this connection. It returns errClosed if the client has gone.
 func (s *session) admit() error {
@@ -71,9 +71,9 @@ func (ch *channel) admitPublish() error {
 	return ch.admit()
 }
 
-// confirmed runs the handler of a method that names a queue, exchange or vhost. If that is
-// missing or forbidden, which leaves everything unchanged, it runs the handler again after
-// the metadata barrier. The poller cannot wait for that, and gets the first result.
+// confirmed runs the handler of a method that names a queue, exchange or vhost. If the handler
+// fails with not found or access refused, which changes nothing, it is retried after the
+// metadata barrier. The poller cannot wait for the barrier, and gets the first result.
 func (s *session) confirmed(handle func() error) (err error) {
 	if s.run.Polled {
 		return handle()

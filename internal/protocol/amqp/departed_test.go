@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestOtherProtocol: who speaks another one is told which it should be, and that the
-// connection is over, however long the server waits for those who have closed theirs.
+// A client that speaks another protocol receives the AMQP protocol header and then EOF,
+// regardless of the linger time.
 func TestOtherProtocol(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.times.linger = time.Hour
@@ -53,7 +53,8 @@ func TestDeletedUser(t *testing.T) {
 	stays.until(wire.IDBasicQosOk)
 }
 
-// TestDelayIsNegated once it is over: who forwards the message does not delay it again.
+// x-delay is negated on delivery, so that a client that forwards the message does not delay it
+// again.
 func TestDelayIsNegated(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -76,7 +77,7 @@ func TestDelayIsNegated(t *testing.T) {
 	}
 }
 
-// TestPassiveDeclarations need any permission, not that to configure.
+// A passive declaration needs any one permission, not necessarily configure.
 func TestPassiveDeclarations(t *testing.T) {
 	b := openBroker(t)
 	answer := make(chan error, 1)

@@ -35,7 +35,7 @@ const (
 	codeInternalError      code = 541
 )
 
-// replyCodes says of each code how its text begins, and whether it ends the
+// replyCodes gives each code's name, which prefixes the reply text, and whether it closes the
 // connection or only the channel.
 var replyCodes = map[code]struct {
 	name string
@@ -126,7 +126,7 @@ var codes = []struct {
 	{broker.ErrStorage, codeInternalError},
 }
 
-// exceptionOf returns what the client is told of an error.
+// exceptionOf converts an error to the exception that the client receives.
 func exceptionOf(err error) *exception {
 	if f, ok := errors.AsType[*exception](err); ok {
 		return f

@@ -5,17 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// ExchangeCounts are the messages that clients of this server have published to
-// an exchange (In), and what became of them: messages times the queues that they
-// were routed to (Out).
+// ExchangeCounts counts the messages that this server's clients published to an exchange (In),
+// and their copies routed to queues (Out).
 type ExchangeCounts struct{ In, Out int64 }
 
-// exchangeCounters is the counts of exchanges. Any goroutine may use it; channels
-// count by themselves, and add up when a burst ends.
+// exchangeCounters holds the counters of all exchanges. It is safe for concurrent use. Channels
+// count locally and add their counts when a burst ends.
 type exchangeCounters struct {
 	mu     sync.Mutex
 	counts map[exchangeKey]*exchangeCount
-	// kept is how many there were after those of deleted exchanges were dropped.
+	// kept is the size of counts after the last pruning of deleted exchanges.
 	kept int
 }
 
@@ -36,8 +35,7 @@ func (s *Server) exchangeKey(vhost, name string) (k exchangeKey, ok bool) {
 	return exchangeKey{vhost, name, uint64(x.ID)}, true
 }
 
-// ExchangeCounts returns what was counted of an exchange since it was declared or
-// this server has started.
+// ExchangeCounts returns an exchange's counts since it was declared or this server started.
 func (s *Server) ExchangeCounts(vhost, name string) ExchangeCounts {
 	k, _ := s.exchangeKey(vhost, name)
 	t := &s.exchanges

@@ -88,7 +88,7 @@ func (ch *channel) allowsAlternate(name string, args wire.Table) error {
 	return ch.allows(access.Produce, access.Exchange, string(alternate))
 }
 
-// reservedPrefix begins the names that only the server gives.
+// reservedPrefix is the prefix of names reserved for the server.
 const reservedPrefix = "amq."
 
 // notDefault refuses the default exchange.

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestExchangesThatChoose: of two queues each message reaches one; which of them
-// is left to chance, or depends on what the exchange hashes and on nothing else.
+// Each message reaches exactly one of two queues, chosen at random or solely by the value that
+// the exchange hashes.
 func TestExchangesThatChoose(t *testing.T) {
 	for _, c := range []struct {
 		kind   string

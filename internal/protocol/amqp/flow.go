@@ -2,17 +2,18 @@ package amqp
 
 import "sync"
 
-// flow counts what was handed to the broker and not answered: batches, and settles that
-// have to be waited for. Any goroutine may use it.
+// flow counts the operations in flight at the broker: batches, and settlements that must be
+// awaited. It is safe for concurrent use.
 type flow struct {
 	mu          sync.Mutex // guards the following
 	inFlight    int
-	batches     int        // of those
-	drainedCond *sync.Cond // nothing is under way
+	batches     int        // how many of inFlight are batches
+	drainedCond *sync.Cond // signalled when inFlight reaches 0
 	resume      func()     // called once when there is room for batches again
 }
 
-// begin and ended count operations in flight. batch is 1 for a batch, otherwise 0.
+// begin counts an operation in flight, until finish is called. batch is 1 for a batch,
+// otherwise 0.
 func (f *flow) begin(batch int) {
 	f.mu.Lock()
 	f.inFlight++
@@ -39,14 +40,14 @@ func (f *flow) finish(batch int) {
 	}
 }
 
-// idle reports whether nothing is under way.
+// idle reports whether no operation is in flight.
 func (f *flow) idle() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.inFlight == 0
 }
 
-// overLimit reports whether the connection has too many batches under way.
+// overLimit reports whether the connection has too many batches in flight.
 func (f *flow) overLimit() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +68,7 @@ func (f *flow) notifyBelowLimit(resume func()) {
 	}
 }
 
-// awaitBroker waits until nothing is under way.
+// awaitBroker waits until no operation is in flight.
 func (f *flow) awaitBroker() {
 	f.mu.Lock()
 	for f.inFlight > 0 {

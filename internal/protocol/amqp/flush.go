@@ -32,6 +32,6 @@ func (c *conn) flushLocked() bool {
 	if err == nil && n == len(b) {
 		return true
 	}
-	c.unwritten = append(c.unwritten, b[n:]...) // if it is broken, the writer finds out as well
+	c.unwritten = append(c.unwritten, b[n:]...) // the writer will see any socket error too
 	return false
 }

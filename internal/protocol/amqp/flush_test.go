@@ -13,9 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestAnswersKeepTheirOrder has a client that does not read for a while be written
-// to by others than the connection's writer: nothing is lost, doubled, or out of
-// turn.
+// Goroutines other than the writer write to a client that stops reading for a while. No output
+// is lost, duplicated or reordered.
 func TestAnswersKeepTheirOrder(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -36,7 +35,7 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 	if c.socket == nil {
 		t.Skip("sockets are only written by their writers here")
 	}
-	c.writer.Store(true) // none comes before it is wanted
+	c.writer.Store(true) // keep the writer from starting yet
 	var sent []byte
 	add := func(n int) {
 		c.session.out.append(func(b []byte) []byte {
@@ -55,7 +54,7 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 		add(1000)
 	}
 	for i := range 20 {
-		add(100 * i) // more than is written here, at times
+		add(100 * i) // sometimes more than Flush writes
 	}
 	c.writer.Store(false)
 	c.wakeWriter()
@@ -81,8 +80,8 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 	c.session.end()
 }
 
-// TestOneAtATimeOverASocket publishes as a client does that waits for each
-// confirmation, beside others that do: whoever writes the log, each is answered.
+// Several clients each wait for the confirm of every publish. All are confirmed, whichever
+// goroutine writes the log.
 func TestOneAtATimeOverASocket(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -154,7 +153,7 @@ func oneAtATime(t *testing.T, addr string, n uint64) {
 	}
 }
 
-// TestWritersComeAndGo: what is to be written as a writer ends is not left lying.
+// Output queued just as the writer exits is still written.
 func TestWritersComeAndGo(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.times.idle = 50 * time.Microsecond

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestForwardedMessages: what a Kafka program changes in the record of a message reaches AMQP.
+// AMQP consumers see the changes that a Kafka program made to a message's record.
 func TestForwardedMessages(t *testing.T) {
 	p := wire.Properties{
 		Flags: wire.HasHeaders | wire.HasCorrelationID, CorrelationID: []byte("c"),
@@ -16,7 +16,7 @@ func TestForwardedMessages(t *testing.T) {
 	}
 	for _, x := range []struct {
 		key     []byte
-		changes map[string]string // of headers that the record has
+		changes map[string]string // new values for the record's headers
 		first   string            // a header before all others
 		want    string
 	}{

@@ -11,15 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// The beginning of a connection: protocol header, connection.start, tune, open.
+// The connection handshake: protocol header, connection.start, tune, open.
 
-// identity is who the client is.
+// identity describes the client.
 type identity struct {
 	client      string            // its address
 	inProcess   bool              // it is part of this process
 	certificate *x509.Certificate // the verified client certificate, or nil
 
-	mechanism    string // that it has logged in with
+	mechanism    string // SASL mechanism used to log in
 	principal    access.Principal
 	tenant       string     // the virtual host
 	counted      bool       // serverStats has counted the connection
@@ -34,7 +34,7 @@ type clientCapabilities struct {
 	connectionBlocked          bool
 }
 
-// negotiated is what client and server have agreed on.
+// negotiated holds the limits agreed in connection.tune.
 type negotiated struct {
 	frameMax   uint32 // 0: no limit
 	channelMax uint16
@@ -176,8 +176,8 @@ func connectionOpen(s *session, m *wire.ConnectionOpen) error {
 	return nil
 }
 
-// connectionClose answers connection.close once everything that the connection
-// held is given back.
+// connectionClose answers connection.close after releasing the connection's deliveries and
+// exclusive queues.
 func connectionClose(s *session, _ *wire.ConnectionClose) error {
 	s.awaitPending()
 	s.releaseChannels()
@@ -186,12 +186,12 @@ func connectionClose(s *session, _ *wire.ConnectionClose) error {
 	return errClosed
 }
 
-// connectionUpdateSecret handles a new secret. Passwords do not expire, so it
-// changes nothing, whatever it is; RabbitMQ does the same with its own users.
+// connectionUpdateSecret accepts and ignores a new secret, since passwords do not expire.
+// RabbitMQ does the same for its internal users.
 func connectionUpdateSecret(s *session, _ *wire.ConnectionUpdateSecret) error {
 	s.out.method(0, &wire.ConnectionUpdateSecretOk{})
 	return nil
 }
 
-// connection.close-ok to a connection that was not closed means nothing.
+// connection.close-ok on an open connection is ignored.
 func connectionCloseOk(*session, *wire.ConnectionCloseOk) error { return nil }

@@ -245,8 +245,8 @@ func TestChannelNumbers(t *testing.T) {
 	p.dropped(codeNotAllowed, "NOT_ALLOWED - number of channels opened (2047) has reached the negotiated channel_max (2047)")
 }
 
-// TestClosingChannelDiscards: after channel.close was sent everything is passed
-// over until the answer, and the number is free with it.
+// After channel.close is sent, all frames are discarded until close-ok, which frees the channel
+// number.
 func TestClosingChannelDiscards(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -259,7 +259,7 @@ func TestClosingChannelDiscards(t *testing.T) {
 	p.publish(1, &wire.BasicPublish{}, wire.Properties{}, "x")
 	p.send(1, &wire.ChannelOpen{})
 	p.quiet()
-	p.send(1, &wire.ChannelClose{}) // both at once
+	p.send(1, &wire.ChannelClose{}) // both sides close at once
 	expect[wire.ChannelCloseOk](p, 1)
 	p.send(1, &wire.ChannelCloseOk{})
 	p.channel(1)
@@ -277,7 +277,7 @@ func TestConnectionClose(t *testing.T) {
 	p = open(t, s)
 	p.channel(1)
 	p.s.forceClose("test")
-	p.send(1, &wire.BasicQos{}) // passed over
+	p.send(1, &wire.BasicQos{}) // discarded
 	p.raw(wire.AppendHeartbeat(nil))
 	p.dropped(codeConnectionForced, "CONNECTION_FORCED - test")
 
@@ -286,8 +286,8 @@ func TestConnectionClose(t *testing.T) {
 	expect[wire.ConnectionUpdateSecretOk](p, 0)
 }
 
-// Who is told that its connection is closed can have its exclusive queues back
-// through the next one.
+// A client that receives connection.close can redeclare its exclusive queues on a new
+// connection immediately.
 func TestExclusiveQueuesEndBeforeTheErrorIsTold(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p := open(t, s)
@@ -301,8 +301,8 @@ func TestExclusiveQueuesEndBeforeTheErrorIsTold(t *testing.T) {
 	next.queue(1, wire.QueueDeclare{Queue: []byte("mine"), Exclusive: true})
 }
 
-// TestFramesLost: behind a frame that is too large nobody finds the next. The
-// client is told once, and what it goes on to send is dropped.
+// After an oversized frame the next frame boundary is unknown. The client receives one error,
+// and its further input is dropped.
 func TestFramesLost(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.raw([]byte{byte(wire.FrameMethod), 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3})

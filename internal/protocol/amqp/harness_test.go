@@ -66,7 +66,7 @@ func openBrokerWith(tb testing.TB, change func(*broker.Options)) *broker.Broker 
 	return b
 }
 
-// server makes a server whose clients come from this machine.
+// server creates a server for loopback clients.
 func server(tb testing.TB, b *broker.Broker, a Authorizer) *Server {
 	tb.Helper()
 	if a == nil {
@@ -75,8 +75,8 @@ func server(tb testing.TB, b *broker.Broker, a Authorizer) *Server {
 	return New(Options{Broker: b, Access: a, Logger: slog.New(slog.DiscardHandler), Software: "Polylog test"})
 }
 
-// peer is a client of a session without a socket: what it sends is fed to the
-// session, what the session writes is read from its outbox.
+// peer is a test client without a socket: it feeds bytes to a session and reads the session's
+// outbox.
 type peer struct {
 	tb  testing.TB
 	s   *session
@@ -132,8 +132,8 @@ func (p *peer) channel(number uint16) {
 	expect[wire.ChannelOpenOk](p, number)
 }
 
-// raw feeds bytes as one burst. Every other one is taken by the poller first, as
-// far as that goes: nobody must notice.
+// raw feeds bytes as one burst. Every second burst goes through the poller's path first, which
+// must not change the result.
 func (p *peer) raw(b []byte) {
 	p.tb.Helper()
 	if p.err != nil {
@@ -224,7 +224,7 @@ func describe(f wire.Frame) string {
 	return "frame " + string(rune('0'+f.Type))
 }
 
-// expect reads a method of a type.
+// expect reads the next method, which must be of type T.
 func expect[T any, M interface {
 	*T
 	wire.Method
@@ -260,7 +260,7 @@ func (p *peer) content(channel uint16) (props wire.Properties, body string) {
 	return props, body
 }
 
-// refused reads the channel's end, answers it, and checks its code and text.
+// refused reads channel.close, answers it, and checks its code and text.
 func (p *peer) refused(channel uint16, c code, text string) {
 	p.tb.Helper()
 	m := expect[wire.ChannelClose](p, channel)
@@ -270,7 +270,7 @@ func (p *peer) refused(channel uint16, c code, text string) {
 	p.send(channel, &wire.ChannelCloseOk{})
 }
 
-// dropped reads the connection's end, answers it, and checks its code and text.
+// dropped reads connection.close, answers it, and checks its code and text.
 func (p *peer) dropped(c code, text string) {
 	p.tb.Helper()
 	m := expect[wire.ConnectionClose](p, 0)

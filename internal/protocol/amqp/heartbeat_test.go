@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestHeartbeats has a client with a heartbeat of 2 s that falls silent: the server
-// sends its own in time, and ends the connection after two of the client's are
-// missing, even if it was woken in between.
+// A client with a heartbeat of 2 s falls silent. The server sends heartbeats on time, and
+// closes the connection after two missed client heartbeats, even if its reader was woken in
+// between.
 func TestHeartbeats(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	synctest.Test(t, func(t *testing.T) {
@@ -68,8 +68,8 @@ func TestHeartbeats(t *testing.T) {
 	})
 }
 
-// TestSilentClientThatDoesNotRead has a client fall silent while the server writes to
-// it: the connection ends as early as any other, not when the write is given up.
+// A client falls silent while the server is writing to it. The connection closes at the
+// heartbeat timeout, not at the write timeout.
 func TestSilentClientThatDoesNotRead(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	synctest.Test(t, func(t *testing.T) {
@@ -86,8 +86,8 @@ func TestSilentClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// TestSilentClientIsReset: a client that was given up, and lives all the same, learns it
-// with the first thing that it sends, not with the second.
+// A client that timed out but is still alive gets an error on its first write, not only on its
+// second.
 func TestSilentClientIsReset(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	c, client := accepted(t, s)

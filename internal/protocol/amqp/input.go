@@ -7,9 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// This file is the reader's use of the memory budget. One reservation holds all that cannot
-// be freed unless the reader goes on: the read buffer, unfinished messages and open
-// transactions. A complete message takes its share along into its batch.
+// This file is the reader's use of the memory budget. One reservation covers the memory that
+// can be freed only by reading more: the read buffer, unfinished messages and open
+// transactions. A complete message moves its share to its batch.
 //
 // A small message in one frame reserves nothing. The read buffer covers it, and the broker
 // bounds the batches in flight.
@@ -17,7 +17,7 @@ import (
 // errChannelClosed drops a message whose channel was closed while it waited for memory.
 var errChannelClosed = errors.New("the channel was closed")
 
-// inputState is the memory of what the client sends. The reader owns it.
+// inputState accounts for the memory of the client's input. The reader owns it.
 //
 // Invariant: input.Size() = buffered + assembling + uncommitted.
 type inputState struct {
@@ -39,7 +39,8 @@ func (s *session) reserveInput(n int) error {
 }
 
 // reserveBuffer accounts for a read buffer of size bytes. It does not wait while a message is
-// unfinished: that was admitted, and has not allocated its second copy yet.
+// unfinished: that message is already admitted, and has not yet allocated the second copy that
+// it reserved.
 func (s *session) reserveBuffer(size int) error {
 	if size <= minReadBuffer {
 		size = 0
@@ -125,7 +126,8 @@ func (ch *channel) releaseTransaction() {
 	ch.settleInput()
 }
 
-// growBody makes room for need bytes of the channel's message, which is reserved.
+// growBody makes room for need bytes of the channel's message, whose memory is already
+// reserved.
 func (ch *channel) growBody(need int) {
 	c := &ch.content
 	size := int(c.size)

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// Clients within the process need no password: nobody may do everything in the
-// vhost, a user what the user may.
+// In-process clients need no password. Without a user name they may do everything in the vhost;
+// with one they have that user's permissions.
 func TestInside(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)

@@ -3,7 +3,7 @@ package amqp
 import "time"
 
 const (
-	// What is offered in connection.tune; RabbitMQ's values.
+	// The limits offered in connection.tune, which are RabbitMQ's defaults.
 	offerFrameMax   = 131_072
 	offerChannelMax = 2047
 	offerHeartbeat  = 60 // seconds
@@ -37,14 +37,15 @@ const (
 	// maxPolledRead is the largest read, in bytes, that the poller handles. Larger ones go to
 	// the connection's goroutine.
 	maxPolledRead = 16 << 10
-	// idleTime is the idle time after which the socket is lent to the poller.
+	// idleTime is how long a connection is idle before its socket is handed to the poller.
 	idleTime = time.Second
 
 	// bodyCopies is the multiple of its size that a message reserves from the memory budget: it
 	// is assembled from its frames, and then copied into a batch or, if it is large, into the log.
 	bodyCopies = 2
-	// The buffer of a large message has room for what its batch adds: recordPrefix bytes before
-	// the body, and after it recordSuffix bytes and propertyCopies times the properties.
+	// The buffer of a large message has room for the batch encoding: recordPrefix bytes before
+	// the body, and after it recordSuffix bytes plus propertyCopies times the size of the
+	// properties.
 	recordPrefix   = 128
 	recordSuffix   = 4 << 10
 	propertyCopies = 4
@@ -73,12 +74,13 @@ const (
 	// maxBatchesInFlight bounds a connection's batches in flight; beyond it reading pauses.
 	maxBatchesInFlight = 1024
 
-	// A connection that has published to a queue whose consumers are being outrun
-	// waits yieldStep, yieldSteps times at most, before it is read from again.
+	// After publishing to a queue whose consumers lag, a connection pauses reading for up to
+	// yieldSteps steps of yieldStep.
 	yieldStep  = 500 * time.Microsecond
 	yieldSteps = 20
 
-	// maxDeadLettering is how many queues' dead letters a connection waits for.
+	// maxDeadLettering is the most queues whose dead-lettering a connection waits for; see
+	// mayDeadLetter.
 	maxDeadLettering = 16
 
 	// outboxHigh is the outbox size, in bytes, at which consumers get no more credit.
@@ -114,7 +116,7 @@ const (
 	// maxStreamSegment is the largest segment of a stream that can be asked for, in
 	// bytes (RabbitMQ's).
 	maxStreamSegment = 3_000_000_000
-	// maxFilters is how many values a consumer of a stream can choose.
+	// maxFilters is the most x-stream-filter values that a stream consumer may set.
 	maxFilters = 64
 	// streamWaitTimeout is the timeout of a stream consumer's wait, which is then simply
 	// renewed.

@@ -2,8 +2,8 @@ package amqp
 
 import "sync"
 
-// mailbox is how other goroutines reach the reader: with functions for it to run, and
-// with the broker's answers that it waits for.
+// mailbox carries functions from other goroutines to the reader, and the broker replies that
+// the reader waits for.
 type mailbox struct {
 	mu         sync.Mutex // guards posted
 	posted     []func()
@@ -21,7 +21,7 @@ func (m *mailbox) post(fn func()) {
 	m.wakeReader()
 }
 
-// runPosted runs what was posted, and reports whether there was anything.
+// runPosted runs the posted functions, and reports whether there were any.
 func (m *mailbox) runPosted() bool {
 	m.mu.Lock()
 	fns := m.posted

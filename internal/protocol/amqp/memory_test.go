@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestPublishesReleaseTheirMemory, however they end.
+// Publishes release their memory, whatever their outcome.
 func TestPublishesReleaseTheirMemory(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.opts.Budget.SetLimit(1 << 20)
@@ -74,7 +74,7 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 	}
 }
 
-// TestAMessageLargerThanTheBudgetPasses, and arrives intact and in order.
+// A message larger than the memory budget is accepted, and arrives intact and in order.
 func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.opts.Budget.SetLimit(32 << 20)

@@ -76,7 +76,7 @@ func (p *peer) consume(channel uint16, queue string, change func(*wire.BasicCons
 	}
 }
 
-// sync waits until all that the channel has been sent so far is carried out.
+// sync waits until the server has processed everything sent on the channel.
 func (p *peer) sync(channel uint16) {
 	p.tb.Helper()
 	p.send(channel, &wire.BasicQos{PrefetchCount: uint16(p.s.channels[channel].prefetch)})
@@ -121,10 +121,10 @@ func TestPublishAndGet(t *testing.T) {
 	if m := p.get(1, q, "one"); !m.Redelivered || m.DeliveryTag != 4 {
 		t.Errorf("given back: %+v", m)
 	}
-	p.send(1, &wire.BasicAck{DeliveryTag: 2}) // was not to be acknowledged
+	p.send(1, &wire.BasicAck{DeliveryTag: 2}) // was delivered with no-ack
 	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - unknown delivery tag 2")
 	p.channel(1)
-	p.get(1, q, "one") // back, with its channel gone
+	p.get(1, q, "one") // requeued when its channel closed
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
 	p.get(1, q, long)
 }
@@ -214,7 +214,7 @@ func TestPropertiesThatAreJudged(t *testing.T) {
 	p.dropped(codeFrameError, "FRAME_ERROR - body size 536870913 is larger than 536870912")
 }
 
-// TestOthersFindWhatIsPublished without having waited for its confirmation.
+// Other connections see a published message before the publisher has received its confirm.
 func TestOthersFindWhatIsPublished(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	publisher, other := open(t, s), open(t, s)
@@ -237,7 +237,7 @@ func TestOthersFindWhatIsPublished(t *testing.T) {
 	}
 }
 
-// TestLargeMessagesWaitForMemory before their first byte is taken, not when they are whole.
+// A large message waits for memory before its body is read, not once it is complete.
 func TestLargeMessagesWaitForMemory(t *testing.T) {
 	var low atomic.Bool
 	p := open(t, server(t, openBrokerWith(t, func(o *broker.Options) {
@@ -313,21 +313,21 @@ func TestCancel(t *testing.T) {
 	if m := expect[wire.BasicCancelOk](p, 1); string(m.ConsumerTag) != "q" {
 		t.Errorf("%+v", m)
 	}
-	p.get(1, "q", "") // a cancel gives nothing back
+	p.get(1, "q", "") // a cancel requeues nothing
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
 	p.send(1, &wire.BasicCancel{ConsumerTag: []byte("unknown")})
 	expect[wire.BasicCancelOk](p, 1)
 
 	p.consume(1, "q", nil)
 	p.send(1, &wire.QueueDelete{Queue: []byte("q")})
-	expect[wire.QueueDeleteOk](p, 1) // the answer first
+	expect[wire.QueueDeleteOk](p, 1) // delete-ok precedes the cancel
 	if m := expect[wire.BasicCancel](p, 1); string(m.ConsumerTag) != "q" || !m.NoWait {
 		t.Errorf("%+v", m)
 	}
 }
 
-// TestConsumerTimeout: who holds a message too long loses the channel, whether it
-// was delivered or got.
+// A channel that leaves a message unacknowledged too long is closed, whether it came from
+// basic.consume or basic.get.
 func TestConsumerTimeout(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	for i, consumes := range []bool{true, false} {
@@ -390,8 +390,8 @@ func TestPrefetchOfTheChannel(t *testing.T) {
 	}
 }
 
-// TestPrefetchOfTheChannelIsShared has two queues with messages for one channel
-// that may have one at a time: neither waits until the other is empty.
+// Two queues deliver to one channel with a prefetch count of 1. Neither queue starves the
+// other.
 func TestPrefetchOfTheChannelIsShared(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -431,8 +431,8 @@ func TestRecover(t *testing.T) {
 	if m := p.get(1, "q", "1"); !m.Redelivered {
 		t.Errorf("%+v", m)
 	}
-	p.send(1, &wire.BasicAck{Multiple: true}) // all there are
-	p.send(1, &wire.BasicAck{Multiple: true}) // none
+	p.send(1, &wire.BasicAck{Multiple: true}) // acks everything
+	p.send(1, &wire.BasicAck{Multiple: true}) // nothing is left to ack
 	p.send(1, &wire.BasicRecover{})
 	p.dropped(codeNotImplemented, "NOT_IMPLEMENTED - requeue=false")
 }

@@ -27,12 +27,12 @@ type ConnectionInfo struct {
 	Mechanism string
 	// TLS is nil for a plaintext connection.
 	TLS *TLSInfo
-	// Properties are what the client said of itself.
+	// Properties are the client properties from connection.start-ok.
 	Properties wire.Table
 	FrameMax   uint32
 	ChannelMax uint16
 	Heartbeat  uint16 // seconds
-	// Traffic is what went over the socket.
+	// Traffic holds the socket's counters.
 	Traffic  Traffic
 	Blocked  bool
 	Channels []ChannelInfo
@@ -44,7 +44,7 @@ type Traffic struct{ Received, Reads, Sent, Writes int64 }
 // TLSInfo is how a connection is secured.
 type TLSInfo struct {
 	Version, Cipher string
-	// Of the certificate that the client has shown; "" without one.
+	// Subject and Issuer are from the client certificate; "" without one.
 	Subject, Issuer string
 	// Validity of that certificate.
 	From, Until time.Time
@@ -55,7 +55,7 @@ type ChannelInfo struct {
 	Number   uint16
 	Confirms bool
 	Tx       bool
-	Prefetch int // of the channel as a whole; 0: no limit
+	Prefetch int // channel-wide; 0: no limit
 	// PerConsumer is the prefetch count of consumers that start from now on; 0: no
 	// limit.
 	PerConsumer int
@@ -115,7 +115,7 @@ func sorted(all []ConnectionInfo) []ConnectionInfo {
 // NodeName returns the name of the broker's node, as RabbitMQ names nodes.
 func NodeName(b *broker.Broker) string { return NameOfNode(b.NodeID()) }
 
-// NameOfNode is NodeName of any node.
+// NameOfNode is like NodeName, for any node ID.
 func NameOfNode(id record.NodeID) string { return fmt.Sprintf("polylog@node-%d", id) }
 
 // closeConnection closes the connection of this name with CONNECTION_FORCED. It
@@ -130,8 +130,8 @@ func (s *Server) closeConnection(name, reason string) bool {
 	return false
 }
 
-// endVhost closes the connections to a vhost that was deleted, with
-// CONNECTION_FORCED, and traces it no more.
+// endVhost closes the connections to a deleted vhost with CONNECTION_FORCED, and stops tracing
+// it.
 func (s *Server) endVhost(vhost string) {
 	s.Trace(vhost, false)
 	reason := fmt.Sprintf("vhost '%s' is deleted", vhost)

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// outbox gathers what goes to the client. Any goroutine appends whole frames,
-// and a message with all its frames at once; the writer takes everything.
+// outbox buffers the output to the client. Any goroutine may append whole frames, and must
+// append all frames of a message at once. The writer drains it.
 type outbox struct {
 	mu     sync.Mutex
 	b      []byte
@@ -38,7 +38,7 @@ func newOutbox(account *budget.Account) *outbox {
 	return o
 }
 
-// append lets fn append frames to what is there.
+// append calls fn to append frames to the pending output.
 func (o *outbox) append(fn func(b []byte) []byte) {
 	o.mu.Lock()
 	first := o.emptyLocked() && !o.held
@@ -101,7 +101,8 @@ func (o *outbox) take(spare []byte) []byte {
 	return o.takeLocked(spare)
 }
 
-// takeSmall is take, unless there is so much that the writer should write it.
+// takeSmall is like take, but returns false for output above maxFlushBytes, which is left to
+// the writer.
 func (o *outbox) takeSmall(spare []byte) (b []byte, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

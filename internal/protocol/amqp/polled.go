@@ -7,7 +7,7 @@ import "github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 // connection's goroutine all other methods, partial frames, large reads, back-pressure,
 // messages that reserve memory, traced vhosts, and errors, since closing a channel blocks.
 
-// lendable reports whether the socket may be lent to the poller.
+// lendable reports whether the socket may be handed to the poller.
 func (c *conn) lendable() bool { return c.session.run.MayLend() && c.quiescent() }
 
 // quiescent reports whether nothing is left that needs the connection's own goroutine or a
@@ -43,7 +43,7 @@ func (s *session) handleNonBlocking(b []byte) (n int) {
 			break // the connection's goroutine will parse it again
 		}
 		n += size
-		_ = s.frame(f) // a refusal is posted
+		_ = s.frame(f) // errors are posted to the reader
 	}
 	s.endBurst()
 	return n

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// dialer is a client over a socket, as bytes.
+// dialer is a raw AMQP client on a socket.
 type dialer struct {
 	net.Conn
 	t  *testing.T
@@ -35,7 +35,7 @@ func listening(t *testing.T, s *Server) (addr string) {
 	return l.Addr().String()
 }
 
-// login is what a client sends until its connection is open.
+// login returns the bytes that a client sends to open a connection.
 func login(as string) []byte {
 	b := []byte(wire.ProtocolHeader)
 	for _, m := range []wire.Method{
@@ -48,7 +48,7 @@ func login(as string) []byte {
 	return b
 }
 
-// dial opens a connection with channel 1, which declares the queue q and confirms.
+// dial opens a connection and channel 1 in confirm mode, and declares the queue q.
 func dial(t *testing.T, addr string) *dialer {
 	t.Helper()
 	return dialAs(t, addr, "\x00guest\x00guest")
@@ -130,8 +130,8 @@ func toQ(body string) []byte {
 	return message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)
 }
 
-// TestFramesInPieces: frames of all sizes, cut anywhere, go to and fro between the
-// poller and the connection's goroutine, and none is lost, doubled or overtaken.
+// Frames of all sizes, split anywhere, are handled alternately by the poller and the
+// connection's goroutine. None is lost, duplicated or reordered.
 func TestFramesInPieces(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	d := dial(t, listening(t, s))
@@ -145,7 +145,7 @@ func TestFramesInPieces(t *testing.T) {
 		}
 		all = append(all, toQ(strconv.Itoa(i)+strings.Repeat(" ", size))...)
 		if rng.IntN(20) == 0 {
-			all = wire.AppendMethod(all, 1, &wire.BasicQos{PrefetchCount: 1}) // which is not for the poller
+			all = wire.AppendMethod(all, 1, &wire.BasicQos{PrefetchCount: 1}) // the poller does not handle this method
 		}
 	}
 	go func() {
@@ -173,8 +173,8 @@ func TestFramesInPieces(t *testing.T) {
 	}
 }
 
-// TestRefusedOverASocket: what the poller finds wrong ends the channel before what
-// came behind it is looked at, and the connection goes on.
+// An error that the poller finds closes the channel before later frames are handled, and the
+// connection stays open.
 func TestRefusedOverASocket(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	d := dial(t, listening(t, s))
@@ -196,8 +196,8 @@ func TestRefusedOverASocket(t *testing.T) {
 	}
 }
 
-// TestWhoIsLentEnds: a socket that the poller has is given up when its client
-// leaves, and told when the server stops.
+// A connection held by the poller is released when its client disconnects, and receives
+// connection.close at shutdown.
 func TestWhoIsLentEnds(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.poller = listen.NewPoller(1)
@@ -225,9 +225,8 @@ func TestWhoIsLentEnds(t *testing.T) {
 	<-stopped
 }
 
-// TestClientClosesTheSocket: who has closed the connection finds the socket open
-// until it closes it. Some clients that find it closed before they have taken in the
-// answer report a failure, and amqp091-go can hang.
+// After connection.close-ok the server lets the client close the socket first. Otherwise some
+// clients report a failure, and amqp091-go can hang.
 func TestClientClosesTheSocket(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.times.linger = time.Hour
@@ -246,8 +245,8 @@ func TestClientClosesTheSocket(t *testing.T) {
 	}
 }
 
-// accepted returns a connection that runs, as its server has it before anything reads
-// it, and its client.
+// accepted returns the server side of an open connection, whose reader has not started, and the
+// client's socket.
 func accepted(t *testing.T, s *Server) (*conn, net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -273,8 +272,7 @@ func accepted(t *testing.T, s *Server) (*conn, net.Conn) {
 	return c, client
 }
 
-// TestQuietConnectionsRest: one that has said nothing for a while is lent, whatever came
-// before, so that it keeps no buffer.
+// An idle connection is always handed to the poller, so that it keeps no buffer.
 func TestQuietConnectionsRest(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	s.times.idle = time.Millisecond
@@ -287,18 +285,18 @@ func TestQuietConnectionsRest(t *testing.T) {
 		t.Fatalf("%d bytes came, %v", c.end, err)
 	}
 	c.start = c.end
-	for i := 0; !c.lendable(); i++ { // the deadline may be of before the byte
+	for i := 0; !c.lendable(); i++ { // the deadline may predate the byte
 		if err := c.read(0); err != nil || i > 1 {
 			t.Fatalf("%d reads without a byte: %v", i, err)
 		}
 	}
 }
 
-// TestReadsWhileItCannotWrite: a client that does not read before it has sent all is read
-// all the same, or both would wait for each other.
+// The server keeps reading from a client that reads only after sending everything; otherwise
+// the two would deadlock.
 func TestReadsWhileItCannotWrite(t *testing.T) {
 	c, client := accepted(t, server(t, openBroker(t), nil))
-	c.writing.Lock() // by a writer whose client does not read
+	c.writing.Lock() // simulate a blocked writer
 	defer c.writing.Unlock()
 	if _, err := client.Write(wire.AppendMethod(nil, 1, &wire.ChannelOpen{})); err != nil {
 		t.Fatal(err)
@@ -315,8 +313,8 @@ func TestReadsWhileItCannotWrite(t *testing.T) {
 	}
 }
 
-// TestShutdownTakesInWhatIsOnItsWay: what a client had published before it could know
-// that the server shuts down is in its queue, without a confirmation too.
+// Messages published before the client could learn of the shutdown reach their queue, even
+// without confirms.
 func TestShutdownTakesInWhatIsOnItsWay(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)

@@ -12,11 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Direct replies: a channel that consumes replyQueue without acknowledgements
-// has an address of its own, which its publishes carry as reply-to when they
-// say replyQueue there. What is published to that address through the default
-// exchange goes straight to the channel, and nowhere if it is gone. Nothing of
-// it is stored. The address names the channel's node, to which others pass replies on.
+// Direct reply-to: a channel that consumes replyQueue with no-ack gets a unique address, which
+// replaces replyQueue in the reply-to property of its publishes. A message published to that
+// address through the default exchange goes straight to the channel, or is dropped if the
+// channel is gone. Replies are not stored. The address names the channel's node, so that other
+// nodes can forward replies to it.
 
 // replyQueue is the pseudo-queue for direct replies.
 const replyQueue = "amq.rabbitmq.reply-to"
@@ -107,7 +107,7 @@ func replyNode(address []byte) record.NodeID {
 	return record.NodeID(node)
 }
 
-// hasReplier reports whether a channel of any node has an address.
+// hasReplier reports whether a channel on any node owns the address.
 func (ch *channel) hasReplier(address []byte) (has bool) {
 	if ch.server.replies.find(address) != nil {
 		return true

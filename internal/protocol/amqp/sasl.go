@@ -13,9 +13,9 @@ import (
 // logs in with EXTERNAL; the words are RabbitMQ's (ssl_cert_login_from).
 type LoginFrom string
 
-// The parts. EXTERNAL is offered only if it is wanted, as in RabbitMQ, which has
-// a plugin for it: py-amqp takes it whenever it is offered and it has a
-// certificate, and would no longer log in with its name and password.
+// The values of LoginFrom. As in RabbitMQ, where it is a plugin, EXTERNAL is offered only if
+// configured: py-amqp with a certificate always prefers it, and would no longer log in with its
+// name and password.
 const (
 	FromNothing           LoginFrom = "none"
 	FromDistinguishedName LoginFrom = "distinguished_name" // all of the subject, as in RFC 4514
@@ -26,7 +26,7 @@ const (
 // authenticated user.
 type mechanism func(s *session, response []byte) (user string, ok bool)
 
-// mechanisms are the names of what is offered, by preference of most clients.
+// mechanisms returns the offered SASL mechanisms, in the order that most clients prefer.
 func (s *session) mechanisms() string {
 	if s.offersExternal() {
 		return "PLAIN AMQPLAIN EXTERNAL"
@@ -49,8 +49,7 @@ func (s *session) mechanismOf(name string) mechanism {
 	return nil
 }
 
-// offersExternal reports whether the client may log in by the certificate that it
-// has shown and that can be trusted.
+// offersExternal reports whether the client may log in with a verified certificate.
 func (s *session) offersExternal() bool {
 	return s.certificate != nil && s.server.opts.LoginFrom != FromNothing
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Authorizer is the choke point that every method passes. It returns nil if who
-// may do a to r.
+// Authorizer checks the permissions of every method. Authorize returns nil if the principal may
+// perform action a on resource r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
@@ -31,7 +31,7 @@ type Options struct {
 	Access Authorizer
 	// Budget bounds the memory of publishes and deliveries; default: one of this server's own.
 	Budget *budget.Budget
-	// Cluster; default none.
+	// Cluster reaches the other nodes; nil for a standalone server.
 	Cluster Cluster
 	// Clock tells the time that is written into messages.
 	Clock clock.Clock
@@ -51,8 +51,7 @@ type Options struct {
 	Software string
 }
 
-// DefaultProduct and DefaultVersion are what clients are told unless Options say
-// otherwise.
+// DefaultProduct and DefaultVersion are reported to clients unless Options override them.
 const (
 	DefaultProduct = "RabbitMQ"
 	DefaultVersion = "3.13.7"
@@ -75,10 +74,10 @@ type Server struct {
 
 	gate    *listen.Gate[*conn]
 	tracing tracing
-	// exchanges is what is counted of exchanges.
+	// exchanges holds the per-exchange counters.
 	exchanges exchangeCounters
 	stats     *serverStats
-	pipes     atomic.Uint64 // connections from within the process, ever
+	pipes     atomic.Uint64 // in-process connections opened so far
 }
 
 // timeouts holds the durations of limits.go, which tests shorten.
@@ -133,8 +132,8 @@ const protocolName = "amqp"
 // Serve accepts connections from l until it is closed; see listen.Gate.
 func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 
-// Connect returns a client of this server within the process, which may log in with
-// client.Inside. ctx bounds logging in alone.
+// Connect returns an in-process client of this server, which may log in with client.Inside. ctx
+// bounds only the login.
 func (s *Server) Connect(ctx context.Context, l *client.Login) (*client.Conn, error) {
 	return s.connect(ctx, "", false, l)
 }

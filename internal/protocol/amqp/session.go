@@ -12,15 +12,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// phase is how far a connection has come.
+// phase is the state of a connection's handshake or shutdown.
 type phase uint8
 
 const (
 	greeting phase = iota // the protocol header is awaited
-	starting              // connection.start-ok
-	securing              // connection.secure-ok
-	tuning                // connection.tune-ok
-	opening               // connection.open
+	starting              // awaiting connection.start-ok
+	securing              // awaiting connection.secure-ok
+	tuning                // awaiting connection.tune-ok
+	opening               // awaiting connection.open
 	running
 	closing // connection.close was sent; waiting for close-ok
 )
@@ -37,12 +37,11 @@ var (
 	errSilent = errors.New("refused without a word")
 )
 
-// session is the state of a connection, without its socket. It belongs to the reader,
-// except for what a comment says other goroutines may use. Its parts are embedded: s.tenant
-// is a field of identity.
+// session is the state of a connection, without its socket. The reader owns it, unless a
+// field's comment says otherwise. Its parts are embedded: s.tenant is a field of identity.
 type session struct {
 	server *Server
-	out    *outbox // what goes to the client
+	out    *outbox // output to the client
 	phase  phase
 	// memory is the connection's share of the memory budget. Any goroutine may use it.
 	memory *budget.Client
@@ -53,17 +52,17 @@ type session struct {
 
 	identity     // who the client is
 	negotiated   // limits that both sides have agreed on
-	transport    // what the session asks of its connection
-	readState    // how far the reader has come
-	inputState   // the memory of what was read
-	burst        // what is gathered until all that was read is handled
+	transport    // callbacks into the connection
+	readState    // parsing state
+	inputState   // memory reserved for input
+	burst        // work collected from the current read
 	publishState // buffers for the message that is being published
-	mailbox      // what other goroutines have for the reader
-	flow         // what the broker has not answered yet
+	mailbox      // functions posted by other goroutines
+	flow         // operations in flight at the broker
 	consumeState // credit, streams and consumers of topics
 }
 
-// transport is what the session asks of its connection.
+// transport holds the session's callbacks into its connection.
 type transport struct {
 	// hungUp reports whether the client has closed the connection.
 	hungUp func() bool
@@ -85,7 +84,7 @@ type transport struct {
 // readState is the reader's parsing state.
 type readState struct {
 	run         listen.Runner // says which goroutine is the reader
-	latest      *channel      // the last frame's, nil if that is not known
+	latest      *channel      // channel of the last frame, or nil
 	drained     bool          // everything that was read is parsed
 	deferred    bool          // the poller has left something to the connection's own goroutine
 	framingLost bool          // framing is lost; discard all input
@@ -265,7 +264,7 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 		if f.code != codeAccessRefused || !s.capabilities.authenticationFailureClose {
 			return fmt.Errorf("%w: %w", errSilent, f)
 		}
-		id = 0 // as RabbitMQ has it
+		id = 0 // as in RabbitMQ
 	default:
 	}
 	s.close(f.code, text, id)
@@ -275,7 +274,7 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 // failDeferred is fail for an error that the poller deferred.
 func (s *session) failDeferred(ch *channel, id wire.ID, err error, hard bool) {
 	if s.phase == running && (ch == nil || !ch.closing) {
-		_ = s.fail(ch, id, err, hard) // which returns nothing in this phase
+		_ = s.fail(ch, id, err, hard) // always nil in this phase
 	}
 }
 
@@ -373,7 +372,7 @@ func (s *session) allowsKey(a access.Action, exchange, key string) error {
 	return nil
 }
 
-// allows asks whether the client may do a to a resource. The row of the table
+// allows checks that the client may perform action a on a resource. The method's row in api.go
 // must list (a, t).
 func (s *session) allows(a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: s.tenant, Type: t, Name: name}

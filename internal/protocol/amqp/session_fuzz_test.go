@@ -6,9 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// FuzzSession feeds a connection whatever bytes a client may send, whole and cut
-// in two: it must neither panic nor take more than there is, and what it had with
-// the broker must end with it.
+// FuzzSession feeds a session arbitrary bytes, whole and split in two. The session must not
+// panic or consume more than its input, and must release its broker resources when it ends.
 func FuzzSession(f *testing.F) {
 	srv := server(f, openBroker(f), nil)
 	login := []byte(wire.ProtocolHeader)

@@ -7,12 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// settling collects a burst's settlements, one list per verdict.
+// settling collects a burst's settlements, one list per outcome.
 type settling [verdicts][]queues.LeaseID
 
 const verdicts = 4
 
-// add notes a verdict.
+// add records a lease's outcome.
 func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }
 
 // flushSettles submits the settlements. Acks are not awaited: their durability is
@@ -36,8 +36,8 @@ func (ch *channel) flushSettles() {
 	}
 }
 
-// settleDone takes the broker's answer to a verdict. If it is not known to have
-// taken effect the record comes again, which is no worse than a lost verdict.
+// settleDone receives the result of a settlement. Errors are only logged: at worst the record
+// is redelivered.
 func (s *session) settleDone(err error) {
 	if err != nil && !errors.Is(err, broker.ErrClosed) {
 		s.server.log.Warn("settling deliveries", "client", s.client, "error", err)
@@ -45,7 +45,7 @@ func (s *session) settleDone(err error) {
 	s.finish(0)
 }
 
-// settle applies a verdict to one delivery tag, or all up to it. In a transaction it is
+// settle applies an outcome to one delivery tag, or all up to it. In a transaction it is
 // deferred until commit, except for basic.recover's Release, as in RabbitMQ.
 func (ch *channel) settle(tag uint64, multiple bool, v queues.Outcome) error {
 	waits := ch.tx != nil && v != queues.Release
@@ -77,7 +77,7 @@ func (ch *channel) settle(tag uint64, multiple bool, v queues.Outcome) error {
 	return nil
 }
 
-// settledLocked records a delivery's verdict and frees its prefetch slot.
+// settledLocked records a delivery's outcome and frees its prefetch slot.
 func (ch *channel) settledLocked(d delivery, v queues.Outcome) {
 	if v == queues.Accept {
 		ch.counts.count(acknowledged)

@@ -19,7 +19,7 @@ type serverStats struct {
 	// open channels' counters, and closed the sum for closed ones.
 	logins, failed                  int64
 	connected, disconnected, opened int64
-	live                            map[*counterSet]string // and their vhosts
+	live                            map[*counterSet]string // values are the vhosts
 	closed                          counterSet
 	// closedByVhost splits closed by vhost.
 	closedByVhost map[string]*counterSet

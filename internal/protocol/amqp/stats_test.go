@@ -21,7 +21,7 @@ func limited(t *testing.T, b *broker.Broker, component, whose, name string, n in
 	}
 }
 
-// knock connects and opens the vhost "/", whatever comes of it.
+// knock connects and sends connection.open for the vhost "/", without checking the reply.
 func knock(t *testing.T, s *Server) *peer {
 	t.Helper()
 	p := connect(t, s)
@@ -46,7 +46,7 @@ func TestLimitsOfConnections(t *testing.T) {
 		open(t, s)
 		third := knock(t, s)
 		third.dropped(codeNotAllowed, c.text)
-		third.s.end() // a refused connection has no place to give back
+		third.s.end() // must not free a connection slot
 		knock(t, s).dropped(codeNotAllowed, c.text)
 		first.s.end()
 		first.err = errClosed

@@ -24,7 +24,7 @@ const (
 	argOffset     = "x-stream-offset"
 	argFilter     = "x-stream-filter"
 	argUnfiltered = "x-stream-match-unfiltered"
-	// headerFilter is the header of a message that x-stream-filter chooses by.
+	// headerFilter is the message header that x-stream-filter matches.
 	headerFilter = "x-stream-filter-value"
 )
 
@@ -124,13 +124,13 @@ func offsetAt(q *queues.Queue, ms int64) (record.Offset, error) {
 	return found.Offset, nil
 }
 
-// stream is how a consumer reads a log. It belongs to the streamer's goroutine
-// once the consumer has begun.
+// stream is a stream consumer's read state. The streamer's goroutine owns it once the consumer
+// has started.
 type stream struct {
 	reader *queues.Reader
 	waiter *shard.Waiter
-	// filters are the values of headerFilter that are wanted, all if there are
-	// none; unfiltered says that messages without are wanted too.
+	// filters are the wanted values of headerFilter; empty means all. unfiltered also accepts
+	// messages without that header.
 	filters    []string
 	unfiltered bool
 	table      wire.Table // see stamp
@@ -182,7 +182,7 @@ func (s *stream) wants(r *record.Record) bool {
 	return slices.Contains(s.filters, string(value))
 }
 
-// appendStreamed appends a delivery to what goes out; the channel's mu is held.
+// appendStreamed appends a delivery to the output. The caller holds the channel's mu.
 func (c *consumer) appendStreamed(b []byte, r *record.Record) []byte {
 	ch := c.ch
 	m := c.convert.fromRecord(r, c.queue.Name())
@@ -200,7 +200,7 @@ func (c *consumer) appendStreamed(b []byte, r *record.Record) []byte {
 func (s *stream) stamp(m *message, o record.Offset) {
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {
-		p = wire.Properties{} // of another origin
+		p = wire.Properties{} // unparsable properties from another protocol
 	}
 	s.table = p.Headers.Without(s.table[:0], argOffset).AppendInt(argOffset, int64(o))
 	p.Flags |= wire.HasHeaders

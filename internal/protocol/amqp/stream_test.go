@@ -54,8 +54,8 @@ func numbered(n int) []string {
 	return list
 }
 
-// TestStreamsAreReadWhole: more than fits the prefetch count, a reading or a turn
-// comes in order, each time from where it is asked for, and what comes later too.
+// A stream larger than the prefetch count, one read or one turn is delivered in order from the
+// requested offset, including messages published later.
 func TestStreamsAreReadWhole(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p := open(t, s)
@@ -108,8 +108,8 @@ func TestStreamsWaitForAcknowledgements(t *testing.T) {
 	p.quiet()
 }
 
-// TestStreamIsDeletedUnderItsConsumers: they are told, whether they wait for
-// messages or for room; who deletes it itself after the answer.
+// Deleting a stream cancels its consumers, whether they wait for messages or for credit. The
+// deleting client receives delete-ok first.
 func TestStreamIsDeletedUnderItsConsumers(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p, other := open(t, s), open(t, s)
@@ -202,8 +202,7 @@ func TestStreamFilters(t *testing.T) {
 	}
 }
 
-// TestTopicIsReadAsStream: a topic of Kafka's, compressed, is read from where the
-// consumer says, and nothing is taken from it.
+// A compressed Kafka topic is read non-destructively from the consumer's offset.
 func TestTopicIsReadAsStream(t *testing.T) {
 	b := openBroker(t)
 	created := make(chan []metadata.TopicResult, 1)
@@ -251,8 +250,8 @@ func TestTopicIsReadAsStream(t *testing.T) {
 	read(7, wire.Table(nil).AppendInt(argOffset, 42), 42)
 }
 
-// TestStampKeepsWhatIsThere: a message's headers come back with the offset, which
-// takes the place of one that the publisher had sent.
+// A message keeps its headers and gains x-stream-offset, which replaces any that the publisher
+// sent.
 func TestStampKeepsWhatIsThere(t *testing.T) {
 	x := &stream{}
 	for _, c := range []struct {

@@ -18,7 +18,7 @@ type streamer struct {
 	session *session
 	wake    chan struct{}
 	done    chan struct{} // closed when the goroutine has ended; nil before it began
-	// stopped is set when it is to end, parked while it waits for the writer.
+	// stopped tells the goroutine to exit; parked is set while it waits for the writer.
 	stopped, parked atomic.Bool
 	// memory is reserved for the records that were read for all consumers. The goroutine owns it.
 	memory budget.Reservation
@@ -133,7 +133,7 @@ func (c *consumer) serve() (more bool) {
 	switch ok, err := c.fillStream(); {
 	case errors.Is(err, budget.ErrClosed): // the end of the session requeues the consumer
 		return false
-	case broker.IsReported(err): // damage, which the node may repair
+	case broker.IsReported(err): // corrupt data, which the node may repair
 		s.waiter.Wait(nil, 1, streamRereadDelay)
 		return false
 	case err != nil:
@@ -146,7 +146,7 @@ func (c *consumer) serve() (more bool) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if c.ended || ch.closed {
-		return true // to be closed
+		return true // the next turn closes the reader
 	}
 	if c.revokedLocked() {
 		return false // closing the channel requeues the consumer

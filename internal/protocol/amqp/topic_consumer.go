@@ -20,9 +20,9 @@ type topicConsumer struct {
 	priority  int32
 
 	unacked int // of all parts
-	holding int // those of them that the client was not sent
+	holding int // how many of unacked are held back
 
-	turn      int  // of the parts that have the first claim to credit
+	turn      int  // rotates which parts get credit first
 	replanDue bool // a replan is scheduled
 }
 
@@ -120,9 +120,9 @@ func (c *consumer) creditDeltaLocked() int {
 	return n
 }
 
-// consumeTopic begins a consumer of a topic's partitions. They are joined in
-// order, so that of two exclusive ones the first is served; none delivers before
-// all are joined and the client is answered.
+// consumeTopic starts a consumer of a topic's partitions. It attaches to them in order, so that
+// of two competing exclusive consumers the first wins. Deliveries start only after all are
+// attached and consume-ok is sent.
 func (ch *channel) consumeTopic(queues []*queues.Queue, m *wire.BasicConsume, tag string, priority int32) error {
 	w := &topicConsumer{exclusive: m.Exclusive, priority: priority}
 	for i, q := range queues {
@@ -196,7 +196,7 @@ func (s *session) joinNewPartitions() {
 	s.topicConsumers = kept
 }
 
-// addPartition joins one more partition.
+// addPartition attaches the consumer to one more partition.
 func (ch *channel) addPartition(c *consumer, q *queues.Queue) error {
 	p := ch.newConsumer(q, c.noAck, string(c.tag))
 	p.topic, p.prefetch = c.topic, c.prefetch

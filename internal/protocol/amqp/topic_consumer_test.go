@@ -45,8 +45,8 @@ func (p *peer) take(channel uint16) (uint64, string) {
 	return m.DeliveryTag, body
 }
 
-// TestTopicOfSeveralPartitions: to workers a topic is a queue, whatever their
-// prefetch: each message comes once, and never more than they asked for.
+// With any prefetch count, a topic behaves as a queue: each message is delivered once, and the
+// count is never exceeded.
 func TestTopicOfSeveralPartitions(t *testing.T) {
 	for _, prefetch := range []uint16{1, 2, 3, 7, 100, 0} {
 		t.Run(fmt.Sprint("prefetch ", prefetch), func(t *testing.T) {
@@ -89,8 +89,8 @@ func TestTopicOfSeveralPartitions(t *testing.T) {
 	}
 }
 
-// TestTopicIsShared: two workers with few credits both get their part, and what
-// one gives back the other gets.
+// Two consumers with little credit both get messages, and one receives the messages that the
+// other requeues.
 func TestTopicIsShared(t *testing.T) {
 	srv := server(t, openBroker(t), nil)
 	p := open(t, srv)
@@ -128,7 +128,7 @@ func TestTopicIsShared(t *testing.T) {
 	}
 }
 
-// TestTopicMethods: what else can be done with a topic.
+// The other queue methods also work on a topic.
 func TestTopicMethods(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
@@ -164,8 +164,7 @@ func TestTopicMethods(t *testing.T) {
 	expect[wire.ChannelClose](p, 2)
 }
 
-// TestTopicGrows: partitions that come later are consumed too; when the topic
-// goes the consumer is told once.
+// Partitions added later are consumed too, and deleting the topic cancels the consumer once.
 func TestTopicGrows(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)

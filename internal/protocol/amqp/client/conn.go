@@ -23,13 +23,13 @@ type Conn struct {
 
 	// Owned by the reader.
 	buf        []byte
-	start, end int       // of what is not parsed yet
+	start, end int       // bounds of the unparsed bytes in buf
 	until      time.Time // read deadline; zero: use the heartbeat timeout
-	args       []byte    // of the method that was read last
-	properties []byte    // and of its content
+	args       []byte    // arguments of the last method read
+	properties []byte    // properties of its content
 	body       []byte
 
-	wake, room chan struct{} // there is something to write; some was written
+	wake, room chan struct{} // signal pending output and freed space
 	ended      chan struct{}
 	once       sync.Once
 
@@ -92,12 +92,11 @@ func (c *Conn) Within(d time.Duration) {
 	}
 }
 
-// Abort ends the connection now: reading fails, and what was not written yet never
-// is.
+// Abort closes the connection immediately: reads fail, and pending output is dropped.
 func (c *Conn) Abort() {
 	c.once.Do(func() {
 		close(c.ended)
-		_ = c.nc.Close() // nothing is expected of it any more
+		_ = c.nc.Close() // the connection is being discarded
 	})
 }
 

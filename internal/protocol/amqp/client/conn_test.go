@@ -18,7 +18,7 @@ type peer struct {
 	buf []byte
 }
 
-// meet has a client log in at a peer, which asks for heartbeats of 8 seconds.
+// meet logs a client in to a peer that asks for a heartbeat of 8 seconds.
 func meet(t *testing.T) (*Conn, *peer) {
 	t.Helper()
 	ours, theirs := net.Pipe()
@@ -58,8 +58,8 @@ func (p *peer) send(m wire.Method) {
 	p.write(wire.AppendMethod(nil, channel, m))
 }
 
-// expect reads the next frame, which must be the method of a name, a "heartbeat",
-// or the "header" that a client begins with.
+// expect reads the next frame, which must match want: a method name, "heartbeat", or "header"
+// for the protocol header.
 func (p *peer) expect(want string) {
 	for {
 		got, n := "", 0
@@ -88,7 +88,7 @@ func (p *peer) expect(want string) {
 	}
 }
 
-// Contents come whole, whatever the frames and the reads that they come in.
+// Message content arrives intact, however it is split into frames and reads.
 func TestContents(t *testing.T) {
 	c, p := meet(t)
 	long := bytes.Repeat([]byte("0123456789"), 2000)
@@ -125,7 +125,7 @@ func TestContents(t *testing.T) {
 	}
 }
 
-// A channel that the server has closed can be had again.
+// A channel that the server has closed can be reopened.
 func TestReopen(t *testing.T) {
 	c, p := meet(t)
 	go func() {
@@ -135,7 +135,7 @@ func TestReopen(t *testing.T) {
 		p.expect("channel.open")
 		p.send(&wire.ChannelOpenOk{})
 		p.expect("connection.close")
-		p.send(&wire.BasicCancelOk{}) // was on its way
+		p.send(&wire.BasicCancelOk{}) // already in transit
 		p.send(&wire.ConnectionCloseOk{})
 	}()
 	err := c.Call(&wire.QueueDeclare{Queue: []byte("q"), Passive: true}, &wire.QueueDeclareOk{})
@@ -155,7 +155,7 @@ func TestReopen(t *testing.T) {
 	}
 }
 
-// A client that has nothing to say says so, and gives up a server that does not.
+// An idle client sends heartbeats, and disconnects from a server that sends none.
 func TestHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, p := meet(t)
@@ -165,7 +165,7 @@ func TestHeartbeats(t *testing.T) {
 				p.expect("heartbeat")
 				p.write(wire.AppendHeartbeat(nil))
 			}
-			for range 4 { // the client still speaks
+			for range 4 { // the client keeps sending heartbeats
 				p.expect("heartbeat")
 			}
 		}()

@@ -1,6 +1,6 @@
-// Package client is the minimal AMQP 0-9-1 client that the server itself uses for
-// shovels, federation and the management API. A connection has one channel; frames are
-// parsed in place and written in batches.
+// Package client is the minimal AMQP 0-9-1 client that the server itself uses for shovels,
+// federation and the management API. A connection has one channel; frames are parsed in place
+// and written in batches.
 //
-// conn.go is the only file that knows a socket.
+// Only conn.go uses the socket.
 package client

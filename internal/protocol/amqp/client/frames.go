@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// Content is the content of a message. It is good until the next call that reads.
+// Content is a message's properties and body. It is valid until the next read.
 type Content struct {
 	Properties []byte // as on the wire
 	Body       []byte
@@ -42,7 +42,7 @@ func (c *Conn) Call(m, answer wire.Method) error {
 // Reopen opens the channel again, after the server has closed it.
 func (c *Conn) Reopen() error { return c.Call(&wire.ChannelOpen{}, &wire.ChannelOpenOk{}) }
 
-// expect reads the next method into answer, which aliases it.
+// expect decodes the next method into answer, which aliases the read buffer.
 func (c *Conn) expect(answer wire.Method) error {
 	id, args, err := c.Next()
 	if err != nil {
@@ -54,16 +54,14 @@ func (c *Conn) expect(answer wire.Method) error {
 	return wire.Parse(answer, args)
 }
 
-// Buffered reports whether a frame is here already, so that reading it does not
-// wait.
+// Buffered reports whether a complete frame can be read without blocking.
 func (c *Conn) Buffered() bool {
 	_, _, ok, err := wire.ParseFrame(c.buf[c.start:c.end], 0)
 	return ok || err != nil
 }
 
-// Next returns the next method with its arguments, which are good until Next is
-// called again. When the server closes the channel or the connection that is a
-// *ClosedError.
+// Next returns the next method with its arguments, which are valid until the next call. If the
+// server closes the channel or the connection, the error is a *ClosedError.
 func (c *Conn) Next() (wire.ID, []byte, error) {
 	for {
 		f, err := c.frame()
@@ -129,7 +127,7 @@ func (c *Conn) Content() (m Content, err error) {
 	return m, nil
 }
 
-// part reads the next frame of a content.
+// part reads the next content header or body frame.
 func (c *Conn) part(t wire.FrameType) (wire.Frame, error) {
 	for {
 		f, err := c.frame()
@@ -145,7 +143,7 @@ func (c *Conn) part(t wire.FrameType) (wire.Frame, error) {
 	}
 }
 
-// frame reads one frame, whose payload is good until the next.
+// frame reads one frame, whose payload is valid until the next call.
 func (c *Conn) frame() (wire.Frame, error) {
 	for {
 		f, n, ok, err := wire.ParseFrame(c.buf[c.start:c.end], c.frameMax)

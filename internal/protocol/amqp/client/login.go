@@ -24,9 +24,9 @@ const Inside = "INSIDE"
 type Login struct {
 	Vhost          string
 	User, Password string
-	// Mechanisms are the ways to log in, by preference; nil for PLAIN.
+	// Mechanisms are the SASL mechanisms in order of preference; nil for PLAIN.
 	Mechanisms []string
-	// Name is what the server shows the connection as.
+	// Name is the connection name that the server displays.
 	Name string
 	// Heartbeat is the heartbeat interval; 0 disables heartbeats.
 	Heartbeat time.Duration
@@ -109,17 +109,17 @@ func (c *Conn) open(l *Login) error {
 	return c.Reopen()
 }
 
-// ClosedError is what the server has closed the connection or the channel with.
+// ClosedError is the server's reason for closing the connection or the channel.
 type ClosedError struct {
 	Code uint16
 	Text string
-	// Channel says that it was the channel: Reopen gives another one.
+	// Channel is set if only the channel was closed; Reopen opens it again.
 	Channel bool
 }
 
 func (e *ClosedError) Error() string { return fmt.Sprintf("%d %s", e.Code, e.Text) }
 
-// Explanation is the text without the name of the code before it.
+// Explanation returns Text without the leading name of the reply code.
 func (e *ClosedError) Explanation() string {
 	if _, text, ok := strings.Cut(e.Text, " - "); ok {
 		return text

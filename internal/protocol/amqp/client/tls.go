@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// config reads the files.
+// config builds a tls.Config from the certificate and key files.
 func (t *TLS) config(fs vfs.FS) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.Unverified} //nolint:gosec // who sets it wants it
 	var err error

@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// vouching writes a certificate for good.example that vouches for itself, and its
-// key, into NAME.pem and NAME-key.pem.
+// vouching writes a self-signed certificate for good.example and its key to NAME.pem and
+// NAME-key.pem.
 func vouching(t *testing.T, fs vfs.FS, name string) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -51,13 +51,12 @@ func vouching(t *testing.T, fs vfs.FS, name string) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// A server is taken for the right one if the URI says so, and is shown a certificate
-// if that names one.
+// The URI determines how the server is verified and which client certificate is presented.
 func TestTLS(t *testing.T) {
 	fs := vfs.NewMem()
 	own := vouching(t, fs, "ca")
 	vouching(t, fs, "other")
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a pipe would hold up who has an objection
+	l, err := net.Listen("tcp", "127.0.0.1:0") // a net.Pipe would block on a TLS alert
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +95,7 @@ func TestTLS(t *testing.T) {
 		go func() {
 			defer theirs.Close()
 			server := tls.Server(theirs, &tls.Config{Certificates: []tls.Certificate{own}, ClientAuth: tls.RequestClientCert})
-			_ = server.Handshake() // the client judges
+			_ = server.Handshake() // the test checks the client's result
 			shown <- len(server.ConnectionState().PeerCertificates)
 		}()
 		err = tls.Client(ours, config).Handshake()

@@ -15,13 +15,13 @@ import (
 // amqp://user:password@host:port/vhost?heartbeat=5. Without a host it means the local
 // server.
 type URI struct {
-	// Host and Port are "" if it names no host.
+	// Host and Port are "" if the URI names no host.
 	Host, Port string
 	Vhost      string
-	// User and Password are "guest" if it names a host and no user, and empty if it
-	// names neither.
+	// User and Password are "guest" if the URI names a host and no user, and empty if it names
+	// neither.
 	User, Password string
-	// Mechanisms are the ways to log in, by preference.
+	// Mechanisms are the SASL mechanisms in order of preference.
 	Mechanisms []string
 	// Heartbeat is the heartbeat interval; 0 disables heartbeats.
 	Heartbeat time.Duration
@@ -46,11 +46,10 @@ type TLS struct {
 	ServerName string
 }
 
-// String returns the URI as it may be shown: without name, password and what
-// follows the vhost.
+// String returns the URI for display, without credentials and query.
 func (u *URI) String() string { return u.plain }
 
-// Local reports whether it is the server itself.
+// Local reports whether the URI refers to the local server.
 func (u *URI) Local() bool { return u.Host == "" }
 
 // ParseURI parses a URI, with vhost as the default. Errors contain no secrets.
@@ -105,7 +104,7 @@ func (u *URI) ask(query url.Values) error {
 		{"heartbeat", time.Second, &u.Heartbeat},
 		{"connection_timeout", time.Millisecond, &u.Timeout},
 		{"frame_max", 0, new(time.Duration)},
-		{"channel_max", 0, new(time.Duration)}, // the client has its own
+		{"channel_max", 0, new(time.Duration)}, // these two are validated but ignored
 	} {
 		text := query.Get(n.name)
 		if text == "" {
@@ -131,7 +130,7 @@ func (u *URI) ask(query url.Values) error {
 	return nil
 }
 
-// maxHeartbeat is the longest that AMQP can say, in seconds.
+// maxHeartbeat is the longest heartbeat interval that AMQP can encode, in seconds.
 const maxHeartbeat = 1<<16 - 1
 
 // secure applies the TLS options in the query.
