@@ -11,15 +11,14 @@ type Checks struct {
 	// MaxSize is the largest acceptable batch in bytes, header included; 0
 	// means any.
 	MaxSize int
-	// Produced adds the rules for batches that come from clients: base offset
-	// 0, no control batch, no timestamp type of the broker's, sequences that
-	// fit their producer id.
+	// Produced adds the rules for batches from clients: base offset 0, no control batch, no
+	// LogAppendTime, and sequence numbers consistent with the producer id.
 	Produced bool
 }
 
-// Size returns the length in bytes of the batch at the beginning of b, which
-// may be longer or shorter than it. The error is ErrTruncated when b does not
-// reach the length field, ErrCorrupt when the length cannot be one.
+// Size returns the length in bytes of the batch at the start of b; b may be longer or shorter
+// than that. The error is ErrTruncated if b ends before the length field does, and ErrCorrupt
+// if the length is invalid.
 func Size(b []byte) (int, error) {
 	if len(b) < lengthEnd {
 		return 0, ErrTruncated
@@ -31,10 +30,10 @@ func Size(b []byte) (int, error) {
 	return n, nil
 }
 
-// Validate checks that b is exactly one intact batch and returns its header.
-// Records are not looked at, compressed or not (docs/adr, "decompression").
-// The checks run in Kafka's order, so that a batch with two faults is refused
-// for the same one. Without a fault nothing is allocated.
+// Validate checks that b is exactly one intact batch and returns its header. It does not
+// inspect the records, compressed or not (docs/adr, "decompression"). The checks run in Kafka's
+// order, so a batch with two faults gets the same error as in Kafka. It allocates nothing for a
+// valid batch.
 func Validate(b []byte, c Checks) (Header, error) {
 	h, err := one(b)
 	if err != nil {
@@ -58,7 +57,8 @@ func Validate(b []byte, c Checks) (Header, error) {
 	return h, nil
 }
 
-// one parses the header of b if b can be exactly one batch.
+// one parses the header of b, after checking that b has the length and magic byte of exactly
+// one batch.
 func one(b []byte) (Header, error) {
 	n, err := Size(b)
 	if err != nil {

@@ -25,8 +25,8 @@ func build(tb testing.TB, h Header, values ...string) []byte {
 	return out
 }
 
-// TestBatchWhereItWasBuilt compares what lies in the builder with what is appended
-// elsewhere, also when more is added behind it.
+// The batch in the builder's buffer equals the copy from AppendTo, also after more records are
+// added.
 func TestBatchWhereItWasBuilt(t *testing.T) {
 	for _, codec := range []Codec{None, LZ4} {
 		var b Builder

@@ -40,8 +40,8 @@ func MarkerTemplate(producer int64, epoch int16) Header {
 	return h
 }
 
-// Reset begins a new batch. Of h it takes the base offset, epoch, attributes
-// and the producer's fields; the rest follows from the records.
+// Reset starts a new batch with the base offset, epoch, attributes and producer fields of h.
+// The other fields are derived from the records.
 func (b *Builder) Reset(h Header) {
 	h.Magic, h.Count, h.LastOffsetDelta = Magic, 0, -1
 	h.BaseTimestamp, h.MaxTimestamp = NoTimestamp, NoTimestamp
@@ -50,9 +50,9 @@ func (b *Builder) Reset(h Header) {
 	b.sum, b.summed = 0, HeaderSize
 }
 
-// Adopt makes an empty builder continue in buf, which it then owns. The value of the next
-// record may lie in buf, behind room for the batch's header and the record's key and lengths.
-// Add then moves it into place, so that a large value needs no second buffer.
+// Adopt makes an empty builder use and own buf. The next record's value may already be in buf,
+// after enough space for the batch header and the record's key and lengths. Add then moves it
+// into place, so a large value needs no second buffer.
 func (b *Builder) Adopt(buf []byte) {
 	b.begin()
 	b.batch = append(buf[:0], b.batch...)
@@ -148,7 +148,7 @@ func appendBatch(dst []byte, h Header, level int32, records []byte) ([]byte, err
 	return dst, nil
 }
 
-// head puts the header before a batch's records, with length and without checksum.
+// head writes the header, with the length but without the checksum, at the start of batch.
 func (h Header) head(batch []byte) error {
 	if len(batch)-lengthEnd > math.MaxInt32 {
 		return fmt.Errorf("%w: %d bytes", ErrTooLarge, len(batch))
@@ -158,8 +158,8 @@ func (h Header) head(batch []byte) error {
 	return nil
 }
 
-// Recompress appends a valid batch to dst with its records under another
-// codec, at a level of CompressLevel. Nothing else of it changes.
+// Recompress appends a valid batch to dst with its records recompressed with another codec and
+// level (see CompressLevel). Nothing else changes.
 func Recompress(dst, batch []byte, to Codec, level int32) ([]byte, error) {
 	h, err := one(batch)
 	if err != nil {

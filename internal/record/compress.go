@@ -44,9 +44,8 @@ func CompressLevel(dst []byte, c Codec, level int32, src []byte) ([]byte, error)
 	}
 }
 
-// Decompress appends what src holds under c to dst. It never produces more
-// than MaxInflated bytes (ErrTooLarge); ErrInvalid says that src is not what c
-// writes.
+// Decompress decompresses src with codec c and appends the result to dst. It returns
+// ErrTooLarge if the result would exceed MaxInflated bytes, and ErrInvalid if src is malformed.
 func Decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
 	switch c {
 	case None:
@@ -72,7 +71,7 @@ func Decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
 
 // Coders are costly to make and hold no state between uses.
 var (
-	gzipWriters [gzip.BestCompression - gzip.DefaultCompression + 1]sync.Pool // by level, from the default's -1
+	gzipWriters [gzip.BestCompression - gzip.DefaultCompression + 1]sync.Pool // indexed by level + 1
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 	lz4Writers  [len(lz4Levels)]sync.Pool
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
@@ -101,7 +100,7 @@ func (a *appender) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// newZstdEncoder returns a function that makes an encoder the first time.
+// newZstdEncoder returns a function that creates the encoder on first use.
 func newZstdEncoder(level zstd.EncoderLevel) func() *zstd.Encoder {
 	return sync.OnceValue(func() *zstd.Encoder {
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
@@ -157,8 +156,8 @@ func decompressGzip(dst, src []byte) ([]byte, error) {
 	return readAll(dst, r)
 }
 
-// lz4Levels are the library's levels for Kafka's, from 1; those above are the
-// last. Kafka's default, 9, is its fast compressor, and so it is here.
+// lz4Levels maps Kafka's levels, starting at 1, to the library's; higher levels use the last
+// entry. Kafka's default, 9, selects the fast compressor, as it does in Kafka.
 var lz4Levels = [...]lz4.CompressionLevel{
 	lz4.Level1, lz4.Level2, lz4.Level3, lz4.Level4, lz4.Level5, lz4.Level6, lz4.Level7, lz4.Level8, lz4.Fast, lz4.Level9,
 }
@@ -268,8 +267,7 @@ func decompressSnappy(dst, src []byte, limit int) ([]byte, error) {
 	if n > limit {
 		return dst, ErrTooLarge
 	}
-	// Snappy's densest element copies 64 bytes for 3: a length beyond that is
-	// a lie, and is not allocated for.
+	// Snappy expands 3 bytes to at most 64. Reject a larger claimed length before allocating.
 	if n > 32*len(src) {
 		return dst, fmt.Errorf("%w: snappy block of %d bytes claims to hold %d", ErrInvalid, len(src), n)
 	}

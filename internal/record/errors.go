@@ -2,14 +2,12 @@ package record
 
 import "errors"
 
-// What can be wrong with a batch. Every error of this package wraps exactly
-// one of these, since clients must learn which kind it was (Kafka answers each
-// with a code of its own).
+// Batch errors. Every error of this package wraps exactly one of these, because Kafka reports
+// each with its own error code.
 var (
 	// ErrTruncated: the bytes end before the batch does.
 	ErrTruncated = errors.New("truncated record batch")
-	// ErrCorrupt: the bytes are not what the producer sent: a checksum that
-	// does not match, a length or a magic byte that cannot be.
+	// ErrCorrupt: the checksum does not match, or the length or magic byte is invalid.
 	ErrCorrupt = errors.New("corrupt record batch")
 	// ErrUnsupportedMagic: a message format from before Kafka 0.11.
 	ErrUnsupportedMagic = errors.New("unsupported record format")

@@ -47,8 +47,8 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzResummed: a batch whose checksum is right but whose content is anything
-// is either refused or survives a rewrite unchanged.
+// A batch with a valid checksum and arbitrary content is either rejected or survives a rewrite
+// unchanged.
 func FuzzResummed(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -31,7 +31,7 @@ const (
 	// Magic is the one format version that is stored.
 	Magic = 2
 
-	lengthEnd    = 12 // what the length field does not count
+	lengthEnd    = 12 // bytes not included in the length field
 	posLength    = 8
 	posEpoch     = 12
 	posMagic     = 16
@@ -65,7 +65,7 @@ const NoTimestamp = -1
 // Unix epoch.
 type Header struct {
 	BaseOffset      Offset
-	Length          int32 // of what follows this field; see Size
+	Length          int32 // bytes after this field; see Size
 	Epoch           Epoch
 	Magic           int8
 	CRC             uint32

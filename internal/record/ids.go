@@ -37,11 +37,10 @@ type Epoch int32
 // Unix epoch. State machines know no other time.
 type LogTime int64
 
-// EntryID is the two-part id (milliseconds, sequence) that a partition gives
-// each record for protocols whose ids are times (Redis entries, Kinesis
-// sequence numbers). It strictly increases within a partition and survives
-// every rewrite. A client that chooses its own ids may use all 64 bits of the time:
-// what is negative here lies beyond the largest LogTime.
+// EntryID is the two-part id (milliseconds, sequence) that a partition assigns to each record
+// for protocols with time-based ids (Redis entries, Kinesis sequence numbers). It strictly
+// increases within a partition and survives every rewrite. Client-chosen ids may use all 64
+// bits of Time, so a negative Time sorts after the largest LogTime.
 type EntryID struct {
 	Time LogTime
 	Seq  uint64
@@ -63,6 +62,6 @@ func (e EntryID) Next() EntryID {
 	return e
 }
 
-// TopicID is assigned to a topic by the metadata group, ascending and never
-// reused: an id below the next one that no topic has is that of a deleted topic.
+// TopicID is assigned by the metadata group, ascending and never reused. An unknown id below
+// the next id to be assigned therefore belongs to a deleted topic.
 type TopicID uint64

@@ -1,13 +1,13 @@
 package record
 
 const (
-	// MaxInflated is the most bytes that the records of one batch may occupy
-	// once decompressed. A batch beyond it is stored and served as it is; only
-	// what must look inside (Records) refuses it.
+	// MaxInflated is the largest decompressed size of one batch's records, in bytes. A larger
+	// batch is still stored and served unchanged; only code that parses its records (Records)
+	// rejects it.
 	MaxInflated = 64 << 20
 
-	// maxZstdWindow bounds what a zstd frame may ask for before its first byte
-	// of output: clients use windows of up to 8 MiB, `--long` ones more.
+	// maxZstdWindow bounds the window that a zstd frame may request before producing output.
+	// Clients use up to 8 MiB, or more with `--long`.
 	maxZstdWindow = 32 << 20
 
 	// sumStep is how many bytes Builder checksums at a time, while they are in the CPU

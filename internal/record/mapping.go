@@ -2,8 +2,8 @@ package record
 
 import "bytes"
 
-// The headers in which a protocol or the broker encodes what only its own readers need
-// (docs/protocol/mapping.md).
+// Internal headers, in which a protocol or the broker stores data that only its own readers
+// need (docs/protocol/mapping.md).
 const (
 	HeaderAMQPProperties  = "amqp.properties"
 	HeaderAMQPBlindCopies = "amqp.bcc"

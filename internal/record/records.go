@@ -100,8 +100,8 @@ func Records(batch []byte, fn func(Record) error) error {
 	return h.Records(batch[HeaderSize:], fn)
 }
 
-// Records is Records for a batch whose header was parsed already: body is what
-// follows that.
+// Records is like the function Records for an already parsed header; body is the rest of the
+// batch.
 func (h *Header) Records(body []byte, fn func(Record) error) error {
 	err := h.check()
 	if err != nil {
@@ -165,8 +165,7 @@ func (h *Header) next(r *reader) (rec Record, delta int64, ok bool) {
 	return rec, delta, !in.bad && !r.bad && len(in.b) == 0
 }
 
-// reader takes values off the front of b; bad is set once b does not hold
-// what was asked of it.
+// reader consumes values from the front of b. bad is set once a read fails.
 type reader struct {
 	b   []byte
 	bad bool

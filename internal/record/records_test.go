@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// shown is a record that may be kept and compared.
+// shown formats a record as a string that can be kept and compared.
 func shown(r Record) string {
 	s := fmt.Sprintf("%d@%d %q=%q nil:%v,%v", r.Offset, r.Timestamp, r.Key, r.Value, r.Key == nil, r.Value == nil)
 	for k, v := range r.Headers.All() {

@@ -11,14 +11,13 @@ import (
 type Thinning struct {
 	// Keep reports whether to keep a record, whose bytes are valid only during the call.
 	Keep func(*Record) bool
-	// Horizon, if not 0, is the time in ms from which tombstones may be removed
-	// (KIP-534). It is stored in a batch that has none yet and keeps a tombstone, or
-	// with Always in any batch that has none.
+	// Horizon, if not 0, is the time in ms from which tombstones may be removed (KIP-534). It
+	// is stored in a batch without a horizon if the batch keeps a tombstone or Always is set.
 	Horizon int64
 	Always  bool
 
 	stays []bool // by record
-	raw   []byte // of those that stay
+	raw   []byte // the encoded records that are kept
 }
 
 // Thin appends a filtered copy of a valid batch to dst and returns how many records are
@@ -89,7 +88,7 @@ func AppendEmpty(dst, batch []byte) ([]byte, error) {
 	return appendBatch(dst, h, 0, nil)
 }
 
-// thinned appends the records that stay, dated from another base timestamp.
+// thinned appends the kept records, with timestamps relative to a new base timestamp.
 func (h *Header) thinned(dst, body []byte, stays []bool, base int64) []byte {
 	r := reader{b: body}
 	for _, stays := range stays {

@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// Coder walks over fields, reading them from b or appending them to it, so that one
-// walk serves both. After the first thing that cannot be read, bad is set and
-// everything reads as zero. Byte slices that were read alias what is read from.
+// Coder reads fields from b or appends them to b, so that one function serves for decoding and
+// encoding. After the first read error, bad is set and all fields read as zero. Decoded byte
+// slices alias the input.
 type Coder struct {
 	b       []byte
 	writing bool
@@ -20,10 +20,10 @@ func Reader(b []byte) Coder { return Coder{b: b} }
 // Writer returns a coder that appends fields to b.
 func Writer(b []byte) Coder { return Coder{b: b, writing: true} }
 
-// Written returns what a writer was given with the fields appended to it.
+// Written returns the writer's buffer with the fields appended.
 func (c *Coder) Written() []byte { return c.b }
 
-// Complete reports whether every field was read and nothing is left behind them.
+// Complete reports whether every field was read and no bytes remain.
 func (c *Coder) Complete() bool { return !c.bad && len(c.b) == 0 }
 
 // take cuts n bytes off the front, nil if there are not as many.

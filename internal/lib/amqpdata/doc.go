@@ -6,7 +6,7 @@ package amqpdata
 
 import "errors"
 
-// ErrMalformed says that bytes are not the fields that they should be.
+// ErrMalformed means that the input does not decode as the expected fields.
 var ErrMalformed = errors.New("malformed fields")
 
 // MaxShort is the longest short string, in bytes.

@@ -20,8 +20,8 @@ const (
 	moreFlags = 1 // another word of flags follows; nothing uses it
 )
 
-// Properties are those of a content of class basic. Flags says which are there;
-// fields without their flag have no meaning.
+// Properties are the message properties of AMQP's basic class. Flags says which fields are
+// present; the others have no meaning.
 type Properties[T FieldTable] struct {
 	Flags           uint16
 	ContentType     []byte

@@ -23,7 +23,8 @@ type Account struct {
 // reads during the wait. Call it before the first reservation.
 func (a *Account) CloseIfGone(gone func() bool) { a.gone = gone }
 
-// closed is held after Close. It is so low that later changes leave it negative.
+// closed is the value of Account.held after Close. It is so low that later changes leave it
+// negative.
 const closed = -1 << 62
 
 // pooled returns how many of an account's bytes count against the pool.

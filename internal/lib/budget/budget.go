@@ -44,8 +44,9 @@ func (b *Budget) SetLimit(limit int64) {
 // Limit returns the limit in bytes.
 func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
 
-// LargestAnswer returns the most bytes that one answer may reserve, all its copies included,
-// if the process is to have memory for it. Such an answer exceeds the budget while it passes.
+// LargestAnswer returns the most bytes that one answer may reserve, including its copies,
+// without exhausting the process's memory. Such an answer exceeds the budget while it is being
+// sent.
 func (b *Budget) LargestAnswer() int64 { return max(overdrawFactor*b.Limit(), 3*minLimit) }
 
 // Usage describes one half of a budget.

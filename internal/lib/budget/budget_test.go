@@ -103,7 +103,7 @@ func TestOldestAndNewestTakeTurns(t *testing.T) {
 	})
 }
 
-// TestGrowingRequestsFinish: all fill the pool and then want more, again and again.
+// Growing requests all finish, although they repeatedly fill the pool and then ask for more.
 func TestGrowingRequestsFinish(t *testing.T) {
 	run(t, func(t *testing.T, b *Budget, open func() *client) {
 		const largest = 12 * mib
@@ -284,7 +284,7 @@ func TestTheWaitOfAClosedConnectionEnds(t *testing.T) {
 func TestAModestRequestIsServedAmongStalledClients(t *testing.T) {
 	for _, size := range []int{100 << 10, 300 << 10, mib, 4 * mib, 16 * mib} {
 		run(t, func(t *testing.T, b *Budget, open func() *client) {
-			b.SetLimit(LimitFor(307 * mib)) // of a 512 MB container
+			b.SetLimit(LimitFor(307 * mib)) // as in a 512 MB container
 			for i := range 200 {
 				c := open()
 				go func() {

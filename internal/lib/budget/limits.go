@@ -21,13 +21,13 @@ const (
 	// overdrawFactor bounds answers that were built before their size was known: with them
 	// a pool holds at most this multiple of its limit.
 	overdrawFactor = 2
-	// modestDivisor is a pool's limit divided by the most that a client may hold to pass the
-	// queue. Together such clients take at most the limit divided by passingDivisor.
+	// A client is modest, and may bypass the queue, while it holds at most limit/modestDivisor
+	// bytes of a pool. Together such clients take at most limit/passingDivisor.
 	modestDivisor  = 32
 	passingDivisor = 4
-	// modestWait is how long such a client waits before silent holders are disconnected.
+	// modestWait is how long a modest client waits before silent holders are disconnected.
 	modestWait = 500 * time.Millisecond
-	// goneInterval is how often a waiting client's connection is checked for its end.
+	// goneInterval is how often a waiting client is checked for having disconnected.
 	goneInterval = time.Second
 
 	// stallTime is how long a client that holds reserved memory may take to transfer the

@@ -17,20 +17,20 @@ type pool struct {
 	waiting     atomic.Int32 // queue.Len() + growing.Len()
 
 	mu sync.Mutex
-	// growing are the waiters that hold pool memory already, queue the others; both of
-	// *waiter, oldest first.
+	// growing lists the waiters that already hold pool memory, and queue lists the others. Both
+	// hold *waiter, oldest first.
 	growing, queue list.List
 	newestNext     bool // which end of queue is admitted next
 	// refusedModest is set if Overdraw has refused a modest answer since the last sweep.
 	refusedModest bool
 
-	holders  []*Account // that may hold pool memory; see sweep
+	holders  []*Account // accounts that may hold pool memory; see sweep
 	sweeping bool       // a sweep is scheduled
 
 	waits, disconnects int64
 }
 
-// waiter is a reservation of has bytes that waits for more.
+// waiter is a reservation that holds has bytes and waits for wants more.
 type waiter struct {
 	account    *Account
 	has, wants int64
@@ -84,8 +84,8 @@ func (p *pool) await(a *Account, has, wants int64) error {
 		select {
 		case err := <-w.result:
 			if limit := p.limit.Load(); err == nil && has+wants > limit && wants > limit/passingDivisor {
-				// The previous reservation of this size has left as much garbage, and the process
-				// may have no room for both.
+				// The previous reservation of this size left the same amount of garbage, and
+				// the process may not have memory for both.
 				debug.FreeOSMemory()
 			}
 			return err
@@ -119,8 +119,8 @@ func (p *pool) wake(a *Account) {
 	}
 }
 
-// admitLocked ends the waits that can end. Those of the changed account, which may be nil,
-// need no turn if they now fit its allowance.
+// admitLocked admits the waiters that can proceed. Waiters of the changed account, which may be
+// nil, skip the queue if they now fit its allowance.
 func (p *pool) admitLocked(changed *Account) {
 	if changed != nil {
 		for _, w := range slices.Clone(changed.waiters) {

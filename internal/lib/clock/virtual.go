@@ -48,8 +48,8 @@ func (v *Virtual) Next() (time.Duration, bool) {
 	return max(0, v.timers[0].when-v.Mono()), true
 }
 
-// Advance lets d pass, wall and monotonic time alike, running what comes due at
-// its own time. Functions set meanwhile run too if they come due.
+// Advance moves wall and monotonic time forward by d and runs each due function at its
+// scheduled time, including functions scheduled meanwhile.
 func (v *Virtual) Advance(d time.Duration) {
 	v.mu.Lock()
 	end := v.Mono() + d
@@ -71,8 +71,8 @@ func (v *Virtual) passTo(t time.Duration) {
 	}
 }
 
-// Jump sets the wall clock forward, or back, as an operator or a time server
-// would. Nothing comes due by it.
+// Jump moves the wall clock forward or back, as an operator or a time server would. It fires no
+// timers.
 func (v *Virtual) Jump(d time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -82,7 +82,7 @@ func (v *Virtual) Jump(d time.Duration) {
 type virtualTimer struct {
 	clock *Virtual
 	f     func()
-	at    int // in the heap, -1 if it does not wait
+	at    int // heap index, -1 if not scheduled
 }
 
 // Stop implements Timer.

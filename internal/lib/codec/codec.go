@@ -1,7 +1,6 @@
-// Package codec is the bounded binary form of commands and pages: variable
-// length integers and length-prefixed bytes, appended by functions and parsed
-// by a Reader that never trusts a length. Whatever is logged or checkpointed
-// by the state machines is made of it.
+// Package codec is the binary encoding of all log commands and checkpoint pages:
+// variable-length integers and length-prefixed bytes. The Append functions write it, and Reader
+// parses it without trusting any length.
 package codec
 
 import (
@@ -56,7 +55,7 @@ func (r *Reader) Err() error { return r.err }
 // Len returns how many bytes are left; 0 after an error.
 func (r *Reader) Len() int { return len(r.b) }
 
-// Close returns the first error, or one if bytes are left over.
+// Close returns the first error. Leftover bytes are an error too.
 func (r *Reader) Close() error {
 	if r.err == nil && len(r.b) > 0 {
 		r.Fail("%d bytes left over", len(r.b))
@@ -137,9 +136,9 @@ func (r *Reader) Bytes(max int) []byte {
 // String is Bytes, copied into a string.
 func (r *Reader) String(max int) string { return string(r.Bytes(max)) }
 
-// Count reads the length of a list of at most max elements, each of which
-// takes at least size bytes (1 or more). A count that the bytes left cannot
-// hold is refused, so a caller may allocate for what is returned.
+// Count reads the length of a list of at most max elements, each of at least size bytes (1 or
+// more). It rejects a count that the remaining bytes cannot hold, so the caller may allocate
+// that many elements.
 func (r *Reader) Count(max, size int) int {
 	n := int(r.Uvarint(uint64(max)))
 	if n > len(r.b)/size {

@@ -68,7 +68,7 @@ func (q *Queue[T]) Clear() {
 	q.items = q.items[:0]
 }
 
-// items is what container/heap orders.
+// items implements heap.Interface.
 type items[T Item[T]] []T
 
 func (h items[T]) Len() int           { return len(h) }

@@ -1,9 +1,9 @@
-// Package fault names the bugs that are planted in the product to see whether
-// the simulator finds them. Without the build tag "planted" On is a constant
-// false, and the compiler leaves nothing of them behind.
+// Package fault lists bugs that are deliberately planted in the product to check that the
+// simulator finds them. Without the build tag "planted", On is constant false and the compiler
+// removes them.
 package fault
 
-// Bug is a planted bug. The comment says where it bites.
+// Bug is a planted bug. Each constant's comment names the package that contains it.
 type Bug uint8
 
 // The bugs.
@@ -13,16 +13,14 @@ const (
 	AckBeforeSync
 	// DropTail forgets the last entry of every log at a restart (store).
 	DropTail
-	// LoseLog forgets at a restart all entries above the checkpoint and votes on
+	// LoseLog drops all entries above the checkpoint at a restart, and the node keeps voting
 	// (store).
 	LoseLog
-	// RecycleEarly gives back WAL files whose records are still wanted (store).
+	// RecycleEarly recycles WAL files whose records are still needed (store).
 	RecycleEarly
-	// CheckpointAhead lets recovery begin behind entries that no checkpoint
-	// covers (store).
+	// CheckpointAhead starts recovery after entries that no checkpoint covers (store).
 	CheckpointAhead
-	// SkipChecksum delivers sealed records without a look at their checksum
-	// (store).
+	// SkipChecksum delivers sealed records without verifying their checksum (store).
 	SkipChecksum
 	// BlindScrubber ignores the damage that it reads (store).
 	BlindScrubber
@@ -34,54 +32,50 @@ const (
 	BelowLogStart
 	// SkipDedup appends repeated batches of idempotent producers again (broker).
 	SkipDedup
-	// ForgetDedup restores shards without what producers have sent (broker).
+	// ForgetDedup restores shards without their idempotent producer state (broker).
 	ForgetDedup
 	// ReorderBatches swaps the first two batches that a partition gets in one
 	// entry (broker).
 	ReorderBatches
 	// LowWatermark shows a high watermark that is one too low (broker).
 	LowWatermark
-	// HighWatermark shows one that is one too high (broker).
+	// HighWatermark reports a high watermark that is one too high (broker).
 	HighWatermark
-	// LoseOffset answers now and then a commit of offsets that it forgets
-	// (broker).
+	// LoseOffset acknowledges some offset commits without storing them (broker).
 	LoseOffset
-	// ZombieCommit takes commits of members that the group has left behind
-	// (broker).
+	// ZombieCommit accepts commits from members that the group has fenced (broker).
 	ZombieCommit
 	// StaleRead answers with committed offsets without asking the majority
 	// (broker).
 	StaleRead
-	// GreedyRetention keeps half of what it must (broker).
+	// GreedyRetention retains only half of the required data (broker).
 	GreedyRetention
 	// ForgetVote forgets at a restart whom a member has voted for (replica).
 	ForgetVote
-	// PoisonCommand panics when a client commits for a partition that cannot be
-	// (broker).
+	// PoisonCommand panics when a client commits an offset for an invalid partition (broker).
 	PoisonCommand
-	// LoseDecision forgets, when leadership changes, the transactions whose fate
-	// is decided and not yet known everywhere (broker).
+	// LoseDecision forgets, at a leader change, the transactions that are decided but not yet
+	// completed everywhere (broker).
 	LoseDecision
 	// StableAhead lets readers of committed data read one record of the oldest
 	// open transaction (broker).
 	StableAhead
-	// ForgetAborted restores partitions without what was aborted in them
-	// (state/topic).
+	// ForgetAborted restores partitions without their aborted transactions (state/topic).
 	ForgetAborted
 	// CompactDropsLatest lets compaction keep the first record of a key that it
 	// meets, not the last (store).
 	CompactDropsLatest
-	// CompactIgnoresDirtyPoint compacts up to the end of the log, open
-	// transactions and what is not durable included (store).
+	// CompactIgnoresDirtyPoint compacts up to the log end, including open transactions and
+	// records that are not yet durable (store).
 	CompactIgnoresDirtyPoint
 	// SkipRevocation gives a member of a consumer group a partition that another one has
 	// not been asked to give up (state/group).
 	SkipRevocation
-	// ForgetClaims converts a classic group without what its members read (state/group).
+	// ForgetClaims converts a classic group without its members' assignments (state/group).
 	ForgetClaims
 	// KeepOwner does not free the partitions of a member that has gone (state/group).
 	KeepOwner
-	// LoseSettle answers now and then a settle that it forgets (state/lease).
+	// LoseSettle confirms some settle commands without applying them (state/lease).
 	LoseSettle
 	// ForgetRedelivered delivers after a change of leadership as if nothing had
 	// been delivered before (state/lease).
@@ -91,20 +85,18 @@ const (
 	LoseReturned
 	// GiveTwice gives some records to two consumers (state/lease).
 	GiveTwice
-	// LoseLetter settles some dead letters that it does not deliver (broker).
+	// LoseLetter settles some dead letters without delivering them (broker).
 	LoseLetter
 	// RepeatLetter delivers some dead letters twice (broker).
 	RepeatLetter
-	// DropUnsettled lets a rewrite leave behind the record after some that are
-	// settled (store).
+	// DropUnsettled makes a rewrite drop the record that follows settled records (store).
 	DropUnsettled
-	// EagerOwner hands over records of message groups and to single active
-	// consumers before that is logged, and without asking whether it still leads
-	// (broker).
+	// EagerOwner delivers records of message groups, and records for single active consumers,
+	// before the delivery is logged and without confirming leadership (broker).
 	EagerOwner
-	// ShortLease ends leases by time when half of it has passed (state/lease).
+	// ShortLease expires timed leases after half their duration (state/lease).
 	ShortLease
-	// BreakGroup gives some records although somebody has another of their group
+	// BreakGroup delivers some records while another record of their message group is in flight
 	// (state/lease).
 	BreakGroup
 	// FireEarly delivers scheduled records when half of their time has passed
@@ -114,7 +106,7 @@ const (
 	ForgetReturn
 	// KeepCancelled delivers scheduled records that were cancelled (broker).
 	KeepCancelled
-	// LoseAck answers some acknowledgements of share groups that it forgets (state/lease).
+	// LoseAck confirms some share group acknowledgements without applying them (state/lease).
 	LoseAck
 	// ForeignAck takes acknowledgements of records that another member has acquired
 	// (state/lease).
@@ -123,8 +115,8 @@ const (
 	ShortLock
 	// SettleAbandoned settles a record of every lock that ends unacknowledged (state/lease).
 	SettleAbandoned
-	// ForgetLast does not tell Raft, when it leads again, of the last entry that was
-	// written without it (replica).
+	// ForgetLast does not tell Raft, when the node leads again, about the last entry that was
+	// written bypassing Raft (replica).
 	ForgetLast
 	// TwoVoters changes one vote at a time (replica).
 	TwoVoters
@@ -133,43 +125,44 @@ const (
 	// ReuseRaftID gives a node that returns to a group without its data its former Raft id
 	// (replica).
 	ReuseRaftID
-	// ForgetSender restores groups without how far the lanes of nodes have come
+	// ForgetSender restores groups without the last applied command of each sender
 	// (state/dedup).
 	ForgetSender
-	// AcceptGap applies commands of lanes although earlier ones are missing
-	// (state/dedup).
+	// AcceptGap applies a sender's commands although earlier ones are missing (state/dedup).
 	AcceptGap
 	// ForgetLeases adopts no lease of an earlier leader (broker).
 	ForgetLeases
-	// OldAttachment takes what a leader has said before the node attached anew (broker).
+	// OldAttachment accepts messages that a leader sent before the node reattached (broker).
 	OldAttachment
-	// LateDelivery hands on deliveries of strict queues however old they are (broker).
+	// LateDelivery passes on deliveries of strict queues regardless of their age (broker).
 	LateDelivery
-	// StaleRoute answers a definition before the other nodes have it (broker).
+	// StaleRoute confirms a definition before the other nodes have it (broker).
 	StaleRoute
 	// ExpireByOwnCount lets any node delete a queue that its own clients do not use (broker).
 	ExpireByOwnCount
 	// UnloggedRefusal leaves the number of a refused command out of the log (broker).
 	UnloggedRefusal
-	// TrustOldFolder lets a node in that has less than it has acknowledged (replica).
+	// TrustOldFolder admits a node that has less data than it acknowledged (replica).
 	TrustOldFolder
 	// IgnoreDivergence follows a leader that contradicts committed entries (replica).
 	IgnoreDivergence
-	// SkipFence appends batches for a stretch that is closed (broker).
+	// SkipFence appends batches to a closed Kinesis shard (broker).
 	SkipFence
-	// SkipDedupKey appends batches again whose key the partition has taken (broker).
+	// SkipDedupKey appends batches whose deduplication key the partition has already seen
+	// (broker).
 	SkipDedupKey
-	// ForgetDedupKey restores shards without the keys that were taken (broker).
+	// ForgetDedupKey restores shards without their deduplication keys (broker).
 	ForgetDedupKey
-	// DeliverTaken delivers entries that another consumer of the group has taken
-	// meanwhile (state/cursor).
+	// DeliverTaken delivers entries that another consumer of the group has taken meanwhile
+	// (state/redisstream).
 	DeliverTaken
-	// ForgetPending leaves the pending entries of groups out of checkpoints (state/cursor).
+	// ForgetPending leaves the pending entries of groups out of checkpoints
+	// (state/redisstream).
 	ForgetPending
 	// ForgetMessages leaves the messages of idempotent producers out of checkpoints
-	// (state/cursor).
+	// (state/redisstream).
 	ForgetMessages
-	// TrimPending lets a trim of acknowledged entries remove pending ones (state/cursor).
+	// TrimPending lets a trim of acknowledged entries remove pending ones (state/redisstream).
 	TrimPending
 	// SkipBarrier reads a node's own state without asking the majority (broker).
 	SkipBarrier

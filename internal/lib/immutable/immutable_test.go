@@ -49,7 +49,7 @@ type number int
 
 func (n number) Compare(o number) int { return cmp.Compare(n, o) }
 
-// version is a set as it was once, and what was in it.
+// version is an earlier state of a set and its expected elements.
 type version struct {
 	set  Set[number]
 	want []number
@@ -76,8 +76,8 @@ func (v *version) check(t *rapid.T) {
 	}
 }
 
-// TestSet changes sets of up to some thousand elements at random, one or many at a
-// time. What they were before must stay.
+// TestSet randomly changes sets of up to a few thousand elements, singly or in bulk. Earlier
+// versions must stay unchanged.
 func TestSet(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		v := version{}
@@ -113,7 +113,7 @@ func TestSet(t *testing.T) {
 	})
 }
 
-// BenchmarkSet adds an element to a set of so many, and takes it out again.
+// BenchmarkSet adds and removes one element in sets of various sizes.
 func BenchmarkSet(b *testing.B) {
 	for _, n := range []int{1, 1000, 100_000} {
 		var s Set[number]

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Map is a map whose Put and Delete return a new one, which shares all but one path
-// with the old one. The zero value is empty. It is a hash array mapped trie, 32 ways
-// per level. Hashes are handed in, so that a lookup by bytes makes no string; a key
-// must always come with the same one.
+// Map is a persistent map: Put and Delete return a new map that shares all but one path with
+// the old one. The zero value is empty. It is a 32-way hash array mapped trie. The caller
+// passes the hash, so that a lookup by bytes allocates no string; a key must always have the
+// same hash.
 type Map[K comparable, V any] struct {
 	root *level[K, V]
 	size int
@@ -136,7 +136,7 @@ func (n *level[K, V]) put(e slot[K, V], shift uint) (_ *level[K, V], added bool)
 	return n.with(i, slot[K, V]{sub: sub}), added
 }
 
-// with returns the level with another slot i.
+// with returns a copy of the level with slot i replaced by s.
 func (n *level[K, V]) with(i int, s slot[K, V]) *level[K, V] {
 	next := &level[K, V]{n.bitmap, slices.Clone(n.slots)}
 	next.slots[i] = s
@@ -151,7 +151,7 @@ func (m Map[K, V]) Delete(hash uint64, key K) Map[K, V] {
 	return Map[K, V]{m.root.del(hash, key, 0), m.size - 1}
 }
 
-// del takes out an entry that is there; nil if nothing is left.
+// del removes an existing entry. It returns nil if the level becomes empty.
 func (n *level[K, V]) del(hash uint64, key K, shift uint) *level[K, V] {
 	if shift > lastShift {
 		i := slices.IndexFunc(n.slots, func(s slot[K, V]) bool { return s.key == key })
@@ -161,7 +161,7 @@ func (n *level[K, V]) del(hash uint64, key K, shift uint) *level[K, V] {
 	if n.slots[i].sub != nil {
 		switch sub := n.slots[i].sub.del(hash, key, shift+levelBits); {
 		case sub == nil:
-		case len(sub.slots) == 1 && sub.slots[0].sub == nil: // it need not be that deep
+		case len(sub.slots) == 1 && sub.slots[0].sub == nil: // move the only entry up
 			return n.with(i, sub.slots[0])
 		default:
 			return n.with(i, slot[K, V]{sub: sub})

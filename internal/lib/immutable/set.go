@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// Ordered is what a Set can hold: Compare returns a negative number if the element
-// comes before the other one, 0 if they are the same.
+// Ordered is the element type of a Set. Compare returns a negative number if the element sorts
+// before the argument, and 0 if they are equal.
 type Ordered[T any] interface{ Compare(T) int }
 
-// maxPage is how many elements a page holds, or nodes another node. A change copies
-// one page and the few nodes above it.
+// maxPage is the most elements in a page and the most children of an inner node. A change
+// copies one page and the few nodes above it.
 const maxPage = 64
 
 // Set is a set in the order of its elements: a B+ tree. The zero value is empty. Most
 // sets are small, and are one page.
 type Set[T Ordered[T]] struct {
 	page []T
-	root *node[T] // nil if page has all
+	root *node[T] // nil if all elements are in page
 }
 
-// node is a page, or the nodes below, of which none is empty.
+// node is either a leaf page or an inner node with non-empty children.
 type node[T Ordered[T]] struct {
 	page []T
 	kids []*node[T]
@@ -38,7 +38,7 @@ func (s *Set[T]) Len() int {
 // Page returns the elements, read-only, if they are on one page, and otherwise nil.
 func (s *Set[T]) Page() []T { return s.page }
 
-// Pages calls fn with the elements in their order, some at a time, to be read only.
+// Pages calls fn with each page of elements, in order. fn must not modify the page.
 func (s *Set[T]) Pages(fn func([]T)) {
 	if s.root != nil {
 		s.root.pages(fn)
@@ -147,8 +147,7 @@ func seek[T Ordered[T]](page []T, e T) int {
 	return i
 }
 
-// seekKid returns the index of the node that e is in or belongs into. There is at
-// least one.
+// seekKid returns the index of the child in which e belongs. kids must not be empty.
 func seekKid[T Ordered[T]](kids []*node[T], e T) int {
 	i, _ := slices.BinarySearchFunc(kids[1:], e, func(kid *node[T], e T) int {
 		if kid.first().Compare(e) <= 0 {

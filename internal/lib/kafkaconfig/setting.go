@@ -1,6 +1,6 @@
-// Package kafkaconfig describes, validates and changes settings that are named and written
-// as Kafka's are: those of topics, groups and brokers. A list of settings is canonical if
-// it is sorted by name and each value is valid and written in the one way its type has.
+// Package kafkaconfig describes, validates and changes Kafka-style settings of topics, groups
+// and brokers. A list of settings is canonical if it is sorted by name and each value is valid
+// and in the normal form of its type.
 package kafkaconfig
 
 import (
@@ -67,7 +67,7 @@ type Def struct {
 
 	Min, Max int64                    // bounds of Int and Long, both inclusive
 	OneOf    []string                 // the values of String, or the elements of List, if limited
-	Refuse   func(value string) error // what else is refused, of a value in canonical form
+	Refuse   func(value string) error // extra validation of the canonical value
 }
 
 // Table is all the settings that one kind of resource has. It never changes.
@@ -76,7 +76,8 @@ type Table struct {
 	defs []Def // sorted by name
 }
 
-// NewTable returns the table of the kind of resource that errors call of. It keeps defs.
+// NewTable returns the table for one kind of resource; of names that kind in errors. It keeps
+// defs.
 func NewTable(of string, defs []Def) *Table {
 	slices.SortFunc(defs, func(a, b Def) int { return strings.Compare(a.Name, b.Name) })
 	return &Table{of, defs}
@@ -102,8 +103,8 @@ func (t *Table) Lookup(name string) *Def {
 	return &t.defs[i]
 }
 
-// Canonical returns value as it is kept: trimmed, and written in the one way
-// that its type has. Kafka's parser is as lenient in what it takes.
+// Canonical returns value in its stored form: trimmed and normalized for its type. It accepts
+// the same spellings as Kafka's parser.
 func (d *Def) Canonical(value string) (string, error) {
 	if err := d.fits(value); err != nil {
 		return "", err
@@ -164,8 +165,7 @@ func parseInteger(v string, lowest, highest int64) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
-// parseRatio takes a number between 0 and 1: the only kind of fraction there
-// is.
+// parseRatio parses a number between 0 and 1, the range of all settings of type Double.
 func parseRatio(v string) (string, error) {
 	f, err := strconv.ParseFloat(v, 64)
 	if err != nil || math.IsNaN(f) || f < 0 || f > 1 {
@@ -225,8 +225,8 @@ func (t *Table) Canonical(config []Pair) ([]Pair, error) {
 	return out, nil
 }
 
-// Alter returns config, which is canonical, after the changes; it leaves
-// config itself alone. A list that config lacks starts from its inherited value.
+// Alter returns a copy of the canonical list config with the changes applied. A List setting
+// that config lacks starts from its inherited value.
 func (t *Table) Alter(config, inherited []Pair, replace bool, changes []Change) ([]Pair, error) {
 	if len(changes) > MaxCount {
 		return nil, fmt.Errorf("%w: more than %d changes", ErrInvalid, MaxCount)
@@ -287,8 +287,7 @@ func (t *Table) change(config, inherited []Pair, ch Change) ([]Pair, error) {
 	return slices.Insert(config, i, Pair{ch.Name, v}), nil
 }
 
-// changeList adds the elements of delta that present lacks, or takes away
-// those it has.
+// changeList adds the elements of delta to the list present, or removes them from it.
 func changeList(present, delta string, add bool) string {
 	list := SplitList(present)
 	for _, e := range SplitList(delta) {

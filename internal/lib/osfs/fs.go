@@ -9,7 +9,7 @@ type FS struct {
 	reaper *reaper // nil: removed files are freed at once
 }
 
-// system is what FS adds to.
+// system is the underlying file system that FS extends.
 type system struct{ vfs.FS }
 
 var _ vfs.FS = FS{}

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// opener is what the log asks for.
+// opener is the interface that the WAL needs for direct I/O.
 type opener interface {
 	OpenDirect(name string, category vfs.DiskWriteCategory) (vfs.File, error)
 	OpenDirectRead(name string) (vfs.File, error)
@@ -27,8 +27,8 @@ func page(fill byte) []byte {
 	return b
 }
 
-// TestDirect: what is written past the page cache is seen through it, also by
-// a handle that had read the place before.
+// Direct writes are visible to buffered reads, even on a handle that read the same range
+// before.
 func TestDirect(t *testing.T) {
 	fs, ok := any(New()).(opener)
 	if !ok {

@@ -26,11 +26,11 @@ func (fs FS) Remove(name string) error {
 }
 
 const (
-	// freedStep is how much of a file is freed at a time, in bytes, and freedPause
-	// the time from one to the next.
+	// freedStep is how many bytes of a file are freed per step, and freedPause is the time
+	// between steps.
 	freedStep  = 1 << 20
 	freedPause = time.Millisecond
-	// maxDying is how many files wait to be freed.
+	// maxQueuedFiles is the most files that may wait to be freed.
 	maxDying = 64
 	// With less than 1/scarce of the disk free, files are freed at once.
 	scarce = 16
@@ -43,7 +43,7 @@ type reaper struct {
 	busy  bool // the goroutine is running
 }
 
-// claim opens a file that is worth freeing in pieces, nil for others.
+// claim opens a file that is worth freeing gradually. It returns nil for other files.
 func (r *reaper) claim(name string) *os.File {
 	if r == nil {
 		return nil
@@ -64,7 +64,7 @@ func (r *reaper) add(f *os.File) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.dying) >= maxDying || !unshared(f) {
-		_ = f.Close() // which frees it, unless others have it
+		_ = f.Close() // frees the file unless it has other references
 		return
 	}
 	r.dying = append(r.dying, f)
@@ -90,7 +90,7 @@ func (r *reaper) run() {
 	}
 }
 
-// shrink frees a file from its end, but for the last piece.
+// shrink truncates a file step by step until only the last piece is left.
 func shrink(f *os.File) {
 	i, err := f.Stat()
 	if err != nil {
@@ -104,7 +104,7 @@ func shrink(f *os.File) {
 	}
 }
 
-// short reports whether the disk that a file lies on is nearly full.
+// short reports whether the file's disk is nearly full.
 func short(f *os.File) bool {
 	var s syscall.Statfs_t
 	err := syscall.Fstatfs(int(f.Fd()), &s)

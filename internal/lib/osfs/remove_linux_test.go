@@ -85,7 +85,7 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestRemoveKeepsWhatOthersHave: a handle, or another name.
+// Remove keeps the content of a file that has another open handle or another name.
 func TestRemoveKeepsWhatOthersHave(t *testing.T) {
 	name, content := large(t)
 	h, err := os.Open(name)
@@ -108,7 +108,7 @@ func TestRemoveKeepsWhatOthersHave(t *testing.T) {
 	}
 }
 
-// TestRemoveOfManyFilesWaitsForNone: what is beyond maxDying is freed at once.
+// Files beyond maxQueuedFiles are freed immediately.
 func TestRemoveOfManyFilesWaitsForNone(t *testing.T) {
 	name, _ := large(t)
 	r := reaper{busy: true, dying: make([]*os.File, maxDying)}

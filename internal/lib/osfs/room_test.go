@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// TestInsist does all that may find no room, on a disk that is full until room was
-// made twice.
+// TestInsist runs every operation that can run out of space, on a disk that stays full until
+// makeRoom has been called twice.
 func TestInsist(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		var missing, asked int
@@ -61,8 +61,8 @@ func TestInsist(t *testing.T) {
 	}
 }
 
-// TestInsistEnds: an error that is no want of room is not tried again, nor is one
-// without hope.
+// An operation is not retried if it fails for another reason than a full disk, or if no space
+// can be freed.
 func TestInsistEnds(t *testing.T) {
 	var cause error
 	asked := 0

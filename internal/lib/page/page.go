@@ -51,9 +51,8 @@ func (s *Set[K]) Freeze() {
 	s.touched, s.order = s.order[:0], s.touched
 }
 
-// Next hands out one page as it was at the cut and reports whether there was
-// one. A nil value means that the page no longer existed. The value belongs to
-// the caller. The order is a function of the calls made, never of chance.
+// Next emits one page as it was at the cut and reports whether there was one. A nil value means
+// that the page no longer existed. The caller owns the value. The order is deterministic.
 func (s *Set[K]) Next(emit func(k K, value []byte)) bool {
 	if n := len(s.done); n > 0 {
 		e := s.done[n-1]

@@ -8,18 +8,18 @@ import (
 // matcher matches one text.
 type matcher struct {
 	text  string
-	steps int // that are left
+	steps int // remaining
 }
 
-// anywhere says that a match may end where it likes.
+// anywhere means that a match may end at any position.
 const anywhere = -1
 
 // state is an instruction that is to be tried at a position of the text.
 type state struct{ at, pos int }
 
-// reaches reports whether the program matches from any position between first and last
-// on, up to end. It tries each instruction at each position at most once. The answer
-// counts only if steps are left.
+// reaches reports whether the program matches text that starts between first and last and ends
+// at end. It tries each instruction at each position at most once. The result is valid only if
+// m.steps has not run out.
 func (m *matcher) reaches(p *program, first, last, end int) bool {
 	width := len(m.text) + 1
 	seen := make([]uint64, (len(p.code)*width+63)/64)

@@ -23,7 +23,7 @@ type Expr struct {
 	looks  *program
 }
 
-// Compile compiles an expression. ErrInvalid.
+// Compile compiles an expression. Its errors wrap ErrInvalid.
 func Compile(text string) (*Expr, error) {
 	re, simple := regexp.Compile(text)
 	if simple == nil {
@@ -55,16 +55,15 @@ func (e *Expr) Match(name string) bool {
 // Quote returns an expression that matches a text literally.
 func Quote(text string) string { return regexp.QuoteMeta(text) }
 
-// program is a compiled expression. Where one of its look-arounds stands it has the
-// character mark+i instead.
+// program is a compiled expression in which look-around i is replaced by the character mark+i.
 type program struct {
 	code  []syntax.Inst
 	start int
 	looks []look
 }
 
-// look is a look-around: its expression has to match, or not to, right after a position
-// or, if it is behind, right before it.
+// look is a look-around assertion. Its expression must match (or must not, if not is set) right
+// after a position, or right before it if behind is set.
 type look struct {
 	behind, not bool
 	program     *program
@@ -89,7 +88,8 @@ func compile(outer string, looks []look) (*program, error) {
 	return &program{code.Inst, code.Start, looks}, nil
 }
 
-// invalid leaves out the part of the expression that the error names: it may have marks.
+// invalid wraps a syntax error in ErrInvalid. It omits the quoted part of the expression, which
+// may contain marks.
 func invalid(err error) error {
 	if s, ok := errors.AsType[*syntax.Error](err); ok {
 		return fmt.Errorf("%w: %s", ErrInvalid, s.Code)

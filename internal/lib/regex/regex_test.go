@@ -58,8 +58,8 @@ func TestInvalid(t *testing.T) {
 	}
 }
 
-// TestCost: what a backtracking matcher never ends with ends here, and what would take
-// too long does not match, neither way round.
+// Expressions with catastrophic backtracking terminate. A match that exceeds the step limit is
+// no match, even if negated.
 func TestCost(t *testing.T) {
 	name := strings.Repeat("a", 255)
 	p, err := Compile(`^(?!b)(a*)*(a*)*c`)
@@ -73,8 +73,8 @@ func TestCost(t *testing.T) {
 	}
 }
 
-// TestAgainstRegexp holds the matcher for look-around against package regexp, on random
-// expressions to which a look-around that always holds was added.
+// TestAgainstRegexp compares the look-around matcher with package regexp, on random expressions
+// with an added look-around that is always true.
 func TestAgainstRegexp(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	parts := []string{"a", "b", "ab", ".", "[ab]", "[^a]", "(a|b)", "(?:ab|b)*", "a+", "b?", "^", "$", "|", `\b`, "(a|)", "ä", "(?i)B", "a{2}"}

@@ -11,8 +11,8 @@ var lookarounds = []struct {
 	behind, not bool
 }{{"(?=", false, false}, {"(?!", false, true}, {"(?<=", true, false}, {"(?<!", true, true}}
 
-// split takes the look-arounds out of an expression and returns them, compiled, with
-// the rest, in which each is replaced by a group of one mark.
+// split compiles the look-arounds of an expression separately. It returns them and the outer
+// expression, in which each is replaced by a group containing its mark.
 func split(text string, depth int) (outer string, looks []look, err error) {
 	var rest strings.Builder
 	flags := []string{""} // of the groups that are open, "i" and the like
@@ -108,7 +108,7 @@ func skip(text string, i int) int {
 	if strings.HasPrefix(text[at:], "^") {
 		at++
 	}
-	if strings.HasPrefix(text[at:], "]") { // the first one is a member
+	if strings.HasPrefix(text[at:], "]") { // a leading ] is a literal
 		at++
 	}
 	for at < len(text) && text[at] != ']' {
@@ -125,7 +125,7 @@ func skip(text string, i int) int {
 	return min(at+1, len(text))
 }
 
-// switched returns the flags of a group that has nothing else, as (?i).
+// switched returns the flags of a group that only sets flags, such as (?i).
 func switched(group string) (flags string, ok bool) {
 	inner, found := strings.CutPrefix(group, "(?")
 	if !found {
@@ -148,8 +148,8 @@ func flagsOf(group, outer string) string {
 	return merge(outer, inner[:n])
 }
 
-// merge returns the flags that hold after others were switched on and, behind a minus,
-// off.
+// merge applies a change such as "i-s" to flags: letters before the minus are set, letters
+// after it are cleared.
 func merge(flags, change string) string {
 	on, off, _ := strings.Cut(change, "-")
 	flags += on

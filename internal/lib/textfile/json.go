@@ -52,9 +52,8 @@ func NewJSONStream(r io.Reader) *JSONStream {
 	return &JSONStream{text, dec}
 }
 
-// Next decodes the next value into what into points to, which must have a field for
-// all that the value has. It returns io.EOF behind the last value, and a JSONError or
-// an EncodingError for one that is wrong, after which the stream is of no use.
+// Next decodes the next value into the pointer into; unknown fields are an error. It returns
+// io.EOF after the last value. After a JSONError or an EncodingError the stream is unusable.
 func (s *JSONStream) Next(into any) error {
 	begin := s.dec.InputOffset()
 	s.text.line(begin)
@@ -62,8 +61,8 @@ func (s *JSONStream) Next(into any) error {
 	if _, ok := errors.AsType[*EncodingError](err); err == nil || err == io.EOF || ok { //nolint:errorlint // the decoder returns io.EOF itself
 		return err
 	}
-	// What is wrong in itself is still in the buffer; a value of the wrong kind is not,
-	// and does not have to be looked at.
+	// After a syntax error the value is still in the buffer. After a type error it is not, but
+	// its text is not needed then.
 	rest, readErr := io.ReadAll(s.dec.Buffered())
 	if readErr != nil {
 		return readErr
@@ -78,15 +77,15 @@ func (s *JSONStream) Next(into any) error {
 	return &JSONError{s.text.line(begin + int64(place)), reason, err}
 }
 
-// shifted returns a syntax error whose place counts from begin.
+// shifted returns a copy of the syntax error with its offset relative to begin.
 func shifted(e *json.SyntaxError, begin int64) *json.SyntaxError {
 	moved := *e
 	moved.Offset -= begin
 	return &moved
 }
 
-// explain says in plain words what encoding/json has found, and where in the text, -1
-// if it does not tell.
+// explain describes an encoding/json error in plain words and returns its offset in text, or -1
+// if unknown.
 func explain(err error, text []byte, into any) (reason string, place int) {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
@@ -120,8 +119,7 @@ func explain(err error, text []byte, into any) (reason string, place int) {
 	return strings.TrimPrefix(err.Error(), "json: "), -1
 }
 
-// misplaced says what is wrong with the character at a place: first what people and
-// programs often write that is not JSON.
+// misplaced explains the unexpected character at an offset, checking for common mistakes first.
 func misplaced(text []byte, at int) string {
 	char, _ := utf8.DecodeRune(text[at:])
 	before := bytes.TrimRight(text[:at], " \t\r\n")
@@ -140,7 +138,7 @@ func misplaced(text []byte, at int) string {
 	return fmt.Sprintf("%q is not expected here; is something missing before it, or not in quotes?", char)
 }
 
-// nameOf names a kind of value, which encoding/json names in its own way.
+// nameOf translates encoding/json's name for a kind of value into plain words.
 func nameOf(value string) string {
 	kind, rest, _ := strings.Cut(value, " ")
 	name, ok := map[string]string{
@@ -179,8 +177,7 @@ func wanted(t reflect.Type) string {
 	return "a text in quotes"
 }
 
-// fields adds the names that JSON has for the fields of a type, and for those of the
-// objects in it.
+// fields appends the JSON names of a type's fields, including those of nested objects.
 func fields(t reflect.Type, known []string) []string {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

@@ -23,8 +23,8 @@ type part struct {
 	Text string `json:"text"`
 }
 
-// wrongJSON are texts with one fault each, in the words that it is told in. They are
-// read as a document and as the second value of a stream.
+// wrongJSON lists texts with one mistake each, and the expected message. Each is read as a
+// document and as the second value of a stream.
 var wrongJSON = []struct{ in, want string }{
 	{`{"name": 5}`, `line 1: "name" is a number and should be a text in quotes`},
 	{"{\n\n\"count\": \"5\"}", `line 3: "count" is a text and should be a whole number of at most 32 bits`},

@@ -5,18 +5,17 @@ import (
 	"io"
 )
 
-// NewLineReader returns a reader like that of NewReader, in which each line ends with
-// "\n" alone, where Windows writes "\r\n".
+// NewLineReader is like NewReader, but also converts "\r\n" to "\n".
 func NewLineReader(r io.Reader) io.Reader {
 	return &lineReader{text: NewReader(r), buffer: make([]byte, bufferSize)}
 }
 
 type lineReader struct {
 	text   io.Reader
-	err    error  // of text, to be returned after what came before it
-	buffer []byte // what is read, after a "\r" whose next byte had not come
-	held   int    // 1 if there is such a "\r"
-	rest   []byte // what is still to be returned, in buffer
+	err    error  // from text; returned after the data that preceded it
+	buffer []byte // input, after one byte reserved for a held-back "\r"
+	held   int    // 1 if a trailing "\r" was held back
+	rest   []byte // the part of buffer not yet returned
 }
 
 func (l *lineReader) Read(p []byte) (int, error) {
@@ -33,7 +32,7 @@ func (l *lineReader) Read(p []byte) (int, error) {
 
 // fill reads the next piece.
 func (l *lineReader) fill() {
-	l.buffer[0] = '\r' // counts if one is held
+	l.buffer[0] = '\r' // used only if a "\r" was held back
 	n, err := l.text.Read(l.buffer[1:])
 	piece := l.buffer[1-l.held : 1+n]
 	l.err, l.held = err, 0

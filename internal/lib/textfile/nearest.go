@@ -18,8 +18,8 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-// distance counts the single-letter edits between two words, of which an
-// exchange of neighbours is one (Damerau and Levenshtein, restricted).
+// distance returns the restricted Damerau-Levenshtein distance between two words: swapping
+// adjacent letters is one edit.
 func distance(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
 	for j := range rows[0] {

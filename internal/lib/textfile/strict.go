@@ -8,22 +8,22 @@ import (
 	"unicode/utf8"
 )
 
-// strictReader reads a text, fails with an EncodingError at the first byte that is
-// not UTF-8, and knows its lines.
+// strictReader reads text, tracks line numbers, and fails with an EncodingError at the first
+// byte that is not UTF-8.
 type strictReader struct {
 	text io.Reader
-	err  error // what every further call returns
+	err  error // returned by all later calls
 
-	part  []byte  // the beginning of a character whose rest has not come
+	part  []byte  // the first bytes of an incomplete character
 	read  int64   // bytes returned so far
-	ends  []int64 // places behind the line ends after the last call of line
-	above int     // line ends before those
+	ends  []int64 // offsets after each newline since the last call of line
+	above int     // number of earlier newlines
 }
 
 func newStrictReader(r io.Reader) *strictReader { return &strictReader{text: NewReader(r)} }
 
-// Read returns what is there at once: half a character too, since its caller has no
-// use for it before the rest comes.
+// Read returns the available bytes immediately, even part of a character, since the caller
+// cannot use that part before the rest arrives.
 func (s *strictReader) Read(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err
@@ -62,8 +62,8 @@ func (s *strictReader) note(piece []byte) {
 	s.read += int64(len(piece))
 }
 
-// line returns the line, from 1, that the byte at a place is in. Places may only
-// grow from call to call: what lies before is forgotten.
+// line returns the 1-based line number of the byte at an offset. Offsets must not decrease
+// between calls, because earlier ones are discarded.
 func (s *strictReader) line(place int64) int {
 	n, _ := slices.BinarySearch(s.ends, place+1)
 	s.above += n

@@ -1,13 +1,13 @@
-// Package textfile reads the text that people hand in: files and input that were
-// typed, or saved by an editor, a spreadsheet or a shell on any system.
+// Package textfile reads user-supplied text: files and input that were typed, or saved by an
+// editor, a spreadsheet or a shell on any system.
 //
-// A byte-order mark is taken away, and UTF-16 that begins with one becomes UTF-8.
-// Text in any other encoding is refused, with the line and a way out, instead of
-// being misread. JSON that is wrong is explained in plain words.
+// A byte-order mark is removed, and UTF-16 that starts with one is converted to UTF-8. Any
+// other encoding is rejected with the line number and a remedy, instead of being misread. JSON
+// errors are explained in plain words.
 //
-// A document (a configuration, definitions, a certificate) is read whole, by Read
-// or ReadFile. Records come in a stream of any length: LineReader is for lines, which
-// may carry bytes that are no text, and JSONStream for JSON.
+// Read and ReadFile read a whole document (a configuration, definitions, a certificate).
+// Records come in streams of any length: NewLineReader reads lines, which may contain binary
+// data, and JSONStream reads JSON.
 package textfile
 
 import (
@@ -34,11 +34,11 @@ const (
 // ErrTooLong says that a document is longer than MaxDocument.
 var ErrTooLong = errors.New("the text is longer than 256 MiB")
 
-// EncodingError says that a text is in an encoding that cannot be told for sure.
+// EncodingError means that a text is not UTF-8 and its encoding cannot be determined reliably.
 type EncodingError struct {
-	Line     int    // in which the first byte is that does not fit, from 1
+	Line     int    // 1-based line of the first invalid byte
 	Quoted   string // a part of that line
-	Encoding string // what it probably is, in words
+	Encoding string // description of the probable encoding
 }
 
 // Error implements error.
@@ -76,9 +76,9 @@ func Read(r io.Reader) ([]byte, error) {
 	return text, nil
 }
 
-// NewReader returns a reader of the text of r without its byte-order mark, and in
-// UTF-8 if the mark says UTF-16. All other bytes pass as they are. It never waits
-// for more of r than it needs, so that a line that is typed passes at once.
+// NewReader returns a reader that strips r's byte-order mark and converts UTF-16 to UTF-8 if
+// the mark indicates it. All other bytes are unchanged. It never waits for more input than it
+// needs, so a typed line is returned immediately.
 func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReaderSize(r, bufferSize)} }
 
 type reader struct {
@@ -106,7 +106,7 @@ var marks = []struct {
 	{mark: "\xfe\xff", order: unicode.BigEndian, wide: true},
 }
 
-// begin looks for a byte-order mark, and reads it away.
+// begin detects and consumes a byte-order mark.
 func (r *reader) begin() error {
 	if _, err := r.in.Peek(1); err != nil {
 		return err
@@ -127,8 +127,8 @@ func (r *reader) begin() error {
 	return nil
 }
 
-// begins reports whether the input begins with the mark, and asks for a byte only
-// if those before it fit.
+// begins reports whether the input starts with mark. It waits for another byte only while the
+// previous ones match.
 func (r *reader) begins(mark string) bool {
 	for n := range len(mark) {
 		got, err := r.in.Peek(n + 1)
@@ -139,8 +139,7 @@ func (r *reader) begins(mark string) bool {
 	return true
 }
 
-// invalid returns the place of the first byte that is not UTF-8, or belongs to no
-// text, -1 if there is none.
+// invalid returns the offset of a byte that is NUL or invalid UTF-8, or -1 if there is none.
 func invalid(text []byte) int {
 	if at := bytes.IndexByte(text, 0); at >= 0 {
 		return at
@@ -157,7 +156,7 @@ func invalid(text []byte) int {
 	}
 }
 
-// foreign returns the error for the byte of text at a place, which is in a line.
+// foreign returns the EncodingError for the byte at offset at, which is in the given line.
 func foreign(text []byte, at, line int) *EncodingError {
 	begin := bytes.LastIndexByte(text[:at], '\n') + 1
 	begin = max(begin, at-maxQuoted/2)
@@ -172,12 +171,12 @@ func foreign(text []byte, at, line int) *EncodingError {
 	return e
 }
 
-// Guess names the encoding of a piece of text that is probably not UTF-8, "" if it
-// is, or if it is no text.
+// Guess names the probable encoding of text that is not UTF-8. It returns "" for UTF-8 and for
+// binary data.
 func Guess(piece []byte) string {
 	valid := utf8.Valid(piece)
 	switch {
-	case valid && bytes.IndexByte(piece, 0) < 0: // as a rule
+	case valid && bytes.IndexByte(piece, 0) < 0: // the common case
 		return ""
 	case wide(piece):
 		return "UTF-16 without a byte-order mark"

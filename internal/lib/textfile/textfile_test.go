@@ -69,8 +69,8 @@ func TestBytesPass(t *testing.T) {
 	}
 }
 
-// TestTypedLinesPassAtOnce: a reader that wants more than a short line to look for a
-// mark would keep it until the next one.
+// A short typed line is returned immediately: looking for a byte-order mark must not wait for
+// the next line.
 func TestTypedLinesPassAtOnce(t *testing.T) {
 	for _, line := range []string{"a", "\n", wideText(binary.LittleEndian, "a\n")} {
 		in, typed := io.Pipe()
@@ -108,7 +108,7 @@ func TestNearest(t *testing.T) {
 	}
 }
 
-// FuzzRead: what is read is UTF-8, and without a mark it is what was there.
+// Read returns valid UTF-8, and returns input without a byte-order mark unchanged.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte("\xff\xfea\x00"))
 	f.Add([]byte("\xef\xbb\xbf{\"a\":\"\xfc\"}"))

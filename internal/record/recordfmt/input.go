@@ -19,23 +19,23 @@ import (
 // MaxRecord is the longest field that is read from text, in bytes.
 const MaxRecord = 64 << 20
 
-// Unset is the partition and the timestamp of a record whose text says none.
+// Unset is the partition or timestamp of a record whose input does not specify it.
 const Unset = -1
 
 // Source reads records one by one.
 type Source interface {
-	// Next reads the next record into r, whose bytes are then good until the
-	// following call; io.EOF when there is none.
+	// Next reads the next record into r, whose bytes are valid until the following call. It
+	// returns io.EOF at the end of the input.
 	Next(r *Record) error
 }
 
-// NewSource returns a source that reads records in a percent format from in.
-// A format that does not say what ends a record means the end of the line.
+// NewSource returns a source that reads records in a percent format from in. If the format has
+// no terminator, a newline ends each record.
 //
-// A format that ends with the end of a line reads text: a byte-order mark is no part
-// of the first record, UTF-16 that begins with one is converted, and a line may end as
-// on Windows, unless the format says \r itself. Other bytes are taken as they are; of
-// the first that look like text in another encoding doubt is told, once. It may be nil.
+// A format that ends with a newline reads text: a byte-order mark is stripped, UTF-16 that
+// starts with one is converted, and "\r\n" also ends a line unless the format itself contains
+// \r. Other bytes are unchanged. doubt, which may be nil, is called once, for the first field
+// that looks like text in another encoding.
 func NewSource(in io.Reader, format string, doubt func(string)) (Source, error) {
 	parts, err := parseParts(format, "kvpdh")
 	if err != nil {
@@ -78,7 +78,7 @@ func literals(parts []part) string {
 	return all.String()
 }
 
-// checkHeaderFormat wants %k, a separator, %v and an end.
+// checkHeaderFormat requires %k, a separator, %v and a terminator.
 func checkHeaderFormat(inner []part) error {
 	if len(inner) == 4 && inner[0].field == 'k' && inner[1].field == 0 && inner[2].field == 'v' && inner[3].field == 0 {
 		return nil
@@ -94,7 +94,7 @@ type formatSource struct {
 	bufs  [][]byte     // one per part
 	lines bool         // a record is a line
 	unit  string       // what is counted: "line" or "record"
-	doubt func(string) // nil once it has been told
+	doubt func(string) // nil after its first call
 }
 
 func (s *formatSource) Next(r *Record) error {
@@ -123,18 +123,18 @@ func (s *formatSource) Next(r *Record) error {
 		if err != nil {
 			return s.wrong(err)
 		}
-		i++ // the literal was read along
+		i++ // the literal was consumed with the field
 	}
 	return nil
 }
 
-// wrong says in which record an error is.
+// wrong adds the line or record number to an error.
 func (s *formatSource) wrong(err error) error {
 	return fmt.Errorf("%s %d: %w", s.unit, s.count, err)
 }
 
-// begin waits for the next record. Empty lines are none where a record needs more
-// than a value; people leave them at the end of a file.
+// begin waits for the next record. It skips empty lines if a record needs more than a value,
+// because files often end with them.
 func (s *formatSource) begin() error {
 	for {
 		next, err := s.in.Peek(1)
@@ -151,8 +151,8 @@ func (s *formatSource) begin() error {
 	}
 }
 
-// judge tells of a field that is probably text in another encoding. Behind bytes that
-// are no text at all none is looked for.
+// judge calls doubt for a field that is probably text in another encoding. It stops checking
+// once it has seen binary data.
 func (s *formatSource) judge(p *part, text []byte) {
 	if s.doubt == nil || p.mod != "" {
 		return
@@ -176,8 +176,8 @@ func (s *formatSource) expect(literal string) error {
 	return nil
 }
 
-// until appends what comes before the literal, and reads the literal away. The
-// end of the input ends the last field too.
+// until appends the input before the literal to dst and consumes the literal. The last field
+// may also end at EOF.
 func (s *formatSource) until(dst []byte, literal string, last bool) ([]byte, error) {
 	end := literal[len(literal)-1]
 	for {

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// line is a record as one JSON object. Bytes that are not text have a name of
-// their own, so that everything survives: {"key_base64": "//4="}.
+// line is a record as one JSON object. Binary data uses separate base64 fields, so that nothing
+// is lost: {"key_base64": "//4="}.
 type line struct {
 	Topic     string        `json:"topic,omitempty"`
 	Partition *int32        `json:"partition,omitempty"`
@@ -73,9 +73,8 @@ func AppendJSON(dst []byte, r *Record) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// NewJSONSource returns a source that reads JSON objects as AppendJSON writes
-// them. Topic, offset and partition are read but up to the caller; all fields
-// may be missing.
+// NewJSONSource returns a source that reads JSON objects as written by AppendJSON. All fields
+// are optional. The caller decides whether to use topic, offset and partition.
 func NewJSONSource(in io.Reader) Source { return jsonSource{textfile.NewJSONStream(in)} }
 
 type jsonSource struct{ values *textfile.JSONStream }

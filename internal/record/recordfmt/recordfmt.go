@@ -26,7 +26,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Record is a record with its place.
+// Record is a record with its topic, partition and leader epoch.
 type Record struct {
 	record.Record
 	Topic     string
@@ -38,7 +38,7 @@ type Record struct {
 type part struct {
 	literal string
 	field   byte   // 'k', 'v', ...; 0 for a literal
-	mod     string // what stood in braces
+	mod     string // the modifier in braces
 	inner   []part // of %h
 }
 

@@ -190,8 +190,7 @@ func TestJSONInput(t *testing.T) {
 	}
 }
 
-// TestDoubts: bytes that look like text in another encoding are taken, and told of
-// once; bytes that look like no text are nobody's business.
+// Text in another encoding is accepted with one warning. Binary data causes no warning.
 func TestDoubts(t *testing.T) {
 	for _, c := range []struct{ format, in, want string }{
 		{`%v`, "Grüße\n\x00\xff\nGr\xfc\xdfe\n", ""},

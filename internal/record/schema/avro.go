@@ -12,7 +12,8 @@ func compileAvro(text string) (func([]byte) ([]byte, error), error) {
 		return nil, err
 	}
 	return func(value []byte) ([]byte, error) {
-		// A bare value can begin like a header, so a header counts only if the rest fits.
+		// An unframed value can start like a header, so accept a header only if the rest
+		// decodes.
 		rest, framed := cutRegistryHeader(value)
 		if _, body, err := avro.SingleObjectFingerprint(value); err == nil {
 			rest, framed = body, true

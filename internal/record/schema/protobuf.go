@@ -63,7 +63,8 @@ func compileProtobuf(text, name string) (func([]byte) ([]byte, error), error) {
 	}, nil
 }
 
-// findMessage returns the message of a short or full name, the first for "", nil if there is none.
+// findMessage returns the message with the given short or full name, or nil. The name ""
+// selects the first message.
 func findMessage(among protoreflect.MessageDescriptors, name string) (nested protoreflect.MessageDescriptor) {
 	for i := range among.Len() {
 		m := among.Get(i)
@@ -79,8 +80,8 @@ func findMessage(among protoreflect.MessageDescriptors, name string) (nested pro
 
 var errIndexes = errors.New("its header names no message of the schema")
 
-// cutIndexes reads which message follows a registry header: a count and so many indexes into
-// nested messages, as zigzag varints. A count of 0 stands for the first message.
+// cutIndexes reads the message type that follows a registry header: a count and that many
+// indexes into nested messages, as zigzag varints. A count of 0 means the first message.
 func cutIndexes(among protoreflect.MessageDescriptors, value []byte) (m protoreflect.MessageDescriptor, rest []byte, err error) {
 	count, n := binary.Varint(value)
 	if n <= 0 || count < 0 {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Component is that of the parameters in which schemas are stored, each under the name
-// of its topic or queue, with a Definition as the value.
+// Component is the parameter component under which schemas are stored. Each parameter is named
+// after its topic or queue, and its value is a Definition.
 const Component = "schema"
 
 // Definition is a schema as users give it.
@@ -18,7 +18,8 @@ type Definition struct {
 	Type string `json:"type"`
 	// Text is the content of an .avsc or .proto file.
 	Text string `json:"schema"`
-	// Message names the Protobuf message of values that do not say; default: the file's first.
+	// Message is the Protobuf message type for values that do not specify one. The default is
+	// the file's first message.
 	Message string `json:"message,omitempty"`
 }
 

@@ -1,15 +1,14 @@
-// Package access decides who may do what. Every operation of every protocol
-// names its action and its resource and passes Authorize: one choke point, and
-// what no rule allows is denied.
+// Package access implements authorization. Every operation of every protocol passes its action
+// and resource to Authorize, and anything that no rule allows is denied.
 //
-// Who gave a user's name is held against that user's permissions and rules (Snapshot).
-// Permissions are RabbitMQ's: three regular expressions per tenant, for configure, write
-// and read. Rules are Kafka's access control lists, for the default tenant. Both add up,
-// and a rule that denies counts more than either. Permissions can be seen as rules
-// (Snapshot.Rules), and are changed when such a rule is deleted.
+// An authenticated client is checked against its user's permissions and rules (Snapshot).
+// Permissions are RabbitMQ's: three regular expressions per tenant, for configure, write and
+// read. Rules are Kafka's ACLs, for the default tenant. Either can allow an action, and a deny
+// rule overrides both. Permissions are also shown as rules (Snapshot.Rules), and deleting such
+// a rule changes the permission.
 //
-// Who gave no name is held against Policy: who comes from this machine (loopback) is
-// trusted, and nobody else is, unless the server was started with its insecure flag.
+// An anonymous client is checked against Policy: only loopback clients are trusted, unless the
+// server was started with its insecure flag.
 package access
 
 import (
@@ -27,7 +26,7 @@ type Action uint8
 const (
 	Produce  Action = iota + 1 // append records, publish
 	Consume                    // read records, join groups, commit, settle
-	Describe                   // see that it exists and how it is
+	Describe                   // see that it exists, and its state
 	Create
 	Delete
 	Alter  // change settings, add partitions, bind
@@ -35,7 +34,7 @@ const (
 	Replay // read again what was consumed
 	DescribeConfigs
 	AlterConfigs
-	ClusterAction // what Kafka's brokers ask of each other; it is only ever shown
+	ClusterAction // Kafka's inter-broker requests; only displayed
 )
 
 var actionNames = [...]string{"", "produce", "consume", "describe", "create", "delete", "alter", "admin", "replay", "describe configs of", "alter configs of", "act as a node of"}
@@ -53,12 +52,12 @@ type Type uint8
 
 // The resources.
 const (
-	Cluster Type = iota + 1 // the whole; its name is ""
+	Cluster Type = iota + 1 // the whole cluster; its name is ""
 	Topic                   // topics and queues share one namespace
 	Group
 	TransactionalID
 	Exchange
-	// Kafka has ACLs for these two. They are stored, and no operation asks for them.
+	// Kafka has ACLs for these two types. They are stored, but no operation checks them.
 	DelegationToken
 	KafkaUser
 )
@@ -96,16 +95,16 @@ const (
 // String returns tenant/type/name.
 func (r Resource) String() string { return r.Tenant + "/" + r.Type.String() + "/" + r.Name }
 
-// Principal is who acts, as its connection established.
+// Principal is the identity of a client, as established by its connection.
 type Principal struct {
 	Tenant string
-	// Name of the user, "" for somebody who did not say.
+	// Name is the user name, or "" for an anonymous client.
 	Name string
 	// Loopback says that the connection comes from this machine.
 	Loopback bool
 	// NotLocal tells an HTTP client on this machine why Loopback is false, and what to do about it.
 	NotLocal string
-	// Host is the address that it comes from, "" if that is not known.
+	// Host is the client's address, or "" if unknown.
 	Host string
 	// Stored says that Name was a stored user at login, and not only a name from a token or a
 	// certificate. The principal loses every right when that user is deleted, also if
@@ -125,18 +124,18 @@ func (p Principal) String() string {
 	return p.Name
 }
 
-// Policy is the rule for those who gave no name. The zero value trusts loopback alone. It is
-// immutable and may be used from any goroutine.
+// Policy authorizes anonymous clients. The zero value trusts only loopback. It is immutable and
+// safe for concurrent use.
 type Policy struct {
 	// Insecure trusts everybody: the server's explicit flag.
 	Insecure bool
 }
 
-// Trusts reports whether somebody who gave no name may do everything.
+// Trusts reports whether an anonymous client has full access.
 func (p Policy) Trusts(who Principal) bool { return p.Insecure || who.Loopback }
 
-// Authorize returns nil if p may do a to r, else an error that wraps
-// ErrDenied. It allocates nothing when it allows.
+// Authorize returns nil if who may perform action a on r, else an error that wraps ErrDenied.
+// It allocates nothing when it allows.
 func (p Policy) Authorize(who Principal, a Action, r Resource) error {
 	if p.Trusts(who) {
 		return nil

@@ -14,29 +14,28 @@ type Command interface {
 	command()
 }
 
-// PutUser creates a user, or changes password and tags. ErrInvalidUser,
-// ErrTooMany.
+// PutUser creates a user, or changes its password and tags. Errors: ErrInvalidUser, ErrTooMany.
 type PutUser struct {
 	Name    string
 	Hashing Hashing
 	Hash    []byte
-	// Verifiers are of the same password, in order; none if only its hash is known.
+	// Verifiers are the sorted SCRAM verifiers of the same password, or empty if only its hash
+	// is known.
 	Verifiers []Verifier
 	// KeepHash leaves the password as it is.
 	KeepHash bool
 	Tags     []string
 }
 
-// PutVerifier gives a user, who is created if need be, the password of a verifier, in
-// place of the hash and of the verifier for the same mechanism. ErrInvalidUser,
-// ErrTooMany.
+// PutVerifier sets a user's password from a SCRAM verifier, creating the user if needed. It
+// replaces the hash and the verifier of the same mechanism. Errors: ErrInvalidUser, ErrTooMany.
 type PutVerifier struct {
 	User     string
 	Verifier Verifier
 }
 
-// DeleteVerifier takes a verifier away. ErrUnknownUser, also if there is no such
-// verifier.
+// DeleteVerifier deletes a verifier. It fails with ErrUnknownUser if the user or the verifier
+// does not exist.
 type DeleteVerifier struct {
 	User      string
 	Mechanism Mechanism
@@ -53,14 +52,14 @@ type RevokeVerifier DeleteVerifier
 // DeleteUser deletes a user. ErrUnknownUser.
 type DeleteUser struct{ Name string }
 
-// SetPermission says what a user may do in a tenant. ErrUnknownUser,
+// SetPermission sets a user's permission in a tenant. Errors: ErrUnknownUser,
 // ErrInvalidPattern, ErrTooMany.
 type SetPermission struct {
 	User, Tenant           string
 	Configure, Write, Read string
 }
 
-// ClearPermission takes all that a user may do in a tenant. ErrUnknownUser.
+// ClearPermission removes a user's permission in a tenant. Errors: ErrUnknownUser.
 type ClearPermission struct{ User, Tenant string }
 
 // SetTopicPermission says which routing keys a user may use at an exchange.
@@ -70,16 +69,16 @@ type SetTopicPermission struct {
 	Write, Read            string
 }
 
-// ClearTopicPermission takes such limits away: those of one exchange, or, if it
-// is "", all in the tenant. ErrUnknownUser.
+// ClearTopicPermission removes a user's topic permission for one exchange, or for all of the
+// tenant's exchanges if Exchange is "". Errors: ErrUnknownUser.
 type ClearTopicPermission struct{ User, Tenant, Exchange string }
 
-// PutRules adds rules; those that there are stay. ErrInvalidRule, ErrInvalidPattern,
-// ErrTooMany: then none is added.
+// PutRules adds rules and keeps existing ones. On an error (ErrInvalidRule, ErrInvalidPattern,
+// ErrTooMany) no rule is added.
 type PutRules struct{ Rules []Rule }
 
-// DeleteRules deletes those of the rules that there are. Where one is what a permission
-// amounts to, the rest of the permission's right becomes rules.
+// DeleteRules deletes the given rules, ignoring unknown ones. If a rule is derived from a
+// permission's right (configure, write or read), that right is replaced by its remaining rules.
 type DeleteRules struct{ Rules []Rule }
 
 // PutExtendedRules is PutRules for every rule that passes Rule.Check. It needs feature level 2.
@@ -89,8 +88,8 @@ type PutExtendedRules struct{ Rules []Rule }
 // level 2.
 type DeleteExtendedRules struct{ Rules []Rule }
 
-// PutAccessKey makes an access key, or replaces the one of its id. ErrInvalidUser,
-// ErrUnknownUser, ErrTooMany.
+// PutAccessKey creates an access key, or replaces the key with the same id. Errors:
+// ErrInvalidUser, ErrUnknownUser, ErrTooMany.
 type PutAccessKey struct{ AccessKey }
 
 // DeleteAccessKey deletes an access key. ErrUnknownKey.
@@ -267,9 +266,9 @@ func (c *ClearTopicPermission) AppendTo(dst []byte) []byte {
 	return appendTexts(dst, kindClearTopicPermission, c.User, c.Tenant, c.Exchange)
 }
 
-// DecodeCommand reads what AppendTo of a command wrote, whatever its fields
-// hold: a client's nonsense is refused by Apply, on every replica alike, and must
-// not look like damage to the log. It keeps nothing of b.
+// DecodeCommand decodes a command written by AppendTo, without validating its fields: Apply
+// rejects invalid client input identically on every replica, and such input must not look like
+// log corruption. It does not retain b.
 func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
 	var cmd Command

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Denies reports whether a rule denies who action a on r, under its name or one of its aliases.
-// It is for requests that need no right of their own on r. It allocates nothing.
+// Denies reports whether a rule denies the principal action a on r, under r's name or an alias.
+// It is for requests that need no explicit permission on r. It allocates nothing.
 func (s *Snapshot) Denies(who Principal, a Action, r Resource, aliases ...string) bool {
 	_, denied := s.judge(who, a, r)
 	for i := 0; i < len(aliases) && !denied; i++ {
@@ -16,7 +16,7 @@ func (s *Snapshot) Denies(who Principal, a Action, r Resource, aliases ...string
 	return denied
 }
 
-// TopicDenials returns the rules that deny who anything on topics of a tenant.
+// TopicDenials returns the principal's deny rules for topics of a tenant.
 func (s *Snapshot) TopicDenials(who Principal, tenant string) []Rule {
 	if tenant != "" {
 		return nil

@@ -1,7 +1,7 @@
 package access
 
-// DescribesAll reports whether who may describe every topic of a tenant, whatever its name.
-// It answers false where only judging each name could tell, as with any denial.
+// DescribesAll reports whether the principal may describe every topic of a tenant. It returns
+// false if the answer depends on the topic's name, as it does with any deny rule.
 func (s *Snapshot) DescribesAll(who Principal, tenant string) bool {
 	u := s.User(who.Name)
 	if !s.isCurrent(who, u) {

@@ -61,7 +61,7 @@ func (r Rule) Check() error {
 	case r.Operation < OpAll || r.Operation > OpTwoPhaseCommit:
 		return wrong("there is no %s", r.Operation)
 	}
-	// What remains to be checked is the same for every operation, and for every type but Cluster.
+	// The remaining checks are the same for every operation, and for every type except Cluster.
 	r.Operation = OpAll
 	if r.Type != Cluster || r.Matching == Prefixed && r.Name == ClusterName {
 		r.Type = Topic

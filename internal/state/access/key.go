@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// AccessKey is a key by which programs sign requests (Amazon's signatures). Whoever checks
-// a signature needs the secret itself, so it is kept sealed, by somebody who has the key
-// for that. It never changes.
+// AccessKey is a key with which clients sign AWS requests. Verifying a signature needs the
+// secret itself, so the secret is stored encrypted, by a caller that holds the encryption key.
+// It is immutable.
 type AccessKey struct { //nolint:revive // that is what Amazon calls it
-	// ID is what requests name.
+	// ID identifies the key in requests.
 	ID string
-	// User is whose it is, Tenant the one that its account stands for.
+	// User owns the key. Tenant is the tenant that the key's account maps to.
 	User, Tenant string
 	// Sealed is the secret, encrypted.
 	Sealed []byte
@@ -54,7 +54,7 @@ func (k *AccessKey) check() error {
 	return nil
 }
 
-// changeKey replaces an access key, or takes it away.
+// changeKey replaces an access key, or deletes it if k is nil.
 func (s *State) changeKey(id string, k *AccessKey) {
 	s.store()
 	s.pages.Touch(pageKey{pageAccessKey, id})
@@ -77,7 +77,8 @@ func (s *State) putKey(k AccessKey) error {
 	return nil
 }
 
-// dropKeys deletes the access keys that are of somebody, or somewhere, that is gone.
+// dropKeys deletes the access keys for which gone returns true: those of a deleted user or
+// tenant.
 func (s *State) dropKeys(gone func(*AccessKey) bool) {
 	for _, k := range s.snapshot.AccessKeys() {
 		if gone(k) {

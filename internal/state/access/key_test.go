@@ -69,7 +69,7 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestFormatOfKeys has the bytes of docs/format/access.md.
+// TestFormatOfKeys checks the encoding against docs/format/access.md.
 func TestFormatOfKeys(t *testing.T) {
 	w := newWorld(t)
 	key := &PutAccessKey{AccessKey{ID: "key", User: "u", Tenant: "t", Sealed: []byte("s"), Created: 1}}

@@ -2,15 +2,15 @@ package access
 
 // Limits of what the state holds and of what its decoders accept.
 const (
-	// MaxUsers bounds a cluster, MaxPermissions the permissions of one user.
+	// MaxUsers bounds the users of a cluster, and MaxPermissions the permissions of one user.
 	MaxUsers       = 1 << 16
 	MaxPermissions = 1 << 12
 	// MaxRules bounds the rules of one principal.
 	MaxRules = 1 << 14
-	// MinIterations and MaxIterations bound those of SCRAM, as Kafka does.
+	// MinIterations and MaxIterations bound the SCRAM iteration count, as in Kafka.
 	MinIterations = 4096
 	MaxIterations = 16384
-	// MaxTokens, MaxAccessKeys and MaxQuotas bound a cluster.
+	// MaxTokens, MaxAccessKeys and MaxQuotas are limits per cluster.
 	MaxTokens     = 1 << 14
 	MaxAccessKeys = 1 << 16
 	MaxQuotas     = 1 << 14
@@ -20,7 +20,7 @@ const (
 	MaxNameLen = 255
 	// MaxPatternLen bounds a regular expression, in bytes.
 	MaxPatternLen = 1024
-	// maxExpanded bounds one with names in it.
+	// maxExpanded bounds a regular expression after {username} and {vhost} are expanded.
 	maxExpanded = 8 << 10
 	// MaxTags bounds the tags of a user.
 	MaxTags = 64
@@ -30,8 +30,8 @@ const (
 	// maxSealedLen bounds a sealed secret, in bytes.
 	maxSealedLen = 1 << 10
 
-	// pageVersion begins the value of every checkpoint page, but that of a user with
-	// verifiers begins with verifiersVersion.
+	// pageVersion is the first byte of a checkpoint page. The page of a user with verifiers
+	// starts with verifiersVersion instead.
 	pageVersion      = 1
 	verifiersVersion = 2
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // The kinds of pages, which are part of the checkpoint's format.
@@ -20,10 +20,10 @@ const (
 	pageTypedRules = 'p' // the rules of a principal that is no user, by type:name
 	pageAccessKey  = 'k' // an access key, by id
 	pageToken      = 't' // a token, by id
-	pageQuota      = 'q' // a quota, by whom it is for
+	pageQuota      = 'q' // a quota, by its subjects
 )
 
-// pageKey names a page: its kind, and the name of what it has.
+// pageKey identifies a page by its kind and the name of its object.
 type pageKey struct {
 	kind byte
 	name string
@@ -122,8 +122,8 @@ func encodeUser(dst []byte, u *User) ([]byte, bool) {
 	return dst, true
 }
 
-// RestorePage takes one page of a checkpoint into a new state, in any order. Key
-// and value are not kept.
+// RestorePage loads one checkpoint page into a new state. Pages may come in any order. Key and
+// value are not retained.
 func (s *State) RestorePage(key, value []byte) error {
 	if !s.stored {
 		s.stored = true
@@ -226,8 +226,8 @@ func readQuota(r *codec.Reader, key string) *Quota {
 	return q
 }
 
-// readRulesOf reads a principal's page. It holds the page neither to MaxRules nor to MaxNameLen:
-// the rules that a permission is split into may pass both.
+// readRulesOf reads a principal's page. It enforces neither MaxRules nor MaxNameLen, because
+// the rules that a permission is split into may exceed both.
 func readRulesOf(r *codec.Reader, of principal) []Rule {
 	var list []Rule
 	for range r.Count(math.MaxInt32, 6) {

@@ -8,15 +8,15 @@ import (
 	"fmt"
 )
 
-// Hashing is how a password was hashed: the salt of 4 bytes and the password,
-// by one of RabbitMQ's algorithms, so that its definitions can be imported.
+// Hashing is the algorithm that hashed a 4-byte salt and the password. The algorithms are
+// RabbitMQ's, so that its definitions can be imported.
 type Hashing uint8
 
 // The algorithms. The numbers are logged.
 const (
-	SHA256 Hashing = iota + 1 // what new passwords get
+	SHA256 Hashing = iota + 1 // used for new passwords
 	SHA512
-	MD5 // only for what is imported
+	MD5 // only for imported users
 )
 
 var hashingNames = [...]string{"", "rabbit_password_hashing_sha256", "rabbit_password_hashing_sha512", "rabbit_password_hashing_md5"}
@@ -42,8 +42,7 @@ func ParseHashing(name string) (Hashing, error) {
 	return 0, fmt.Errorf("%w: no such password hashing: %q", ErrInvalidUser, name)
 }
 
-// HashingOf returns the algorithm that a salted hash is by, as far as its length tells;
-// else SHA256.
+// HashingOf infers the algorithm from the length of a salted hash. The default is SHA256.
 func HashingOf(hash []byte) Hashing {
 	for h := SHA256; int(h) < len(hashingNames); h++ {
 		if len(hash) == saltLen+len(h.sum(nil)) {

@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// ErrInvalidQuota refuses a quota that cannot be.
+// ErrInvalidQuota rejects an invalid quota.
 var ErrInvalidQuota = errors.New("invalid quota")
 
-// The kinds of what a quota is for, by Kafka's names.
+// The entity types of quotas, named as in Kafka.
 const (
 	QuotaUser   = "user"
 	QuotaClient = "client-id"
@@ -28,7 +28,7 @@ const (
 	ConnectionRate = "connection_creation_rate" // connections per second, of an ip
 )
 
-// Subject is one part of whom a quota is for.
+// Subject is one component of the entity that a quota applies to.
 type Subject struct {
 	Kind string // QuotaUser, QuotaClient or QuotaIP
 	// Name is that of the user, the client or the address. Default stands for all that
@@ -43,9 +43,9 @@ type Limit struct {
 	Value float64
 }
 
-// Quota is what some clients may use of the server. It never changes.
+// Quota limits the resource use of a set of clients. It is immutable.
 type Quota struct {
-	// For are a user, a client, both, or an address, ordered by kind.
+	// For lists the subjects, ordered by kind: a user, a client id, both, or an address.
 	For []Subject
 	// Limits are ordered by name.
 	Limits []Limit
@@ -61,7 +61,7 @@ func (q *Quota) Limit(name string) (value float64, ok bool) {
 	return 0, false
 }
 
-// quotaKey spells whom a quota is for; it names the quota's page.
+// quotaKey encodes a quota's subjects as a string, which names the quota's page.
 func quotaKey(of []Subject) string {
 	var b strings.Builder
 	for _, s := range of {
@@ -74,7 +74,7 @@ func quotaKey(of []Subject) string {
 	return b.String()
 }
 
-// Quota returns the quota for exactly these, ordered by kind; nil if there is none.
+// Quota returns the quota for exactly these subjects, which must be ordered by kind, or nil.
 func (s *Snapshot) Quota(of ...Subject) *Quota {
 	key := quotaKey(of)
 	q, _ := s.quotas.Get(hashOf(key), key)
@@ -94,7 +94,7 @@ func (s *Snapshot) Quotas() []*Quota {
 // HasQuotas reports whether there is any.
 func (s *Snapshot) HasQuotas() bool { return s.quotas.Len() > 0 }
 
-// CheckQuota returns what is wrong with a change of a quota: ErrInvalidQuota.
+// CheckQuota validates a quota change. Its errors wrap ErrInvalidQuota.
 func CheckQuota(of []Subject, changes []LimitChange) error {
 	wrong := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidQuota, fmt.Sprintf(format, args...))

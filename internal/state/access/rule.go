@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// ErrInvalidRule refuses a rule that cannot be.
+// ErrInvalidRule rejects an invalid rule.
 var ErrInvalidRule = errors.New("invalid access rule")
 
 // Operation is one of Kafka's operations, by Kafka's number, which is logged.
@@ -56,7 +56,7 @@ func ParseOperation(name string) (Operation, error) {
 	return 0, fmt.Errorf("%w: no operation is called '%s'; there are %s", ErrInvalidRule, name, strings.Join(operationNames[OpAll:], ", "))
 }
 
-// operations is a set of them, a bit for each.
+// operations is a bit set of Operation values.
 type operations uint32
 
 func setOf(list ...Operation) (s operations) {
@@ -66,8 +66,8 @@ func setOf(list ...Operation) (s operations) {
 	return s
 }
 
-// allowing are the operations of which a rule must allow one for each action: some
-// allow others, as in Kafka.
+// allowing lists, for each action, the operations that allow it. As in Kafka, some operations
+// imply others.
 var allowing = [...]operations{
 	Produce:         setOf(OpAll, OpWrite),
 	Consume:         setOf(OpAll, OpRead),
@@ -82,7 +82,7 @@ var allowing = [...]operations{
 	ClusterAction:   setOf(OpAll, OpClusterAction),
 }
 
-// denying are those of which a rule must deny none.
+// denying lists, for each action, the operations whose denial blocks it.
 var denying = [...]operations{
 	Produce:         setOf(OpAll, OpWrite),
 	Consume:         setOf(OpAll, OpRead),
@@ -109,12 +109,11 @@ var supported = [...]operations{
 // two have Kafka's numbers; all are logged.
 type Matching uint8
 
-// The ways.
+// The pattern types.
 const (
-	Literal  Matching = 3 // the same; "*" is every name
-	Prefixed Matching = 4 // begins with it
-	// ByRegex: a regular expression matches somewhere in it, as in RabbitMQ's
-	// permissions.
+	Literal  Matching = 3 // exact match; "*" matches every name
+	Prefixed Matching = 4 // prefix match
+	// ByRegex matches a regular expression anywhere in the name, as RabbitMQ's permissions do.
 	ByRegex Matching = 100
 )
 
@@ -124,8 +123,8 @@ const Any = "*"
 // ClusterName is the name of the cluster in rules.
 const ClusterName = "kafka-cluster"
 
-// Rule allows or denies a principal an operation on what has matching names in the
-// default tenant. A denial counts more than what is allowed, by rules or permissions.
+// Rule allows or denies a principal an operation on the matching resources of the default
+// tenant. A denial overrides all allow rules and permissions.
 type Rule struct {
 	// PrincipalType is "" for a user, else another of Kafka's types, such as "Group". Rules for
 	// those are stored and apply to no client.
@@ -221,7 +220,7 @@ func (r Rule) checkBasic() error {
 	return nil
 }
 
-// Covers reports whether the rule is about what has a name.
+// Covers reports whether the rule matches a resource name.
 func (r Rule) Covers(name string) bool {
 	switch r.Matching {
 	case Prefixed:

@@ -42,7 +42,8 @@ func TestVerifiers(t *testing.T) {
 	if u := w.s.Snapshot().User("u"); u.Verifier(ScramSHA256) == nil || u.Verifier(ScramSHA512) == nil || !w.s.Snapshot().Authenticate("u", "p", false) {
 		t.Error("a change of tags has lost the password")
 	}
-	// A new password by SCRAM alone: the old one is good for nothing that is checked by hash.
+	// After the password is changed through SCRAM alone, the old password must fail hash-based
+	// logins too.
 	must(t, w.apply(&PutVerifier{"u", scram(t, ScramSHA256, "new")}), w.apply(&DeleteVerifier{"u", ScramSHA512}))
 	if s := w.s.Snapshot(); s.Authenticate("u", "p", false) || !s.Authenticate("u", "new", false) {
 		t.Error("the old password is still good")
@@ -50,7 +51,7 @@ func TestVerifiers(t *testing.T) {
 	if err := w.apply(&DeleteVerifier{"u", ScramSHA512}); !errors.Is(err, ErrUnknownUser) {
 		t.Error(err)
 	}
-	// A password that comes as a hash takes the verifiers with it.
+	// Setting a password by hash removes the verifiers.
 	must(t, w.apply(&PutUser{Name: "u", Hashing: SHA256, Hash: hash}))
 	if u := w.s.Snapshot().User("u"); len(u.Verifiers) != 0 {
 		t.Error("SCRAM still knows the password before")
@@ -94,7 +95,7 @@ func TestRules(t *testing.T) {
 		{Principal{Name: "ann"}, Delete, topic("log.a"), true},
 		{Principal{Name: "ann"}, Consume, topic("log"), false},
 		{Principal{Name: "ann"}, Consume, topic("log.secret"), false},
-		{Principal{Name: "ann"}, Describe, topic("log.secret"), true}, // what is denied is reading
+		{Principal{Name: "ann"}, Describe, topic("log.secret"), true}, // only reading is denied
 		{Principal{Name: "ann"}, Consume, Resource{Type: Group, Name: "g"}, true},
 		{Principal{Name: "ann"}, DescribeConfigs, topic("x1"), true},
 		{Principal{Name: "ann"}, DescribeConfigs, topic("x12"), false},
@@ -135,8 +136,7 @@ func lines(list []Rule) string {
 	return strings.Join(out, "\n")
 }
 
-// TestPermissionsAsRules: what permissions say is seen as rules, and when one of these is
-// deleted the others stay.
+// Permissions are shown as rules, and deleting one of those rules keeps the others.
 func TestPermissionsAsRules(t *testing.T) {
 	w := newWorld(t)
 	must(t, w.apply(&DeleteUser{"guest"}), w.apply(&PutUser{Name: "u"}),
@@ -202,7 +202,7 @@ func TestRefusedRules(t *testing.T) {
 	}
 }
 
-// TestFormatOfRules has the bytes of docs/format/access.md.
+// TestFormatOfRules checks the encoding against docs/format/access.md.
 func TestFormatOfRules(t *testing.T) {
 	w := newWorld(t)
 	v := Verifier{ScramSHA256, 4096, []byte("s"), make([]byte, 32), make([]byte, 32)}

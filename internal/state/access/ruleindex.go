@@ -86,8 +86,8 @@ func (x *ruleIndex) ofPrincipal(first Rule) iter.Seq[*indexed] {
 	}
 }
 
-// appendNamed appends the rules with a name, or with that regular expression, of one principal
-// or, for the zero value, of all. The empty name stands for every regular expression.
+// appendNamed appends the rules with the given name or regular expression. It covers one
+// principal, or all if of is the zero value. The empty name selects every regular expression.
 func (x *ruleIndex) appendNamed(dst []Rule, name string, regex bool, of principal) []Rule {
 	first := Rule{PrincipalType: of.kind, Principal: of.name, Name: name}
 	if regex {
@@ -143,7 +143,7 @@ func (s *Snapshot) FindRules(q RuleQuery) (list []Rule) {
 // order and each once.
 func (s *Snapshot) Rules() []Rule { return s.FindRules(RuleQuery{}) }
 
-// OwnRules returns the rules that no permission stands for, in order.
+// OwnRules returns the stored rules in order, without those derived from permissions.
 func (s *Snapshot) OwnRules() (list []Rule) {
 	for e := range s.index.byPrincipal.All() {
 		if !e.derived {
@@ -153,7 +153,8 @@ func (s *Snapshot) OwnRules() (list []Rule) {
 	return list
 }
 
-// RulesOf returns the rules of a user, or of Any, that no permission stands for, in order.
+// RulesOf returns the stored rules of a user or of Any in order, without those derived from
+// permissions.
 func (s *Snapshot) RulesOf(name string) []Rule { return s.storedRules(principal{name: name}) }
 
 func (s *Snapshot) storedRules(of principal) (list []Rule) {

@@ -58,7 +58,7 @@ func TestExtendedRules(t *testing.T) {
 	}
 }
 
-// TestFormatOfExtendedRules has the bytes of docs/format/access.md.
+// TestFormatOfExtendedRules checks the encoding against docs/format/access.md.
 func TestFormatOfExtendedRules(t *testing.T) {
 	w := newWorld(t)
 	list := []Rule{ofType("G", rule("u", KafkaUser, Literal, "t", OpCreateTokens))}
@@ -75,7 +75,8 @@ func TestFormatOfExtendedRules(t *testing.T) {
 	}
 }
 
-// A permission may name more than a rule can, and must still be restored once it is split.
+// A permission may contain a longer name than a rule may. The rules that it is split into must
+// still be restored.
 func TestSplitOfALongPermission(t *testing.T) {
 	w, name := newWorld(t), strings.Repeat("x", MaxNameLen+1)
 	must(t, w.apply(&SetPermission{User: GuestName, Read: "^" + name}), w.apply(&DeleteRules{[]Rule{rule(GuestName, Group, Prefixed, name, OpRead)}}))

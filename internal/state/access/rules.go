@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// changeRules adds rules of one principal, none of which is stored, or removes some that are.
+// changeRules adds new rules of one principal, or removes existing ones.
 func (s *State) changeRules(of principal, list []Rule, add bool) {
 	if len(list) == 0 {
 		return
@@ -74,8 +74,8 @@ func (s *State) deleteRules(list []Rule) {
 	})
 }
 
-// splitPermission takes the rights out of a user's permission that amount to some of
-// the rules, and returns what else they amounted to.
+// splitPermission removes from a user's permission each right from which a rule in gone is
+// derived, and returns the other rules derived from those rights.
 func (s *State) splitPermission(u *User, gone []Rule) (rest []Rule) {
 	p := u.Permission("")
 	if p == nil {
@@ -83,7 +83,7 @@ func (s *State) splitPermission(u *User, gone []Rule) (rest []Rule) {
 	}
 	nothing, err := NewPattern("")
 	if err != nil {
-		return nil // it is an expression
+		return nil // unreachable: "" is a valid pattern
 	}
 	next := *p
 	split := false

@@ -29,7 +29,8 @@ type place struct {
 	name     string
 }
 
-// grant is what rules say to clients at one host, which is in its canonical form.
+// grant is the operations that rules allow and deny to clients at one host. The host is in
+// canonical form.
 type grant struct {
 	host        string
 	allow, deny operations
@@ -113,7 +114,7 @@ func (s *ruleSet) count(r *Rule, by int) {
 
 func (s *ruleSet) countRegex(r *Rule, g grant, by int) {
 	if by > 0 {
-		if pattern, err := NewPattern(r.Name); err == nil { // it was checked
+		if pattern, err := NewPattern(r.Name); err == nil { // already validated
 			s.regexes = append(slices.Clip(s.regexes), regexGrant{r.Type, pattern, g})
 		}
 		return
@@ -132,7 +133,7 @@ func (s *ruleSet) grants(at place) multiset[grant] {
 // holdsFor reports whether a grant applies to a client at host; Any asks about every host.
 func (v *grant) holdsFor(host string) bool { return v.host == Any || v.host == host || host == Any }
 
-// sum adds what grants say to a client at v.host.
+// sum adds to v the grants that apply to v.host.
 func (v *grant) sum(all multiset[grant]) {
 	for i := range all {
 		if g := &all[i].value; g.holdsFor(v.host) {
@@ -142,7 +143,7 @@ func (v *grant) sum(all multiset[grant]) {
 	}
 }
 
-// ask adds to v what the rules say about a resource to a client at v.host.
+// ask adds to v the operations that the rules allow and deny on a resource for v.host.
 func (s *ruleSet) ask(v *grant, t Type, name string) {
 	v.sum(s.grants(place{t, Literal, name}))
 	v.sum(s.grants(place{t, Literal, Any}))
@@ -159,7 +160,7 @@ func (s *ruleSet) ask(v *grant, t Type, name string) {
 	}
 }
 
-// judge says what the rules of a principal, and those of everybody, say to an action.
+// judge evaluates an action against the principal's rules and the wildcard principal's rules.
 func (s *Snapshot) judge(who Principal, a Action, r Resource) (allowed, denied bool) {
 	own := s.ruleSet(principal{name: who.Name})
 	if own == nil && s.everybody == nil || r.Tenant != "" || int(a) >= len(allowing) {

@@ -10,7 +10,8 @@ import (
 	"hash"
 )
 
-// Mechanism is one of SCRAM (RFC 5802, RFC 7677). The numbers are Kafka's, and logged.
+// Mechanism is a SCRAM mechanism (RFC 5802, RFC 7677). The numbers are Kafka's and are stored
+// in the log.
 type Mechanism uint8
 
 // The mechanisms.
@@ -37,7 +38,7 @@ func (m Mechanism) hash() func() hash.Hash {
 	return sha256.New
 }
 
-// size returns the length of the mechanism's keys, 0 for one that there is not.
+// size returns the length of the mechanism's keys, or 0 for an unknown mechanism.
 func (m Mechanism) size() int {
 	switch m {
 	case ScramSHA256:

@@ -28,7 +28,7 @@ func (s *Snapshot) User(name string) *User {
 	return u
 }
 
-// with returns a snapshot with another user of a name, or none if u is nil.
+// with returns a snapshot in which the named user is replaced by u, or deleted if u is nil.
 func (s *Snapshot) with(name string, u *User) *Snapshot {
 	next := *s
 	next.users = replaced(s.users, name, u, u != nil)
@@ -44,8 +44,7 @@ func (s *Snapshot) ruleSet(of principal) *ruleSet {
 	return set
 }
 
-// withRules returns a snapshot with rules of one principal added, none of which is stored, or
-// removed, all of which are.
+// withRules returns a snapshot with new rules of one principal added, or existing ones removed.
 func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 	next := *s
 	next.index = s.index.changed(list, false, add)
@@ -61,7 +60,7 @@ func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 	return &next
 }
 
-// replaced returns a map with another value for a name, or none.
+// replaced returns a copy of m with name set to v, or deleted if there is false.
 func replaced[V any](m immutable.Map[string, V], name string, v V, there bool) immutable.Map[string, V] {
 	if !there {
 		return m.Delete(hashOf(name), name)
@@ -79,12 +78,12 @@ func (s *Snapshot) Users() []*User {
 	return list
 }
 
-// Authenticate reports whether a password is the user's. The default user is let
-// in from this machine alone.
+// Authenticate reports whether a password is the user's. The default user may log in only over
+// loopback.
 func (s *Snapshot) Authenticate(name, password string, loopback bool) bool {
 	u := s.User(name)
 	if u == nil {
-		SHA256.matches(make([]byte, SHA256.size()), password) // takes as long
+		SHA256.matches(make([]byte, SHA256.size()), password) // take as long as for an existing user
 		return false
 	}
 	return (loopback || name != GuestName) && u.knows(password)
@@ -96,8 +95,8 @@ func (s *Snapshot) MayEnter(name, tenant string) bool {
 	return u != nil && (u.Permission(tenant) != nil || tenant == "" && set != nil && set.allowances > 0)
 }
 
-// MayConnect is MayEnter for protocols that authorize every request. A rule for every user also
-// counts, which must not open the management API's lists.
+// MayConnect is MayEnter for protocols that authorize every request. It also accepts a wildcard
+// allow rule, which MayEnter ignores because it must not expose the management API's lists.
 func (s *Snapshot) MayConnect(name, tenant string) bool {
 	return s.MayEnter(name, tenant) || tenant == "" && s.User(name) != nil && s.everybody != nil && s.everybody.allowances > 0
 }
@@ -111,14 +110,14 @@ const (
 	read      right = "read"
 )
 
-// rights says which permission an action needs. Describe needs any of them, and
-// Admin none but the tag.
+// rights maps each action to the permission that it needs. Describe needs any permission; Admin
+// needs only the administrator tag.
 var rights = [...]right{
 	Produce: write, Consume: read, Create: configure, Delete: configure, Alter: configure, Replay: read,
 	DescribeConfigs: configure, AlterConfigs: configure,
 }
 
-// defaultExchange is by which name patterns know the default exchange.
+// defaultExchange is the name under which patterns match the default exchange.
 const defaultExchange = "amq.default"
 
 // Authorize returns nil if who may do a to r, else an error in RabbitMQ's words that wraps
@@ -174,7 +173,7 @@ func (u *User) permits(a Action, r Resource) bool {
 	if p == nil {
 		return false
 	}
-	if r.Type == Cluster { // an id for an idempotent producer is for all who produce anything
+	if r.Type == Cluster { // any user who may produce may get a producer id
 		return a == Produce && p.Write.text != "" && p.Write.text != "^$"
 	}
 	name := r.Name
@@ -204,7 +203,7 @@ func (p *Permission) of(r right) *Pattern {
 func (s *Snapshot) AuthorizeKey(who Principal, a Action, r Resource, key string) error {
 	u := s.User(who.Name)
 	if u == nil {
-		return nil // Authorize has judged
+		return nil // Authorize has already decided
 	}
 	for i := range u.Topics {
 		t := &u.Topics[i]

@@ -14,8 +14,8 @@ import (
 type State struct {
 	snapshot *Snapshot
 	pages    *page.Set[pageKey]
-	// stored says that the checkpoint has the users; before the first change there
-	// is only the default one.
+	// stored is set once checkpoints include the users. Before the first change only the
+	// default user exists.
 	stored bool
 }
 
@@ -102,7 +102,7 @@ func (s *State) change(name string, next *User) {
 	s.snapshot = s.snapshot.with(name, next)
 }
 
-// store has the checkpoint say from now on who there is.
+// store makes checkpoints include the users from now on.
 func (s *State) store() {
 	if s.stored {
 		return
@@ -241,7 +241,7 @@ func put[P any](list []P, p P, compare func(a, b P) int) ([]P, error) {
 	return list, nil
 }
 
-// TenantGone takes what users may do in a tenant that was deleted, and its access keys.
+// TenantGone removes the permissions and access keys of a deleted tenant.
 func (s *State) TenantGone(tenant string) {
 	s.dropKeys(func(k *AccessKey) bool { return k.Tenant == tenant })
 	for _, u := range s.snapshot.Users() {

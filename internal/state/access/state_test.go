@@ -51,7 +51,7 @@ func (w *world) apply(cmd Command) error {
 	return err
 }
 
-// restart goes on with what a checkpoint has kept.
+// restart replaces the state with one restored from a checkpoint.
 func (w *world) restart() {
 	w.t.Helper()
 	before := fmt.Sprintf("%+v", describe(w.s))
@@ -215,7 +215,7 @@ func TestRefusedCommands(t *testing.T) {
 	}
 }
 
-// TestFormat has the bytes of docs/format/access.md.
+// TestFormat checks the encoding against docs/format/access.md.
 func TestFormat(t *testing.T) {
 	w := newWorld(t)
 	put := &PutUser{Name: "u", Hashing: MD5, Hash: MD5.HashPassword([4]byte{1, 2, 3, 4}, "p"), Tags: []string{"t"}}
@@ -246,8 +246,8 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// TestChangeCostsWhatItChanges looks at the memory that a change takes beside 5,000
-// users: 300 KB if it copied them all.
+// TestChangeCostsWhatItChanges measures the memory of one change among 5,000 users. Copying
+// them all would take 300 KB.
 func TestChangeCostsWhatItChanges(t *testing.T) {
 	s := New()
 	put := func(name string) {
@@ -300,8 +300,8 @@ func FuzzPage(f *testing.F) {
 	})
 }
 
-// TestNamesInTopicPermissions: {username} and {vhost} stand for names, whatever is in
-// these, and look-ahead is known.
+// {username} and {vhost} expand to literal names, even with special characters, and look-ahead
+// is supported.
 func TestNamesInTopicPermissions(t *testing.T) {
 	w := &world{t: t, s: New(), cut: map[string][]byte{}}
 	const name = "j.doe+1"

@@ -65,7 +65,7 @@ func (s *Snapshot) token(id string) *Token {
 	return t
 }
 
-// withToken returns a snapshot with another token for an id, or none if t is nil.
+// withToken returns a snapshot in which the token id is replaced by t, or deleted if t is nil.
 func (s *Snapshot) withToken(id string, t *Token) *Snapshot {
 	next := *s
 	next.tokens = replaced(s.tokens, id, t, t != nil)

@@ -11,11 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/regex"
 )
 
-// Verdicts on commands.
+// Errors that commands return.
 var (
-	// ErrInvalidUser refuses a name, a hash or tags that cannot be.
+	// ErrInvalidUser rejects an invalid name, hash or tag.
 	ErrInvalidUser = errors.New("invalid user")
-	// ErrInvalidPattern refuses what is no regular expression.
+	// ErrInvalidPattern rejects an invalid regular expression.
 	ErrInvalidPattern = regex.ErrInvalid
 	// ErrUnknownUser: no user of this name.
 	ErrUnknownUser = errors.New("no such user")
@@ -23,7 +23,7 @@ var (
 	ErrUnknownKey = errors.New("no such access key")
 	// ErrUnknownToken: no token of this id.
 	ErrUnknownToken = errors.New("no such token")
-	// ErrTooMany refuses what would pass a limit of limits.go.
+	// ErrTooMany rejects a command that would exceed a limit in limits.go.
 	ErrTooMany = errors.New("limit reached")
 )
 
@@ -35,8 +35,8 @@ const AdministratorTag = "administrator"
 type User struct {
 	Name    string
 	Hashing Hashing
-	// Hash is the salt and the hash. Without one, Verifiers tell the password; without
-	// either nobody can log in by password.
+	// Hash is the salt followed by the hash. If it is empty, passwords are checked against
+	// Verifiers. If both are empty, password login is impossible.
 	Hash []byte
 	// Verifiers are for SCRAM, one for each mechanism, in order. A password that came
 	// as a hash has none: SCRAM cannot check it.
@@ -50,12 +50,13 @@ type User struct {
 	incarnation *incarnation
 }
 
-// incarnation tells a user from earlier users of the same name, by its address. It exists only in
-// this node's memory, like the connections that refer to it; see State.KeepLogins.
+// incarnation distinguishes a user from earlier users of the same name, by pointer identity. It
+// exists only in this node's memory, like the connections that refer to it; see
+// State.KeepLogins.
 type incarnation struct{ _ byte } // values of size zero may share an address
 
-// Permission is what a user may do in a tenant: to queues and exchanges whose
-// names match, somewhere in them. The empty pattern matches nothing but "".
+// Permission is a user's rights in a tenant. Each pattern selects the queues and exchanges
+// whose names contain a match. The empty pattern matches only "".
 type Permission struct {
 	Tenant                 string // "" is the default one
 	Configure, Write, Read Pattern
@@ -102,7 +103,7 @@ func (p Pattern) forUser(user, tenant string) Pattern {
 	if text == p.text || len(text) > maxExpanded {
 		return p
 	}
-	if re, err := regex.Compile(text); err == nil { // else it matches as it stands: nothing
+	if re, err := regex.Compile(text); err == nil { // otherwise keep the unexpanded pattern, which matches nothing
 		p.re = re
 	}
 	return p
@@ -114,8 +115,7 @@ func (p Pattern) String() string { return p.text }
 // Match reports whether the expression matches anywhere in the name.
 func (p Pattern) Match(name string) bool { return p.re == nil || p.re.Match(name) }
 
-// Verifier returns what a mechanism of SCRAM needs to check the user's password, nil if
-// that is not known.
+// Verifier returns the user's verifier for a SCRAM mechanism, or nil.
 func (u *User) Verifier(m Mechanism) *Verifier {
 	for i := range u.Verifiers {
 		if u.Verifiers[i].Mechanism == m {
@@ -184,8 +184,8 @@ func (u *User) check() error {
 	return nil
 }
 
-// guest is RabbitMQ's default user, with its password. It is let in from this
-// machine alone.
+// guest returns RabbitMQ's default user with its default password. It may log in only over
+// loopback.
 func guest() *User {
 	all := Pattern{text: ".*"}
 	return &User{

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// This file shows permissions as rules. Every permission for the default tenant can be
-// said in rules; what rules say goes beyond permissions, which therefore stay beside them.
+// This file presents permissions as rules. Every permission for the default tenant can be
+// expressed as rules, but not the reverse, so both are stored.
 
-// said are the rules that each right amounts to.
+// said maps each right to its equivalent rules.
 var said = map[right][]struct {
 	t Type
 	o Operation
@@ -35,7 +35,8 @@ func (u *User) rulesOf(r right) []Rule {
 	return list
 }
 
-// asName returns the pattern as a rule has it: "" if it matches nothing.
+// asName converts the pattern to a rule's Matching and Name. The name is "" if the pattern
+// matches nothing.
 func (p Pattern) asName() (Matching, string) {
 	if p.re == nil {
 		return Literal, Any
