@@ -31,7 +31,7 @@ var errNotElected = errors.New("the only member was not elected")
 
 // sole is the state of the Raft bypass, valid while Group.node is nil.
 type sole struct {
-	last    record.Index // given to the store
+	last    record.Index // last entry passed to the store
 	durable record.Index
 }
 
@@ -113,7 +113,7 @@ func (g *Group) callRaft() error {
 	if err := g.node.Campaign(); err != nil {
 		return fmt.Errorf("electing the leader anew: %w", err)
 	}
-	// The term and the vote that Raft wants written are those that are durable.
+	// Raft's writes can be skipped: this term and vote are already durable.
 	for g.node.BasicStatus().RaftState != raft.StateLeader {
 		if !g.node.HasReady() {
 			return errNotElected

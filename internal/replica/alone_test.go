@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestLeadingAlone lets a member lead without Raft, get others and lose them again,
-// and nobody notices: term and leadership stay, and every command succeeds.
+// A member leads without Raft, gains other members and loses them again. Term and leader do not
+// change, and every command succeeds.
 func TestLeadingAlone(t *testing.T) {
 	c := newCluster(t, 81, 1, func(c *cluster) { c.checkpointEvery = 7 })
 	l := c.leader()
@@ -33,7 +33,7 @@ func TestLeadingAlone(t *testing.T) {
 		learners := c.of(c.order[:1], c.order[1:]...)
 		l.slow = true
 		ps := propose(3)
-		c.settle() // one entry is on its way
+		c.settle() // one entry is in flight
 		var added, second answer
 		g.Place(learners, added.placed)
 		g.Place(c.of(c.order[:1]), second.placed)
@@ -82,7 +82,7 @@ func TestLeadingAlone(t *testing.T) {
 	inOrder(t, l.machine())
 }
 
-// TestWhoWasAMemberHasNoSay while another leads alone.
+// Messages from a former member are ignored while the remaining member leads alone.
 func TestWhoWasAMemberHasNoSay(t *testing.T) {
 	c := newCluster(t, 84, 1)
 	l := c.leader()
@@ -102,7 +102,7 @@ func TestWhoWasAMemberHasNoSay(t *testing.T) {
 	}
 }
 
-// TestAChangeAskedOfAHostThatStops is answered.
+// A pending membership change is answered when the host stops.
 func TestAChangeAskedOfAHostThatStops(t *testing.T) {
 	c := newCluster(t, 82, 1)
 	l := c.leader()
@@ -118,8 +118,7 @@ func TestAChangeAskedOfAHostThatStops(t *testing.T) {
 	}
 }
 
-// TestRaftAfterManyEntries: what Raft starts from is the log, however much of it
-// was written without it, and whatever of it is forgotten.
+// Raft resumes from the log, however many entries were written without Raft or compacted.
 func TestRaftAfterManyEntries(t *testing.T) {
 	for _, every := range []int{0, 10} {
 		c := newCluster(t, 83, 1, func(c *cluster) { c.checkpointEvery = every })
@@ -155,7 +154,7 @@ func TestDamagedLogOfAGroupThatBeganAlone(t *testing.T) {
 	c.converge()
 	f.crash()
 	c.must(l.propose(100, 10, 10))
-	c.run(time.Second) // the entries that are on their way get lost
+	c.run(time.Second) // the entries in flight are lost
 	l.mem().damaged = true
 	l.host.startCut() // as the repair of a real store does
 	f.start()
@@ -165,14 +164,13 @@ func TestDamagedLogOfAGroupThatBeganAlone(t *testing.T) {
 	}
 }
 
-// bulkBlob is a proposal of which nothing is kept.
+// bulkBlob is a proposal whose bytes Apply does not retain.
 type bulkBlob struct{ blob }
 
 func (*bulkBlob) Bulk() int { return 0 }
 
-// TestASmallEntryAllocatesLittle counts from the proposal to the answer: the
-// store's entry, what it points to until it is written, and its data if those may
-// be kept.
+// The only allocations between a proposal and its answer are the store's entry, its temporary
+// references, and its data if Apply may retain it.
 func TestASmallEntryAllocatesLittle(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector makes pools forget")

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// blobs is a state machine that does nothing: what is measured is the host.
+// blobs is a state machine that does nothing, so that only the host is measured.
 type blobs struct{ applied int }
 
 type blob struct {

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// The memory of large entries is used again, and overwritten here, while nobody
-// looks at it any more: also not the members that join in the midst of it.
+// Buffers of large entries are recycled (and overwritten in this test) only once nothing reads
+// them, including members that join meanwhile.
 func TestMemoryOfEntriesIsUsedAgain(t *testing.T) {
 	c := newCluster(t, 71, 1, func(c *cluster) {
 		o := smallStore(c.clock)

@@ -40,11 +40,11 @@ type cluster struct {
 	delay func() time.Duration
 	drop  func(from, to record.NodeID, m Message) bool
 	cut   map[[2]record.NodeID]bool // one way
-	// seen counts messages by what they are.
+	// seen counts messages by type.
 	seen map[string]int
 	ids  uint64
-	// history is what the entries of the first group did, as the first member
-	// to apply them saw it.
+	// history holds the commands of each entry of the first group, as recorded by the first
+	// member to apply it.
 	history map[record.Index][]appliedCommand
 }
 
@@ -164,8 +164,8 @@ func (n *node) crash() {
 	n.store = n.store.crash(n.c.rng)
 }
 
-// remember keeps what an entry did. What is applied anywhere must be durable
-// where it is applied, and on a majority.
+// remember records an entry's commands. An applied entry must be durable on the applying node
+// and on a majority.
 func (c *cluster) remember(n *node, e Entry, cs []appliedCommand) {
 	if _, ok := c.history[e.Index]; !ok {
 		c.history[e.Index] = slices.Clone(cs)
@@ -191,7 +191,7 @@ func (c *cluster) remember(n *node, e Entry, cs []appliedCommand) {
 	}
 }
 
-// promise checks that what a message says is durable is so.
+// promise checks that the state that a message acknowledges is durable.
 func (n *node) promise(m *raftpb.Message) {
 	if n.store.durable() == nil {
 		return
@@ -217,7 +217,7 @@ func (n *node) mem() *memStore    { return n.store.(*memStore) }
 func (n *node) group() *Group     { return n.host.Group(n.c.groups[0]) }
 func (n *node) machine() *machine { return n.machines[n.c.groups[0]] }
 
-// nodeClock is the cluster's time; timers die with the node.
+// nodeClock is the cluster's clock; a node's timers do not fire after it has crashed.
 type nodeClock struct {
 	*clock.Virtual
 	n    *node
@@ -255,7 +255,7 @@ func (t nodeTransport) Send(to record.NodeID, m Message) {
 		m.Raft = proto.Clone(m.Raft).(*raftpb.Message)
 	}
 	c.clock.AfterFunc(c.delay(), func() {
-		for i, e := range sent.GetEntries() { // a network may look at it late
+		for i, e := range sent.GetEntries() { // a real network may read the data this late
 			d := e.GetData()
 			if len(d) > 0 && d[0] == poison && sent.GetType() == raftpb.MsgApp || !bytes.Equal(d, m.Raft.GetEntries()[i].GetData()) {
 				c.t.Fatalf("the memory of entry %d was used again although it is being sent", e.GetIndex())
@@ -294,7 +294,7 @@ func (c *cluster) settle() {
 	}
 }
 
-// next lets time pass until something happens; false if nothing ever will.
+// next advances the clock to the next timer, and returns false if there is none.
 func (c *cluster) next() bool {
 	d, ok := c.clock.Next()
 	if ok {
@@ -316,8 +316,7 @@ func (c *cluster) run(d time.Duration) {
 	}
 }
 
-// until runs until ok, and fails the test when its patience, in virtual time,
-// is over.
+// until runs the cluster until ok holds, and fails the test after c.patience of virtual time.
 func (c *cluster) until(what string, ok func() bool) {
 	c.t.Helper()
 	end := c.clock.Mono() + c.patience
@@ -401,8 +400,8 @@ func settled(ps []*command) bool {
 	return !slices.ContainsFunc(ps, func(p *command) bool { return p.settled == 0 })
 }
 
-// converge waits until all live members have applied the same and compares
-// every index that two of them know.
+// converge waits until all live members have applied the same index, and compares their states
+// at every index that two of them share.
 func (c *cluster) converge() {
 	c.t.Helper()
 	c.until("all members at the same index", func() bool {

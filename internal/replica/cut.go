@@ -17,10 +17,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// A checkpoint is taken when the log has grown enough, when replay would take too long,
-// and at shutdown. Each loop freezes its groups one by one and encodes their pages in
-// time slices between other work. When all loops are done, a background job writes the
-// result.
+// A checkpoint is taken when the log has grown enough, when replay would take too long, and at
+// shutdown. Each loop freezes the state of its groups one by one (a frozen state is called a
+// cut) and encodes their pages in time slices between other work. When all loops are done, a
+// background job writes the result.
 
 // cutter coordinates one checkpoint at a time.
 type cutter struct {
@@ -50,7 +50,7 @@ type loopCuts struct {
 	until   time.Duration
 }
 
-// groupCut is what a group remembers of its checkpoints.
+// groupCut is a group's checkpoint state.
 type groupCut struct {
 	pending   bool         // a cut was frozen and is not durable yet
 	durable   record.Index // the durable checkpoint
@@ -146,7 +146,7 @@ func (l *loop) encodeCuts() bool {
 
 var errInstalling = errors.New("a snapshot is being installed")
 
-// freeze makes the group's present state the cut.
+// freeze captures the group's current state for a checkpoint.
 func (g *Group) freeze() (store.GroupCut, error) {
 	if g.stopped || g.installing() {
 		return store.GroupCut{}, errInstalling
@@ -210,7 +210,7 @@ func (h *Host) writeCuts() {
 	h.cuts.mu.Lock()
 	defer h.cuts.mu.Unlock()
 	close(h.cuts.ended)
-	h.cuts.ended = nil // each loop hears of this cut before it begins the next
+	h.cuts.ended = nil // each loop is notified of this checkpoint before it starts the next
 }
 
 // durable tells the group that its part of a checkpoint is durable.
@@ -224,9 +224,10 @@ func (c *groupCutting) durable() {
 	})
 }
 
-// compactTo returns how far a checkpoint taken now may compact the log. A sole member
-// keeps nothing; others keep a little for briefly lagging members, and a leader keeps a
-// bounded amount more for those it knows to lag. None keeps what the store needs to be rid of.
+// compactTo returns how far a checkpoint taken now may compact the log. A sole member keeps no
+// entries; other members keep a few for briefly lagging members, and a leader keeps a bounded
+// amount more for members that it knows to lag. Entries that the store must discard for a
+// repair are never kept.
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
 	if !g.alone() {
@@ -264,12 +265,12 @@ type logMarks struct {
 
 type logMark struct {
 	index record.Index
-	total uint64 // bytes up to and with index
+	total uint64 // bytes up to and including index
 }
 
 const (
-	// markStep is how many bytes of log lie between two marks, unless less is
-	// to be kept; maxMarks is how many marks there are.
+	// markStep is the number of log bytes between two marks, unless less log than that is kept;
+	// maxMarks bounds the number of marks.
 	markStep = 256 << 10
 	maxMarks = 512
 )

@@ -34,7 +34,8 @@ func TestRestartFromACheckpointAndTheLog(t *testing.T) {
 	c.sameData()
 }
 
-// TestACutIsOneInstant encodes a page at a time while commands go on.
+// A checkpoint is consistent although its pages are encoded one at a time while commands are
+// applied.
 func TestACutIsOneInstant(t *testing.T) {
 	c := newCluster(t, 41, 1)
 	n := c.leader()
@@ -72,7 +73,7 @@ func TestEncodingGivesWayToWork(t *testing.T) {
 	n := c.leader()
 	c.must(n.propose(1, 30, 50))
 	l := n.group().loop
-	// Every look at the clock costs a slice: one page per step.
+	// Each clock reading uses up a time slice, so each step encodes one page.
 	l.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.life}}
 	n.host.startCut()
 	l.step()
@@ -91,10 +92,10 @@ func TestEncodingGivesWayToWork(t *testing.T) {
 	}
 }
 
-// TestWhatIsSlowToApplyIsSoonInACheckpoint, however short its entries are: a restart
-// would take as long for it.
+// Entries that are slow to apply trigger a checkpoint even if they are small, because a restart
+// would be as slow.
 func TestWhatIsSlowToApplyIsSoonInACheckpoint(t *testing.T) {
-	c := newCluster(t, 46, 1) // whose store never asks for a checkpoint
+	c := newCluster(t, 46, 1) // its store never asks for a checkpoint
 	n := c.leader()
 	c.must(n.propose(1, 100, 10))
 	if n.mem().checkpoints > 0 {
@@ -112,7 +113,7 @@ func TestWhatIsSlowToApplyIsSoonInACheckpoint(t *testing.T) {
 	}
 }
 
-// slowClock goes on by a slice of encoding whenever it is read.
+// slowClock advances by one encoding time slice whenever it is read.
 type slowClock struct {
 	nodeClock
 	extra time.Duration

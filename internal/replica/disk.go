@@ -11,13 +11,13 @@ import "time"
 // Time is counted in the loop's ticks, so that a paused process is not mistaken for a
 // hung disk.
 
-// waited notes that a write has been finished.
+// waited records that writes have completed.
 func (l *loop) waited(writes int) {
 	l.writing -= writes
 	l.stalled.Store(0)
 }
 
-// watchDisk is called with every tick.
+// watchDisk checks for a stalled disk on every tick.
 func (l *loop) watchDisk() {
 	if l.writing == 0 {
 		return
@@ -39,7 +39,7 @@ func (l *loop) watchDisk() {
 	}
 }
 
-// left reports whether some group has committed what this node could not write.
+// left reports whether some group has committed entries that this node could not write.
 func (l *loop) left() bool {
 	for _, g := range l.groups {
 		if !g.stopped && g.node != nil && g.node.BasicStatus().GetCommit() > uint64(g.durable) {

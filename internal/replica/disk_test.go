@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestASlowDiskGivesItsLeadersAway: what was in flight may be done or not, nothing else
-// is left in doubt, and the node goes on as a follower until its disk works again.
+// A node with a slow disk transfers its leaderships. Only proposals in flight get an unknown
+// outcome, and the node continues as a follower.
 func TestASlowDiskGivesItsLeadersAway(t *testing.T) {
 	c := newCluster(t, 90, 3)
 	l := c.leader()
@@ -48,7 +48,7 @@ func TestASlowDiskGivesItsLeadersAway(t *testing.T) {
 	}
 }
 
-// TestAHangingDiskEndsTheProcess, but only if others go on without it.
+// A hung disk stops the process, but only if the other members make progress without it.
 func TestAHangingDiskEndsTheProcess(t *testing.T) {
 	for _, all := range []bool{false, true} {
 		c := newCluster(t, 91, 3)
@@ -70,8 +70,8 @@ func TestAHangingDiskEndsTheProcess(t *testing.T) {
 	}
 }
 
-// TestALeaderWhoseLogStandsStillGoes: it hears a majority and its entries do not get
-// through, so callers are answered and somebody else leads.
+// A leader that hears from a majority but cannot replicate its entries answers its callers and
+// steps down.
 func TestALeaderWhoseLogStandsStillGoes(t *testing.T) {
 	c := newCluster(t, 92, 3)
 	l := c.leader()
@@ -97,7 +97,7 @@ func TestUnreachableMembersAreProbed(t *testing.T) {
 	f := c.others(l)[0]
 	c.isolate(f)
 	l.host.Unreachable(f.id)
-	f.host.Unreachable(l.id) // who does not lead has nothing to learn from it
+	f.host.Unreachable(l.id) // a follower ignores this
 	c.settle()
 	l.group().node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if want := id == uint64(f.id); (p.State == tracker.StateProbe) != want {
@@ -118,11 +118,11 @@ func TestPace(t *testing.T) {
 	}{
 		{0, false, 0},
 		{100 * time.Millisecond, true, 50},
-		{100 * time.Millisecond, true, 250}, // more than there is
+		{100 * time.Millisecond, true, 250}, // more than the remaining budget
 		{200 * time.Millisecond, false, 0},
 		{300 * time.Millisecond, false, 0},
 		{301 * time.Millisecond, true, 0},
-		{time.Hour, true, 100}, // no more is saved than for one tick
+		{time.Hour, true, 100}, // the budget accumulates for at most one tick
 		{time.Hour, false, 0},
 	} {
 		if got := p.ready(step.at); got != step.ready {
@@ -132,8 +132,8 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// TestAFullFollowerLags: the others go on without it, it ends nothing, and it catches up
-// when there is room.
+// A follower with a full disk keeps running, does not block the other members, and catches up
+// once it has space.
 func TestAFullFollowerLags(t *testing.T) {
 	c := newCluster(t, 95, 3)
 	l := c.leader()

@@ -18,9 +18,9 @@ type testStore interface {
 	storage
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
 	bootstrap(cuts ...store.GroupCut)
-	// crash returns what a new process finds.
+	// crash returns the store as a restarted process would find it.
 	crash(rng *rand.Rand) testStore
-	// loses makes durable knowledge visible to tests, nil if it is not.
+	// durable returns the state that survives a crash, or nil if the store cannot expose it.
 	durable() *memState
 }
 
@@ -33,8 +33,8 @@ type diskStore struct {
 	closed  bool
 }
 
-// smallStore are options that make little data do much: files are sealed,
-// rewritten and freed, and the log is long left behind.
+// smallStore returns options under which little data is enough to seal, rewrite and free files
+// and to compact the log.
 func smallStore(clock clock.Clock) store.Options {
 	return store.Options{Dir: "data", WALFileSize: 64 << 10, TailBytes: 32 << 10, CheckpointBytes: 128 << 10, Clock: clock}
 }
@@ -53,7 +53,7 @@ func newDiskStore(t testing.TB, fs *crashfs.FS, o store.Options) *diskStore {
 func (d *diskStore) close() {
 	if !d.closed {
 		d.closed = true
-		_ = d.Close() // what a crash left is looked at by the next Open
+		_ = d.Close() // the next Open checks the result of the crash
 	}
 }
 
@@ -71,7 +71,7 @@ func (d *diskStore) crash(rng *rand.Rand) testStore {
 
 func (d *diskStore) durable() *memState { return nil }
 
-// records appends all that a store has of a partition to dst.
+// records appends all stored records of a partition to dst.
 func records(t testing.TB, dst []byte, s storage, p record.PartitionID) (first, next record.Offset, _ []byte) {
 	t.Helper()
 	first, next, err := s.Bounds(p)
@@ -110,8 +110,8 @@ func contiguous(t testing.TB, b []byte, from record.Offset) {
 	}
 }
 
-// sameData compares the records of all live members with each other and with
-// what their state says.
+// sameData compares the records of all live members with each other and with their state
+// machines.
 func (c *cluster) sameData() {
 	c.t.Helper()
 	var want, have []byte

@@ -26,8 +26,8 @@ import (
 // majority of its group. Its data folder must not be used in this cluster again.
 var ErrDiverged = errors.New("this node's data differs from that of the majority")
 
-// divergedContext is the context of the read index request of the second step. Those of
-// reads have 8 bytes.
+// divergedContext is the context of the read index request of the second step. The contexts of
+// ordinary reads have 8 bytes.
 var divergedContext = []byte("diverged?")
 
 // comparison is what a member knows of how another member's log relates to its own.
@@ -38,8 +38,8 @@ type comparison struct {
 	// heard and told are the ticks of the latest message from the node, and of the latest
 	// history that was sent to it.
 	heard, told int
-	// conflict is for how many more ticks the node is neither followed nor voted for. proven is
-	// set if both members have committed the entries that differ.
+	// conflict is the number of ticks for which the node is still neither followed nor voted
+	// for. proven is set if both members have committed the entries that differ.
 	conflict int
 	proven   bool
 	// diverged is set once this member, as leader, has confirmed to the node that it has diverged.
@@ -67,8 +67,8 @@ func (c *comparisons) comparisonWith(node record.NodeID) *comparison {
 	return &c.compared[len(c.compared)-1]
 }
 
-// screen compares a Raft message with this member's committed entries, and reports whether
-// Raft may have it.
+// screen compares a Raft message with this member's committed entries, and reports whether it
+// may be passed to Raft.
 func (g *Group) screen(from record.NodeID, message *Message) bool {
 	if fault.On(fault.IgnoreDivergence) {
 		return true
@@ -104,7 +104,7 @@ func (g *Group) screenAck(c *comparison, m *raftpb.Message) bool {
 		g.stepDown(m.GetFrom())
 		return false
 	}
-	if c.diverged && c.conflict == 0 { // its folder was exchanged for one that agrees
+	if c.diverged && c.conflict == 0 { // its data folder was replaced by a consistent one
 		c.diverged = false
 		g.publish()
 	}

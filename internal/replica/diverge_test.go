@@ -81,7 +81,7 @@ func TestTheMemberWithLostEntriesStops(t *testing.T) {
 		terms int
 		// written is how many entries the restored majority commits before node 3 starts.
 		written int
-		// compacted makes the logs too short to compare, so that it takes histories.
+		// compacted makes the logs too short to compare, so that histories are needed.
 		compacted bool
 	}{
 		{name: "earlier term, longer log", written: 2},
@@ -118,8 +118,8 @@ func TestTheMemberWithLostEntriesStops(t *testing.T) {
 	}
 }
 
-// TestALongerLogOfTheSameTermIsNotLost: the restored majority has written nothing that differs
-// yet, and its leader must not take the longer log for its own.
+// The restored majority has not yet written a differing entry, and its leader must not mistake
+// the longer log for its own.
 func TestALongerLogOfTheSameTermIsNotLost(t *testing.T) {
 	for seed := range uint64(8) {
 		c := newCluster(t, seed, 3)

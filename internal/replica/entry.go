@@ -21,8 +21,8 @@ const (
 	entryVersion    = 1
 	entryHeaderSize = 10
 	flagHold        = 1 << 0
-	flagSelf        = 1 << 1 // of a cutMeta alone
-	flagHistory     = 1 << 2 // likewise, from feature level 2
+	flagSelf        = 1 << 1 // only in a cutMeta
+	flagHistory     = 1 << 2 // only in a cutMeta, from feature level 2
 )
 
 var errEntry = errors.New("not an entry that this version knows")
@@ -46,15 +46,14 @@ func parseEntry(data []byte) (now record.LogTime, hold bool, body []byte, err er
 	return now, data[1]&flagHold != 0, data[entryHeaderSize:], nil
 }
 
-// cutMeta is what a checkpoint remembers of a group beside its index and pages:
-// the store keeps it as the group's Conf without looking into it. Its form is
-// an entry header (the log time of the last entry, and whether expiry was
-// held), the id of the member, if that is not the node's, the history, if it is kept,
-// and Raft's ConfState.
+// cutMeta is a group's checkpoint metadata, apart from its index and pages. The store keeps it
+// as the group's opaque Conf. It is encoded as an entry header (the log time of the last entry,
+// and whether expiry was suspended), the member id if it differs from the node id, the history
+// if one is kept, and Raft's ConfState.
 type cutMeta struct {
 	now  record.LogTime
 	hold bool
-	self MemberID // 0: the node's
+	self MemberID // 0 means the node id
 	conf *raftpb.ConfState
 	// history is nil below feature level 2.
 	history history
@@ -114,10 +113,9 @@ func asSelf(conf []byte, self MemberID) ([]byte, error) {
 	return m.append(nil)
 }
 
-// Bootstrap returns the first checkpoint of a group whose members are voters,
-// to be written on each of them before the group is opened (a node that comes
-// later calls Join). It stands at index 1, so that the log always begins behind
-// a checkpoint that knows the members.
+// Bootstrap returns the first checkpoint of a group with the given voters. It must be written
+// on each of them before the group is opened (a node added later calls Join). Its index is 1,
+// so that the log always follows a checkpoint that lists the members.
 func Bootstrap(g record.ShardID, voters ...record.NodeID) (store.GroupCut, error) {
 	m := cutMeta{conf: &raftpb.ConfState{}}
 	for _, v := range voters {

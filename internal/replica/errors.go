@@ -16,12 +16,11 @@ var (
 	// leadership or the disk was lost, or the commit timed out.
 	ErrUnknown = errors.New("the outcome is unknown")
 
-	// ErrBusy means that the group holds as many bytes of proposals as it may,
-	// or that nothing could be committed for long. The proposal was not and
-	// will not be carried out.
+	// ErrBusy means that the group's byte limit for proposals is reached, or that nothing has
+	// committed for a long time. The proposal was not and will not be applied.
 	ErrBusy = errors.New("too many bytes in flight")
 
-	// ErrTooLarge means that the proposal alone exceeds what an entry may hold.
+	// ErrTooLarge means that the proposal alone exceeds the maximum entry size.
 	ErrTooLarge = errors.New("too large for one entry")
 
 	// ErrNoRoom means that the disk may lack space for a proposal this large. It was not
@@ -47,7 +46,7 @@ var (
 	ErrOtherReplica = errors.New("the node has an earlier replica of the group")
 )
 
-// NotLeaderError refuses what only the leader can do.
+// NotLeaderError is returned for an operation that needs the leader.
 type NotLeaderError struct {
 	// Leader is the current leader, 0 if unknown.
 	Leader record.NodeID

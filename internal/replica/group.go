@@ -20,11 +20,11 @@ type Group struct {
 	host      *Host
 	loop      *loop
 	sm        StateMachine
-	splicer   Splicer  // sm, if it is one
-	recovered Position // when it was opened
+	splicer   Splicer  // sm, if it implements Splicer
+	recovered Position // position when the group was opened
 
-	// For any goroutine.
-	bytes   atomic.Int64 // of the proposals held
+	// Safe for use by any goroutine.
+	bytes   atomic.Int64 // total size of unanswered proposals
 	applied atomic.Uint64
 	status  atomic.Pointer[Status]
 	peers   atomic.Pointer[[]Peer]
@@ -36,34 +36,34 @@ type Group struct {
 	dirty   bool
 	stopped bool
 
-	// What Raft said last.
+	// The latest state reported by Raft.
 	state raft.StateType
 	lead  record.NodeID
 	term  record.Term
 	conf  *raftpb.ConfState
-	// campaign: alone at open, and has not led yet.
+	// campaign is set if this was the only member at open and it has not led yet.
 	campaign   bool
-	startIndex record.Index // committed at open: what a member alone applies first
+	startIndex record.Index // commit index at open; a sole member applies up to here first
 
-	// What the log said last.
+	// Values from the last applied entry.
 	appliedTerm record.Term
 	now         record.LogTime
 	hold        bool
 
-	// Writes on their way, and the last one.
+	// Writes in flight, and the latest write.
 	saved     hard // term and vote given to the store
 	commit    record.Index
-	unsaved   bool // commit is newer than the store knows
+	unsaved   bool // commit has not been passed to the store yet
 	writing   int
-	durable   record.Index // the last entry that is
+	durable   record.Index // the last durable entry
 	lastWrite *write
 	lastSlot  int
 
 	leading
 	handing *handOver
-	// restTicks is for how long this member does not campaign (abdicate).
+	// restTicks is the number of ticks before this member may campaign again (see abdicate).
 	restTicks int
-	peerTicks int // since Status was told of the members
+	peerTicks int // ticks until Status.Peers is refreshed
 	// appliedEarlier holds the applied index at the last two multiples of lagTicks, the older first.
 	appliedEarlier [2]record.Index
 	sole           sole
@@ -94,8 +94,8 @@ func newGroup(h *Host, id record.ShardID, sm StateMachine) (*Group, error) {
 	return g, nil
 }
 
-// start begins, or begins anew after a snapshot, from the durable checkpoint
-// and the log above it.
+// start initializes the group from the durable checkpoint and the log after it, at open and
+// after a snapshot.
 func (g *Group) start() error {
 	log, applied, meta, err := openLog(g.id, g.host.store)
 	if err != nil {
@@ -155,8 +155,8 @@ func (g *Group) raftConfig(applied uint64) *raft.Config {
 	}
 }
 
-// guard turns Raft's panics into errors: they say that this member must not go
-// on, not that the process is broken.
+// guard turns Raft's panics into errors: they mean that this member must stop, not that the
+// process is broken.
 func (g *Group) guard(f func() error) (err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -172,8 +172,8 @@ func (g *Group) guard(f func() error) (err error) {
 	return f()
 }
 
-// advance lets the group go on: propose what waits, take what Raft has ready,
-// apply. It runs once per step in which the group was touched.
+// advance proposes queued proposals, processes Raft's Ready and applies committed entries. It
+// runs once per step in which the group was touched.
 func (g *Group) advance() {
 	if g.stopped || g.installing() {
 		return
@@ -202,7 +202,7 @@ func (g *Group) advance() {
 	}
 }
 
-// settle does what is due when Raft has nothing more to say.
+// settle does the work that waits until Raft has no Ready pending.
 func (g *Group) settle() {
 	if g.campaign && g.state == raft.StateFollower && g.alone() && g.Applied() >= g.startIndex {
 		if err := g.node.Campaign(); err == nil {
@@ -221,19 +221,19 @@ func (g *Group) alone() bool {
 		len(g.conf.GetLearners())+len(g.conf.GetVotersOutgoing())+len(g.conf.GetLearnersNext()) == 0
 }
 
-// needsTicks reports whether time means anything to this member's Raft.
+// needsTicks reports whether this member's Raft needs clock ticks.
 func (g *Group) needsTicks() bool {
 	return !g.stopped && !(g.alone() && (g.campaign || g.isLeader))
 }
 
-// tick is a tick of Raft's time.
+// tick advances Raft's logical clock and the group's timeouts.
 func (g *Group) tick() {
 	if g.installing() {
 		return
 	}
 	g.blocked = false
 	err := g.guard(func() error {
-		g.tickPeers() // first: Raft forgets now and then who has answered, and asks anew
+		g.tickPeers() // before Tick, which periodically resets RecentActive
 		if g.restTicks == 0 {
 			g.node.Tick()
 		}
@@ -252,26 +252,28 @@ func (g *Group) tick() {
 	}
 }
 
-// receive takes a message of another member.
+// receive handles a message from another member.
 func (g *Group) receive(from record.NodeID, m Message) {
 	if g.stopped || g.installing() {
 		return
 	}
 	switch {
 	case m.Raft != nil && (MemberID(m.Raft.GetTo()) != g.self || MemberID(m.Raft.GetFrom()).Node() != from):
-		// For an earlier replica of this node, or from somebody who is not who he says.
+		// The message is for an earlier replica on this node, or its sender id is wrong.
 	case m.Raft != nil && g.node != nil && !g.screen(from, &m):
 		// The sender has committed other entries (diverge.go).
 	case len(m.Raft.GetEntries()) > 0 && m.Raft.GetType() == raftpb.MsgApp && !g.host.store.TakesEntries():
-		// A full disk: this member lags, and the others go on. They come again.
+		// The disk is full: this member lags while the others continue. The leader resends the
+		// entries.
 	case m.Raft != nil && m.Raft.GetType() == raftpb.MsgSnap:
 		g.offered(from, m.Raft)
 	case m.Raft != nil && g.node == nil:
-		// Of who is a member no more: it has no say (alone.go).
+		// Messages from a former member are dropped (alone.go).
 	case m.Raft.GetType() == raftpb.MsgReadIndex && g.commitUnknown():
 		// The learner asks again.
 	case m.Raft.GetType() == raftpb.MsgHeartbeat && record.Term(m.Raft.GetTerm()) >= g.term && record.Index(m.Raft.GetCommit()) > g.log.log.LastIndex():
-		// A heartbeat commits no further than this member has acknowledged.
+		// A heartbeat's commit index never exceeds this member's acknowledged index, so the log
+		// has lost entries.
 		g.host.fail(fmt.Errorf("group %d: %w", g.id, ErrRolledBack))
 		g.loop.stop()
 	case m.Raft.GetType() == raftpb.MsgHeartbeat:
@@ -300,7 +302,7 @@ func (g *Group) countFetched(m *raftpb.Message) {
 	}
 }
 
-// stepRaft gives a message to Raft. Errors say that Raft had no use for it.
+// stepRaft passes a message to Raft. Errors that only mean that Raft ignored it are dropped.
 func (g *Group) stepRaft(m *raftpb.Message) {
 	if raft.IsLocalMsg(m.GetType()) && m.GetType() != raftpb.MsgUnreachable {
 		return
@@ -341,7 +343,7 @@ func (g *Group) ID() record.ShardID { return g.id }
 // dropped once the host has closed.
 func (g *Group) Post(fn func()) { g.loop.call(g, fn) }
 
-// Expect says that n more things are under way beside the group's loop, fewer if n
-// is negative, with which that will go on: until then it leaves the waiting for the
-// disk to the log's goroutine. Only the loop may call it.
+// Expect adds n, which may be negative, to the number of background tasks whose results the
+// loop is waiting for. While there are any, the loop leaves flushing to the flush goroutine
+// instead of blocking on the disk. Only the loop may call it.
 func (g *Group) Expect(n int) { g.loop.expected += n }

@@ -18,7 +18,7 @@ type handOver struct {
 	to    MemberID
 	done  []func(error)
 	asked bool // TransferLeader was called
-	ticks int  // since it began, and again since Raft was asked
+	ticks int  // since the start; reset by TransferLeader
 }
 
 // HandOver transfers leadership to a node; 0 picks the most up-to-date voter. done runs
@@ -48,7 +48,7 @@ func (g *Group) handOver(successor MemberID, done func(error)) {
 	}
 }
 
-// successor returns the most up-to-date other voter that may accepts, or 0.
+// successor returns the most up-to-date other voter for which may returns true, or 0.
 func (g *Group) successor(may func(MemberID) bool) (best MemberID) {
 	if g.node == nil || !g.isLeader {
 		return 0
@@ -140,7 +140,7 @@ func (g *Group) stepDown(other uint64) {
 	})
 }
 
-// unreachable tells Raft that entries on the way to a node are lost.
+// unreachable tells Raft that entries in flight to a node were lost.
 func (g *Group) unreachable(node record.NodeID) {
 	if g.node == nil || !g.isLeader {
 		return

@@ -25,7 +25,7 @@ func (h *Host) Help() (helped bool) {
 	return helped
 }
 
-// waiting returns how many events wait.
+// waiting returns the number of events in the inbox.
 func (l *loop) waiting() int {
 	l.inbox.Lock()
 	defer l.inbox.Unlock()

@@ -22,7 +22,7 @@ func stepping(t *testing.T, groups int) (*Host, *loop) {
 	return h, l
 }
 
-// woken reports whether the loop's goroutine would be woken, and takes note of it.
+// woken reports whether the loop's goroutine was signaled, and consumes the signal.
 func woken(l *loop) bool {
 	select {
 	case <-l.wake:
@@ -32,8 +32,8 @@ func woken(l *loop) bool {
 	}
 }
 
-// TestHelperIsAnsweredWithoutWaking: alone, a caller does all there is to do, and
-// wakes nobody; what its answer brings about is left to the loop, which is woken.
+// A lone caller does all the work itself and wakes no goroutine. Follow-up work caused by its
+// answer is left to the loop, which is woken.
 func TestHelperIsAnsweredWithoutWaking(t *testing.T) {
 	h, l := stepping(t, 2)
 	answered := 0
@@ -70,8 +70,8 @@ func TestHelperIsAnsweredWithoutWaking(t *testing.T) {
 	}
 }
 
-// TestHelperLeavesALoopThatIsBusy: to whoever steps it, to those that share its
-// commits, to a checkpoint, and once Run is over.
+// A caller does not step a loop that is already being stepped, serves many callers or encodes a
+// checkpoint, nor after Run has returned.
 func TestHelperLeavesALoopThatIsBusy(t *testing.T) {
 	h, l := stepping(t, 1)
 	busy := map[string]func(yes bool){
@@ -93,7 +93,7 @@ func TestHelperLeavesALoopThatIsBusy(t *testing.T) {
 		c, answered := newCommand(id, 0, 100), false
 		c.done = func(*command) { answered = true }
 		set(true)
-		// The loop's goroutine was woken for another, and found the lock taken.
+		// The loop's goroutine was woken for another proposal, and found the lock taken.
 		id++
 		h.Group(0).Propose(newCommand(id, 0, 100))
 		woken(l)
@@ -117,8 +117,8 @@ func TestHelperLeavesALoopThatIsBusy(t *testing.T) {
 	}
 }
 
-// TestExpectingLoopLeavesTheLog: what it has appended is written by the log's
-// goroutine, and by itself again once nothing is expected.
+// While a loop expects background results, the flush goroutine writes its appends; afterwards
+// the loop flushes them itself again.
 func TestExpectingLoopLeavesTheLog(t *testing.T) {
 	h, l := stepping(t, 1)
 	g := h.Group(0)

@@ -28,7 +28,7 @@ type mark struct {
 	time  record.LogTime // 0 for Raft's own entries
 }
 
-// note takes in the entry that is being applied. h must not be empty.
+// note records the entry that is being applied. h must not be empty.
 func (h *history) note(m mark) {
 	if last := (*h)[len(*h)-1]; m.term == last.term && (m.time == 0 || last.time != 0) {
 		return
@@ -91,7 +91,7 @@ func readHistory(r *codec.Reader) history {
 	return h
 }
 
-// encodeHistory returns what Message.History holds: the applied index and the history.
+// encodeHistory returns the value for Message.History: the applied index and the history.
 func (g *Group) encodeHistory() []byte {
 	return g.history.appendTo(codec.AppendUvarint(nil, g.Applied()))
 }

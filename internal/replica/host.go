@@ -18,34 +18,33 @@ import (
 
 // Options configures a Host.
 type Options struct {
-	// Node is this member in every group.
+	// Node is the id of the local node.
 	Node record.NodeID
 	// Store keeps logs and checkpoints.
 	Store *store.Store
 	// Transport reaches the other members; nil if there are none.
 	Transport Transport
-	// Clock is the only source of time; nil is the machine's.
+	// Clock is the only source of time; nil means the system clock.
 	Clock clock.Clock
-	// Loops is how many loops drive the groups: 1 to the number of cores, 0
-	// for half of it, since connections need the other half.
+	// Loops is the number of loops that drive the groups, from 1 to the number of cores. 0
+	// means half the cores, since connections need the other half.
 	Loops int
-	// KeepLog is how many bytes of log below its checkpoint a group with other
-	// members keeps for those that lag; KeepLogForSlow is how many a leader
-	// keeps for a member that it knows to lag. A member that needs more is sent
-	// a snapshot. 0 for the defaults, 4 MiB and 64 MiB.
+	// KeepLog is how many bytes of log below its checkpoint a replicated group keeps for
+	// lagging members; KeepLogForSlow is how many a leader keeps for a member that it knows to
+	// lag. A member that needs more is sent a snapshot. 0 selects the defaults, 4 MiB and 64
+	// MiB.
 	KeepLog, KeepLogForSlow uint64
-	// EntryBytes is when the gathering of proposals for one entry stops; 0 for
-	// the default, 1 MiB. With the largest proposal on top an entry must fit
-	// into half a file of the store's log.
+	// EntryBytes is the size at which no more proposals are added to an entry; 0 for the
+	// default, 1 MiB. This size plus the largest proposal must fit into half a WAL file.
 	EntryBytes int
 	// GroupBytes is how many bytes of proposals a group holds before it refuses more with
 	// ErrBusy; 0 for the default, 32 MiB.
 	GroupBytes int64
-	// Alone declares all other members permanently lost: from its checkpoint on this is
-	// every group's only member, whatever the log says. Entries that only they had are
-	// lost.
+	// Alone declares all other members permanently lost: from its checkpoint on, this node is
+	// every group's only member, whatever the log says. Entries that only the other members had
+	// are lost.
 	Alone bool
-	// Logger receives what an operator must know; nil discards it.
+	// Logger receives messages for the operator; nil discards them.
 	Logger *slog.Logger
 	// Fatal is called once, from any goroutine, when the store fails or a
 	// group's state is beyond repair: from then on nothing is acknowledged,
@@ -66,9 +65,9 @@ type Host struct {
 	histories func() bool // see AllowHistories
 
 	loops  []*loop
-	bytes  atomic.Int64 // of proposals held by all groups
+	bytes  atomic.Int64 // total size of all groups' unanswered proposals
 	failed atomic.Bool
-	// flushing: is set while the flush goroutine is writing. lane wakes it.
+	// flushing is set while the flush goroutine is writing. flushWake wakes that goroutine.
 	flushing atomic.Bool
 	lane     chan struct{}
 	running  atomic.Bool // Run is active, so callers may help
@@ -79,9 +78,9 @@ type Host struct {
 	moves    pace
 	repairs  *repairer // nil without a real store
 
-	// installed counts snapshots of groups, fetched the bytes of Fetched.
+	// installed and fetched are the counters behind Installed and Fetched.
 	installed, fetched atomic.Uint64
-	warned             atomic.Int64 // monotonic time of the latest warning of a step, +1
+	warned             atomic.Int64 // monotonic time of the latest warnStep message, +1
 	groupsMu           struct {
 		sync.RWMutex
 		byID map[record.ShardID]*Group
@@ -120,9 +119,9 @@ func newHost(o Options, s storage, t tuning) *Host {
 	return h
 }
 
-// Open starts this node's member of group g: sm is restored from the durable
-// checkpoint, and the log above it follows as Steps run. A member that is
-// alone in its group campaigns at once. It may be called at any time.
+// Open starts this node's member of a group: sm is restored from the durable checkpoint, and
+// later Steps apply the log after it. A sole member campaigns at once. Open may be called at
+// any time.
 func (h *Host) Open(id record.ShardID, sm StateMachine) (*Group, error) {
 	g, err := newGroup(h, id, sm)
 	if err != nil {
@@ -170,12 +169,12 @@ func (h *Host) Group(id record.ShardID) *Group {
 // since New. Any goroutine may call it.
 func (h *Host) Installed() uint64 { return h.installed.Load() }
 
-// Fetched returns how many bytes were received to catch up since New: of snapshots, also
-// incomplete ones, and of entries that were committed without this node. Any goroutine may
-// call it.
+// Fetched returns how many bytes were received to catch up since New: snapshots, including
+// incomplete ones, and entries that were committed without this node. Any goroutine may call
+// it.
 func (h *Host) Fetched() uint64 { return h.fetched.Load() }
 
-// HasRoom reports whether a proposal of so many bytes would not be refused with ErrNoRoom.
+// HasRoom reports whether the disk has space for a proposal of the given size (see ErrNoRoom).
 func (h *Host) HasRoom(bytes int) bool { return h.store.HasRoom(bytes) }
 
 // Loops returns the number of loops, for Step.
@@ -185,9 +184,8 @@ func (h *Host) Loops() int { return len(h.loops) }
 // there was any. Each loop is stepped by one goroutine at a time.
 func (h *Host) Step(loop int) bool { return h.loops[loop].step() }
 
-// StepWork does one piece of the host's work that may block on the disk (a
-// checkpoint, a snapshot's data) and reports whether there was any. It may
-// run beside Step, but not beside itself.
+// StepWork runs one job that may block on the disk (a checkpoint, a snapshot's data) and
+// reports whether there was any. It may run concurrently with Step, but not with itself.
 func (h *Host) StepWork() bool { return h.work.step() }
 
 // Working reports whether StepWork has something to do.
@@ -243,7 +241,7 @@ func (h *Host) runLog(ctx context.Context, lane <-chan struct{}) {
 	}
 }
 
-// flush writes what is queued.
+// flush writes the store's queued appends.
 func (h *Host) flush() {
 	h.store.Flush()
 	h.rest.worked()
@@ -286,8 +284,8 @@ type rest struct {
 	count atomic.Uint64
 	armed atomic.Bool
 	timer clock.Timer
-	due   chan struct{} // the timer has run out
-	seen  uint64        // of count, by idle
+	due   chan struct{} // signaled when the timer fires
+	seen  uint64        // count at the last call of idle
 }
 
 func (r *rest) init(c clock.Clock) {
@@ -296,7 +294,7 @@ func (r *rest) init(c clock.Clock) {
 	r.timer.Stop()
 }
 
-// worked notes that something has happened. Any goroutine may call it.
+// worked records activity. Any goroutine may call it.
 func (r *rest) worked() {
 	r.count.Add(1)
 	r.arm()
@@ -342,16 +340,16 @@ func drive(ctx context.Context, step func() bool, wake <-chan struct{}) {
 	}
 }
 
-// Receive takes a message from another member. Any goroutine may call it; it
-// never blocks, and drops what a loop cannot take. m is immutable from then on.
+// Receive accepts a message from another member. Any goroutine may call it; it never blocks,
+// and drops the message if the loop's inbox is full. m is immutable from then on.
 func (h *Host) Receive(from record.NodeID, m Message) {
 	if g := h.Group(m.Group); g != nil {
 		g.loop.receive(g, from, m)
 	}
 }
 
-// Unreachable tells that messages with entries to a node were lost, so that Raft need
-// not find out by itself. Any goroutine may call it.
+// Unreachable reports that messages with entries to a node were lost, so that Raft need not
+// detect the loss itself. Any goroutine may call it.
 func (h *Host) Unreachable(node record.NodeID) {
 	for _, l := range h.loops {
 		l.call(nil, func() {
@@ -362,8 +360,8 @@ func (h *Host) Unreachable(node record.NodeID) {
 	}
 }
 
-// Close stops all groups: proposals that wait are answered ErrStopped, those
-// in the log ErrUnknown. Run must have returned. The store stays open.
+// Close stops all groups: queued proposals fail with ErrStopped, and proposals already in the
+// log with ErrUnknown. Run must have returned. The store stays open.
 func (h *Host) Close() {
 	for _, l := range h.loops {
 		l.close()
@@ -374,8 +372,8 @@ func (h *Host) Close() {
 	}
 }
 
-// fail ends all acknowledging: every loop stops its groups, and the owner is
-// told once.
+// fail stops the groups of every loop, so that nothing more is acknowledged, and calls
+// Options.Fatal once.
 func (h *Host) fail(err error) {
 	if !h.failed.CompareAndSwap(false, true) {
 		return
@@ -395,7 +393,7 @@ func (h *Host) send(to record.NodeID, m Message) {
 	}
 }
 
-// warnStep logs a big step of log time, once for all groups that take it.
+// warnStep logs a large jump of log time, once for all affected groups.
 func (h *Host) warnStep(step, mono time.Duration) {
 	last := h.warned.Load()
 	if last != 0 && mono-time.Duration(last-1) < time.Minute || !h.warned.CompareAndSwap(last, int64(mono)+1) {

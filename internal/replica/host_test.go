@@ -61,7 +61,7 @@ func TestMessagesBeyondALimitAreDropped(t *testing.T) {
 	if got := len(l.inbox.events); got != maxInboxMessages {
 		t.Fatalf("%d messages wait", got)
 	}
-	f.group().Post(func() {}) // what is not a message always finds room
+	f.group().Post(func() {}) // the inbox limit applies only to messages
 	if got := len(l.inbox.events); got != maxInboxMessages+1 {
 		t.Fatalf("%d events wait", got)
 	}

@@ -8,8 +8,8 @@ const (
 	maxProposalBytes = 130 << 20
 	// maxHostBytes bounds the proposals held by all of a host's groups.
 	maxHostBytes = 128 << 20
-	// maxUncommittedBytes is when Raft drops proposals. The window of entries
-	// in flight closes long before.
+	// maxUncommittedBytes is the limit at which Raft drops proposals. The window of entries in
+	// flight is far smaller.
 	maxUncommittedBytes = 64 << 20
 
 	// maxMessageBytes bounds the entries of one message to a follower, which
@@ -22,13 +22,12 @@ const (
 	maxApplyBytes = 4 << 20
 	maxRounds     = 4
 
-	// maxInboxMessages and maxInboxBytes bound the messages of other members
-	// that wait for a loop; those beyond are dropped, as a network may. Messages
-	// that carry nothing (votes, heartbeats, answers) are counted by themselves, so
-	// that they are not dropped together with entries.
+	// maxInboxMessages and maxInboxBytes bound the peer messages in a loop's inbox; further
+	// ones are dropped, as a network might. Messages without payload (votes, heartbeats,
+	// responses) are counted separately, so that they are not dropped together with entries.
 	maxInboxMessages = 4096
 	maxInboxBytes    = 64 << 20
-	// maxReads bounds the ReadIndex requests of a group that wait.
+	// maxReads bounds a group's pending ReadIndex requests.
 	maxReads = 4096
 
 	// maxSpareBodies bounds the bytes of entry buffers that a loop keeps for reuse.
@@ -39,19 +38,18 @@ const (
 	// entry version.
 	poison = 0xDB
 
-	// tickInterval is Raft's unit of time. A follower that hears nothing for
-	// electionTicks to twice that campaigns; a read that hears nothing for
-	// readTicks is given up.
+	// tickInterval is Raft's unit of time. A follower campaigns after one to two times
+	// electionTicks without a message; an unanswered read fails after readTicks.
 	tickInterval   = 100 * time.Millisecond
 	electionTicks  = 10
 	heartbeatTicks = 1
 	readTicks      = 2 * electionTicks
 	// readRepeatTicks is the time after which an unanswered read asks the leader again.
 	readRepeatTicks = 3
-	// stuckTicks is how long a leader that commits nothing keeps its callers
-	// waiting: it has a majority that answers, but cannot write.
+	// stuckTicks is how long proposals wait on a leader whose majority responds but cannot
+	// write.
 	stuckTicks = 10 * electionTicks
-	// handOverTicks is how long a leader that hands over waits for what is in flight.
+	// handOverTicks is how long a leadership transfer waits for the entries in flight.
 	handOverTicks = 5
 	// slowDiskTicks is how long writes may stall before a node transfers its
 	// leaderships, hungDiskTicks before it exits (disk.go).
@@ -72,8 +70,8 @@ const (
 	// askDivergedTicks is how often that member is asked whether a majority follows it.
 	askDivergedTicks = 5
 
-	// minTickSpacing keeps a state machine whose deadline stays in the past
-	// (expiry may be held) from ticking without end.
+	// minTickSpacing is the minimum interval between ticks for a deadline that stays in the
+	// past, as it may while expiry is suspended.
 	minTickSpacing = time.Second
 	// maxDeadlineWait caps a deadline timer, in milliseconds.
 	maxDeadlineWait = 24 * 60 * 60 * 1000
@@ -111,13 +109,14 @@ const (
 
 	// snapshotDataBytes bounds the records in one message of a snapshot.
 	snapshotDataBytes = 1 << 20
-	// snapshotRetryTicks is how long an answer is waited for before another
+	// snapshotRetryTicks is how long a snapshot request waits for an answer before another
 	// member is asked.
 	snapshotRetryTicks = 5
-	// snapshotIdleTicks is after how long a member that shows no sign of
-	// fetching the snapshot it was offered is offered another.
+	// snapshotIdleTicks is how long a snapshot offer stays valid without a sign that the member
+	// is fetching it.
 	snapshotIdleTicks = 50
-	// snapshotAliveTicks is how often such a sign is given.
+	// snapshotAliveTicks is how often a member tells the leader that it is still fetching a
+	// snapshot.
 	snapshotAliveTicks = 10
 	// repairRetryTicks is how long a repair waits for an answer before it asks another member,
 	// repairRounds how often it asks each of them before it pauses.
@@ -126,39 +125,37 @@ const (
 	// minRepairPause and maxRepairPause bound the pause before a failed repair is tried again.
 	minRepairPause = 500 * time.Millisecond
 	maxRepairPause = 30 * time.Second
-	// repairCutTicks is the time between the checkpoints that repairs ask for, repairWaitTicks
-	// how long a complete copy waits for the one that it needs.
+	// repairCutTicks is the time between the checkpoints that repairs request, repairWaitTicks
+	// how long a finished repair waits for its checkpoint.
 	repairCutTicks  = 5
 	repairWaitTicks = 600
 	// maxServing bounds queued snapshot requests. Further ones are dropped, and their
 	// senders retry.
 	maxServing = 64
-	// maxPageSessions bounds the checkpoints held open for others to read,
-	// pageSessionIdle how long an unused one is.
+	// maxPageSessions bounds the checkpoints held open for other members to read; an unused one
+	// is closed after pageSessionIdle.
 	maxPageSessions = 8
 	pageSessionIdle = 10 * time.Second
 )
 
 // tuning holds the limits that tests override.
 type tuning struct {
-	// entryBytes is when the gathering of proposals for an entry stops.
+	// entryBytes is the size at which no more proposals are added to an entry.
 	entryBytes int
-	// entriesInFlight and bytesInFlight bound the entries of a group that are
-	// proposed and not yet applied; of those smaller than worthBytes there are
-	// at most smallInFlight, and one in a group with one member.
+	// entriesInFlight and bytesInFlight bound a group's entries that are proposed and not yet
+	// applied. Entries smaller than worthBytes are limited to smallInFlight, or to one in a
+	// single-member group.
 	entriesInFlight int
 	bytesInFlight   int
 	worthBytes      int
 	smallInFlight   int
-	// flushHere is how many bytes a loop that is alone flushes itself.
+	// flushHere is the largest append, in bytes, that a host's only loop flushes itself.
 	flushHere int
 	// uncommittedBytes is Raft's own limit.
 	uncommittedBytes uint64
 	// groupBytes bounds the proposals held by one group.
 	groupBytes int64
-	// keepBytes is how much log below its checkpoint a group with other
-	// members keeps for those that lag; keepLeaderBytes is how much a leader
-	// keeps for a member that it knows to lag.
+	// keepBytes and keepLeaderBytes are Options.KeepLog and Options.KeepLogForSlow.
 	keepBytes       uint64
 	keepLeaderBytes uint64
 	// pageBytes bounds the pages in one message of a snapshot.

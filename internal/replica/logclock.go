@@ -13,23 +13,22 @@ const (
 	// maxGapTime is how long log time may stay behind wall time before it
 	// steps.
 	maxGapTime = time.Minute
-	// bigStep is a step after which expiry is held for holdTime.
+	// A forward jump of more than bigStep suspends expiry for holdTime.
 	bigStep  = time.Hour
 	holdTime = 10 * time.Minute
 )
 
-// LogClock is the leader's source of log time (ADR 4): it
-// advances with the monotonic clock, drawn towards wall time by at most a
-// tenth, and steps, forward only, at Start or when wall time has been ahead
-// for a minute. So a leap of the wall clock neither expires everything nor
-// stops time. It is pure: every method is told wall and monotonic time. The
-// zero value has not started.
+// LogClock is the leader's source of log time (ADR 4). It advances with the monotonic clock,
+// slewed towards wall time by at most a tenth. It jumps (steps), forward only, at Start or when
+// wall time has been ahead for a minute. A jump of the wall clock thus neither expires
+// everything nor stops time. It reads no clock itself: callers pass wall and monotonic time.
+// The zero value has not started.
 type LogClock struct {
 	at      int64         // log time at mono, in nanoseconds since the Unix epoch
-	mono    time.Duration // of the latest reading
-	gap     bool          // wall time is ahead beyond what slewing can close,
-	gapAt   time.Duration // since this reading
-	held    bool          // expiry is held
+	mono    time.Duration // monotonic time of the latest reading
+	gap     bool          // wall time is too far ahead for slewing
+	gapAt   time.Duration // monotonic time at which gap was set
+	held    bool          // expiry is suspended
 	heldTil time.Duration
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ticker drives a LogClock: wall and monotonic time, apart by what jumps.
+// ticker drives a LogClock with wall and monotonic times that tests can move independently.
 type ticker struct {
 	c    LogClock
 	wall time.Time
@@ -87,7 +87,7 @@ func TestLogClockNeverStepsBack(t *testing.T) {
 	if steps != 0 || time.Duration(now-before)*time.Millisecond != 9*time.Minute {
 		t.Fatalf("in ten minutes it went on by %v, steps %v", time.Duration(now-before)*time.Millisecond, steps)
 	}
-	// Nor does a new reign whose wall clock is behind the log.
+	// A new leader whose wall clock is behind the log does not step either.
 	if step := k.c.Start(now, k.wall, k.mono); step != 0 {
 		t.Fatalf("stepped by %v", step)
 	}
@@ -112,7 +112,7 @@ func TestLogClockHoldsAfterABigStep(t *testing.T) {
 	}
 }
 
-// TestLogClockAgainstChance holds the rules against random readings and jumps.
+// TestLogClockAgainstChance checks the clock's invariants under random readings and jumps.
 func TestLogClockAgainstChance(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 200 {

@@ -23,33 +23,33 @@ type loop struct {
 	inbox struct {
 		sync.Mutex
 		events   []event
-		messages [2]int // of the events: those that carry nothing, and the others
-		bytes    int    // of these
+		messages [2]int // queued messages without and with payload
+		bytes    int    // payload of the queued messages
 		closed   bool
 		wanted   int // number of events that complete a round
 	}
 
-	// driver is held by whoever steps the loop while Run does: its goroutine, or a
-	// helper.
+	// driver is held, while Run is active, by the goroutine that steps the loop: its own, or a
+	// caller of Help.
 	driver sync.Mutex
-	// driven: is set while the stepping goroutine is certain to recheck the inbox, so
-	// that new events need no wake-up.
+	// driven is set while the stepping goroutine is certain to recheck the inbox, so that new
+	// events need no wake-up.
 	driven atomic.Bool
 
-	// The rest belongs to whoever steps the loop.
-	answered  int // proposals, by the latest step
+	// The remaining fields belong to the goroutine that steps the loop.
+	answered  int // proposals answered by the latest step
 	spare     []event
 	dirty     []*Group
-	again     []*Group // dirty, but others have their turn first
-	write     *write   // what this step gives to the store
+	again     []*Group // groups to advance in the next step
+	write     *write   // this step's append to the store
 	round     round
 	expected  int          // see Group.Expect
 	unflushed int          // bytes appended since the last flush decision, plus one per append
-	writes    []*write     // for use again
+	writes    []*write     // free list
 	writing   int          // writes in flight
 	stalled   atomic.Int64 // ticks with writes in flight but none completed
 	body      []byte       // the entry being encoded
-	bodies    bodies       // of entries that are kept until they are applied
+	bodies    bodies       // buffers for entries that are kept until applied
 	cuts      loopCuts
 	ticker    clock.Timer
 	ticking   bool
@@ -90,7 +90,7 @@ func newLoop(h *Host, i int) *loop {
 	return l
 }
 
-// put adds an event; false once the loop is closed.
+// put adds an event to the inbox, and returns false if the loop is closed.
 func (l *loop) put(e event) bool {
 	wake, ok := l.leave(e)
 	if wake {
@@ -120,7 +120,7 @@ func (l *loop) leave(e event) (wake, ok bool) {
 	return first && !l.driven.Load(), true
 }
 
-// hasPlace counts a message, unless there are too many of its kind.
+// hasPlace reserves inbox space for a message, and returns false if there is none.
 func (l *loop) hasPlace(m *Message) bool {
 	kind, size := 0, m.Size()
 	if size > 0 {
@@ -141,7 +141,7 @@ func (l *loop) receive(g *Group, from record.NodeID, m Message) {
 	l.put(event{kind: evMessage, g: g, msg: &envelope{from, m}})
 }
 
-// step does everything that waits, once.
+// step handles all pending events once.
 func (l *loop) step() bool {
 	l.answered = 0
 	l.inbox.Lock()
@@ -159,7 +159,7 @@ func (l *loop) step() bool {
 		l.dirty[i].advance()
 	}
 	if len(l.dirty) > 0 {
-		l.considerCut() // applying may call for one, and no append may follow
+		l.considerCut() // applying alone may make a checkpoint due
 	}
 	clear(l.dirty)
 	l.dirty, l.again = l.again, l.dirty[:0]
@@ -189,7 +189,7 @@ func (l *loop) handle(e *event) {
 	}
 }
 
-// refuse answers what arrives after the loop stopped.
+// refuse fails an event that arrives after the loop stopped.
 func (l *loop) refuse(e *event) {
 	switch e.kind {
 	case evPropose:
@@ -217,7 +217,7 @@ func (l *loop) touchLater(g *Group) {
 	}
 }
 
-// tick is a tick of Raft's time for all groups that need any.
+// tick delivers a Raft tick to all groups that need ticks.
 func (l *loop) tick() {
 	l.ticking = false
 	l.watchDisk()
@@ -250,7 +250,7 @@ func (l *loop) startTicks() {
 	}
 }
 
-// stop ends all groups of the loop; what comes later is refused.
+// stop stops all groups of the loop; later events are refused.
 func (l *loop) stop() {
 	if l.stopped {
 		return
@@ -265,7 +265,7 @@ func (l *loop) stop() {
 	l.dirty, l.again = nil, nil
 }
 
-// close stops the loop and answers what waits in its inbox.
+// close stops the loop and fails the events in its inbox.
 func (l *loop) close() {
 	l.stop()
 	l.inbox.Lock()
@@ -278,12 +278,12 @@ func (l *loop) close() {
 	}
 }
 
-// write is one append to the store, for all groups that had something in one
-// step, and what to do when it is durable.
+// write is one append to the store, shared by all groups that wrote in one step, with the
+// responses to send once it is durable.
 type write struct {
 	slots   []slot
 	entries []store.Entry
-	parts   []store.Append // what the store is given: slots and entries
+	parts   []store.Append // slots and entries in the store's format
 	bytes   int
 	err     error
 	done    func(error)
@@ -294,9 +294,9 @@ type slot struct {
 	g         *Group
 	hard      store.HardState
 	hasHard   bool
-	from, to  int // of write.entries
+	from, to  int // range within write.entries
 	responses []*raftpb.Message
-	alone     record.Index // of the entry of a member that leads alone; 0 for what Raft wants written
+	alone     record.Index // entry index while Raft is bypassed, otherwise 0
 }
 
 func (l *loop) newWrite() *write {
@@ -339,7 +339,7 @@ func (l *loop) addAlone(g *Group, e store.Entry) {
 	w.close(s)
 }
 
-// openWrite returns what this step gives to the store.
+// openWrite returns this step's write, creating it if needed.
 func (l *loop) openWrite() *write {
 	if l.write == nil {
 		l.write = l.newWrite()

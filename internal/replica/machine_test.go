@@ -28,10 +28,10 @@ type machine struct {
 	applied []appliedCommand
 	chains  map[record.Index]uint32 // after each entry
 	times   []record.LogTime        // of the entries
-	ticks   []record.LogTime        // of those without commands
+	ticks   []record.LogTime        // of the entries without commands
 	holds   int                     // entries with Hold
 
-	leads   []bool         // what LeaderChanged said
+	leads   []bool         // the self arguments of LeaderChanged
 	due     record.LogTime // the next deadline, 0 for none
 	onTick  func(now record.LogTime)
 	onApply func(e Entry, cs []appliedCommand)
@@ -51,7 +51,7 @@ type command struct {
 	id        uint64
 	partition int
 	body      []byte // a record batch
-	spliced   bool   // it was left where it lies
+	spliced   bool   // body was referenced, not copied
 	done      func(c *command)
 
 	offset  record.Offset
@@ -73,7 +73,7 @@ func newCommand(id uint64, partition, size int) *command {
 
 func (c *command) Size() int { return len(c.body) }
 
-// Bulk leaves two of three commands where they lie, if they are large.
+// Bulk has two out of three large commands referenced instead of copied.
 func (c *command) Bulk() int {
 	if len(c.body) < 2000 || c.id%3 == 0 {
 		return 0

@@ -30,7 +30,7 @@ type memberChange struct {
 	// asked proposes the change once Raft leads again (alone.go).
 	asked func()
 	done  func(error)
-	mark  []byte // names the change in the log
+	mark  []byte // identifies the change in the log
 	next  uint64
 	// applied is set once the change is applied, sealed once the following entry is
 	// proposed.
@@ -158,7 +158,7 @@ func (g *Group) follows(p *tracker.Progress) bool {
 	return p.State == tracker.StateReplicate && p.RecentActive && p.Match+promoteLag >= uint64(g.Applied())
 }
 
-// leaveTo hands leadership to a voter that stays, who then takes the next step.
+// leaveTo transfers leadership to a remaining voter, which then takes the next step.
 func (g *Group) leaveTo(p *Place, done func(settled bool, err error)) {
 	successor := g.successor(func(m MemberID) bool { return slices.Contains(p.Voters, m) })
 	if successor == 0 {
@@ -173,8 +173,8 @@ func (g *Group) leaveTo(p *Place, done func(settled bool, err error)) {
 	})
 }
 
-// change proposes a change of members. Without one it only makes sure that the
-// latest is known to a majority.
+// change proposes a membership change. If changes is empty, it only ensures that a majority
+// knows that the latest change is committed.
 func (g *Group) change(changes []*raftpb.ConfChangeSingle, done func(error)) {
 	c := &g.members
 	c.next++
@@ -246,7 +246,7 @@ func (c *memberChange) busy() bool { return c.done != nil || c.asked != nil }
 func (c *memberChange) end() {
 	if asked := c.asked; asked != nil {
 		c.asked = nil
-		asked() // and is refused
+		asked() // fails, as this member no longer leads
 	}
 	if done := c.done; done != nil {
 		*c = memberChange{next: c.next}

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// answer collects what a done function is told.
+// answer records the arguments of a done callback.
 type answer struct {
 	err     error
 	settled bool
@@ -29,7 +29,7 @@ func (a *answer) placed(settled bool, err error) {
 	a.done(err)
 }
 
-// of makes a plan of nodes.
+// of returns the Place with the given nodes.
 func (c *cluster) of(voters []record.NodeID, learners ...record.NodeID) (p Place) {
 	member := func(id record.NodeID) MemberID {
 		if n := c.nodes[id]; n != nil {
@@ -58,7 +58,7 @@ func (c *cluster) step(on *node, p Place) (settled bool, err error) {
 	return a.settled, a.err
 }
 
-// place steps on, by whoever leads, until the members are as planned.
+// place calls Place on the current leader until the membership is p.
 func (c *cluster) place(p Place) {
 	c.t.Helper()
 	for range 200 {
@@ -92,7 +92,7 @@ func TestNextStep(t *testing.T) {
 	old := MemberOf(3, 1)
 	for _, tc := range []struct {
 		what             string
-		voters, learners []uint64 // that there are
+		voters, learners []uint64 // current members
 		p                Place
 		changes          string
 		votes            bool
@@ -147,7 +147,7 @@ func TestOneMemberBecomesThreeAndOneAgain(t *testing.T) {
 		t.Fatal("new members got no snapshot")
 	}
 	for i := range 10 {
-		c.must(l.propose(uint64(15_000+i), 1, 10)) // a checkpoint comes to know the members
+		c.must(l.propose(uint64(15_000+i), 1, 10)) // so that a checkpoint includes the new members
 	}
 	c.nodes[3].crash()
 	c.nodes[3].start()
@@ -174,8 +174,8 @@ func TestOneMemberBecomesThreeAndOneAgain(t *testing.T) {
 	}
 }
 
-// TestANewcomerThatDiesStopsNobody: at any moment of the way from one voter to
-// three, the loss of a newcomer for good leaves a cluster that works.
+// While a group grows from one voter to three, it survives the permanent loss of a new member
+// at any stage.
 func TestANewcomerThatDiesStopsNobody(t *testing.T) {
 	for _, when := range []string{"as a learner", "in the joint change", "as a voter"} {
 		t.Run(when, func(t *testing.T) {
@@ -216,8 +216,8 @@ func TestANewcomerThatDiesStopsNobody(t *testing.T) {
 	}
 }
 
-// TestARemovalOutlivesWhoKnewOfIt loses two of five members for good, before one of
-// them is replaced, and the leader when it says that this is done.
+// Two of five members are lost permanently. One of them is replaced, and the leader is lost
+// right after it reports that change.
 func TestARemovalOutlivesWhoKnewOfIt(t *testing.T) {
 	c := newCluster(t, 28, 5)
 	l := c.leader()
@@ -230,7 +230,7 @@ func TestARemovalOutlivesWhoKnewOfIt(t *testing.T) {
 		n.crash()
 	}
 	l.crash()
-	c.run(10 * time.Millisecond) // what it sent last arrives nowhere
+	c.run(10 * time.Millisecond) // its last messages are lost
 	for _, n := range o[2:] {
 		n.start()
 	}
@@ -261,8 +261,8 @@ func TestTheLastVoterRestartsAlone(t *testing.T) {
 	c.until("the member leads again", func() bool { return l.group().IsLeader() })
 }
 
-// TestALeaderIsRemovedBeforeItsWritesEnd: a member elected during the change that removes it
-// completes that change, and may hear from its disk afterwards.
+// A member elected during the change that removes it completes that change, and its pending
+// writes may complete afterwards.
 func TestALeaderIsRemovedBeforeItsWritesEnd(t *testing.T) {
 	c := newCluster(t, 30, 5)
 	l := c.leader()
@@ -286,8 +286,8 @@ func TestALeaderIsRemovedBeforeItsWritesEnd(t *testing.T) {
 	}
 }
 
-// TestAHandOverEndsWhenItsHeirIsRemoved: a member that is left alone has no ticks to time it
-// out by, and proposes nothing while it lasts.
+// A leadership transfer fails when its target is removed: a sole member gets no ticks for a
+// timeout, and proposes nothing during a transfer.
 func TestAHandOverEndsWhenItsHeirIsRemoved(t *testing.T) {
 	c := newCluster(t, 29, 3)
 	l := c.leader()
@@ -336,8 +336,8 @@ func TestTheLastVoterLearnsOfTheRemoval(t *testing.T) {
 	c.until("the remaining member leads", func() bool { return last.group().IsLeader() })
 }
 
-// TestALeaderThatIsToGoHandsOver: nobody who asks for something meanwhile is left
-// without knowing whether it was done.
+// A leader that is to be removed transfers leadership first, so that no proposal gets an
+// unknown outcome.
 func TestALeaderThatIsToGoHandsOver(t *testing.T) {
 	c := newCluster(t, 29, 3)
 	l := c.leader()
@@ -373,7 +373,7 @@ func TestChangesOfMembersAreForTheLeader(t *testing.T) {
 	if _, err := c.step(f, c.of(all, 9)); !errors.Is(err, ErrNotLeader) {
 		t.Fatalf("a follower answered %v", err)
 	}
-	// One at a time.
+	// Only one change runs at a time.
 	var first, second answer
 	l.group().Place(c.of(all, 8), first.placed)
 	l.group().Place(c.of(all, 9), second.placed)
@@ -384,7 +384,7 @@ func TestChangesOfMembersAreForTheLeader(t *testing.T) {
 	if _, err := c.step(l, c.of(all[:2])); !errors.Is(err, ErrRefused) {
 		t.Fatalf("two voters: %v", err)
 	}
-	// A leader that loses its office does not know.
+	// A leader that is deposed cannot know the outcome.
 	c.isolate(l)
 	if _, err := c.step(l, c.of(all, 9)); !errors.Is(err, ErrUnknown) {
 		t.Fatalf("an isolated leader answered %v", err)
@@ -398,7 +398,7 @@ func TestALearnerDoesNotCount(t *testing.T) {
 	c.place(c.of([]record.NodeID{1}, 2))
 	c.converge()
 	n.crash()
-	c.must(l.propose(1, 10, 10)) // the learner is not missed
+	c.must(l.propose(1, 10, 10)) // commits do not need the learner
 	n.start()
 	l.crash()
 	c.run(10 * time.Second)
@@ -410,8 +410,8 @@ func TestALearnerDoesNotCount(t *testing.T) {
 	c.converge()
 }
 
-// TestAnEarlierReplicaHasNoSay: a node that was taken out of a group, and comes back
-// with nothing, does not answer for the replica that it was.
+// A node that was removed from a group and returns with an empty disk does not answer for its
+// earlier replica.
 func TestAnEarlierReplicaHasNoSay(t *testing.T) {
 	c := newCluster(t, 23, 3)
 	l := c.leader()
@@ -429,7 +429,7 @@ func TestAnEarlierReplicaHasNoSay(t *testing.T) {
 	}
 	c.place(c.of([]record.NodeID{1, 2, 3}))
 	c.others(again)[0].crash()
-	c.must(c.leader().propose(100, 10, 10)) // it counts
+	c.must(c.leader().propose(100, 10, 10)) // the new replica is part of the quorum
 	if got := again.group().Status().Voters; len(got) != 3 {
 		t.Fatalf("the voters are %v", got)
 	}

@@ -14,23 +14,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// memStore is a store in memory that can lose what was not flushed. now is what
-// the running node sees, disk what a crash leaves; queue lies between.
+// memStore is an in-memory store that can lose unflushed writes. now is the state that the
+// running node sees, disk the state that survives a crash, and queue the writes between the
+// two.
 type memStore struct {
 	keepFrom map[record.ShardID]record.LogTime // see KeepTombstones
 
 	now, disk *memState
 	queue     []memAppend
 	ready     chan struct{}
-	// checkpointEvery entries a checkpoint is wanted; 0 for never.
+	// checkpointEvery is the number of entries between checkpoints; 0 for never.
 	checkpointEvery int
 	sinceCheckpoint int
 	checkpoints     int
-	fail            error // of the next Flush
-	noRoom          error // of the next Checkpoints
-	full            bool  // it takes no entries that others have
+	fail            error // returned by the next Flush
+	noRoom          error // returned by the next Checkpoint calls
+	full            bool  // refuses replicated entries
 	damaged         bool  // entries that were written cannot be read
-	conflicts       int   // imports that will find, at the end, that they do not fit
+	conflicts       int   // number of imports whose Commit fails with a conflict
 	dead            error
 }
 
@@ -42,8 +43,8 @@ type memState struct {
 type memGroup struct {
 	hard        store.HardState
 	entries     []store.Entry
-	first       record.Index // of entries
-	baseTerm    record.Term  // of first-1
+	first       record.Index // index of entries[0]
+	baseTerm    record.Term  // term of entry first-1
 	applied     record.Index
 	appliedTerm record.Term
 	conf        []byte
@@ -60,7 +61,7 @@ type memRun struct {
 
 type memAppend struct {
 	parts []store.Append
-	given []*store.Entry // those in pieces
+	given []*store.Entry // entries with splices
 	done  func(error)
 }
 
@@ -112,8 +113,8 @@ func (s *memState) append(parts []store.Append) {
 	}
 }
 
-// crash returns what a new process finds: all that was flushed and a part,
-// chosen by chance, of what was queued.
+// crash returns the store as a restarted process would find it: all flushed writes and a random
+// part of the queued ones.
 func (s *memStore) crash(rng *rand.Rand) testStore {
 	n := newMemStore()
 	n.checkpointEvery, n.checkpoints = s.checkpointEvery, s.checkpoints
@@ -252,7 +253,7 @@ func (s *memStore) Checkpoint(cuts []store.GroupCut) error {
 	return nil
 }
 
-// saveRuns makes the runs durable that a checkpoint counts on.
+// saveRuns makes the runs that a checkpoint references durable.
 func (s *memStore) saveRuns(g record.ShardID, applied record.Index) {
 	for p, runs := range s.now.data {
 		for _, r := range runs {
@@ -287,7 +288,7 @@ func (s *memState) addRun(p record.PartitionID, r memRun) {
 	s.data[p] = append(runs, r)
 }
 
-// AddRuns is what the state machine calls.
+// AddRuns is called by the state machine.
 func (s *memStore) AddRuns(id record.ShardID, i record.Index, runs []store.Run) {
 	g := s.now.group(id)
 	data := g.entries[i-g.first].Data

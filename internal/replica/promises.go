@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ErrRolledBack says that a member's log lacks what the member has acknowledged: its
+// ErrRolledBack means that a member's log lacks entries that it has acknowledged: its data
 // folder is an old copy.
 var ErrRolledBack = errors.New("this folder is older than what the node has told the others")
 
@@ -24,7 +24,7 @@ func (p Position) before(o Position) bool {
 	return p.Term < o.Term || p.Term == o.Term && p.Index < o.Index
 }
 
-// Recovered returns where each open group stood when it was opened.
+// Recovered returns each open group's position at the time it was opened.
 func (h *Host) Recovered() map[record.ShardID]Position {
 	h.groupsMu.RLock()
 	defer h.groupsMu.RUnlock()
@@ -35,15 +35,15 @@ func (h *Host) Recovered() map[record.ShardID]Position {
 	return all
 }
 
-// Promises remembers what another node has said to be durable, so that the node can be
-// refused if it restarts with less: it could vote twice, or elect a leader that lacks
-// committed entries. The zero value is ready, and safe for concurrent use.
+// Promises records the positions that another node has acknowledged as durable, so that the
+// node can be refused if it restarts with less: it could vote twice, or elect a leader that
+// lacks committed entries. The zero value is ready, and safe for concurrent use.
 type Promises struct {
 	mu   sync.Mutex
 	made map[record.ShardID]Position
 }
 
-// Note takes in a message of that node.
+// Note records the position that a message from the node acknowledges.
 func (p *Promises) Note(m *Message) {
 	kind := m.Raft.GetType()
 	if kind != raftpb.MsgAppResp && kind != raftpb.MsgVoteResp || m.Raft.GetReject() {
@@ -60,8 +60,8 @@ func (p *Promises) Note(m *Message) {
 	}
 }
 
-// Kept reports whether a process that has recovered these positions has all that was
-// noted before it started. A log is cut short only in a later term.
+// Kept reports whether the positions that a restarted node has recovered cover everything it
+// acknowledged before. A shorter log is valid only in a later term.
 func (p *Promises) Kept(recovered map[record.ShardID]Position) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

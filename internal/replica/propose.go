@@ -23,16 +23,16 @@ import (
 // held, ahead of newer proposals.
 type leading struct {
 	isLeader bool // Raft says that this member leads
-	isReady  bool // and everything of earlier terms is applied
+	isReady  bool // it has also applied all entries of earlier terms
 	clock    LogClock
 
-	queue    []Proposal // from head on
+	queue    []Proposal // valid from index head
 	head     int
-	queued   int // bytes
-	waiting  int // proposals that are not answered
+	queued   int // bytes in queue
+	waiting  int // unanswered proposals
 	catching []catching
 	held     *batch
-	blocked  bool // Raft has dropped held; something must change first
+	blocked  bool // Raft dropped held; retried after the next state change
 	inFlight []*batch
 	flying   int // bytes in flight
 	stuck    int // ticks since an entry was applied, while some are in flight
@@ -42,8 +42,8 @@ type leading struct {
 	armed    bool
 	armedFor record.LogTime
 	tickDue  bool
-	ticked   record.LogTime // log time of the latest entry without proposals,
-	tickedAt time.Duration  // and monotonic time
+	ticked   record.LogTime // log time of the latest entry without proposals
+	tickedAt time.Duration  // monotonic time of that entry
 	onTimer  func()
 }
 
@@ -57,14 +57,14 @@ type catching struct {
 type batch struct {
 	proposals []Proposal
 	bytes     int
-	size      int  // of the entry
-	answered  bool // its callers were told that the outcome is unknown
-	written   bool // and applied
+	size      int  // encoded size of the entry
+	answered  bool // its proposals were answered with ErrUnknown
+	written   bool // the entry was written and applied
 
 	// Used only while Raft is bypassed.
 	index record.Index
-	data  []byte // the entry, from when it is durable on
-	body  []byte // memory of the loop's that is to be used again
+	data  []byte // the entry's bytes, valid once it is durable
+	body  []byte // the loop's buffer, to be reused
 	bulk  bool   // body is from the loop's pool
 	// The entry's parts in other buffers, and the chunk in which the store assembles it.
 	splices []store.Splice
@@ -137,8 +137,7 @@ func (g *Group) enqueue(p Proposal) {
 	g.waiting++
 }
 
-// CatchUp calls done once everything is answered that was proposed before. done must
-// not block.
+// CatchUp calls done once all earlier proposals have been answered. done must not block.
 func (g *Group) CatchUp(done func()) {
 	ok := g.loop.call(g, func() {
 		if g.waiting == 0 {
@@ -197,7 +196,7 @@ func (g *Group) propose() {
 	}
 }
 
-// mayPropose reports whether the window has room for what waits.
+// mayPropose reports whether the window has room for another entry.
 func (g *Group) mayPropose() bool {
 	t, flying := &g.host.tune, len(g.inFlight)
 	switch {
@@ -212,8 +211,8 @@ func (g *Group) mayPropose() bool {
 	}
 }
 
-// gather takes the next entry's proposals from the queue; an empty batch is a
-// tick; nil if there is nothing to do.
+// gather takes the next entry's proposals from the queue. It returns an empty batch for a tick,
+// and nil if there is nothing to propose.
 func (g *Group) gather() *batch {
 	if g.head == len(g.queue) && !g.tickDue {
 		return nil
@@ -237,8 +236,8 @@ func (g *Group) gather() *batch {
 	return b
 }
 
-// proposeBatch encodes an entry and gives it to Raft, or, alone, to the store;
-// false if Raft dropped it.
+// proposeBatch encodes an entry and passes it to Raft, or to the store while Raft is bypassed.
+// It returns false if Raft dropped the entry.
 func (g *Group) proposeBatch(b *batch) bool {
 	now, mono := g.logTime()
 	body := appendEntryHeader(g.newBody(b), now, g.clock.Holding())
@@ -366,9 +365,9 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 	return now, mono
 }
 
-// landed returns the proposals of the oldest entry in flight, which has been
-// committed. Its bytes are released before it is applied: what its apply causes to be
-// proposed would otherwise be refused because of it, and would be so on every retry.
+// landed removes and returns the batch of the oldest entry in flight, which has been committed.
+// Its bytes are released before it is applied: otherwise they could make the byte limit refuse
+// a proposal that Apply itself causes, on every retry.
 func (g *Group) landed() *batch {
 	if len(g.inFlight) == 0 {
 		return nil
@@ -418,7 +417,7 @@ func (g *Group) answer(b *batch, err error) {
 	g.passed(n)
 }
 
-// finish answers the proposals of a batch and keeps the batch for use again.
+// finish answers the proposals of a batch and recycles the batch.
 func (g *Group) finish(b *batch, err error) {
 	g.answer(b, err)
 	if b.chunk != nil {
@@ -442,7 +441,7 @@ func (g *Group) newBatch() *batch {
 	return &batch{}
 }
 
-// refuseWaiting answers everything that Raft has not accepted.
+// refuseWaiting fails all proposals that Raft has not accepted.
 func (g *Group) refuseWaiting(err error) {
 	if b := g.held; b != nil {
 		g.held = nil
@@ -488,7 +487,7 @@ func (g *Group) armDeadline() {
 	now, mono := g.logTime()
 	wait := time.Duration(min(deadline-now, maxDeadlineWait)) * time.Millisecond
 	if deadline <= g.ticked {
-		// The latest tick did not move it.
+		// The latest tick did not move the deadline.
 		wait = max(wait, g.tickedAt+minTickSpacing-mono)
 	}
 	if wait <= 0 {

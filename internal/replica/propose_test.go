@@ -76,7 +76,7 @@ func TestEntriesHaveABound(t *testing.T) {
 	if got := n.group().Applied() - before; got != 10 {
 		t.Fatalf("20 commands of 480 bytes became %d entries of 1000", got)
 	}
-	c.must(n.propose(100, 1, 5000)) // more than an entry gathers, but alone it goes
+	c.must(n.propose(100, 1, 5000)) // an oversized proposal gets its own entry
 }
 
 // TestProposalCausedByALargeOne proposes while an entry is applied that has used up the budget.
@@ -122,7 +122,7 @@ func TestBackPressureByBytes(t *testing.T) {
 }
 
 func TestDroppedProposalsGoFirst(t *testing.T) {
-	// Raft drops what exceeds its own limit: nothing commits meanwhile.
+	// Raft drops proposals beyond its own limit; nothing commits meanwhile.
 	c := newCluster(t, 5, 3, func(c *cluster) {
 		c.tune.uncommittedBytes, c.tune.entryBytes, c.tune.entriesInFlight, c.tune.worthBytes = 2000, 500, 1000, 1
 	})
@@ -145,8 +145,8 @@ func TestDroppedProposalsGoFirst(t *testing.T) {
 	inOrder(t, l.machine())
 }
 
-// TestDroppedProposalsAlone: a member alone has no ticks to try again at. Raft
-// counts the change of members, which is not applied yet.
+// A sole member gets no ticks on which to retry a dropped entry. Raft drops it here because the
+// unapplied membership change uses up its limit.
 func TestDroppedProposalsAlone(t *testing.T) {
 	c := newCluster(t, 12, 1, func(c *cluster) { c.tune.uncommittedBytes = 1 })
 	n := c.leader()
@@ -423,8 +423,7 @@ func TestPostsRunInOrder(t *testing.T) {
 	}
 }
 
-// TestCatchUp waits for what was proposed before, whatever becomes of it, and for
-// nothing else.
+// CatchUp waits for all earlier proposals, whatever their outcome, and for nothing else.
 func TestCatchUp(t *testing.T) {
 	c := newCluster(t, 1, 1, func(c *cluster) { c.tune.groupBytes = 10_000 })
 	n := c.leader()

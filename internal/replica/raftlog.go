@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// errLogShort: the node would vote on a log that it no longer holds.
+// errLogShort prevents a node from voting on the basis of a log that it no longer holds.
 var errLogShort = errors.New("the log does not reach its checkpoint")
 
 // raftLog implements raft.Storage over the store. The group's loop owns it.
@@ -22,19 +22,18 @@ type raftLog struct {
 	group   record.ShardID
 	storage storage
 	log     entryLog
-	applied *atomic.Uint64 // the group's
+	applied *atomic.Uint64 // the group's applied index
 
-	// hard and conf are what Raft starts from.
+	// hard and conf are Raft's initial state.
 	hard *raftpb.HardState
 	conf *raftpb.ConfState
 
-	// recent are the entries that were appended and not yet applied: what Raft
-	// is about to ask for, in the form it wants.
+	// recent caches the appended but unapplied entries, which Raft is about to read, in Raft's
+	// format.
 	recent []*raftpb.Entry
 }
 
-// openLog reads where the group stands: its checkpoint, and a hard state that
-// reaches at least as far.
+// openLog reads the group's checkpoint, and a hard state that is at least as recent.
 func openLog(g record.ShardID, s storage) (l *raftLog, applied record.Index, m cutMeta, err error) {
 	l = &raftLog{group: g, storage: s, log: s.log(g)}
 	applied, _, conf, ok := s.Applied(g)
@@ -54,14 +53,14 @@ func openLog(g record.ShardID, s storage) (l *raftLog, applied record.Index, m c
 	}
 	hard := l.log.HardState()
 	if hard.Term < lastTerm {
-		// The entry was written and the hard state beside it was torn off: no
-		// vote was cast in that term yet.
+		// A crash kept the entry but lost the hard state written with it: no vote was cast in
+		// that term yet.
 		hard.Term, hard.Vote = lastTerm, 0
 	}
 	if fault.On(fault.ForgetVote) {
 		hard.Vote = 0
 	}
-	// A commit index above the log's end was torn off its entries likewise.
+	// Similarly, a crash may have kept a commit index but lost its entries.
 	hard.Commit = min(max(hard.Commit, applied), last)
 	l.hard, l.conf = hardState(hard), m.conf
 	return l, applied, m, nil
@@ -73,7 +72,7 @@ func hardState(h store.HardState) *raftpb.HardState {
 	}
 }
 
-// keep remembers entries on their way into the store.
+// keep caches entries that are being written to the store.
 func (l *raftLog) keep(ents []*raftpb.Entry) {
 	if len(l.recent) > 0 {
 		first, from := l.recent[0].GetIndex(), ents[0].GetIndex()
@@ -97,7 +96,7 @@ func (l *raftLog) forget(i uint64) {
 	l.recent = l.recent[n:]
 }
 
-// end returns the index of the last entry, including those on their way into the store.
+// end returns the index of the last entry, including entries that are still being written.
 func (l *raftLog) end() record.Index {
 	if n := len(l.recent); n > 0 {
 		return record.Index(l.recent[n-1].GetIndex())
@@ -171,8 +170,8 @@ func (l *raftLog) LastIndex() (uint64, error) { return uint64(l.log.LastIndex())
 // FirstIndex implements raft.Storage.
 func (l *raftLog) FirstIndex() (uint64, error) { return uint64(l.log.FirstIndex()), nil }
 
-// Snapshot implements raft.Storage: the durable checkpoint, without its pages
-// and data, which travel ahead of it (snapshot.go).
+// Snapshot implements raft.Storage. It describes the durable checkpoint; pages and data are
+// transferred separately (snapfetch.go).
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	i, t, conf, ok := l.storage.Applied(l.group)
 	if !ok || i == 0 {
@@ -187,13 +186,13 @@ func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	}}, nil
 }
 
-// storageError is what Raft panics with when the store cannot be read.
+// storageError is Raft's panic value when the store cannot be read.
 type storageError struct{ err error }
 
 func (e *storageError) Error() string { return e.err.Error() }
 func (e *storageError) Unwrap() error { return e.err }
 
-// raftError turns an error of the store into what Raft expects.
+// raftError converts a store error into the error that Raft expects.
 func raftError(err error, doing string) error {
 	switch {
 	case errors.Is(err, store.ErrCompacted):

@@ -20,19 +20,18 @@ var (
 	fromSeed = flag.Uint64("seed", 1, "the first seed of TestRandom")
 )
 
-// TestRandom lets chance decide about the network, the disks, crashes and
-// leaders, and holds the outcome against what was promised: every command is
-// answered exactly once; one that succeeded is in the log once, where its
-// answer said; one that was refused is not; commands of one caller keep their
-// order; all members apply the same; and their records agree.
+// TestRandom injects random network faults, disk faults, crashes and leader changes, and checks
+// the guarantees: every command is answered exactly once; a successful command is in the log
+// once, at the reported position; a refused command is not; one caller's commands keep their
+// order; and all members apply the same entries and hold the same records.
 func TestRandom(t *testing.T) {
 	for seed := *fromSeed; seed < *fromSeed+few(*seeds); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { (&storm{}).run(t, seed) })
 	}
 }
 
-// few is n, or one seed in a short run: under the race detector a run takes ten
-// times as long and, in its one goroutine, shows nothing new.
+// few returns n, or 1 under -short: the race detector makes a run ten times slower and finds
+// nothing in a single goroutine.
 func few(n int) uint64 {
 	if testing.Short() {
 		return min(uint64(n), 1)
@@ -47,8 +46,7 @@ func TestRandomOverDisks(t *testing.T) {
 	}
 }
 
-// TestASeedAlwaysTellsTheSame holds two runs of a seed against each other: the
-// host must leave nothing to chance but what the seed decides.
+// Two runs with the same seed are identical: the host has no other source of randomness.
 func TestASeedAlwaysTellsTheSame(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -64,13 +62,13 @@ func TestASeedAlwaysTellsTheSame(t *testing.T) {
 	}
 }
 
-// storm is one run.
+// storm is one randomized run.
 type storm struct {
 	*cluster
 	disks   bool
 	dice    *rand.Rand
 	nextID  uint64
-	callers map[string][]*command // by node and life, in the order of the calls
+	callers map[string][]*command // by node and incarnation, in call order
 	loss    float64
 	slowest time.Duration
 	answers map[string]int
@@ -112,8 +110,8 @@ func (s *storm) run(t *testing.T, seed uint64) {
 	s.judge()
 }
 
-// act does one thing by chance: mostly a call; a fault, usually only while a
-// majority stays well; or a repair.
+// act performs one random action: usually a call, otherwise a fault (mostly only while a
+// majority stays healthy) or a repair.
 func (s *storm) act() {
 	n := s.nodes[s.order[s.dice.IntN(len(s.order))]]
 	switch k := s.dice.IntN(1000); {
@@ -141,7 +139,7 @@ func (s *storm) act() {
 	}
 }
 
-// wellWithout counts the members, but for n, that nothing ails.
+// wellWithout counts the healthy members other than n.
 func (s *storm) wellWithout(n *node) (well int) {
 	for _, o := range s.others(n) {
 		if !o.down && !o.paused && !o.slow && !slices.ContainsFunc(s.others(o), func(p *node) bool {
@@ -217,7 +215,7 @@ func (s *storm) calm() {
 
 // judge compares answers with the log.
 func (s *storm) judge() {
-	where := map[uint64]int{} // command to place in the log
+	where := map[uint64]int{} // command id to position in the log
 	at := map[uint64]appliedCommand{}
 	for _, i := range slices.Sorted(maps.Keys(s.history)) {
 		for _, a := range s.history[i] {

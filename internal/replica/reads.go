@@ -18,7 +18,7 @@ type reads struct {
 
 type read struct {
 	question uint64
-	index    record.Index // to be applied first; lastEntry until known
+	index    record.Index // must be applied first; lastEntry until known
 	age      int          // in ticks
 	done     func(error)
 }
@@ -47,7 +47,7 @@ func (g *Group) addRead(done func(error)) {
 	}
 }
 
-// ask has this step send a request.
+// ask schedules a read request for this step.
 func (r *reads) ask() {
 	if !r.fresh {
 		r.asked++
@@ -76,8 +76,8 @@ func (g *Group) askReads() {
 	g.node.ReadIndex(binary.LittleEndian.AppendUint64(nil, g.reads.asked))
 }
 
-// states takes the majority's answers. An answer is valid for every read that began before its
-// request was sent.
+// states handles Raft's read index results. A result is valid for every read that began before
+// its request was sent.
 func (r *reads) states(states []raft.ReadState) {
 	for _, s := range states {
 		if len(s.RequestCtx) != 8 {
@@ -92,7 +92,7 @@ func (r *reads) states(states []raft.ReadState) {
 	}
 }
 
-// answer calls those whose index has been applied.
+// answer completes the reads whose index has been applied.
 func (r *reads) answer(applied record.Index) {
 	if len(r.waiting) > 0 {
 		r.drop(nil, func(w *read) bool { return w.index <= applied })
@@ -112,7 +112,7 @@ func (g *Group) tickReads() {
 	})
 }
 
-// end answers all that wait.
+// end fails all pending reads with err.
 func (r *reads) end(err error) {
 	r.fresh = false
 	r.drop(err, func(*read) bool { return true })

@@ -154,7 +154,8 @@ func TestReadIndexOfASoleVoter(t *testing.T) {
 	}
 }
 
-// TestReadIndexIsRepeated loses the first request, as a connection does that the leader has closed.
+// TestReadIndexIsRepeated drops the first request, as happens on a connection that the leader
+// has closed.
 func TestReadIndexIsRepeated(t *testing.T) {
 	c := newCluster(t, 25, 3)
 	f := c.others(c.leader())[0]

@@ -84,12 +84,11 @@ func (g *Group) takeOver() {
 	g.sm.LeaderChanged(true, g.lead, g.term)
 }
 
-// storeAppend queues what Raft wants to be durable. It returns the responses
-// that need not wait for any write.
+// storeAppend queues the entries and hard state that Raft wants persisted. It returns the
+// responses that need not wait for any write.
 //
-// A commit index that moves alone is not worth a write: it goes with the next
-// one. (A restart finds it again through the other members, or, alone, by
-// leading.)
+// A change of only the commit index is deferred to the next write. After a restart the member
+// relearns it from the other members or, if it is alone, by becoming leader.
 func (g *Group) storeAppend(m *raftpb.Message) (now []*raftpb.Message, err error) {
 	if m.GetSnapshot() != nil {
 		return nil, &raftPanic{"a snapshot was accepted that this member does not hold"}
@@ -187,9 +186,8 @@ func (g *Group) apply(e *raftpb.Entry) error {
 	return nil
 }
 
-// applyProposals applies an entry that a leader's state machine encoded. Of
-// this member's own term as leader, such entries are exactly those in flight,
-// in order.
+// applyProposals applies an entry that a leader's state machine encoded. In a term that this
+// member leads, such entries are exactly the entries in flight, in order.
 func (g *Group) applyProposals(i record.Index, t record.Term, data []byte) error {
 	now, hold, body, err := parseEntry(data)
 	if err != nil {

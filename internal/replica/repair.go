@@ -16,8 +16,8 @@ import (
 // other members. It takes effect once this node's checkpoint covers all that its sources had
 // applied, because they may have deleted, compacted or settled records up to there.
 
-// RepairOptions says what repairs need to know of the layers above. Any goroutine may call
-// the functions.
+// RepairOptions holds the callbacks that repairs need from the layers above. Any goroutine may
+// call the functions.
 type RepairOptions struct {
 	// GroupOf returns the group that a partition belongs to; false if it is not known.
 	GroupOf func(record.PartitionID) (record.ShardID, bool)
@@ -54,10 +54,11 @@ type repairJob struct {
 	g    *Group
 	bad  store.DamagedRange
 	into *store.Repair
-	left Range // what is still to be copied
+	left Range // the range still to be copied
 
-	// twin is set while the job asks for one batch of a compacted partition. Only the very batch
-	// that was damaged is accepted, so the result is this member's own copy and not a mix.
+	// twin is set while the job requests one batch of a compacted partition. Only an exact copy
+	// of the damaged batch is accepted, so that data from different compaction passes is not
+	// mixed.
 	twin *store.DamagedBatch
 	// whole is set once the range was widened. All of it must then come from the current source,
 	// within one compaction epoch, which is 0 until the first answer.
@@ -188,7 +189,8 @@ func (r *repairer) sources(g *Group) []record.NodeID {
 	return slices.DeleteFunc(append(voters, learners...), func(n record.NodeID) bool { return n == r.host.node })
 }
 
-// copyLocal copies the next records from this node's store, or turns to another member.
+// copyLocal copies the next records from this node's store, or switches to another member if
+// they are damaged.
 func (r *repairer) copyLocal(j *repairJob) {
 	if r.job != j {
 		return
@@ -233,8 +235,8 @@ func (j *repairJob) widen() {
 	j.whole, j.epoch, j.twin = true, 0, nil
 }
 
-// ask requests the next records from the current source. If the node has used up its rate,
-// a later tick does.
+// ask requests the next records from the current source. If the node's rate limit is used up, a
+// later tick sends the request.
 func (r *repairer) ask(j *repairJob) {
 	sources := r.sources(j.g)
 	if j.twin != nil && j.refusals >= len(sources) { // the others have compacted that batch
@@ -252,7 +254,7 @@ func (r *repairer) ask(j *repairJob) {
 	}
 }
 
-// refused turns to the next source, with the next tick.
+// refused switches to the next source, which the next tick asks.
 func (r *repairer) refused(j *repairJob) {
 	j.turn, j.refusals, j.asked = j.turn+1, j.refusals+1, false
 	if j.whole {
@@ -264,7 +266,7 @@ func (r *repairer) refused(j *repairJob) {
 func (r *repairer) take(g *Group, from record.NodeID, m *SnapshotMessage) {
 	j, sources := r.job, r.sources(g)
 	if j == nil || j.g != g || !j.fetching || m.Range.Partition != j.left.Partition || m.From != j.wanted().From || len(sources) == 0 {
-		return // late or doubled
+		return // late or duplicate
 	}
 	current := from == sources[j.turn%len(sources)]
 	good := !m.Last && m.check(j.wanted()) == nil && (j.twin == nil || j.twin.Matches(m.Body))
@@ -372,7 +374,7 @@ func (r *repairer) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	p := m.Range.Partition
 	answer := &SnapshotMessage{Kind: SendRepair, From: m.From, Range: m.Range}
 	epoch := r.store.CompactionEpoch(p)
-	// Records that this member has not received yet must not pass for deleted ones.
+	// Records that this member has not received yet must not be reported as deleted.
 	_, next, err := r.store.Bounds(p)
 	if err == nil && next >= m.Range.Next {
 		_, err = g.readData(answer)

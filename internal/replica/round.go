@@ -11,14 +11,14 @@ import "github.com/polylog-mq/polylog/internal/lib/clock"
 //
 // Only Host.Run uses rounds; Step does not.
 type round struct {
-	// open: entries are applied and their callers answered, but nothing is
+	// While open is set, entries are applied and their callers answered, but nothing is
 	// proposed.
 	open     bool
-	answered int // proposals, since the latest trial was considered
+	answered int // proposals answered since the last call of try
 	full     chan struct{}
 	timer    clock.Timer
-	skip     int // commits to leave out before the next trial
-	skipped  int // how many those were the last time
+	skip     int // commits to skip before the next round
+	skipped  int // the previous value of skip, for backoff
 }
 
 // try opens a round if the last commit answered enough callers to gain from it, but not
@@ -37,7 +37,7 @@ func (r *round) try() bool {
 	return true
 }
 
-// filled notes how a round went.
+// filled updates the backoff according to whether a round filled in time.
 func (r *round) filled(yes bool) {
 	if yes {
 		r.skip, r.skipped = 0, 0
@@ -66,7 +66,7 @@ func (l *loop) stepRound() bool {
 // reports whether at least half of them are.
 func (l *loop) await(n int) bool {
 	select {
-	case <-l.round.full: // of a timer that was late
+	case <-l.round.full: // stale signal from a late timer
 	default:
 	}
 	l.inbox.Lock()

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
-// TestRoundWaitsForThoseWhoAreQuick: a trial that is not filled makes the next
-// ones rare, one that is makes them the rule; few callers and many are left alone.
+// A round that does not fill makes rounds rarer, and one that fills resets the backoff. Very
+// few or very many callers get no rounds.
 func TestRoundWaitsForThoseWhoAreQuick(t *testing.T) {
 	var r round
 	trials := func(answered, commits int) (n int) {
@@ -42,8 +42,8 @@ func TestRoundWaitsForThoseWhoAreQuick(t *testing.T) {
 	}
 }
 
-// TestRoundServesAllWithOneEntry: callers who ask again when they are answered
-// come to share every entry, and not every other one.
+// Callers that send again as soon as they are answered end up sharing every entry, not every
+// second one.
 func TestRoundServesAllWithOneEntry(t *testing.T) {
 	h, s := openRun(t, 1, 1)
 	defer func() {
@@ -76,7 +76,7 @@ func TestRoundServesAllWithOneEntry(t *testing.T) {
 	for range callers / 2 {
 		ask(nil)
 	}
-	h.stepAndFlush(l) // one half is on its way
+	h.stepAndFlush(l) // half of the callers are in flight
 	for range callers / 2 {
 		ask(nil)
 	}
@@ -88,7 +88,7 @@ func TestRoundServesAllWithOneEntry(t *testing.T) {
 	}
 }
 
-// TestAwait: as many as are wanted, or the time.
+// await returns when enough events have arrived or the time is up.
 func TestAwait(t *testing.T) {
 	v := clock.NewVirtual(time.Unix(0, 0))
 	h := &Host{clock: v, tune: defaultTuning()}

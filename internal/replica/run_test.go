@@ -12,9 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestRun lets goroutines drive a host over the real store, under load from
-// many callers, half of whom help, and stops it in the middle: everyone is
-// answered.
+// TestRun runs a host over the real store with many concurrent callers, half of which call
+// Help, and stops it under load. Every proposal is answered.
 func TestRun(t *testing.T) {
 	for _, loops := range []int{1, 2} {
 		h, s := openRun(t, loops, 5)
@@ -44,7 +43,7 @@ func TestRun(t *testing.T) {
 						if succeeded++; succeeded == 2000 {
 							close(enough)
 						}
-					case errors.Is(err, ErrNotLeader): // at the very beginning
+					case errors.Is(err, ErrNotLeader): // before the first election
 					case errors.Is(err, ErrStopped) || errors.Is(err, ErrUnknown):
 						refused++
 						mu.Unlock()
@@ -70,8 +69,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestLastCheckpoint: after it there is nothing that a restart would apply again, also if
-// another one was under way.
+// After Checkpoint a restart has nothing to replay, even if another checkpoint was in progress.
 func TestLastCheckpoint(t *testing.T) {
 	h, s := openRun(t, 2, 5)
 	ctx, stop := context.WithCancel(t.Context())
@@ -124,7 +122,7 @@ func (s idleStore) Flush() bool {
 	return wrote
 }
 
-// TestAnIdleLogIsFlushedOnceMore: it notes then up to where it is durable.
+// The extra flush of an idle log writes the WAL's durability mark.
 func TestAnIdleLogIsFlushedOnceMore(t *testing.T) {
 	for _, here := range []int{-1, 1 << 20} {
 		h, s := openRun(t, 1, 1)

@@ -14,42 +14,41 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// This file is the receiving side of a snapshot: the pages of a durable
-// checkpoint, then the data they count on as far as it is not here yet, then
-// all of it made durable at once, and only then is the snapshot's message
-// given to Raft. Until that moment this member is the one it was, with its old
-// log; afterwards it holds everything that the snapshot says. So it never
-// votes, counts or leads on data that it does not hold.
+// This file is the receiving side of a snapshot. The member fetches the pages of a durable
+// checkpoint, then the referenced records that it lacks, and makes all of it durable
+// atomically. Only then is the MsgSnap passed to Raft. Until that moment the member keeps its
+// old state and log, so it never votes, acknowledges or leads on the basis of data that it does
+// not hold.
 
-// incoming is a group's part in receiving a snapshot.
+// incoming is a group's state for receiving a snapshot.
 type incoming struct{ fetch *fetch }
 
-// fetch is a snapshot on its way here.
+// fetch is a snapshot that is being received.
 type fetch struct {
 	offer   *raftpb.Message // the latest MsgSnap
-	least   record.Index    // its index
-	applied record.Index    // what this member had applied when it last looked
+	least   record.Index    // the offer's index
+	applied record.Index    // this member's applied index at the last check
 	phase   fetchPhase
 
-	// into takes pages and data, as work. While adding, nothing more is asked for, so one
-	// message of a snapshot is in memory at a time.
+	// into receives pages and data on the work queue. While adding is set nothing more is
+	// requested, so only one snapshot message is in memory at a time.
 	into   importer
 	adding bool
 
-	// The pages are those of the checkpoint at, up to the key after.
+	// Pages have been received from the checkpoint with index at, up to the key in after.
 	at    record.Index
 	term  record.Term
 	conf  []byte
 	after []byte
 
-	// Data.
-	needed  []Range                      // what the pages count on
-	missing []Range                      // what is to be fetched, in order
-	got     map[record.PartitionID]Range // what was fetched, over all checkpoints
+	// Progress of fetching records.
+	needed  []Range                      // ranges that the pages reference
+	missing []Range                      // ranges still to fetch, in order
+	got     map[record.PartitionID]Range // ranges fetched, across all checkpoints
 
-	asked bool // a question is out,
-	ticks int  // for so long
-	turn  int  // whom to ask: advanced when somebody does not answer
+	asked bool // a request is unanswered
+	ticks int  // age of that request
+	turn  int  // selects the source; advanced on a timeout
 	age   int  // in ticks
 }
 
@@ -58,25 +57,26 @@ type fetchPhase uint8
 const (
 	fetchPages fetchPhase = iota
 	fetchData
-	// fetchWait: all is here; writes and a cut of the group must end first.
+	// fetchWait: everything has arrived; the group's pending writes and checkpoint must finish
+	// first.
 	fetchWait
-	// fetchCommit: it is being made durable. The group does nothing meanwhile.
+	// fetchCommit: the snapshot is being made durable. The group is paused meanwhile.
 	fetchCommit
 )
 
-// installing reports whether the group stands still because its store changes.
+// installing reports whether the group is paused while a snapshot is committed to the store.
 func (g *Group) installing() bool { return g.fetch != nil && g.fetch.phase == fetchCommit }
 
-// offered takes a leader's offer of a snapshot.
+// offered handles a leader's offer of a snapshot.
 func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	if m.GetTerm() < uint64(g.term) || g.isLeader {
 		return
 	}
 	index := record.Index(m.GetSnapshot().GetMetadata().GetIndex())
 	if index <= g.Applied() {
-		// The offer is late; the log goes on from here.
+		// The offer is stale; log replication can continue from here.
 		if g.writing > 0 {
-			return // the answer promises that its term is durable (Promises); the offer is repeated
+			return // a response would claim that its term is durable (Promises); the offer is repeated
 		}
 		g.host.send(from, Message{Group: g.id, Raft: &raftpb.Message{
 			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(g.self)), To: new(m.GetFrom()),
@@ -104,10 +104,9 @@ func (g *Group) offered(from record.NodeID, m *raftpb.Message) {
 	}
 }
 
-// logHolds reports whether the log has the entry that a snapshot ends with, and so
-// all that are in it. Such a snapshot must not be installed: what follows in the
-// log may have been acknowledged, and would be gone. Raft only learns from it that
-// so much is committed.
+// logHolds reports whether the log has a snapshot's last entry, and therefore all of its
+// entries. Such a snapshot must not be installed, because that would discard later entries that
+// may have been acknowledged. Raft only takes the commit index from it.
 func (g *Group) logHolds(i record.Index, t record.Term) bool {
 	last, err := g.log.LastIndex()
 	if err != nil || uint64(i) > last {
@@ -117,14 +116,13 @@ func (g *Group) logHolds(i record.Index, t record.Term) bool {
 	return err == nil && record.Term(term) == t
 }
 
-// restart begins with the pages again; data that is here stays.
+// restart fetches the pages from the beginning; records already fetched are kept.
 func (f *fetch) restart() {
 	f.phase, f.asked, f.turn = fetchPages, false, 0
 	f.at, f.after, f.needed, f.missing = 0, nil, nil, nil
 }
 
-// abandonFetch forgets a snapshot on its way. Once it is being made durable
-// there is no way back.
+// abandonFetch cancels the fetch, unless the snapshot is already being made durable.
 func (g *Group) abandonFetch() {
 	if f := g.fetch; f != nil && f.phase != fetchCommit {
 		g.fetch = nil
@@ -132,16 +130,16 @@ func (g *Group) abandonFetch() {
 	}
 }
 
-// refetch looks at the offer anew: what was fetched does not fit what is here.
+// refetch starts over with the same offer, because the fetched data conflicts with the local
+// data.
 func (g *Group) refetch() {
 	offer := g.fetch.offer
 	g.abandonFetch()
 	g.offered(MemberID(offer.GetFrom()).Node(), offer)
 }
 
-// tickFetch keeps the fetching going, and begins it, a little after the offer: a
-// member that has just started learns meanwhile how much of its log is
-// committed.
+// tickFetch starts and retries the fetch. It starts shortly after the offer, so that a member
+// that has just restarted first learns how much of its log is committed.
 func (g *Group) tickFetch() {
 	f := g.fetch
 	if f == nil {
@@ -162,9 +160,9 @@ func (g *Group) tickFetch() {
 	g.askSnapshot()
 }
 
-// stillFits looks at what is here anew, since entries were applied meanwhile.
-// It reports false if that ends this fetch: leadership came with them, the log
-// has caught up, or they brought records that were fetched too.
+// stillFits rechecks the fetch after entries were applied. It reports false if that ends this
+// fetch: this member became leader, the log has caught up, or the entries contained records
+// that were also fetched.
 func (g *Group) stillFits() bool {
 	f := g.fetch
 	f.applied = g.Applied()
@@ -187,8 +185,7 @@ func (g *Group) stillFits() bool {
 	return fits
 }
 
-// fetchSource returns whom to ask: the leader first, then the other members in
-// turn.
+// fetchSource returns the node to ask: the leader first, then the other members in turn.
 func (g *Group) fetchSource(turn int) record.NodeID {
 	sources := []record.NodeID{g.lead}
 	if g.lead == 0 {
@@ -202,7 +199,7 @@ func (g *Group) fetchSource(turn int) record.NodeID {
 	return sources[turn%len(sources)]
 }
 
-// askSnapshot asks for what is needed next.
+// askSnapshot requests the next pages or records.
 func (g *Group) askSnapshot() {
 	f := g.fetch
 	if f.asked || f.adding || !g.host.moves.ready(g.host.clock.Mono()) {
@@ -221,18 +218,18 @@ func (g *Group) askSnapshot() {
 	g.host.send(g.fetchSource(f.turn), Message{Group: g.id, Snapshot: m})
 }
 
-// takePages takes pages of a checkpoint and has them written.
+// takePages handles a SendPages and schedules the write.
 func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 	f := g.fetch
 	if f == nil || f.phase != fetchPages || f.adding || m.At < f.least {
 		return
 	}
 	if m.At != f.at && len(m.After) == 0 {
-		// Another checkpoint than before.
+		// The sender has switched to another checkpoint.
 		f.at, f.term, f.conf, f.after = m.At, m.Term, m.Conf, nil
 	}
 	if m.At != f.at || !bytes.Equal(m.After, f.after) {
-		return // late or doubled
+		return // late or duplicate
 	}
 	f.asked = false
 	if sumPages(m.Pages) != m.Sum {
@@ -243,7 +240,7 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 	g.host.moves.spent((&Message{Snapshot: m}).Size())
 	g.host.work.add(func() {
 		if len(m.After) == 0 {
-			f.into.DropPages() // of another checkpoint
+			f.into.DropPages() // they belong to another checkpoint
 		}
 		err := f.into.AddPages(m.Pages)
 		var needed []Range
@@ -255,8 +252,8 @@ func (g *Group) takePages(from record.NodeID, m *SnapshotMessage) {
 	})
 }
 
-// addedPages goes on after pages were written. After the last ones, needed and err are
-// what the state machine has made of them.
+// addedPages continues the fetch after pages were written. After the last pages, needed and err
+// are the results of StateMachine.SnapshotRanges.
 func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Range, err error) {
 	f := g.fetch
 	g.host.fetched.Add(uint64((&Message{Snapshot: m}).Size()))
@@ -285,14 +282,15 @@ var (
 	errCutGap = errors.New("the snapshot does not say who the members are")
 )
 
-// badPart notes that a member sent something useless; another is asked next.
+// badPart logs an invalid part of a snapshot and switches to another source.
 func (g *Group) badPart(from record.NodeID, err error) {
 	g.host.logger.Error("part of a snapshot is refused", "group", uint32(g.id), "from", uint64(from), "err", err)
 	g.fetch.asked = false
 	g.fetch.turn++
 }
 
-// findMissing compares what the state counts on with what is here.
+// findMissing computes which of the records that the snapshot references are not stored
+// locally.
 func (g *Group) findMissing() error {
 	f := g.fetch
 	if _, err := parseCutMeta(f.conf); err != nil {
@@ -315,7 +313,7 @@ func (g *Group) findMissing() error {
 	return nil
 }
 
-// takeData takes records of a partition and has them written.
+// takeData handles a SendData and schedules the write.
 func (g *Group) takeData(from record.NodeID, m *SnapshotMessage) {
 	f := g.fetch
 	if f == nil || f.phase != fetchData || f.adding || len(f.missing) == 0 || m.At != f.at ||
@@ -337,8 +335,8 @@ func (g *Group) takeData(from record.NodeID, m *SnapshotMessage) {
 	})
 }
 
-// fetchWork goes on, on the loop, after work for a fetch. An error that leaves
-// the store alive means that the fetch has to begin anew.
+// fetchWork continues a fetch on the loop after a background job. An error that is not fatal to
+// the store restarts the fetch.
 func (g *Group) fetchWork(f *fetch, err error, then func()) {
 	if errors.Is(err, store.ErrDead) {
 		g.host.fail(fmt.Errorf("storing a snapshot of group %d: %w", g.id, err))
@@ -357,7 +355,7 @@ func (g *Group) fetchWork(f *fetch, err error, then func()) {
 	})
 }
 
-// check holds what came against what was asked for.
+// check validates received records against the requested range.
 func (m *SnapshotMessage) check(want Range) error {
 	if crc32.Checksum(m.Body, castagnoli) != m.Sum {
 		return errSum
@@ -389,7 +387,7 @@ func (m *SnapshotMessage) check(want Range) error {
 	return nil
 }
 
-// added goes on after records were written.
+// added continues the fetch after records were written.
 func (g *Group) added(m *SnapshotMessage) {
 	f := g.fetch
 	f.adding = false
@@ -411,8 +409,8 @@ func (g *Group) added(m *SnapshotMessage) {
 	g.askSnapshot()
 }
 
-// tryInstall makes a complete snapshot durable once nothing of the group is on
-// its way to the store. It is called when Raft has nothing to say.
+// tryInstall makes a complete snapshot durable once the group has no writes in flight. It is
+// called when Raft has no Ready pending.
 func (g *Group) tryInstall() {
 	f := g.fetch
 	if f == nil || f.phase != fetchWait || g.writing > 0 || g.cut.pending || f.applied != g.Applied() {
@@ -424,7 +422,7 @@ func (g *Group) tryInstall() {
 		return
 	}
 	conf, err := asSelf(f.conf, g.self)
-	if err != nil { // findMissing has looked at it
+	if err != nil { // findMissing has already validated f.conf
 		g.refetch()
 		return
 	}
@@ -434,8 +432,8 @@ func (g *Group) tryInstall() {
 	g.host.work.add(func() { g.fetchWork(f, f.into.Commit(cut), g.install) })
 }
 
-// install goes on from the snapshot that the store now holds, as after a
-// restart, and gives Raft the message that offered it.
+// install restarts the group from the snapshot that the store now holds, and passes the MsgSnap
+// to Raft.
 func (g *Group) install() {
 	f := g.fetch
 	g.fetch = nil
@@ -449,12 +447,12 @@ func (g *Group) install() {
 	g.stepRaft(f.offer)
 }
 
-// pace bounds how much all groups of a node fetch in a second.
+// pace limits the combined rate at which a node's groups fetch data.
 type pace struct {
 	rate int64 // bytes per second
 
 	mu   sync.Mutex
-	left int64 // bytes that may be fetched, less than 0 if too many were
+	left int64 // remaining budget in bytes; negative if overdrawn
 	at   time.Duration
 }
 

@@ -18,10 +18,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// This file is the sending side of a snapshot. A leader that has no log left
-// for a member offers it the durable checkpoint, by Raft's MsgSnap; the
-// member's host keeps that message back and asks for pages and data. Answering
-// reads the disk, so it is done as work, off the loops.
+// This file is the sending side of a snapshot. A leader that has compacted the entries that a
+// member needs offers it the durable checkpoint with Raft's MsgSnap; the member's host holds
+// that message back and requests pages and data. Answering reads the disk, so it runs on the
+// work queue, not on the loops.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -82,7 +82,7 @@ func (g *Group) snapshotting(id MemberID) (yes bool) {
 	return yes
 }
 
-// receiveSnapshot takes a message about a snapshot.
+// receiveSnapshot dispatches a SnapshotMessage by kind.
 func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 	switch m.Kind {
 	case WantPages:
@@ -112,7 +112,7 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 // index. The host's work queue owns them.
 type pageSessions struct {
 	open  []*pageSession // least recently used first
-	count atomic.Int32   // of open
+	count atomic.Int32   // len(open)
 }
 
 type pageSession struct {
@@ -128,8 +128,8 @@ type pageSession struct {
 	used  time.Duration
 }
 
-// serve answers a WantPages. Work is done one piece at a time, so no checkpoint
-// is written between asking the store for its index and opening its pages.
+// serve answers a WantPages. The work queue runs one job at a time, so no checkpoint is written
+// between asking the store for its index and opening its pages.
 func (s *pageSessions) serve(g *Group, to record.NodeID, m *SnapshotMessage) {
 	mono := g.host.clock.Mono()
 	p := s.find(g.id, to, m)
@@ -231,7 +231,7 @@ func openPages(g *Group, to record.NodeID, m *SnapshotMessage) *pageSession {
 
 var errStopPages = errors.New("no more pages are wanted")
 
-// fill takes the next pages into an answer, up to about limit bytes.
+// fill adds the next pages to an answer, up to about limit bytes.
 func (p *pageSession) fill(m *SnapshotMessage, limit int) error {
 	for size := 0; ; {
 		if p.ahead == nil {
@@ -283,8 +283,8 @@ func (g *Group) cannotServe(to record.NodeID, err error) {
 	}
 }
 
-// readData reads what follows m.From within m.Range, as much as fits and is intact. If the
-// first batch fails its checksum, that batch is returned with the error.
+// readData reads the intact records of m.Range from m.From on, as many as fit in a message. If
+// the first batch fails its checksum, that batch is returned with the error.
 func (g *Group) readData(m *SnapshotMessage) (damaged store.DamagedBatch, err error) {
 	p, until := m.Range.Partition, m.Range.Next
 	first, next, err := g.host.store.Bounds(p)
@@ -328,7 +328,7 @@ func split(buffers [][]byte, n int) (first, rest [][]byte) {
 	return first, buffers
 }
 
-// addRun adds the part of a run that was read: it becomes a run of its own.
+// addRun adds the part of a run that was read, as a separate run.
 func (m *SnapshotMessage) addRun(run store.Run, buffers [][]byte) error {
 	pos := len(m.Body)
 	for _, b := range buffers {

@@ -62,9 +62,9 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 	c.sameData()
 }
 
-// TestASnapshotTakesNothingAcknowledged offers a member a snapshot of what it has
-// in its log, with more behind it, and does not know to be committed: as the offer
-// comes, or by the time it has fetched it.
+// A member is offered a snapshot whose entries it already has, followed by more, without
+// knowing that they are committed. It must keep its log, whether the entries arrive before the
+// offer or during the fetch.
 func TestASnapshotTakesNothingAcknowledged(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		c := newCluster(t, 5, 3)
@@ -120,9 +120,9 @@ func TestASnapshotTakesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// lag returns a cluster whose member f is down and needs a snapshot of many
-// messages: 60 entries of about 200 kB. A short run is without them: the race
-// detector takes ten times as long over so many bytes, and one goroutine moves them.
+// lag returns a cluster whose member f is down and needs a snapshot of many messages: 60
+// entries of about 200 kB. It skips the test under -short: the race detector is ten times
+// slower on this much data, and only one goroutine is involved.
 func lag(t *testing.T, seed uint64) (c *cluster, l, f *node) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -155,8 +155,8 @@ func TestSnapshotSurvivesLossAndDoubling(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsResumed changes the leader, and the checkpoint that is being
-// fetched, half-way: what was fetched is not fetched again.
+// TestSnapshotIsResumed changes the leader and the checkpoint halfway through a fetch. No data
+// is fetched twice.
 func TestSnapshotIsResumed(t *testing.T) {
 	c, l, f := lag(t, 60)
 	parts, stopped := 0, false
@@ -216,7 +216,7 @@ func TestSnapshotDataComesFromAnyMember(t *testing.T) {
 	}
 }
 
-// TestAMemberThatLagsServesNoData: it would say that there is none.
+// A lagging member serves no data, because it would report missing records as deleted.
 func TestAMemberThatLagsServesNoData(t *testing.T) {
 	c := newCluster(t, 65, 3)
 	l := c.leader()
@@ -237,8 +237,7 @@ func TestAMemberThatLagsServesNoData(t *testing.T) {
 	}
 }
 
-// TestInstallWaitsForWrites completes a snapshot while a write of the group is
-// on its way to the disk.
+// TestInstallWaitsForWrites completes a snapshot while the group has a write in flight.
 func TestInstallWaitsForWrites(t *testing.T) {
 	c, l, f := lag(t, 66)
 	f.start()
@@ -269,12 +268,12 @@ func TestDamagedPartsOfASnapshotAreRefused(t *testing.T) {
 		case bad.Kind == SendPages:
 			bad.Pages = slices.Clone(bad.Pages)
 			bad.Pages[0].Value = append([]byte{1}, bad.Pages[0].Value[1:]...)
-		case spoiled[SendData] == 1: // the end is missing, but for the checksum
+		case spoiled[SendData] == 1: // truncated, with a matching checksum
 			bad.Body = bad.Body[:len(bad.Body)-1]
 			bad.Sum = crc32.Checksum(bad.Body, castagnoli)
 		case spoiled[SendData] == 2: // more than was asked for
 			bad.Range.Next += 1000
-		case spoiled[SendData] == 3: // an epoch, which a batch's own checksum leaves out
+		case spoiled[SendData] == 3: // a wrong epoch, which the batch's own checksum does not cover
 			bad.Body = bytes.Clone(bad.Body)
 			bad.Body[12] ^= 1
 		default: // damage, and a checksum that was computed over it
@@ -308,9 +307,8 @@ func TestTrimmedRecordsAreNotWaitedFor(t *testing.T) {
 	}
 }
 
-// TestNoVoteOnDataNotHeld stops the data on its way: until it is here, the
-// member's Raft stays where it was, and it can neither lead nor make anyone
-// lead who needs it to hold the data.
+// While a snapshot's records are held up, the member's Raft state does not advance. The member
+// can neither lead nor help elect a leader that relies on it holding the data.
 func TestNoVoteOnDataNotHeld(t *testing.T) {
 	c, l, f := lag(t, 64)
 	stopped := true
@@ -327,8 +325,7 @@ func TestNoVoteOnDataNotHeld(t *testing.T) {
 	if c.seen["MsgSnap"] == 0 {
 		t.Fatal("no snapshot was offered")
 	}
-	// With the third member gone nothing can be committed: this one counts for
-	// nothing.
+	// Without the third member nothing can commit: the fetching member acknowledges nothing.
 	for _, n := range c.others(l) {
 		if n != f {
 			n.crash()
@@ -355,8 +352,7 @@ func TestNoVoteOnDataNotHeld(t *testing.T) {
 	c.sameData()
 }
 
-// TestInstallWaitsForACut completes a snapshot while a checkpoint that knows
-// less is on its way to the disk.
+// TestInstallWaitsForACut completes a snapshot while an older checkpoint is being written.
 func TestInstallWaitsForACut(t *testing.T) {
 	c, _, f := lag(t, 69)
 	f.start()
@@ -378,9 +374,8 @@ func TestInstallWaitsForACut(t *testing.T) {
 	c.sameData()
 }
 
-// TestEntriesThatComeDuringASnapshot applies the end of the member's own log,
-// with records of partitions that are being fetched: what was fetched of them
-// does not fit any more.
+// The member applies the end of its own log during a fetch. The entries add records to
+// partitions that are being fetched, which invalidates the fetched records.
 func TestEntriesThatComeDuringASnapshot(t *testing.T) {
 	c := newCluster(t, 68, 3, smallLogs)
 	l := c.leader()
@@ -448,9 +443,8 @@ func TestCheckpointsDuringASnapshot(t *testing.T) {
 	}
 }
 
-// TestPagesOfOneCheckpoint sends one page at a time while checkpoints go on: all
-// pages are of the first one, until a message is lost and the other has to
-// begin anew.
+// TestPagesOfOneCheckpoint sends one page at a time while new checkpoints are taken. All pages
+// come from the first checkpoint, unless a message is lost and the receiver starts over.
 func TestPagesOfOneCheckpoint(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		c, l, f := lag(t, 97)
@@ -535,7 +529,7 @@ func TestMoveRateIsPerNode(t *testing.T) {
 	}
 }
 
-// TestALaterOfferWhilePagesAreWritten: the pages under way belong to no snapshot any more.
+// A later offer invalidates the pages that are being written.
 func TestALaterOfferWhilePagesAreWritten(t *testing.T) {
 	c, _, f := lag(t, 99)
 	c.drop = func(from, to record.NodeID, m Message) bool {

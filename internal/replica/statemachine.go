@@ -8,12 +8,11 @@ import (
 // StateMachine interprets a group's entries. Its methods run on the group's loop, one
 // at a time, and must not block.
 type StateMachine interface {
-	// Encode appends to dst the body of one entry that holds the commands of
-	// batch, in order, and maybe some of its own. It is called on the leader
-	// only; now is the log time that Apply will see. An empty batch is a tick:
-	// NextDeadline has passed. It is called again for the same batch if Raft
-	// dropped the entry. dst is reused once the entry is proposed: nothing may
-	// keep it.
+	// Encode appends to dst the body of one entry that holds the commands of batch, in order,
+	// and possibly commands that the state machine adds. It is called on the leader only; now
+	// is the log time that Apply will see. An empty batch is a tick: NextDeadline has passed.
+	// It is called again for the same batch if Raft dropped the entry. dst is reused once the
+	// entry is proposed and must not be retained.
 	Encode(dst []byte, now record.LogTime, batch []Proposal) []byte
 
 	// Apply applies a committed entry. On the member that proposed it, batch
@@ -33,8 +32,8 @@ type StateMachine interface {
 	// and has applied all entries of earlier terms.
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
 
-	// Freeze makes the present state the cut of a checkpoint. The cut before
-	// has been encoded to its end.
+	// Freeze captures the current state (the cut) for a checkpoint. The previous cut has been
+	// encoded completely.
 	Freeze()
 
 	// EncodePages emits pages of the cut, a nil value for a page that no
@@ -47,18 +46,18 @@ type StateMachine interface {
 	// returned.
 	Restore(pages PageSource) error
 
-	// SnapshotRanges lists the data that a member needs beside the pages
-	// before it holds this state. Unlike the other methods it runs beside the
-	// loop, may block, and must not touch the machine's own state.
+	// SnapshotRanges lists the records that a member needs, in addition to the pages, to hold
+	// this state. Unlike the other methods it runs concurrently with the loop, may block, and
+	// must not touch the machine's own state.
 	SnapshotRanges(pages PageSource) ([]Range, error)
 }
 
-// Spiller is a StateMachine that keeps some of its state in the durable checkpoint
-// alone. Durable tells, on the group's loop, that the latest cut is durable.
+// Spiller is a StateMachine that keeps some of its state only in the durable checkpoint.
+// Durable is called on the group's loop once the latest cut is durable.
 type Spiller interface{ Durable() }
 
-// Opener is a StateMachine that needs its group: Opened is called when it is restored,
-// before anything else happens to it.
+// Opener is a StateMachine that needs its Group. Opened is called after Restore and before any
+// other method.
 type Opener interface{ Opened(g *Group) }
 
 // PageSource walks over the pages of a checkpoint in the order of their keys.
@@ -70,13 +69,13 @@ type Entry struct {
 	Term  record.Term
 	// Now is the log time of everything in the entry.
 	Now record.LogTime
-	// Hold says that log time has recently leapt by more than an hour: expiry
-	// and retention must delete nothing in this entry.
+	// Hold is set if log time has recently jumped by more than an hour: expiry and retention
+	// must delete nothing in this entry.
 	Hold bool
 	// Data is the body that Encode returned.
 	Data []byte
-	// Base is where Data begins within the entry's bytes in the store: a run's
-	// position counts from there.
+	// Base is the position of Data within the stored entry; add it to a position in Data to get
+	// a run's position.
 	Base int
 }
 
@@ -86,14 +85,14 @@ type Range struct {
 	From, Next record.Offset
 }
 
-// Proposal is a command on its way through a group.
+// Proposal is a command submitted to a group.
 type Proposal interface {
-	// Size returns the bytes that the proposal holds: what back-pressure and
-	// the size of an entry are counted in. It must not change.
+	// Size returns the proposal's size in bytes, for back-pressure and batching. It must not
+	// change.
 	Size() int
-	// Done tells the outcome, exactly once, on the group's loop: nil (applied,
-	// results are in place) or one of this package's errors. Once the host has
-	// stopped it may be called by Propose itself.
+	// Done reports the outcome, exactly once, on the group's loop: nil (applied, results are in
+	// place) or one of this package's errors. Once the host has stopped it may be called by
+	// Propose itself.
 	Done(err error)
 }
 

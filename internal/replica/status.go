@@ -13,8 +13,8 @@ import (
 type Status struct {
 	Leader record.NodeID // 0 if unknown
 	Term   record.Term
-	// Ready says that this member leads and has applied all entries of earlier terms,
-	// that is, that proposals have a chance.
+	// Ready is set if this member leads and has applied all entries of earlier terms, so that
+	// it can process proposals.
 	Ready bool
 	// Voters and Learners are as of the last applied entry. Joint is set during joint
 	// consensus.
@@ -23,8 +23,9 @@ type Status struct {
 	Applied          record.Index
 	// Peers are the other members, as the leader sees them; renewed at least every second.
 	Peers []Peer
-	// Differs lists the members that have lately shown other committed entries than this
-	// one's. Diverged lists those that have stopped because a majority followed this member.
+	// Differs lists the members whose committed entries have recently conflicted with this
+	// member's. Diverged lists the members that have stopped because a majority followed this
+	// member.
 	Differs, Diverged []record.NodeID
 }
 
@@ -32,8 +33,8 @@ type Status struct {
 type Peer struct {
 	Node  record.NodeID
 	Voter bool
-	// Active says that it has answered lately, CaughtUp that it lacks only a few committed
-	// entries, which are neither large nor old.
+	// Active is set if the member has answered recently, CaughtUp if it lacks only a few
+	// committed entries, which are neither large nor old.
 	Active, CaughtUp bool
 	Behind           uint64 // entries
 }
@@ -67,8 +68,8 @@ func (g *Group) Leader() (record.NodeID, record.Term) {
 	return s.Leader, s.Term
 }
 
-// IsLeader reports whether this member leads and has applied all entries of
-// earlier terms, that is, whether proposals have a chance.
+// IsLeader reports whether this member leads and has applied all entries of earlier terms, so
+// that it can process proposals.
 func (g *Group) IsLeader() bool { return g.status.Load().Ready }
 
 // Applied returns the index of the last entry applied.

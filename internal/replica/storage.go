@@ -46,7 +46,7 @@ type importer interface {
 	Abort()
 }
 
-// realStore lets the store stand for storage.
+// realStore adapts *store.Store to the storage interface.
 type realStore struct{ *store.Store }
 
 func (s realStore) log(g record.ShardID) entryLog       { return s.Log(g) }

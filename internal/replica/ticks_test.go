@@ -97,7 +97,7 @@ func TestLogTimeNeverGoesBackAndBigStepsHold(t *testing.T) {
 	if n.machine().holds != 0 {
 		t.Fatal("expiry is held without a reason")
 	}
-	// All are down for a day.
+	// All nodes are down for a day.
 	for _, o := range c.others(l) {
 		o.crash()
 	}
@@ -110,7 +110,7 @@ func TestLogTimeNeverGoesBackAndBigStepsHold(t *testing.T) {
 	if n.machine().holds == 0 {
 		t.Fatal("expiry is not held after a day's step")
 	}
-	// A new leader goes on holding.
+	// A new leader keeps expiry suspended.
 	to := c.others(n)[0]
 	n.group().HandOver(to.id, func(error) {})
 	c.until("the transfer", func() bool { return to.group().IsLeader() })

@@ -9,12 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A snapshot brings a member only the records above those that it has. If compaction had
-// removed a tombstone among them, the member would keep the deleted key for ever. So no
-// member removes a tombstone before all have it (ADR 11). The leader finds out up to which
-// log time that is so, and tells the others in its heartbeats' Index, which Raft leaves unused.
+// A snapshot transfers only the records above those that the member already has. If compaction
+// had removed a tombstone among them, the member would keep the deleted key forever. So no
+// member removes a tombstone before all members have it (ADR 11). The leader determines the log
+// time up to which all members have the log, and sends it in its heartbeats' Index field, which
+// Raft leaves unused.
 
-// replicated tracks how far all members have the log.
+// replicated tracks the part of the log that all members have.
 type replicated struct {
 	// until is a log time before which every member has all entries.
 	until record.LogTime
@@ -23,8 +24,8 @@ type replicated struct {
 	time  record.LogTime
 }
 
-// resetReplicated sets the bound at a start or after a change of members. Without other
-// members there is none; with them it is at most limit.
+// resetReplicated sets replicated.until at a start or after a membership change: unbounded for
+// a sole member, otherwise at most limit.
 func (g *Group) resetReplicated(limit record.LogTime) {
 	g.replicated = replicated{until: min(g.replicated.until, limit)}
 	if g.alone() {

@@ -17,8 +17,7 @@ type Transport interface {
 	Send(to record.NodeID, m Message)
 }
 
-// Message is what members of a group tell each other: a message of Raft's or
-// one about a snapshot.
+// Message is a message between members of a group: a Raft message or a snapshot message.
 type Message struct {
 	Group    record.ShardID
 	Raft     *raftpb.Message
@@ -28,8 +27,8 @@ type Message struct {
 	History []byte
 }
 
-// Class is a message's priority class. A message must never wait behind one of a later
-// lane, because late heartbeats cause elections.
+// Class is a message's traffic class. A message must never wait behind one of a later class,
+// because late heartbeats cause elections.
 type Class uint8
 
 const (
@@ -42,7 +41,7 @@ const (
 	ClassBulk
 )
 
-// Class returns the message's lane.
+// Class returns the message's traffic class.
 func (m *Message) Class() Class {
 	switch {
 	case m.Snapshot != nil:
@@ -72,12 +71,12 @@ func (m *Message) Size() (n int) {
 type SnapshotKind uint8
 
 const (
-	// WantPages asks for the pages of a durable checkpoint at index At that
-	// follow key After (empty: from the first). If that checkpoint is no
-	// longer there (or At is 0), one at index Least or later is begun.
+	// WantPages requests the pages after key After (empty: all pages) of the durable checkpoint
+	// at index At. If that checkpoint no longer exists, or At is 0, the sender starts over with
+	// one at index Least or later.
 	WantPages SnapshotKind = iota + 1
-	// SendPages carries such Pages of the checkpoint At, its Term and Conf; Last
-	// says that no page follows.
+	// SendPages answers WantPages with Pages of the checkpoint At, its Term and Conf. Last is
+	// set if no page follows.
 	SendPages
 	// WantData asks for records of Range, from a member that has applied At.
 	WantData
@@ -89,15 +88,14 @@ const (
 	// WantRepair asks for the records of Range from offset From on, to replace damaged ones.
 	// It needs feature level 2.
 	WantRepair
-	// SendRepair answers it like SendData. At is what the sender has applied, and Least the
-	// partition's compaction epoch there. Last says that the sender has no good copy.
+	// SendRepair answers WantRepair like SendData. At is the sender's applied index, and Least
+	// its compaction epoch for the partition. Last is set if the sender has no good copy.
 	SendRepair
 )
 
-// SnapshotMessage carries a snapshot to a member that is too far behind for the
-// log (ADR 4, "A snapshot is pulled"). It pulls: every
-// message with pages or data answers one that asked, and echoes what was asked
-// (After, From), so that those lost, late or doubled do no harm.
+// SnapshotMessage carries a snapshot to a member that is too far behind for the log (ADR 4, "A
+// snapshot is pulled"). The receiver pulls: every message with pages or data answers a request
+// and echoes its position (After, From), so that lost, late or duplicate messages do no harm.
 type SnapshotMessage struct {
 	Kind  SnapshotKind
 	At    record.Index
