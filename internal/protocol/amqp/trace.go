@@ -10,11 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// Tracing of a vhost (RabbitMQ's firehose): a copy of what its clients publish
-// goes to the exchange amq.rabbitmq.trace with the key publish.EXCHANGE, and of
-// what they are sent with deliver.QUEUE. The copy has the same body; its headers
-// say what the message was. As in RabbitMQ, tracing is of the node's own
-// connections, and ends with the node.
+// Tracing (RabbitMQ's firehose) copies a vhost's messages to the exchange amq.rabbitmq.trace:
+// publishes with the key publish.EXCHANGE, deliveries with deliver.QUEUE. The copy has the same
+// body, and headers that describe the original. As in RabbitMQ, tracing covers only this node's
+// connections and does not survive a restart.
 
 // traceExchange gets the copies. Every vhost has it.
 const traceExchange = "amq.rabbitmq.trace"
@@ -25,8 +24,7 @@ type tracing struct {
 	vhosts atomic.Pointer[map[string]struct{}]
 }
 
-// Trace begins or ends the tracing of a vhost. It lasts no longer than the
-// server.
+// Trace turns tracing of a vhost on or off. The setting is not persisted.
 func (s *Server) Trace(vhost string, on bool) {
 	for {
 		was := s.tracing.vhosts.Load()
@@ -74,15 +72,14 @@ func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 	ch.trace("publish."+string(c.exchange), ch.appendTraceOrigin(t).AppendArray("routed_queues", routed), body)
 }
 
-// traceDelivery traces a message that the client is sent. Any goroutine may call
-// it; the reader does the rest.
+// traceDelivery traces a delivery. Any goroutine may call it; the reader publishes the copy.
 func (ch *channel) traceDelivery(q *queues.Queue, m *message, again bool) {
 	if !ch.server.Traced(ch.tenant) || q == nil || string(m.exchange) == traceExchange {
 		return
 	}
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {
-		p = wire.Properties{} // of another origin
+		p = wire.Properties{} // unparsable properties from another protocol
 	}
 	t := describeTraced(m.exchange, m.key, &p, ch.server.opts.Broker)
 	redelivered := 0

@@ -29,8 +29,8 @@ func (p *peer) trace() (key string, headers wire.Table, body string) {
 	return key, slices.Clone(props.Headers), body
 }
 
-// TestTrace: a copy tells of a publish and one of the delivery, with the same
-// body; a traced copy is not traced, and nothing is once it has ended.
+// A publish and its delivery each produce a trace copy with the same body. Copies are not
+// traced, and nothing is traced once tracing is off.
 func TestTrace(t *testing.T) {
 	s, p := traced(t)
 	for _, again := range []bool{false, true} {
@@ -66,7 +66,7 @@ func TestTrace(t *testing.T) {
 	expect[wire.BasicGetEmpty](p, 1)
 }
 
-// TestTraceOfOneVhost: the flags of vhosts do not touch each other.
+// Tracing is switched for each vhost independently.
 func TestTraceOfOneVhost(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	for _, step := range []struct {
@@ -97,8 +97,7 @@ func TestTraceOfOneVhost(t *testing.T) {
 	}
 }
 
-// TestExchangeCounts: what is published to an exchange is counted by it, and by
-// its vhost; an exchange that is declared anew begins at nothing.
+// Publishes are counted per exchange and per vhost. A recreated exchange starts at zero.
 func TestExchangeCounts(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p := open(t, s)

@@ -148,7 +148,7 @@ func confirmSelect(ch *channel, m *wire.ConfirmSelect) error {
 	if ch.tx != nil {
 		return refuse(codePreconditionFailed, "cannot switch from tx to confirm mode")
 	}
-	ch.flushBatches() // what was published before is not counted
+	ch.flushBatches() // earlier publishes get no sequence numbers
 	ch.confirms.enable()
 	if !m.NoWait {
 		ch.reply(&wire.ConfirmSelectOk{})

@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestRecoverInTransaction: basic.recover gives back at once what the transaction
-// has not acknowledged, and leaves what it has to the rollback.
+// basic.recover immediately requeues the deliveries that the transaction has not acknowledged.
+// The acknowledged ones wait for the rollback.
 func TestRecoverInTransaction(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)

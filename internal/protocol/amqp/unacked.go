@@ -2,17 +2,17 @@ package amqp
 
 import "github.com/polylog-mq/polylog/internal/broker/queues"
 
-// unacked keeps the deliveries of a channel that are not acknowledged. Delivery
-// tags are dense: a delivery's place is its tag less the base.
+// unacked holds a channel's unacknowledged deliveries. Delivery tags are consecutive, so a
+// delivery's index is its tag minus base.
 type unacked struct {
 	base uint64     // tag of ring[0]
-	ring []delivery // those from base on; a settled one has no consumer and is not live
+	ring []delivery // deliveries from base on; settled ones are zeroed
 	live int
 	// keep is set while settled deliveries must keep their slots, since a rollback may restore them.
 	keep bool
 }
 
-// delivery is one of them.
+// delivery is an entry of unacked. live is set until it is settled.
 type delivery struct {
 	lease queues.LeaseID
 	// consumer is the recipient, nil for basic.get.
@@ -43,9 +43,9 @@ func (u *unacked) add(d delivery) (tag uint64) {
 	return tag
 }
 
-// take removes the delivery tag, or all up to it, and calls fn for each, in
-// order. It reports whether there was one. Tag 0 with multiple is all there are,
-// of which there may be none.
+// take removes the delivery with this tag, or all up to it, and calls fn for each in order. It
+// reports whether the tag was outstanding. Tag 0 with multiple takes all deliveries, and
+// succeeds even if there are none.
 func (u *unacked) take(tag uint64, multiple bool, fn func(tag uint64, d delivery)) bool {
 	switch {
 	case tag == 0 && !multiple:
@@ -79,7 +79,7 @@ func (u *unacked) restore(tag uint64, d delivery) {
 	u.live++
 }
 
-// trim forgets the settled ones at the front.
+// trim drops the settled deliveries at the front of the ring.
 func (u *unacked) trim() {
 	if u.keep {
 		return

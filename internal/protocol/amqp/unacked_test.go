@@ -63,7 +63,7 @@ func TestUnacked(t *testing.T) {
 	}
 }
 
-// TestUnackedForgetsWhatIsSettled: memory follows what is outstanding.
+// Memory use is proportional to the outstanding deliveries.
 func TestUnackedForgetsWhatIsSettled(t *testing.T) {
 	var u unacked
 	for i := range 100_000 {
@@ -99,7 +99,7 @@ func TestUnackedRestores(t *testing.T) {
 	}
 }
 
-// TestUnackedAgainstAMap compares with the obvious way of doing it.
+// TestUnackedAgainstAMap compares unacked with a map-based model.
 func TestUnackedAgainstAMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	var u unacked

@@ -7,8 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestImpersonator: who has the tag publishes in the name of others, from the
-// moment that it has it until it has it no more.
+// A user may publish with another user-id exactly while it has the impersonator tag.
 func TestImpersonator(t *testing.T) {
 	b := openBroker(t)
 	p := open(t, server(t, b, nil))

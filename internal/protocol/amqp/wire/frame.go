@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
-// ProtocolHeader is what a client sends first, and what it is sent back when
-// it sends anything else (AMQP 0-9-1 §4.2.2).
+// ProtocolHeader is the first bytes that a client sends. The server replies with it to any
+// other header (AMQP 0-9-1 §4.2.2).
 const ProtocolHeader = "AMQP\x00\x00\x09\x01"
 
 // FrameType is the kind of a frame.
@@ -40,8 +40,8 @@ const (
 	lengthPos = 3
 )
 
-// What can be wrong with bytes that should be frames, methods or content
-// headers. All are RabbitMQ's FRAME_ERROR (501).
+// Errors from parsing frames, methods and content headers. All map to FRAME_ERROR (501), as in
+// RabbitMQ.
 var (
 	ErrFrameTooLarge = errors.New("frame too large")
 	ErrFrameEnd      = errors.New("no end of frame where its length says")
@@ -77,7 +77,8 @@ func ParseFrame(b []byte, frameMax uint32) (f Frame, n int, ok bool, err error) 
 	return f, n, true, nil
 }
 
-// beginFrame appends the head of a frame, endFrame its length and end.
+// beginFrame appends a frame's header. endFrame later fills in the length and appends the end
+// byte.
 func beginFrame(b []byte, t FrameType, channel uint16) []byte {
 	return append(b, byte(t), byte(channel>>8), byte(channel), 0, 0, 0, 0)
 }
@@ -125,7 +126,7 @@ func beginContentHeader(b []byte, channel uint16, size uint64) []byte {
 // at most frameMax bytes long with its overhead; 0 is no limit.
 func AppendBody(b []byte, channel uint16, body []byte, frameMax uint32) []byte {
 	if frameMax != 0 && len(body) > int(frameMax) {
-		b = slices.Grow(b, len(body)+(len(body)/int(frameMax)+2)*Overhead) // at once, since it may be large
+		b = slices.Grow(b, len(body)+(len(body)/int(frameMax)+2)*Overhead) // grow once: the body may be large
 	}
 	for len(body) > 0 {
 		part := body

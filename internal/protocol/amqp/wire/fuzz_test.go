@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzFrames: whatever comes, the parser stays within it, and what it accepts
-// it writes back byte for byte.
+// The parser never reads beyond its input, and accepted frames re-encode to the same bytes.
 func FuzzFrames(f *testing.F) {
 	f.Add(AppendHeartbeat(nil))
 	f.Add([]byte(ProtocolHeader))
@@ -36,7 +35,7 @@ func content(t *testing.T, f Frame) {
 		if !ok || m == nil || Parse(m, args) != nil {
 			return
 		}
-		// Bits without a meaning are not kept, so compare after one round.
+		// Unused bits are not preserved, so compare after one round trip.
 		once := AppendMethod(nil, f.Channel, m)
 		again := New(id)
 		if err := Parse(again, once[HeadSize+4:len(once)-1]); err != nil {

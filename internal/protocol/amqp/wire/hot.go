@@ -10,7 +10,7 @@ import (
 // Per-message methods have concrete, allocation-free functions: through the Method
 // interface the coder would escape to the heap.
 
-// Parse is Parse without an allocation.
+// Parse is like the package's Parse, but does not allocate.
 func (m *BasicPublish) Parse(args []byte) error {
 	c := amqpdata.Reader(args)
 	m.walk(&c)
@@ -24,14 +24,14 @@ func (m *BasicPublish) Append(b []byte, channel uint16) []byte {
 	return endFrame(c.Written(), len(b))
 }
 
-// Parse is Parse without an allocation.
+// Parse is like the package's Parse, but does not allocate.
 func (m *BasicDeliver) Parse(args []byte) error {
 	c := amqpdata.Reader(args)
 	m.walk(&c)
 	return end(&c, IDBasicDeliver)
 }
 
-// Parse is Parse without an allocation.
+// Parse is like the package's Parse, but does not allocate.
 func (m *BasicAck) Parse(args []byte) error {
 	c := amqpdata.Reader(args)
 	m.walk(&c)
@@ -65,7 +65,7 @@ func beginMethod(b []byte, channel uint16, id ID) coder {
 	return amqpdata.Writer(binary.BigEndian.AppendUint32(b, uint32(id)))
 }
 
-// end says whether the fields were read, and nothing is left of them.
+// end returns ErrMalformed unless the method's fields used up the input exactly.
 func end(c *coder, id ID) error {
 	if !c.Complete() {
 		return fmt.Errorf("%w: %s", ErrMalformed, id)

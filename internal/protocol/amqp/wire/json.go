@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// FromJSON reads a JSON object, whose numbers are json.Number, as a table, in the
-// order of its names. Whole numbers are of 64 bits.
+// FromJSON converts a JSON object, whose numbers are json.Number, to a table sorted by name.
+// Integers become 64-bit values.
 func FromJSON(o map[string]any) (Table, error) { return tableAt(o, 0) }
 
 func tableAt(o map[string]any, depth int) (Table, error) {

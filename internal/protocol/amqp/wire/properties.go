@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 )
 
-// Properties are those of a content of class basic. Their codec lies below the broker,
-// which reads them too.
+// Properties are a message's basic properties. The codec is in amqpdata, because the broker
+// reads them too.
 type Properties = amqpdata.Properties[Table]
 
 type coder = amqpdata.Coder

@@ -30,9 +30,9 @@ const (
 	TagVoid      = 'V'
 )
 
-// Table is a field table without the length that precedes it on the wire: names
-// and tagged values, in order. One that was parsed as part of a method or of
-// properties is well-formed all the way down; of any other, Valid tells.
+// Table is an encoded field table without its length prefix: names and tagged values, in order.
+// A table parsed as part of a method or of properties is well-formed, nested values included.
+// Check any other with Valid.
 type Table []byte
 
 // Value is one value of a table or an array.
@@ -77,8 +77,8 @@ func (v Value) valid(depth int) bool {
 	return true
 }
 
-// fixed is the length of the values of a tag, -1 for those that say their own,
-// -2 for a tag that does not exist.
+// fixed returns the size of a tag's values: -1 if they are length-prefixed, -2 for an unknown
+// tag.
 func fixed(tag byte) int {
 	switch tag {
 	case TagVoid:
@@ -276,7 +276,7 @@ func (t Table) name(name string) Table {
 	return append(append(t, byte(len(name))), name...)
 }
 
-// AppendString appends a field, as do its siblings below.
+// AppendString appends a string field.
 func (t Table) AppendString(name, value string) Table {
 	t = append(t.name(name), TagString)
 	return append(binary.BigEndian.AppendUint32(t, uint32(len(value))), value...)
@@ -306,7 +306,7 @@ func (t Table) AppendTable(name string, value Table) Table {
 	return t.AppendValue(name, Value{TagTable, value})
 }
 
-// AppendArray appends an array of what Array.Append has put together.
+// AppendArray appends an array field, built with Array.Append.
 func (t Table) AppendArray(name string, value Array) Table {
 	return t.AppendValue(name, Value{TagArray, value})
 }

@@ -40,7 +40,7 @@ func TestFrames(t *testing.T) {
 }
 
 func TestFrameFaults(t *testing.T) {
-	fits := AppendBody(nil, 1, make([]byte, MinFrameMax), 0) // 8 bytes over, which is let pass
+	fits := AppendBody(nil, 1, make([]byte, MinFrameMax), 0) // 8 bytes over, which is tolerated
 	if _, _, ok, err := ParseFrame(fits, MinFrameMax); !ok || err != nil {
 		t.Errorf("a frame within the slack: ok %v, err %v", ok, err)
 	}
