@@ -8,13 +8,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
-// answers are the replies to the commands of a pipeline, in order. One that waits for the
-// broker leaves a gap, which is filled when all that the pipeline waits for is there. All
-// but ended belongs to the connection's goroutine.
+// answers holds the replies to a pipeline's commands, in order. A reply that depends on the
+// broker leaves a gap, which is filled once all of the pipeline's operations have completed.
+// The connection's goroutine owns it; only ended may be called from others.
 type answers struct {
 	resp.Writer
 	ids idWriter
-	// memory is reserved for B, and for what is read to be written there.
+	// memory is reserved for B, and for log data that is read to build replies.
 	memory budget.Reservation
 	// lastRead is the bytes of the latest read of a log.
 	lastRead int
@@ -25,22 +25,22 @@ type answers struct {
 	answering *command
 
 	gaps []gap
-	// under counts what is under way, and one more unless that is waited for: who makes
-	// it 0 says so.
+	// under counts the operations in flight, plus one except during wait. The call of ended
+	// that brings it to 0 signals all.
 	under atomic.Int32
 	all   chan struct{}
 	spare []byte
 }
 
-// gap is where an answer is missing.
+// gap marks the position of a reply that is not known yet.
 type gap struct {
-	at int // in B
+	at int // offset in B
 	by filler
 	n  int // given to fill
 	of *command
 }
 
-// filler writes an answer that the broker has given. It is asked once nothing is under way.
+// filler writes a reply from the broker's result. It is called once no operation is in flight.
 type filler interface {
 	fill(w *resp.Writer, n int)
 }
@@ -50,20 +50,20 @@ func (a *answers) init() {
 	a.under.Store(1)
 }
 
-// leave leaves a gap.
+// leave records a gap at the current end of the replies.
 func (a *answers) leave(by filler, n int) { a.gaps = append(a.gaps, gap{len(a.B), by, n, a.answering}) }
 
-// began says that something more is waited for, of which ended tells the end.
+// began counts one more operation in flight.
 func (a *answers) began() { a.under.Add(1) }
 
-// ended may be called from any goroutine.
+// ended completes an operation in flight. Any goroutine may call it.
 func (a *answers) ended() {
 	if a.under.Add(-1) == 0 {
 		a.all <- struct{}{}
 	}
 }
 
-// wait returns when nothing is under way. help is called before: it may end something.
+// wait blocks until no operation is in flight. It first calls help, which may complete some.
 func (a *answers) wait(help func()) {
 	if a.under.Load() == 1 {
 		return
@@ -92,7 +92,7 @@ func (a *answers) complete() {
 	a.gaps = a.gaps[:0]
 }
 
-// written empties the answers once they are on their way. It keeps buffers of up to kept bytes.
+// written resets the replies after they were sent. It keeps buffers of up to kept bytes.
 func (a *answers) written(kept int) {
 	a.B = a.B[:0]
 	if cap(a.B) > kept {
@@ -110,15 +110,16 @@ func (a *answers) cost(n int) int { return budget.Cost(len(a.B)+n, copies) }
 // mayGrow reports whether the answers can grow without waiting for the memory budget.
 func (a *answers) mayGrow() bool { return a.memory.Try(a.cost(0)) }
 
-// reserveRead reserves memory for reading from least to most bytes of a log and answering
-// with them, and returns how many. It waits for least; a large answer waits for most, so that
-// it needs few turns.
+// reserveRead reserves memory for reading between least and most bytes of a log and replying
+// with them, and returns the bytes granted. It waits for least; a large reply waits for most,
+// so that it needs few reads.
 func (a *answers) reserveRead(least, most int) (int, error) {
 	if len(a.B) > budget.Allowance/2 {
 		least = max(least, most)
 	}
 	if size := a.cost(least) + least; !a.memory.Try(size) {
-		// Many waiters may have left meanwhile, and answering them would delay the others.
+		// The client may have disconnected during the wait, and serving it would delay other
+		// waiters.
 		if err := cmp.Or(a.memory.Await(size), a.broken()); err != nil {
 			return 0, err
 		}

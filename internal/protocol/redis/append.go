@@ -10,13 +10,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// adding is entries of a pipeline on their way into one stream, as one batch.
+// adding is a batch of a pipeline's XADD entries for one stream.
 type adding struct {
 	shard.Append
 
 	answers *answers
 	part    *shard.Partition
-	builder record.Builder // whose memory Append.Batch is
+	builder record.Builder // backs Append.Batch
 }
 
 // fill implements filler for the nth entry.
@@ -30,7 +30,7 @@ func (a *adding) fill(w *resp.Writer, n int) {
 	a.answers.ids.write(w, i)
 }
 
-// newAdding returns an empty batch, perhaps one that was used before.
+// newAdding returns an empty batch from the pool.
 func (s *Server) newAdding() *adding {
 	if a, ok := s.batches.Get().(*adding); ok {
 		return a
@@ -41,8 +41,8 @@ func (s *Server) newAdding() *adding {
 }
 
 // add puts an entry into the batch for its stream, and leaves a gap for its id. Entries with
-// the same trim share a batch, since trimming once after all of them comes to the same. One
-// that the shard may refuse by itself is a batch of its own.
+// the same trim share a batch, since trimming once after all of them gives the same result. An
+// entry that the shard may reject individually (alone) gets its own batch.
 func (s *session) add(st *stream, fields [][]byte, terms *shard.Conditions, alone bool) {
 	r := s.packer.pack(fields)
 	r.Timestamp = s.streak.began.UnixMilli()
@@ -85,7 +85,7 @@ func (s *session) beginBatch(st *stream) *adding {
 	if len(s.open) == maxOpen {
 		s.sendAll()
 	}
-	s.bundle(st.part) // takes its place in the order of commits
+	s.bundle(st.part) // fixes the shard's position in the commit order
 	a := s.server.newAdding()
 	a.answers, a.part = &s.answers, st.part
 	a.builder.Reset(record.Template(record.None))
@@ -93,7 +93,7 @@ func (s *session) beginBatch(st *stream) *adding {
 	return a
 }
 
-// send hands a batch over.
+// send submits a batch to the broker.
 func (s *session) send(a *adding) {
 	for i := range s.open {
 		if s.open[i] == a {
@@ -107,7 +107,7 @@ func (s *session) send(a *adding) {
 		s.ended()
 		return
 	}
-	limit := &a.Conditions.Trim.Limit // is for each entry
+	limit := &a.Conditions.Trim.Limit // LIMIT applies per entry
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {
 		b.Append(a.part, &a.Append)
@@ -117,15 +117,15 @@ func (s *session) send(a *adding) {
 	a.part.AppendAnywhere(&a.Append)
 }
 
-// sendAll hands over every batch.
+// sendAll submits all open batches.
 func (s *session) sendAll() {
 	for len(s.open) > 0 {
 		s.send(s.open[0])
 	}
 }
 
-// settle waits until all that the pipeline has asked for so far is done, and completes the
-// answers: what comes next sees it.
+// settle waits for the pipeline's operations in flight and fills in their replies, so that the
+// next command sees their effects.
 func (s *session) settle() {
 	s.commit()
 	s.wait(s.help)
@@ -143,5 +143,5 @@ func (s *session) settle() {
 	s.flying = s.flying[:0]
 }
 
-// help has the broker work on what was handed over quietly.
+// help steps the broker's loop for appends that were submitted without waking it.
 func (s *session) help() { s.server.opts.Broker.Help() }

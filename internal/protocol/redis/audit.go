@@ -29,7 +29,8 @@ func (s *session) allows(a access.Action, t access.Type, name string) bool {
 	return false
 }
 
-// denied reports whether a rule denies the client a on a resource, and audits that.
+// denied reports whether an explicit deny rule forbids action a on a resource, and audits the
+// refusal.
 func (s *session) denied(a access.Action, t access.Type, name []byte) bool {
 	if s.principal.Name == "" {
 		return false
@@ -47,7 +48,7 @@ func (s *session) changed(t access.Type, name string) {
 	s.server.opts.Audit.Changed(s.entry(audit.Of(t, name), ""))
 }
 
-// failLogin audits a failed login, and returns when it may be answered.
+// failLogin audits a failed login, and blocks until the refusal may be sent.
 func (s *session) failLogin(user string) {
 	e := s.entry("", "wrong name or password, or no permission in the vhost")
 	e.Who.Name = user

@@ -24,7 +24,7 @@ func (s *session) commandDenial(c *command, args [][]byte) string {
 }
 
 // groupDenial returns why the client may not run a command on a consumer group, "" if it may.
-// The right on the stream includes its groups, so only a rule that denies counts.
+// Permission on a stream covers its groups, so only an explicit deny rule applies.
 func (s *session) groupDenial(c *command, group []byte) string {
 	a := access.Consume
 	if c.needs == access.Describe {
@@ -53,7 +53,8 @@ func (s *session) accessChanged() bool {
 }
 
 // stillMay authorizes a command again just before it runs, if it was queued in a transaction or
-// this node has since learned of new rights or topics. A refusal is answered.
+// this node has since learned of new rights or topics. If the command is refused, it writes the
+// error reply.
 func (s *session) stillMay(c *command, args [][]byte) bool {
 	return !s.accessChanged() && !s.multi.running || !s.refused(s.commandDenial(c, args))
 }

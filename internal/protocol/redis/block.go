@@ -8,23 +8,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// waiting is what a command that blocks waits for, gathered while it is tried.
+// waiting collects, during each attempt of a blocking command, the events that it must wait
+// for.
 type waiting struct {
 	parts []shard.Interest
-	// missing says that a key holds nothing yet.
+	// missing is set if a key does not exist yet.
 	missing bool
-	// woken says that the command has been tried before.
+	// woken is set after the first attempt.
 	woken bool
 	// pause is how long to wait at most until the next try.
 	pause time.Duration
-	// groups are those whose next entries are waited for, places where the client stands
-	// in their lines.
+	// groups are the groups whose next entries the command waits for. places holds the client's
+	// position among each group's waiters.
 	groups []*redisgroups.Group
 	places map[*redisgroups.Group]*redisgroups.Place
 }
 
-// lineUp gives the client a place in the line of every group, where it keeps the one that
-// it has.
+// lineUp adds the client to the waiters of every group, keeping any position that it already
+// has.
 func (w *waiting) lineUp(rouse func()) {
 	for _, g := range w.groups {
 		if p := w.places[g]; p != nil {
@@ -38,15 +39,14 @@ func (w *waiting) lineUp(rouse func()) {
 	}
 }
 
-// leave gives up all places.
+// leave removes the client from the waiters of all groups.
 func (w *waiting) leave() {
 	for _, p := range w.places {
 		p.Leave()
 	}
 }
 
-// add has the command tried again when a stream has got entries behind those seen, or is
-// gone.
+// add makes the command retry when the stream has entries after offset seen, or is deleted.
 func (w *waiting) add(p *shard.Partition, seen record.Offset) {
 	w.parts = append(w.parts, shard.Interest{Partition: p, Seen: seen, Stable: true})
 }
@@ -57,9 +57,9 @@ const (
 	unblockError
 )
 
-// block runs a command until it has answered, which try reports: at once, whenever what it
-// waits for has changed, and a last time when its time is over. Then null is the answer,
-// as it is at once within a transaction. A negative time is none at all.
+// block calls try until it reports that it has replied: immediately, after each awaited event,
+// and a last time at the timeout. On timeout the reply is null. Inside a transaction, or with a
+// negative timeout, there is only one attempt.
 func (s *session) block(x *reads, try func(w *waiting) bool) {
 	clock, timeout := s.server.opts.Clock, x.timeout
 	var w waiting
@@ -69,7 +69,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	deadline := clock.Mono() + timeout
 	defer w.leave()
 	for ; ; w.woken = true {
-		routes := s.server.opts.Broker.WatchRoutes() // before the look at what there is
+		routes := s.server.opts.Broker.WatchRoutes() // subscribe before the attempt
 		rights := s.server.opts.Broker.Metadata.WatchAccess()
 		if s.accessChanged() && s.refused(s.readDenial(x)) {
 			return
@@ -100,14 +100,14 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	}
 }
 
-// restUntil returns when there may be something new, or so much time has passed. It
-// reports false if the command is over, which was answered if there is anybody to answer.
+// restUntil blocks until there may be new entries, or for the duration left. It returns false
+// if the command has ended; it has then replied, unless the client is gone.
 func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Duration) bool {
 	if s.waiter == nil {
 		s.waiter = s.server.opts.Broker.NewWaiter(s.rouse)
 	}
-	// Watching the socket takes two system calls. A reader without a group takes nothing from
-	// others, so on a busy stream it is answered before anybody looks whether it has hung up.
+	// Watching the socket costs two system calls. A reader without a group takes no entries
+	// from others, so its first short wait skips the check for a disconnect.
 	watch := w.woken || len(w.groups) > 0
 	if !watch {
 		left = min(left, leastPause)
@@ -129,13 +129,13 @@ func (s *session) restUntil(w *waiting, routes <-chan struct{}, left time.Durati
 	return true
 }
 
-// rouse wakes the session if it rests. Any goroutine.
+// rouse wakes the session from a blocking command. Any goroutine may call it.
 func (s *session) rouse() {
 	s.roused.Store(true)
 	signal(s.wake)
 }
 
-// block shows others which keys the session waits for, nil for none.
+// block publishes the keys that the session is blocked on, nil for none.
 func (a *about) block(keys [][]byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

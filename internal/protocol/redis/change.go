@@ -11,14 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file is how commands about streams and groups reach their shards.
+// This file submits stream and group commands to their shards.
 
-// in names a group of a stream; nil names none.
+// in returns the target of a shard command: a stream and, unless group is nil, one of its
+// groups.
 func in(st *stream, group []byte) redisstream.In {
 	return redisstream.In{Partition: st.part.ID(), Group: string(group)}
 }
 
-// propose has a command logged, and waits for its result.
+// propose proposes a command to the stream's shard and waits for its result.
 func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
 		s.server.opts.Broker.RedisGroups.ProposeCursor(st.part, nil, c, func(r any, err error) {
@@ -29,8 +30,8 @@ func propose[T any](s *session, st *stream, c redisstream.Command) (result T, er
 	return result, err
 }
 
-// submit has a command logged after what the pipeline has written so far, without waiting,
-// and leaves a gap for its result: a count or a list of outcomes.
+// submit proposes a command after the pipeline's earlier writes, without waiting, and leaves a
+// gap for its result: a count or a list of outcomes.
 func (s *session) submit(st *stream, c redisstream.Command) {
 	if a := s.openBatch(st); a != nil {
 		s.send(a)
@@ -44,14 +45,14 @@ func (s *session) submit(st *stream, c redisstream.Command) {
 	})
 }
 
-// submitted is a command under way.
+// submitted is a command in flight.
 type submitted struct {
 	command redisstream.Command
 	result  any
 	err     error
 }
 
-// fill implements filler. Of a group or stream that is gone, nothing was changed.
+// fill implements filler. If the group or stream is gone, it replies that nothing changed.
 func (x *submitted) fill(w *resp.Writer, _ int) {
 	deletion, deletes := x.command.(*redisstream.Delete)
 	outcomes, _ := x.result.([]redisstream.Outcome)
@@ -71,7 +72,7 @@ func (x *submitted) fill(w *resp.Writer, _ int) {
 	}
 }
 
-// counted is a deletion that is answered by the number of entries that went.
+// counted is a deletion whose reply is the number of deleted entries.
 type counted struct{ *redisstream.Delete }
 
 // onlyAcks reports whether the pipeline waits for nothing but acknowledgements, which have
@@ -94,7 +95,8 @@ func (s *session) look(st *stream, fn func(redisgroups.View)) error {
 	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.ViewCursors(st.part, fn, done) })
 }
 
-// lookAtGroup is look for one group. cursor.ErrUnknown.
+// lookAtGroup is like look, for one group. It returns redisstream.ErrUnknown if the group does
+// not exist.
 func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Group, redisstream.Log)) error {
 	missing := redisstream.ErrUnknown
 	err := s.look(st, func(v redisgroups.View) {
@@ -107,8 +109,7 @@ func (s *session) lookAtGroup(st *stream, name []byte, fn func(*redisstream.Grou
 }
 
 // seek returns the first offset whose entry has at least this id. If that is the end of the
-// log, such an entry may still be on its way, in this pipeline or from the leader: those are
-// waited for.
+// log, it first waits for entries still in flight from this pipeline or from the leader.
 func (s *session) seek(st *stream, i id) (record.Offset, error) {
 	end := st.part.HighWatermark()
 	if o, err := st.part.FindID(i, end); err != nil || o < end {
@@ -123,8 +124,8 @@ func (s *session) seek(st *stream, i id) (record.Offset, error) {
 	return st.part.FindID(i, st.part.HighWatermark())
 }
 
-// entriesOf returns ids as a command names them: with their offsets if locate is set and the
-// stream has them, else with -1.
+// entriesOf converts ids to runs for a shard command. A run has its entry's offset if locate is
+// set and the stream has the entry, otherwise -1.
 func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Run, error) {
 	runs := make([]redisstream.Run, len(ids))
 	for i, want := range ids {

@@ -12,7 +12,7 @@ import (
 
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// set changes what others are told.
+// set updates the session's description under its lock.
 func (a *about) set(change func(*about)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -57,7 +57,7 @@ func clientSetName(s *session, args [][]byte) {
 	}
 }
 
-// setName names the connection, and reports whether it could; if not, that was answered.
+// setName sets the connection's name. On failure it writes the error reply and returns false.
 func (s *session) setName(name []byte) bool {
 	if !isWord(name) {
 		s.Error("ERR Client names cannot contain spaces, newlines or special characters.")
@@ -67,7 +67,7 @@ func (s *session) setName(name []byte) bool {
 	return true
 }
 
-// isWord reports whether text can stand in a line of CLIENT LIST.
+// isWord reports whether b is valid as a field of a CLIENT LIST line.
 func isWord(b []byte) bool {
 	return len(b) <= maxLabel && !slices.ContainsFunc(b, func(c byte) bool { return c < '!' || c > '~' })
 }
@@ -94,7 +94,7 @@ func clientSetInfo(s *session, args [][]byte) {
 
 func clientInfo(s *session, _ [][]byte) { s.Text(s.about.describe(s.server.opts.Clock.Now()) + "\n") }
 
-// clientList describes the connections, or those of some numbers.
+// clientList describes all connections, or those with the given IDs.
 func clientList(s *session, args [][]byte) {
 	var ids []int64
 	switch {
@@ -127,14 +127,14 @@ func clientList(s *session, args [][]byte) {
 	s.Text(text.String())
 }
 
-// clients returns the connections by their numbers.
+// clients returns the connections sorted by ID.
 func (s *Server) clients() []*conn {
 	all := s.gate.Open()
 	slices.SortFunc(all, func(a, b *conn) int { return int(a.session.about.id - b.session.about.id) })
 	return all
 }
 
-// clientKill ends connections: the one of an address, or all that filters choose.
+// clientKill closes the connection with the given address, or all that match the filters.
 func clientKill(s *session, args [][]byte) {
 	if len(args) == 3 {
 		if s.kill(func(a *about) bool { return a.address == string(args[2]) }, false) == 0 {
@@ -184,8 +184,8 @@ func clientKill(s *session, args [][]byte) {
 	}, spare))
 }
 
-// kill ends the connections that are chosen, its own once the answer is written, and
-// returns how many.
+// kill closes the matching connections and returns their number. The session's own connection
+// closes after the reply is written.
 func (s *session) kill(chosen func(*about) bool, spareSelf bool) (n int64) {
 	for _, c := range s.server.clients() {
 		switch own := c.session == s; {

@@ -5,30 +5,30 @@ import "github.com/polylog-mq/polylog/internal/state/access"
 // command is a row of the table of commands.
 type command struct {
 	name string
-	// arity is how many arguments it has, its name included; negative: at least so many.
+	// arity is the number of arguments, including the command name; -n means at least n.
 	arity int
-	// run answers. Its arguments alias the connection's buffer.
+	// run executes the command and writes its reply. args alias the connection's buffer.
 	run func(s *session, args [][]byte)
-	// keys says where its keys are, and needs what a client must be allowed to do with
-	// each of them as a topic; cluster what it must be allowed to do with the server. No
-	// action at all: everybody may who may come in.
+	// keys locates the key arguments. needs is the permission required on each key's topic, and
+	// cluster the permission required on the cluster. With neither, any admitted client may run
+	// the command.
 	keys    keys
 	needs   access.Action
 	cluster access.Action
 	// groupArg is the index of the argument that names a consumer group, 0 for none.
 	groupArg int
 	flags    flags
-	group    string // Redis' name of its family
-	since    string // version of Redis
+	group    string // command group in Redis' documentation
+	since    string // Redis version that introduced it
 	summary  string
-	subs     []command // by their names; run is nil then
+	subs     []command // subcommands; run is nil if there are any
 
-	full  string // name, with that of the command it is a part of: client|id
+	full  string // name including the parent command: client|id
 	stats *commandStats
 }
 
-// keys says which arguments of a command are keys: from first to last, negative ones
-// counted from the end, each step apart; or what of says.
+// keys locates a command's key arguments: every step-th from first to last, where a negative
+// index counts from the end. If the function of is set, it finds the keys instead.
 type keys struct {
 	first, last, step int
 	of                func(args [][]byte) [][]byte
@@ -49,15 +49,15 @@ const (
 	fast
 	blocking
 	admin
-	movable // its keys are not where keys says
-	// prompt commands see nothing that those before them in the pipeline have written, or
-	// see to it themselves.
+	movable // key positions depend on the arguments
+	// prompt commands run without waiting for the pipeline's earlier writes: they do not depend
+	// on them, or wait for them on their own.
 	prompt
 	// overriding commands are prompt ones that would undo later commands if they were applied late.
 	overriding
-	// immediate commands are run within a transaction that is being put together.
+	// immediate commands run at once after MULTI instead of being queued.
 	immediate
-	// anybody may run it, before it is clear who that is.
+	// anybody marks commands that are allowed before authentication.
 	anybody
 	// keyspace commands look at all keys.
 	keyspace
@@ -86,7 +86,7 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 	return list
 }
 
-// commands is the table, by groups.
+// commands lists all commands by group.
 var commands = [...][]command{streamCommands, stringCommands, genericCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{

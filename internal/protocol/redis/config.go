@@ -12,12 +12,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// tuning is the settings that CONFIG SET changes. As in Redis, they hold for one node and
-// until it stops.
+// tuning holds the settings that CONFIG SET changes. As in Redis, they apply to one node and
+// are lost at restart.
 type tuning struct {
 	// trimStep is the granularity of trims with ~, in entries.
 	trimStep atomic.Int64
-	// The window of idempotent producers that new streams get.
+	// The default deduplication window of new streams, for idempotent producers.
 	idmpSeconds, idmpSize atomic.Int64
 }
 
@@ -27,7 +27,7 @@ func (t *tuning) init() {
 	t.idmpSize.Store(redisstream.DefaultWindow().Size)
 }
 
-// parameter is a setting by Redis' name: a number within bounds, or a text that is fixed.
+// parameter is a Redis configuration parameter: a bounded number, or a fixed string.
 type parameter struct {
 	name, fixed string
 	number      *atomic.Int64
@@ -67,7 +67,8 @@ func configGet(s *session, args [][]byte) {
 	}
 }
 
-// configSet changes all of the settings or none. One that is fixed may be set to what it is.
+// configSet changes all of the settings or none. A fixed setting accepts only its current
+// value.
 func configSet(s *session, args [][]byte) {
 	if len(args)%2 != 0 {
 		s.Error(errSyntax)

@@ -15,8 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
-// conn is one connection. But for Drain and Abort it belongs to the goroutine that serves
-// it.
+// conn is one connection. Except for Drain and Abort, only its own goroutine may use it.
 type conn struct {
 	nc      net.Conn
 	socket  *listen.Socket // nil: only nc can read and write
@@ -26,7 +25,7 @@ type conn struct {
 	once    sync.Once
 	drained atomic.Bool
 
-	// in[start:end] was read and not run.
+	// in[start:end] is input that has not been executed yet.
 	in         []byte
 	start, end int
 	slow       time.Time // the write deadline
@@ -37,7 +36,7 @@ type conn struct {
 	input  budget.Reservation // for in, and for the commands of a transaction
 
 	resume func()        // given to the broker when it asks for a pause
-	room   chan struct{} // gets something when the pause is over
+	room   chan struct{} // signalled when the pause is over
 }
 
 var (
@@ -82,7 +81,7 @@ func (c *conn) Serve() {
 	c.note(err)
 }
 
-// note logs why a connection ended, unless that is how connections end.
+// note logs why a connection ended, unless the cause is routine.
 func (c *conn) note(err error) {
 	log := c.session.server.log
 	switch {
@@ -105,7 +104,7 @@ func (c *conn) Abort() {
 	c.Drain()
 }
 
-// Drain stops reading; what is under way is still answered.
+// Drain stops reading; commands in flight still get their replies.
 func (c *conn) Drain() {
 	c.drained.Store(true)
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
@@ -130,11 +129,11 @@ func (c *conn) serve() error {
 	}
 }
 
-// pipeline runs all commands that the buffer has whole, and answers them.
+// pipeline runs all complete commands in the buffer, and replies to them.
 func (c *conn) pipeline() error {
 	s := c.session
 	for !s.over {
-		if last := s.streak.command; last == nil || last.has(anybody) { // others log nobody in or out
+		if last := s.streak.command; last == nil || last.has(anybody) { // only these commands log in or out
 			if c.parser.Limits = (resp.Limits{Args: maxArgs, Bulk: maxBulk}); !s.known() {
 				c.parser.Limits = resp.Limits{Args: maxStrangeArgs, Bulk: maxStrangeBulk}
 			}
@@ -185,7 +184,7 @@ func (c *conn) write() error {
 			return err
 		}
 	}
-	for b := s.B; len(b) > 0; { // a large answer has time for each part
+	for b := s.B; len(b) > 0; { // each chunk gets its own write deadline
 		c.memory.Answers.BeginTransfer()
 		n, err := c.nc.Write(b[:min(len(b), mostRead)])
 		if c.memory.Answers.EndTransfer(n); err != nil {
@@ -211,7 +210,7 @@ func (c *conn) kept(usual int) int {
 	return usual
 }
 
-// pause waits while the broker has too much under way.
+// pause waits while the broker applies back-pressure.
 func (c *conn) pause() error {
 	if c.session.server.opts.Broker.Accepting(c.resume) {
 		return nil
@@ -222,7 +221,7 @@ func (c *conn) pause() error {
 	return nil
 }
 
-// fill reads more.
+// fill reads more input into the buffer.
 func (c *conn) fill() error {
 	if c.start == c.end {
 		c.start, c.end = 0, 0
@@ -270,8 +269,8 @@ func (c *conn) setReadDeadline(t time.Time) {
 	}
 }
 
-// grow makes room for more bytes behind those that there are. Once a command has half
-// filled the first buffer, that is room for all of the bytes that it is known to lack.
+// grow makes room in the read buffer. Once a command has half filled the initial buffer, it
+// makes room for all the bytes known to be missing.
 func (c *conn) grow(missing int) error {
 	have, want := c.end-c.start, firstBuffer/4
 	if have >= maxCommand {
@@ -320,8 +319,8 @@ func (c *conn) flush() bool {
 	return true
 }
 
-// rest implements peer. What the client says meanwhile is kept for later; the command that
-// blocks has its arguments in the buffer, so that this must not be moved.
+// rest implements peer. Input that arrives meanwhile is buffered for later. The blocked
+// command's arguments alias the buffer, so its contents must not be moved.
 func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 	s := c.session
 	c.memory.Requests.Park()
@@ -332,7 +331,7 @@ func (c *conn) rest(over <-chan struct{}, watch bool) bool {
 		}
 		c.run.Idle()
 		switch {
-		case !watch, c.end-c.start >= keptBuffer: // or enough is kept
+		case !watch, c.end-c.start >= keptBuffer: // or enough input is buffered
 			select {
 			case <-s.wake:
 			case <-over:
@@ -358,7 +357,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// keep puts bytes behind those that wait to be run, without moving any.
+// keep appends b to the unexecuted input, without overwriting the buffer's contents.
 func (c *conn) keep(b []byte) {
 	if len(c.in)-c.end < len(b) {
 		in := make([]byte, max(firstBuffer, 2*(c.end-c.start+len(b))))
@@ -369,8 +368,8 @@ func (c *conn) keep(b []byte) {
 	c.end += copy(c.in[c.end:], b)
 }
 
-// probe reads without waiting, and returns an error if the client has ended the connection.
-// What it has sent instead is kept.
+// probe reads without blocking, and returns an error if the client has closed the connection.
+// Any input is buffered.
 func (c *conn) probe() error {
 	var b [512]byte
 	n, err := c.socket.Read(b[:])
@@ -390,12 +389,12 @@ func (c *conn) broken() error {
 	return nil
 }
 
-// listen is rest where the poller cannot read: with a goroutine of its own. It reports
-// false if the client is gone.
+// listen is like rest for sockets that the poller cannot read: it reads in a separate
+// goroutine. It returns false if the client is gone.
 func (c *conn) listen(over <-chan struct{}) bool {
 	var b [512]byte
 	var n int
-	read := make(chan bool, 1) // whether the client is there
+	read := make(chan bool, 1) // whether the client is still connected
 	go func() {
 		var err error
 		n, err = c.nc.Read(b[:])

@@ -40,7 +40,8 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 		if err != nil {
 			return err
 		}
-		// Below level 2 a stream without transactions stays as older versions can read it.
+		// Below feature level 2, a stream without transactions stays readable by older
+		// versions.
 		if logged == nil && b.FeatureLevel() < member.Level2 && !transactional(st, &e) {
 			return nil
 		}
@@ -72,8 +73,8 @@ func trimByOffset(t *redisstream.Trim, e *topic.Entries, adding int64) {
 	}
 }
 
-// recount corrects what XINFO tells of a stream that has transactions. The shard's counters
-// go by offsets, so a group's lag is counted in the log instead.
+// recount corrects XINFO's numbers for a stream that has transactions. The shard counts
+// offsets, so a group's lag is counted in the log instead.
 func recount(st *stream, x *streamInfo) error {
 	e, err := st.part.CountEntries()
 	if err != nil || !transactional(st, &e) {

@@ -183,8 +183,8 @@ func TestOpenTransactionIsNotCountedOrTrimmed(t *testing.T) {
 	c.expectEntries("d")
 }
 
-// TestCountsAfterRestart: the first start leaves a log that says nothing of its gaps, as
-// older versions do.
+// The first run leaves a log without recorded gaps, as older versions do. Counts must be right
+// after a restart.
 func TestCountsAfterRestart(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, step := range []func(*client, *transactor){
@@ -230,8 +230,8 @@ func raiseLevel(t *testing.T, b *broker.Broker) {
 	}
 }
 
-// oldFormat is a disk on which the data format cannot be raised while it is pinned. The node
-// then answers as one of a cluster whose upgrade is not final.
+// oldFormat is a disk on which the data format cannot be raised while pinned is set. The node
+// then behaves as in a cluster whose upgrade is not finalized.
 type oldFormat struct {
 	vfs.FS
 	pinned atomic.Bool

@@ -20,11 +20,10 @@ var (
 	oracle  = flag.String("redis", "", "address of a Redis, whose answers -rewrite records in testdata/dialogues")
 )
 
-// A dialogue is commands and what Redis has answered to them, line by line as it was
-// sent. A line "NAME> command" is sent by a client of that name, in the version of the
-// protocol that the file's name ends with, and answered at once unless "NAME>> command"
-// says that it blocks: then "NAME<" is where the answer comes. "!" gives the reason why
-// Polylog answers otherwise, and then what.
+// A dialogue file records commands and Redis' raw replies, in the protocol version that ends
+// the file's name. "NAME> command" is sent by the client NAME and answered at once. "NAME>>
+// command" blocks, and its reply follows at "NAME<". "!" gives the reason why Polylog replies
+// differently, followed by Polylog's reply.
 type step struct {
 	comment string
 	client  string
@@ -103,7 +102,7 @@ func formatDialogue(steps []step) string {
 	return b.String()
 }
 
-// play holds a dialogue with a server and hands each answer to heard.
+// play runs a dialogue against a server and passes each reply to heard.
 func play(t *testing.T, address, version string, steps []step, heard func(s *step, got []string)) {
 	clients := map[string]*client{}
 	waiting := map[string][]string{}
@@ -146,8 +145,7 @@ func play(t *testing.T, address, version string, steps []step, heard func(s *ste
 	}
 }
 
-// awaitBlocked returns when so many clients of the server wait. It asks by a connection of
-// its own.
+// awaitBlocked polls INFO on a separate connection until want clients are blocked.
 func awaitBlocked(address string, want int, t *testing.T) {
 	c := dial(t, address)
 	defer func() { _ = c.nc.Close() }()
@@ -158,7 +156,7 @@ func awaitBlocked(address string, want int, t *testing.T) {
 	}
 }
 
-// TestDialogues holds what Redis has answered against what Polylog does.
+// TestDialogues compares Polylog's replies with those recorded from Redis.
 func TestDialogues(t *testing.T) {
 	files, err := filepath.Glob("testdata/dialogues/*.txt")
 	if err != nil || len(files) == 0 {

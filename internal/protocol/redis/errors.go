@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// The errors that clients and tests know by their words.
+// Error replies whose exact text clients and tests depend on.
 const (
 	errSyntax    = "ERR syntax error"
 	errInteger   = "ERR value is not an integer or out of range"
@@ -19,11 +19,11 @@ const (
 	errID        = "ERR Invalid stream ID specified as stream command argument"
 )
 
-// errorCodes says what an error of the broker is called here. Clients try again what has
-// READONLY, LOADING, CLUSTERDOWN or TRYAGAIN.
+// errorCodes maps broker errors to error replies. Clients retry on READONLY, LOADING,
+// CLUSTERDOWN and TRYAGAIN.
 var errorCodes = []struct {
 	err  error
-	text string // "" at its end: the error's own words follow
+	text string // the whole error reply
 }{
 	{broker.ErrUnknownFate, "ERR it is not known whether this was done: the leader became unavailable meanwhile"},
 	{broker.ErrUnavailable, "CLUSTERDOWN the cluster is unavailable: this node has no contact with a majority of the nodes"},
@@ -45,7 +45,7 @@ var errorCodes = []struct {
 	{broker.ErrUnknownTopic, errNoKey},
 }
 
-// errorText returns an error of the broker as a client reads it.
+// errorText converts a broker error to an error reply.
 func errorText(err error) string {
 	for _, c := range errorCodes {
 		if errors.Is(err, c.err) {
@@ -55,7 +55,7 @@ func errorText(err error) string {
 	return "ERR " + strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
-// refusal returns why somebody may not run a command.
+// refusal returns the error reply for a command that the principal may not run.
 func refusal(who access.Principal, command string, keys bool) string {
 	switch {
 	case who.Name == "":

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file is the time to live of keys, streams and values alike.
+// This file implements the TTL of keys, for streams and strings alike.
 
 // The units of times, in ms.
 const (
@@ -26,7 +26,7 @@ func expireAt(s *session, args [][]byte)  { s.expire(args, 0, seconds) }
 func pexpireAt(s *session, args [][]byte) { s.expire(args, 0, milliseconds) }
 func persist(s *session, args [][]byte)   { s.setExpiry(args[1], 0, redisstream.IfSome) }
 
-// expire has a key deleted so many units after a base time.
+// expire sets a key's expiry to base + args[2] * unit, in ms.
 func (s *session) expire(args [][]byte, base, unit int64) {
 	when, refused := parseCondition(args[3:])
 	switch n, ok := resp.Int(args[2]); {
@@ -59,7 +59,7 @@ func parseCondition(args [][]byte) (when redisstream.Condition, refused string) 
 	return when, ""
 }
 
-// setExpiry sets when a key is deleted, 0 for never, and answers whether it did.
+// setExpiry sets a key's expiry time, 0 for never, and replies whether it was set.
 func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Condition) {
 	past := at != 0 && int64(at) <= s.now()
 	switch st, is := s.find(key); {
@@ -92,7 +92,7 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 func ttl(s *session, args [][]byte)  { s.ttl(args[1], seconds) }
 func pttl(s *session, args [][]byte) { s.ttl(args[1], milliseconds) }
 
-// ttl answers with how long a key lives: -1 for ever, -2 if there is none.
+// ttl replies with a key's remaining TTL: -1 if it has none, -2 if the key does not exist.
 func (s *session) ttl(key []byte, unit int64) {
 	switch at, found, err := s.expiry(key); {
 	case s.failed(err):

@@ -12,41 +12,41 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file is how the fields of an entry become a record that readers of other protocols
-// understand, and the same fields again (docs/protocol/mapping.md).
+// This file converts an entry's fields to a record that other protocols can read, and back
+// (docs/protocol/mapping.md).
 
-// headerFields tells how the fields of an entry lie in its record. Without it they are the
-// key, the value and the headers, in this order.
+// headerFields is the header that describes how an entry's fields are laid out in its record.
+// Without it the fields are the key, the value and the headers, in this order.
 const headerFields = record.HeaderRedisFields
 
-// The ways in which they can lie, as the first byte of the header.
+// The layouts, stored as the first byte of that header.
 const (
-	layoutPlaces = 1 // one field is the value; its place, that of the key plus one, and its name follow
+	layoutPlaces = 1 // one field is the value; followed by its index, the key's index plus one, and its name
 	layoutJSON   = 2 // the value is a JSON object of all fields
 	layoutList   = 3 // the value is all names and values, each after its length
 )
 
-// In layoutPlaces, the key's place is padded with a zero byte if no field of the entry is a header
-// with a reserved name. Any such header was then added by a forwarding program, and is escaped.
-// Commit 2fcfbc7 reads the same number from a padded varint, and never writes one.
+// In layoutPlaces, the key's index is padded with a zero byte if no field of the entry is a
+// header with a reserved name. Any such header was then added by a forwarding program, and is
+// escaped. Commit 2fcfbc7 reads the same number from a padded varint, and never writes one.
 const varintMore = 0x80
 
-// payloads are the fields that carry what an entry is about, as clients name them: the
-// first of them that an entry has becomes the value of its record.
+// payloads are the field names that clients commonly use for the message body. The first of
+// them that an entry has becomes the record's value.
 var payloads = [...]string{"value", "payload", "body", "data"}
 
 // The names of a record's key and value as fields; read only.
 var keyField, valueField = []byte("key"), []byte(payloads[0])
 
-// packer makes records of fields. Its memory is used again for the next.
+// packer converts fields to records, reusing its buffers.
 type packer struct {
 	headers record.Headers
 	value   []byte
 	layout  []byte
 }
 
-// pack returns the record of an entry whose fields are names and values in turn. Its bytes
-// are the packer's and the fields', until the next.
+// pack returns the record for fields, which alternate names and values. The record aliases the
+// packer and fields, and is valid until the next call.
 func (p *packer) pack(fields [][]byte) record.Record {
 	p.headers.Reset()
 	payload, key := places(fields)
@@ -93,8 +93,8 @@ func plainHeaders(fields [][]byte, payload, key int) bool {
 	return true
 }
 
-// reservedField reports whether a header's name must be escaped beside a value that is the
-// field payload; see record.RenamedPrefix.
+// reservedField reports whether a header's name must be escaped when the record's value is the
+// field named payload; see record.RenamedPrefix.
 func reservedField(name, payload []byte) bool {
 	stem := record.Stem(name)
 	return bytes.Equal(stem, keyField) || bytes.Equal(stem, valueField) || bytes.Equal(stem, payload)
@@ -122,10 +122,10 @@ func places(fields [][]byte) (payload, key int) {
 	return payload, key
 }
 
-// reserved begin the names of headers that protocols write for themselves.
+// reserved lists the prefixes of the protocols' internal headers.
 var reserved = [...]string{"redis.", "amqp.", "sqs.", "polylog."}
 
-// spellable reports whether headers can have the names of all fields.
+// spellable reports whether every field name is valid as a header name.
 func spellable(fields [][]byte) bool {
 	for i := 0; i < len(fields); i += 2 {
 		if !utf8.Valid(fields[i]) {
@@ -140,7 +140,7 @@ func spellable(fields [][]byte) bool {
 	return true
 }
 
-// uniqueText reports whether the fields can be those of a JSON object.
+// uniqueText reports whether the fields fit a JSON object: unique names and UTF-8 values.
 func uniqueText(fields [][]byte) bool {
 	const few = 16
 	var names map[string]bool
@@ -273,7 +273,7 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 		if ok {
 			return appendAdded(dst, start, r, layout[0] != layoutPlaces)
 		}
-		dst = dst[:start] // somebody else has written the header
+		dst = dst[:start] // the header was not written by pack
 	}
 	if r.Key != nil {
 		dst = append(dst, keyField, r.Key)
@@ -288,8 +288,8 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 	return dst
 }
 
-// appendAdded appends to the fields dst[start:] of an entry what a program that forwarded its
-// record has added: a key and, if the value holds all fields, any header.
+// appendAdded extends an entry's fields, dst[start:], with the additions of a program that
+// forwarded its record: a key and, if the value holds all fields, any headers.
 func appendAdded(dst [][]byte, start int, r *record.Record, inValue bool) [][]byte {
 	if r.Key != nil && !hasField(dst[start:], keyField) {
 		dst = append(dst, keyField, r.Key)
@@ -343,11 +343,11 @@ func unpackPlaces(dst [][]byte, layout []byte, r *record.Record) ([][]byte, bool
 	}
 	padded := m > 1 && layout[n+m-1] == 0
 	dst = appendHeaders(dst, r, func(header []byte) bool { return padded && reservedField(header, name) })
-	// A forwarding program may have dropped headers, so a place can lie beyond the end.
+	// A forwarding program may have dropped headers, so an index can lie beyond the end.
 	put := func(place uint64, name, value []byte) {
 		dst = slices.Insert(dst, start+2*int(min(place, uint64(len(dst)-start)/2)), name, value)
 	}
-	// The first of the two first: the other's place counts it.
+	// Insert the lower index first: the higher index includes it.
 	if key > 0 && key-1 < payload && r.Key != nil {
 		put(key-1, keyField, r.Key)
 	}
@@ -391,7 +391,7 @@ func unpackList(dst [][]byte, b []byte) ([][]byte, bool) {
 	return dst, len(dst) > start && (len(dst)-start)%2 == 0
 }
 
-// writeFields writes the fields of a record. list is memory to work with.
+// writeFields writes the fields of a record. list is scratch space.
 func writeFields(w *resp.Writer, r *record.Record, list [][]byte) [][]byte {
 	list = unpack(list[:0], r)
 	w.Array(len(list))

@@ -29,7 +29,7 @@ func stored(t *testing.T, r record.Record) (out record.Record) {
 	return out
 }
 
-// TestFieldsComeBack: whatever the fields of an entry are, its record gives them back.
+// Any fields survive the round trip through a record.
 func TestFieldsComeBack(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	words := []string{
@@ -56,7 +56,7 @@ func TestFieldsComeBack(t *testing.T) {
 	}
 }
 
-// TestReadableForOthers: what readers of other protocols see as value and key.
+// TestReadableForOthers checks the value and key that other protocols see.
 func TestReadableForOthers(t *testing.T) {
 	for _, c := range []struct{ fields, value, key string }{
 		{"value v", "v", ""},
@@ -77,8 +77,7 @@ func TestReadableForOthers(t *testing.T) {
 	}
 }
 
-// TestForeignRecords: records of other protocols have fields, too, and headers that only
-// look like ours do no harm.
+// Records from other protocols map to fields, and a forged layout header does no harm.
 func TestForeignRecords(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	var h record.Headers

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file keeps clients of a cluster from reading a replica that is behind: each command
-// sees all that was acknowledged before it began, at whichever node.
+// This file prevents stale reads in a cluster: on any node, a command sees every write that was
+// acknowledged before it started.
 
 // barrier returns when this node has applied all that a shard has committed. The connection
 // ends if its client has given up meanwhile.
@@ -56,8 +56,8 @@ func (s *session) admit() error {
 // hungUp implements peer.
 func (c *conn) hungUp() bool { return listen.HungUp(c.nc) }
 
-// refresh brings this node up to date with the keys of a command. The shard judges a prompt
-// command, for which it suffices to know the stream, unless it must not be applied late.
+// refresh brings this node up to date for a command's keys. A prompt command is validated by
+// the shard, so the node only needs to know the stream, unless the command is overriding.
 func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.opts.Broker.Replicated(record.MetadataShard) {
 		return nil
@@ -100,7 +100,7 @@ func (s *session) refreshKey(key []byte) error {
 	return s.barrier(s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true))
 }
 
-// refreshAll asks all shards at once.
+// refreshAll runs a read barrier on all shards concurrently.
 func (s *session) refreshAll() (err error) {
 	shards := append(s.server.opts.Broker.Shards(), record.MetadataShard)
 	answers := make(chan error, len(shards))
@@ -113,8 +113,8 @@ func (s *session) refreshAll() (err error) {
 	return err
 }
 
-// group returns a group of a stream, and makes sure before it says that there is none.
-// cursor.ErrUnknown, also if the stream is nil.
+// group returns a stream's consumer group. If the group is still missing after a barrier, or st
+// is nil, it returns redisstream.ErrUnknown.
 func (s *session) group(st *stream, name []byte) (*redisgroups.Group, error) {
 	if st == nil {
 		return nil, redisstream.ErrUnknown

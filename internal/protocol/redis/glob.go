@@ -1,11 +1,10 @@
 package redis
 
-// matches reports whether a name matches a pattern of KEYS: * and ? stand for bytes,
-// [a-z] and [^a-z] for one of some, and \ takes what follows as it is (Redis:
-// stringmatchlen). It takes no longer than their lengths multiplied.
+// matches reports whether a name matches a KEYS pattern, with *, ?, [a-z], [^a-z] and \ as in
+// Redis' stringmatchlen. It takes O(len(pattern) * len(name)) time.
 func matches(pattern, name []byte) bool {
 	p, n := 0, 0
-	star, from := -1, 0 // where the last * was, and up to where it stands for name
+	star, from := -1, 0 // index of the last *, and the end of its match in name
 	for n < len(name) {
 		if p < len(pattern) && pattern[p] == '*' {
 			star, from = p, n
@@ -30,8 +29,7 @@ func matches(pattern, name []byte) bool {
 	return p == len(pattern)
 }
 
-// matchOne reports whether what the pattern has at p matches a byte, and returns where
-// that ends.
+// matchOne reports whether the pattern element at p matches c, and returns the element's end.
 func matchOne(pattern []byte, p int, c byte) (end int, ok bool) {
 	switch pattern[p] {
 	case '?':

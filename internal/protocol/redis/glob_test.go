@@ -32,7 +32,7 @@ func TestMatches(t *testing.T) {
 			}
 		}
 	}
-	if matches([]byte(strings.Repeat("a*", 200)+"b"), []byte(strings.Repeat("a", 100_000))) { // at once
+	if matches([]byte(strings.Repeat("a*", 200)+"b"), []byte(strings.Repeat("a", 100_000))) { // must not take exponential time
 		t.Error("an a is taken for a b")
 	}
 }

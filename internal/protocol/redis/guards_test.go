@@ -30,8 +30,8 @@ func TestLongNames(t *testing.T) {
 	c.expect("*1 *2 $1 s *1 *2 $3 1-0 *2 $1 a $1 b", "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 }
 
-// TestOddArguments replaces the arguments of good commands by extremes: each is answered,
-// and the log can be applied again.
+// TestOddArguments replaces the arguments of valid commands with extreme values. Each gets a
+// reply, and the log can still be replayed.
 func TestOddArguments(t *testing.T) {
 	fs := vfs.NewMem()
 	t.Run("commands", func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestSecondPermissions(t *testing.T) {
 	}
 }
 
-// TestReadBounds: MAXCOUNT and MAXSIZE hold over all streams, and a group keeps the rest.
+// MAXCOUNT and MAXSIZE apply across all streams, and a group keeps the undelivered entries.
 func TestReadBounds(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
@@ -113,7 +113,7 @@ func TestStatistics(t *testing.T) {
 	}
 }
 
-// TestPipelineCreatesStreams: each creation waits while an append is under way.
+// A pipeline creates streams while its earlier appends are in flight.
 func TestPipelineCreatesStreams(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
@@ -131,7 +131,7 @@ func TestPipelineCreatesStreams(t *testing.T) {
 	}
 }
 
-// TestRefusedAppendKeepsTheAck: a transaction does not acknowledge what it could not pass on.
+// If a transaction's XADD is refused, its XACK is not applied.
 func TestRefusedAppendKeepsTheAck(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)

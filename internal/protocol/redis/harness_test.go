@@ -22,7 +22,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// openBroker runs a broker on a store in fs, until end.
+// openBroker runs a broker on a store in fs, until end is called.
 func openBroker(tb testing.TB, fs vfs.FS) (b *broker.Broker, end func()) {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: "data", WALFileSize: 4 << 20})
@@ -176,7 +176,7 @@ func readAnswer(in *bufio.Reader, lines []string) ([]string, error) {
 	return lines, nil
 }
 
-// expect fails unless a command is answered so.
+// expect fails unless the command's reply is want.
 func (c *client) expect(want string, args ...string) {
 	c.tb.Helper()
 	if got := c.do(args...); got != want {
@@ -184,11 +184,10 @@ func (c *client) expect(want string, args ...string) {
 	}
 }
 
-// hidden are the values that are times, or describe Redis' memory, by the names before them.
+// hidden names the reply fields that hold times or describe Redis' memory.
 var hidden = []string{"idle", "inactive", "seen-time", "active-time", "radix-tree-keys", "radix-tree-nodes"}
 
-// plain makes lines the same whenever they were made: ids that the server has chosen, and
-// times.
+// plain masks times and server-generated ids, so that replies are comparable between runs.
 func plain(command, lines []string) []string {
 	out := slices.Clone(lines)
 	for i, l := range out {

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// announced is the version of Redis that clients are told, and choose what they use by.
+	// announced is the Redis version reported to clients, which select features by it.
 	announced = "8.8.0"
-	// defaultUser is who gives a password and no name.
+	// defaultUser is the user for an AUTH with only a password.
 	defaultUser = "default"
 )
 
@@ -78,7 +78,7 @@ func (s *session) greet() {
 	s.Array(0)
 }
 
-// auth says who the client is.
+// auth authenticates the client.
 func auth(s *session, args [][]byte) {
 	if len(args) > 3 {
 		s.Error(errSyntax)
@@ -96,7 +96,8 @@ func auth(s *session, args [][]byte) {
 	}
 }
 
-// login makes the client a user, and reports whether it is; if not, that was answered.
+// login authenticates the client as user. On failure it writes the error reply and returns
+// false.
 func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
 	_ = s.admit() // a known user logs in without a majority too
@@ -111,7 +112,7 @@ func (s *session) login(user, password string) bool {
 		}
 		return false
 	}
-	s.settle() // what was asked for before was asked by who the client was
+	s.settle() // finish earlier commands as the previous user
 	s.principal = rights.LoggedIn(s.principal, user)
 	s.about.set(func(a *about) { a.user = user })
 	return true

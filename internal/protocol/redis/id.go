@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// id is that of an entry: milliseconds, sequence.
+// id is an entry ID: milliseconds and a sequence number.
 type id = record.EntryID
 
 var (
@@ -21,7 +21,7 @@ var (
 // maxID is how many characters an id has at most.
 const maxID = 127
 
-// writeID writes an id as Redis does, as bytes.
+// writeID writes an id as a bulk string.
 func writeID(w *resp.Writer, i id) {
 	var x idWriter
 	x.write(w, i)
@@ -30,7 +30,7 @@ func writeID(w *resp.Writer, i id) {
 // idWriter is writeID for the ids of consecutive entries, which mostly share their time.
 type idWriter struct {
 	time   record.LogTime
-	prefix int // bytes of text that are the time and its dash
+	prefix int // length of "time-" in text
 	text   [41]byte
 }
 
@@ -52,7 +52,7 @@ func previous(i id) (_ id, ok bool) {
 	return i, false
 }
 
-// parseID reads an id, whose sequence is missing if it has none.
+// parseID parses an id. If it has no sequence part, the sequence is set to missing.
 func parseID(b []byte, missing uint64) (i id, ok bool) {
 	if len(b) > maxID {
 		return id{}, false
@@ -66,7 +66,7 @@ func parseID(b []byte, missing uint64) (i id, ok bool) {
 	return i, ok
 }
 
-// parsePart reads a part of an id as C does where Redis leaves it to that: it may have a
+// parsePart parses a part of an id. As in Redis, which uses the C library here, it may have a
 // sign and leading zeros.
 func parsePart(b []byte) (uint64, bool) {
 	if len(b) == 0 {
@@ -86,8 +86,8 @@ func parsePart(b []byte) (uint64, bool) {
 	return v, ok && b[0] != '-'
 }
 
-// parseBound reads the end of a range, which may be open, and leave out the id itself.
-// ok is false for what is no id. empty says that there is no id beyond it.
+// parseBound parses a range bound; a leading "(" makes it exclusive. ok is false for an invalid
+// id. empty is set if no id lies beyond an exclusive bound.
 func parseBound(b []byte, last bool) (i id, ok, empty bool) {
 	open := len(b) > 1 && b[0] == '('
 	if open {
@@ -114,13 +114,13 @@ func parseBound(b []byte, last bool) (i id, ok, empty bool) {
 	return next, true, next == i
 }
 
-// strictID reads an id that can be no end of a range.
+// strictID parses an id, rejecting the range bounds - and +.
 func strictID(b []byte) (id, bool) {
 	i, ok := parseID(b, 0)
 	return i, ok && string(b) != "-" && string(b) != "+"
 }
 
-// parseIDs reads ids, each of which must be one.
+// parseIDs parses a list of ids with strictID.
 func parseIDs(args [][]byte) (ids []id, refused string) {
 	if len(args) > redisstream.MaxIDs {
 		return nil, "ERR too many IDs"

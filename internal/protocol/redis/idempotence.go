@@ -19,8 +19,8 @@ func keyOfName(name []byte) redisstream.Key {
 	return redisstream.Key(sum[:])
 }
 
-// keyOfFields returns the name that IDMPAUTO gives a message. As in Redis, the order of its
-// fields does not matter.
+// keyOfFields returns the deduplication key that IDMPAUTO derives from a message. As in Redis,
+// the order of its fields does not matter.
 func keyOfFields(fields [][]byte) redisstream.Key {
 	pairs := slices.Collect(slices.Chunk(fields, 2))
 	slices.SortFunc(pairs, func(a, b [][]byte) int { return slices.CompareFunc(a, b, bytes.Compare) })
@@ -45,7 +45,7 @@ func (a *adds) parseMessage(option string, names [][]byte) (refused string) {
 	return ""
 }
 
-// message returns what an XADD is recognized by if it comes again.
+// message returns the producer and key by which a repeated XADD is detected.
 func (a *adds) message() (m redisstream.Message) {
 	switch len(a.names) {
 	case 1:
@@ -93,8 +93,8 @@ func parseWindow(w *redisstream.Window, args [][]byte) (refused string) {
 	return ""
 }
 
-// xidmprecord has a stream remember which message an entry was, as Redis' append-only files
-// do when they are replayed.
+// xidmprecord records an existing entry's producer and idempotent ID. Redis uses this command
+// to replay its append-only file.
 func xidmprecord(s *session, args [][]byte) {
 	st, ok := s.infoStream(args[1])
 	if !ok {

@@ -79,8 +79,8 @@ func timeCommand(s *session, _ [][]byte) {
 
 func moduleList(s *session, _ [][]byte) { s.Array(0) }
 
-// replicas returns how many other nodes have synced all that was acknowledged: with one more
-// they are a majority.
+// replicas returns how many other nodes have synced each acknowledged write: a majority minus
+// one.
 func (s *session) replicas() int64 { return int64(len(s.server.opts.Broker.Quorum().Voters) / 2) }
 
 // wait answers at once: writes have waited for their replicas already.
@@ -91,7 +91,7 @@ func wait(s *session, args [][]byte) {
 	}
 }
 
-// waitAOF is wait for disks.
+// waitAOF implements WAITAOF. Like wait, it replies at once.
 func waitAOF(s *session, args [][]byte) {
 	_, badLocal := parseBetween(args[1], 0, 1, "ERR value is out of range, value must between 0 and 1")
 	_, badCount := parseBetween(args[2], 0, math.MaxInt64, "ERR value is out of range, must be positive")

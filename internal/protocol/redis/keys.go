@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// del deletes values, and streams with all that they hold.
+// del deletes strings, and streams with their entries and groups.
 func del(s *session, args [][]byte) {
 	n := int64(0)
 	for _, key := range args[1:] {
@@ -40,8 +40,8 @@ func del(s *session, args [][]byte) {
 	s.Int(n)
 }
 
-// deletable reports whether a key that is no value holds a whole stream; if not, that was
-// answered.
+// deletable reports whether a non-string key is a whole stream. If not, it writes the error
+// reply.
 func (s *session) deletable(key []byte, st *stream, is kind) bool {
 	switch {
 	case is == isQueue:
@@ -73,7 +73,7 @@ func flush(s *session, args [][]byte) {
 				failed = err
 			}
 		}
-		// A value may have hidden a stream of its name.
+		// A string may have hidden a stream of the same name.
 		if t := s.server.opts.Broker.Metadata.TopicOf(s.tenant, k.name); t != nil && (t.Definition == nil || t.Definition.IsStream()) {
 			done := make(chan error, 1)
 			under = append(under, done)
@@ -102,7 +102,7 @@ func exists(s *session, args [][]byte) {
 	s.Int(n)
 }
 
-// typeNames are what TYPE says.
+// typeNames are the replies of TYPE.
 var typeNames = [...]string{nothing: "none", isStream: "stream", isQueue: "queue", isString: "string"}
 
 // typeOf returns what a key holds, as SCAN lists it: a topic with several partitions is a stream,
@@ -182,8 +182,8 @@ func (x *scanning) parse(args [][]byte) (refused string) {
 	return ""
 }
 
-// scan returns some keys, and the place of the next one as the cursor to go on with: what is
-// there all the time is returned once.
+// scan returns a page of keys, with the next key's position as the cursor. A key that exists
+// throughout the scan is returned exactly once.
 func scan(s *session, args [][]byte) {
 	from, ok := resp.Uint(args[1])
 	if !ok {
@@ -219,7 +219,8 @@ func scan(s *session, args [][]byte) {
 	}
 }
 
-// memoryUsage returns what a stream takes on the disk: it is not in memory.
+// memoryUsage replies with a string's size, or a stream's size on disk, since streams are not
+// kept in memory.
 func memoryUsage(s *session, args [][]byte) {
 	if i := s.value(args[2]); i != nil {
 		s.Int(int64(len(args[2]) + len(i.Value)))

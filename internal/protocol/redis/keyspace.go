@@ -17,16 +17,16 @@ import (
 type keyOf struct {
 	name  string
 	holds kind
-	// place is where SCAN meets it: streams by the numbers of their topics, then values by a
-	// hash of their names. A key keeps its place as long as it exists.
+	// place is the key's position in SCAN order: streams by topic ID, then strings by a hash of
+	// their names. It never changes while the key exists.
 	place uint64
 }
 
-// values is the bit of a place that those of values have.
+// values is the bit that is set in the positions of string keys.
 const values = 1 << item.HashBits
 
-// keysFrom iterates over all keys whose places are at least from, by place. A key costs at
-// most logarithmic time.
+// keysFrom iterates over the keys in SCAN order, starting at position from. A key costs at most
+// logarithmic time.
 func (s *session) keysFrom(from uint64) iter.Seq[keyOf] {
 	return func(yield func(keyOf) bool) {
 		for t := range s.server.opts.Broker.Metadata.LogsFrom(s.tenant, record.TopicID(min(from, values))) {
@@ -69,7 +69,7 @@ func (s *session) mayDescribe(name string) bool {
 	return s.authorize(access.Describe, access.Topic, name) == nil
 }
 
-// keys returns the keys that the client may describe, by place.
+// keys returns the keys that the client may describe, in SCAN order.
 func (s *session) keys() []keyOf {
 	return slices.DeleteFunc(slices.Collect(s.keysFrom(0)), func(k keyOf) bool { return !s.mayDescribe(k.name) })
 }

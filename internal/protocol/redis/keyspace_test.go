@@ -14,7 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// counting counts the keys that are judged. If restricted, it hides those that begin with "x".
+// counting is an Authorizer that counts its checks. If restricted, it hides the keys that begin
+// with "x".
 type counting struct {
 	restricted bool
 	judged     atomic.Int64

@@ -4,14 +4,13 @@ import "time"
 
 // Limits.
 const (
-	// maxArgs is how many arguments a command has at most (Redis: 1024 * 1024), and
-	// maxBulk how many bytes one of them: what fits into a record with some room for the
-	// others.
+	// maxArgs is the most arguments of a command (Redis: 1024 * 1024). maxBulk is the most
+	// bytes of one argument, so that it fits a record with room for the others.
 	maxArgs = 1 << 20
 	maxBulk = 16 << 20
 	// maxCommand bounds a command in all, in bytes.
 	maxCommand = 64 << 20
-	// Who has not said who it is, and must, may send little (Redis: the same).
+	// The limits for a client that has yet to authenticate, as in Redis.
 	maxStrangeArgs = 10
 	maxStrangeBulk = 16 << 10
 
@@ -37,7 +36,7 @@ const (
 	// maxListed bounds the pending entries that one answer lists.
 	maxListed = 1 << 20
 
-	// A batch of entries is handed over when it has so many, or so many bytes.
+	// A batch is submitted when it reaches maxBatchCount entries or maxBatchBytes bytes.
 	maxBatchCount = 1 << 10
 	maxBatchBytes = 256 << 10
 	// maxOpen is how many batches, each for another stream, are being filled at a time.
@@ -45,7 +44,7 @@ const (
 	// maxKeptBatch is the largest batch whose memory is kept.
 	maxKeptBatch = 1 << 20
 
-	// What is read of a log at a time, in bytes.
+	// Bounds on the size of one log read, in bytes.
 	leastRead = 256
 	mostRead  = 1 << 20
 
@@ -67,8 +66,8 @@ const (
 	defaultTrimStep = 100
 	trimSteps       = 100
 
-	// watchLease is how long a node that dies within a transaction with WATCH holds up
-	// others, and watchRetry how often they try.
+	// watchLease is how long a node that fails during a transaction with WATCH blocks other
+	// such transactions, and watchRetry how often they retry.
 	watchLease = 10 * time.Second
 	watchRetry = 2 * time.Millisecond
 	// leastPause is the least time between two tries of a blocked read that nothing has woken.
@@ -80,6 +79,6 @@ const (
 	readStep    = 64 << 10
 	// writeTimeout is how long a client may take to read some of its answer.
 	writeTimeout = 60 * time.Second
-	// forever is as long as a wait without an end lasts.
+	// forever is the duration used for a wait without a timeout.
 	forever = 100 * 365 * 24 * time.Hour
 )

@@ -13,7 +13,7 @@ import (
 // transaction is the commands between MULTI and EXEC.
 type transaction struct {
 	begun, running bool
-	// spoiled says that one of the commands was refused.
+	// spoiled is set if a queued command was refused, so that EXEC fails.
 	spoiled bool
 	queue   []queued
 	bytes   int
@@ -34,12 +34,12 @@ type watched struct {
 	was state
 }
 
-// state is what a key holds, as far as it shows whether that has changed.
+// state is enough of a key's state to detect a change.
 type state struct {
 	part        *shard.Partition
 	floor, high record.Offset
 	length      int64
-	version     uint64 // of a value
+	version     uint64 // of a string
 }
 
 func (s *session) stateOf(key []byte) state {
@@ -124,7 +124,8 @@ func execCommand(s *session, _ [][]byte) {
 	s.multi.running = false
 }
 
-// bundle returns what gathers the writes to a partition's shard, nil outside a transaction.
+// bundle returns the transaction's bundle of writes for a partition's shard, nil outside a
+// transaction.
 func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 	t := &s.multi
 	if !t.running {
@@ -138,9 +139,9 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 	return t.bundles[i]
 }
 
-// commit hands over all that was written so far. Of a transaction, the shards commit in the
-// order in which it first wrote to them: "add there, then acknowledge here" must not lose the
-// first half and keep the second.
+// commit submits all pending writes. In a transaction, shards commit in the order of their
+// first write, so that an XADD followed by an XACK on another shard never loses the XADD while
+// keeping the XACK.
 func (s *session) commit() {
 	s.sendAll()
 	var err error
@@ -157,9 +158,9 @@ func (s *session) commit() {
 	s.multi.bundles = nil
 }
 
-// lockWatchers keeps all other transactions that watch keys from running, so that no two of
-// them pass their checks and then both write. Between nodes the lock is an item, which ends by
-// itself if its holder dies.
+// lockWatchers excludes all other transactions with WATCH, so that no two of them pass their
+// checks and then both write. Across nodes the lock is an item that expires if its holder
+// fails.
 func (s *session) lockWatchers() (unlock func(), err error) {
 	s.settle()
 	s.server.watchers.Lock()

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// randomSeeds is how many dialogues of random commands there are; of each the recording
-// has a hash of what Redis has answered.
+// randomSeeds is the number of random dialogues. randomFile holds a hash of Redis' replies for
+// each.
 const (
 	randomSeeds = 200
 	randomFile  = "testdata/random.txt"
@@ -20,7 +20,7 @@ const (
 
 var moreSeeds = flag.Uint64("more", 0, "with -redis, how many random dialogues to hold beyond those that are recorded")
 
-// dice makes commands. Those that go wrong are some of them.
+// dice generates random commands, some of them invalid.
 type dice struct {
 	*rand.Rand
 	ms int // ids go up, most of the time
@@ -82,7 +82,7 @@ func (d *dice) command() string {
 	return d.of("XLEN "+key, "XLEN "+key, "EXISTS s t", "DEL t", fmt.Sprintf("XSETID %s %d", key, d.ms))
 }
 
-// newCommand makes a command that Redis 8 has brought.
+// newCommand generates a command introduced in Redis 8.
 func (d *dice) newCommand(key, group, consumer, count string) string {
 	refs, ids := d.of("", "KEEPREF", "DELREF", "ACKED", "ACKED"), d.ids()
 	ids = fmt.Sprint("IDS ", len(strings.Fields(ids)), " ", ids)
@@ -106,7 +106,7 @@ func (d *dice) newCommand(key, group, consumer, count string) string {
 	return d.of("XINFO STREAM u", "XCFGSET u IDMP-MAXSIZE "+d.of("1", "2"), "XINFO GROUPS "+key, "XINFO STREAM "+key+" FULL")
 }
 
-// randomAnswers holds a dialogue of random commands and returns it with the answers.
+// randomAnswers runs random commands and returns them with their replies.
 func randomAnswers(t *testing.T, address string, seed uint64) (all []string) {
 	clean(t, address)
 	c := dial(t, address)
@@ -126,8 +126,8 @@ func randomAnswers(t *testing.T, address string, seed uint64) (all []string) {
 	return all
 }
 
-// TestRandomDialogues holds random commands against what Redis has answered to them. With
-// the address of a Redis it shows the first difference, or records anew.
+// TestRandomDialogues compares the replies to random commands with those recorded from Redis.
+// Given a Redis address, it shows the first difference, or records again.
 func TestRandomDialogues(t *testing.T) {
 	recorded, err := os.ReadFile(randomFile)
 	if err != nil && !*rewrite {

@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// scripts are those that are known, by their hashes: the ones of redis-py's Lock, which
-// taskiq and others use. There is no Lua.
+// scripts maps the hashes of the supported scripts to Go implementations, since there is no
+// Lua. They are the scripts of redis-py's Lock, which taskiq and others use.
 var scripts = map[string]func(s *session, keys, args [][]byte){
 	"c3f8721cbb97f72bc19e972846bd7aaf91901658": releaseLock,
 	"a4e8783852e6b949f9ef3a97212805108459a890": extendLock,
 	"1cac51482acf5858da00f6d685d68f886cd6b6b2": renewLock,
-	"f335028e570b0f7f958d558097d9857b8dd9b09b": extendLock, // these since 8.0
+	"f335028e570b0f7f958d558097d9857b8dd9b09b": extendLock, // this and the next: redis-py 8.0
 	"86adac77e1e4eac7090cbbe12386ad98a2b4124c": renewLock,
 }
 
@@ -26,7 +26,8 @@ const (
 	errNoScripts = "ERR there is no Lua here: only the scripts of redis-py's Lock are known"
 )
 
-// whileHeld changes the lock keys[0] if its token is args[0], and answers whether it was.
+// whileHeld applies fn to the lock keys[0] if its token is args[0], and replies whether the
+// token matched.
 func (s *session) whileHeld(keys, args [][]byte, fn func(was *item.Item) (*item.Put, bool)) {
 	if len(keys) != 1 || len(args) == 0 {
 		s.Error("ERR Wrong number of keys or arguments for this script")
@@ -51,7 +52,7 @@ func releaseLock(s *session, keys, args [][]byte) {
 	s.whileHeld(keys, args, func(*item.Item) (*item.Put, bool) { return &item.Put{Delete: true}, true })
 }
 
-// extendLock lets a lock last so many ms longer, or so many from now on.
+// extendLock adds ms to the lock's deadline, or sets the deadline to now + ms.
 func extendLock(s *session, keys, args [][]byte) {
 	if len(args) != 3 {
 		s.Error("ERR Wrong number of keys or arguments for this script")
@@ -62,7 +63,7 @@ func extendLock(s *session, keys, args [][]byte) {
 		s.Error(errInteger)
 		return
 	}
-	if i := s.value(keys[0]); i != nil && i.Ends == 0 { // one without an end is not extended
+	if i := s.value(keys[0]); i != nil && i.Ends == 0 { // a lock without a TTL is not extended
 		s.Int(0)
 		return
 	}

@@ -17,22 +17,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Authorizer is the choke point that every command passes. It returns nil if who may do a
-// to r.
+// Authorizer checks the permissions of every command. Authorize returns nil if the principal
+// may perform action a on resource r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
-	// DescribesAll reports whether who may describe every topic of a tenant, whatever its
-	// name. It may answer false when it cannot tell.
+	// DescribesAll reports whether the principal may describe every topic of a tenant, whatever
+	// its name. It may return false when it cannot tell.
 	DescribesAll(who access.Principal, tenant string) bool
 }
 
-// Options says what a server stands on.
+// Options configures a server.
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
 	// Budget bounds the memory of commands and answers; default: one of this server's own.
 	Budget *budget.Budget
-	// Clock is the time of entries and of commands that block.
+	// Clock provides entry timestamps and the timeouts of blocking commands.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
 	Audit *audit.Log
@@ -40,7 +40,7 @@ type Options struct {
 	Logger *slog.Logger
 	// Flush lets clients delete every key at once.
 	Flush bool
-	// Software is what the server really is, its version included.
+	// Software is the server's real name and version.
 	Software string
 }
 
@@ -52,11 +52,11 @@ type Server struct {
 	started     time.Time
 	readTimeout time.Duration // tests shorten it
 
-	ids      atomic.Int64 // of clients
+	ids      atomic.Int64 // last client ID assigned
 	accepted atomic.Int64 // connections so far
 	open     atomic.Int64 // connections now
 	batches  sync.Pool    // of *adding
-	errors   tally        // replies, by code
+	errors   tally        // error replies, by code
 	tuning   tuning
 	watchers sync.Mutex // see lockWatchers
 
@@ -92,8 +92,8 @@ func New(opts Options) *Server {
 // Serve accepts connections from l until it is closed; see listen.Gate.
 func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 
-// Shutdown stops reading from all connections, lets what is under way be answered until
-// ctx is done, and closes the connections. The listeners are the caller's to close, before.
+// Shutdown stops reading from all connections, lets commands in flight reply until ctx is done,
+// and closes the connections. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {
 	s.gate.Shutdown(ctx)
 	s.poller.Close()

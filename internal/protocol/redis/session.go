@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// session is what a connection has said so far. It belongs to the connection's goroutine,
-// but for about, which others look at.
+// session is a connection's protocol state. The connection's goroutine owns it, except for
+// about, which other connections read.
 type session struct {
 	answers
 
@@ -30,7 +30,7 @@ type session struct {
 	streams map[string]*stream // by key
 	packer  packer
 	open    []*adding // being filled, each for another stream
-	flying  []*adding // handed over
+	flying  []*adding // submitted to the broker
 	result  shard.Result
 	fields  [][]byte // of the entry being written
 	// entrySize is about how many bytes an entry of the latest read took.
@@ -41,25 +41,25 @@ type session struct {
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
 
-	// rouse sets roused, and puts something into wake.
+	// rouse sets roused and signals wake.
 	roused    atomic.Bool
 	wake      chan struct{}
 	waiter    *shard.Waiter // nil before the first command that blocks
 	unblocked atomic.Int32  // set by CLIENT UNBLOCK
 }
 
-// peer is the client, as far as a command that blocks needs it.
+// peer is the part of the connection that blocking commands need.
 type peer interface {
-	// flush writes the answers so far, and reports whether the client has got them.
+	// flush writes the pending replies, and reports whether that succeeded.
 	flush() bool
-	// rest returns when the session is roused or over is closed, perhaps before. It
-	// reports false if the connection has to end or, with watch, the client is gone.
+	// rest blocks until the session is woken or over is closed; it may return early. It returns
+	// false if the connection must end or, with watch, the client is gone.
 	rest(over <-chan struct{}, watch bool) bool
 	// hungUp reports whether the client has closed the connection.
 	hungUp() bool
 }
 
-// about is what other clients are told of a session.
+// about is the description of a session that other clients see, as in CLIENT LIST.
 type about struct {
 	id      int64
 	address string
@@ -67,7 +67,7 @@ type about struct {
 	since   time.Time
 
 	latest  atomic.Pointer[command]
-	at      atomic.Int64 // when it came, in ms
+	at      atomic.Int64 // time of the latest command, in ms
 	blocked atomic.Bool
 
 	mu                   sync.Mutex
@@ -95,7 +95,7 @@ func newSession(s *Server, p peer, who access.Principal) *session {
 	return x
 }
 
-// close gives up what the session has with the broker.
+// close releases the session's broker resources.
 func (s *session) close() {
 	s.settle()
 	if s.waiter != nil {
@@ -145,7 +145,7 @@ func (s *session) dispatch(args [][]byte) {
 	s.run(c, args)
 }
 
-// run runs a command that was found to be in order.
+// run runs a command that has passed validation.
 func (s *session) run(c *command, args [][]byte) {
 	if !c.has(prompt) && (!c.has(blocking) || !s.onlyAcks()) {
 		s.settle()
@@ -172,7 +172,7 @@ func (s *session) refuse(c *command, args [][]byte) string {
 	return s.commandDenial(c, args)
 }
 
-// known reports whether it is clear who the client is, or does not matter.
+// known reports whether the client is authenticated, or needs no authentication.
 func (s *session) known() bool {
 	return s.principal.Name != "" || s.authorize(access.Describe, access.Cluster, "") == nil
 }
@@ -181,8 +181,8 @@ func (s *session) authorize(a access.Action, t access.Type, name string) error {
 	return s.server.opts.Access.Authorize(s.principal, a, access.Resource{Tenant: s.tenant, Type: t, Name: name, Naming: access.RedisKey})
 }
 
-// alsoMay reports whether the client has a second permission, which a command needs for some
-// of its uses; if not, that was answered.
+// alsoMay checks a second permission, which some uses of a command need. If it is missing,
+// alsoMay writes the error reply and returns false.
 func (s *session) alsoMay(a access.Action, key []byte) bool {
 	if !s.allows(a, access.Topic, string(key)) {
 		s.Error(refusal(s.principal, "", true))
@@ -194,12 +194,12 @@ func (s *session) alsoMay(a access.Action, key []byte) bool {
 // ok writes OK.
 func (s *session) ok() { s.Simple("OK") }
 
-// arity says that a command has the wrong number of arguments.
+// arity writes the error reply for a wrong number of arguments.
 func (s *session) arity(name string) {
 	s.Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// is reports whether an argument is a word, in any case.
+// is reports whether arg equals word, ignoring case.
 func is(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }

@@ -63,7 +63,8 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// TestLogin: users are those of the broker, and who is nobody may say little.
+// Clients log in as the broker's users, and unauthenticated clients may send only small
+// commands.
 func TestLogin(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
@@ -94,7 +95,7 @@ func TestLogin(t *testing.T) {
 	stranger.expect("-ERR Protocol error: invalid bulk length", "AUTH", strings.Repeat("x", maxStrangeBulk+1))
 }
 
-// strict lets in nobody without a name.
+// strict refuses anonymous clients.
 type strict struct{ b *broker.Broker }
 
 func (s strict) Authorize(who access.Principal, a access.Action, r access.Resource) error {
@@ -152,7 +153,7 @@ func TestPipelines(t *testing.T) {
 	}
 }
 
-// plainListener hides what its connections are, as TLS does.
+// plainListener hides the concrete type of its connections, as TLS does.
 type plainListener struct{ net.Listener }
 
 func (l plainListener) Accept() (net.Conn, error) {
@@ -160,8 +161,8 @@ func (l plainListener) Accept() (net.Conn, error) {
 	return struct{ net.Conn }{c}, err
 }
 
-// TestWaitingWithoutPoller: clients whose sockets the poller cannot read wait, say more
-// meanwhile, and are missed when they hang up.
+// On sockets that the poller cannot read, clients can block and send more commands meanwhile,
+// and their disconnects are detected.
 func TestWaitingWithoutPoller(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
@@ -199,7 +200,7 @@ func TestWaitingWithoutPoller(t *testing.T) {
 	}
 }
 
-// TestUnblock: another client ends a wait, with an error if it wants, or the connection.
+// Another client can unblock a command, optionally with an error, or close its connection.
 func TestUnblock(t *testing.T) {
 	address, _ := serve(t)
 	c, waits := dial(t, address), dial(t, address)
@@ -221,7 +222,7 @@ func TestUnblock(t *testing.T) {
 	}
 }
 
-// TestOtherKindsOfTopics: queues are no streams, and partitions go by their numbers.
+// A queue is not a stream, and a topic's partitions are addressed by number.
 func TestOtherKindsOfTopics(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
@@ -249,7 +250,7 @@ func TestOtherKindsOfTopics(t *testing.T) {
 	if got := c.do("DEL", "three:{2}"); !strings.HasPrefix(got, "-ERR") {
 		t.Error(got)
 	}
-	// The later of two keys with one Kafka name gets another.
+	// If two keys map to one Kafka name, the later key gets a different name.
 	c.expect("$3 1-1", "XADD", "a:b", "1-1", "x", "y")
 	c.expect("$3 1-1", "XADD", "a.b", "1-1", "x", "y")
 	if got := b.Metadata.Topic("a.b"); got == nil || got.Name != "a.b" || got.ID != b.Metadata.TopicOf("", "a:b").ID {

@@ -15,8 +15,8 @@ import (
 // commandStats counts the calls of a command, for INFO.
 type commandStats struct {
 	calls, rejected, failed atomic.Int64
-	// spent is how long connections took for them, in ns: with commits that the command waited
-	// for, without the time for which it blocked.
+	// spent is the total time of the calls in ns, including waits for commits and excluding
+	// time blocked.
 	spent atomic.Int64
 }
 
@@ -28,8 +28,7 @@ type streak struct {
 	began   time.Time
 }
 
-// track ends the present streak unless it is of this command, and begins one unless that is
-// nil.
+// track ends the current streak unless it is for c, and starts a new one unless c is nil.
 func (s *session) track(c *command) {
 	was := s.streak
 	if was.command == c {

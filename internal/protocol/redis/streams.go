@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// stream is what a key stands for: a stream or a topic of one partition by its name, or one
-// partition of a topic by the name topic:{number}.
+// stream is a resolved key: a stream or single-partition topic addressed by its name, or one
+// partition of a topic addressed as topic:{number}.
 type stream struct {
 	topic *shard.Topic
 	part  *shard.Partition
@@ -25,8 +25,8 @@ func (st *stream) largest() int {
 	return maxBatchBytes
 }
 
-// compacted reports whether a record replaces those of its key: then each is taken or
-// refused by itself.
+// compacted reports whether the topic is compacted, in which case each entry is accepted or
+// refused individually.
 func (st *stream) compacted() bool {
 	s := st.part.Settings()
 	return s != nil && s.Compact
@@ -38,7 +38,7 @@ type kind uint8
 const (
 	nothing kind = iota
 	isStream
-	isQueue  // which Redis' commands do not know
+	isQueue  // not accessible to Redis commands
 	isString // a value, see strings.go
 )
 
@@ -97,8 +97,8 @@ func (s *session) wrongType(st *stream) {
 	s.Error(errWrongType)
 }
 
-// read returns the stream that a key holds, nil if there is none. ok is false if it holds
-// something else, and that was answered.
+// read returns the stream at key, nil if there is none. If the key holds another type, read
+// writes the error reply and ok is false.
 func (s *session) read(key []byte) (st *stream, ok bool) {
 	st, is := s.find(key)
 	if is == isString {
@@ -114,8 +114,8 @@ func (s *session) read(key []byte) (st *stream, ok bool) {
 	return st, true
 }
 
-// make returns the stream that a key holds, and creates it if there is none. ok is false
-// if that cannot be, and that was answered.
+// make returns the stream at key, creating it if needed. On failure it writes the error reply
+// and ok is false.
 func (s *session) make(key []byte) (*stream, bool) {
 	if st, ok := s.read(key); st != nil || !ok {
 		return st, ok
@@ -131,7 +131,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 		return nil, false
 	}
 	s.changed(access.Topic, string(key))
-	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // it has a Kafka name only now
+	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: it now has a Kafka name
 		return nil, false
 	}
 	st, ok := s.infoStream(key) // it may be deleted already
@@ -142,7 +142,7 @@ func (s *session) make(key []byte) (*stream, bool) {
 	return st, ok && !s.failed(err)
 }
 
-// await has the broker do something, and returns when it has.
+// await starts a broker operation and waits for its result.
 func (s *session) await(do func(done func(error))) error {
 	return broker.Await(func(done func(error)) {
 		do(done)

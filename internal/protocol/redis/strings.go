@@ -11,9 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// This file is for the few values that tools keep beside their streams, such as locks.
+// This file implements string keys, for the few values that tools keep beside their streams,
+// such as locks.
 
-// itemTable is the table of items that keys with values are in. Each has a shard of its own.
+// itemTable is the item table that holds string keys. Each key is assigned to a shard
+// individually.
 const itemTable = "redis"
 
 func (s *session) itemKey(key []byte) item.Key {
@@ -25,8 +27,8 @@ func (s *session) value(key []byte) *item.Item {
 	return s.server.opts.Broker.Items.Item(s.itemKey(key), true)
 }
 
-// readValue returns the value that a key holds. ok is false if it holds a stream, which was
-// answered.
+// readValue returns the string at key. If the key holds a stream or queue, it writes the error
+// reply and ok is false.
 func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 	if i = s.value(key); i != nil {
 		return i, true
@@ -40,8 +42,8 @@ func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 
 func (s *session) now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
 
-// change has fn make of the value of a key what it is to be, until nobody else is faster;
-// false: it stays. Errors are those of the broker.
+// change updates a key by compare-and-swap, retrying on conflict. fn computes the update from
+// the current value, or returns false to leave it unchanged. Errors come from the broker.
 func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) error {
 	for {
 		was := s.value(key)
@@ -110,8 +112,8 @@ func (x *setting) parse(s *session, args [][]byte) (refused string) {
 	return ""
 }
 
-// endOf returns when a time is over that was given in seconds or ms, from now on or, if at is
-// set, from the Unix epoch. ok is false if that cannot be.
+// endOf returns the expiry time for n seconds or ms, counted from now or, if at is set, from
+// the Unix epoch. ok is false if n is not positive or overflows.
 func endOf(now, n int64, at, inSeconds bool) (ms int64, ok bool) {
 	if n <= 0 || inSeconds && n > math.MaxInt64/1000 {
 		return 0, false

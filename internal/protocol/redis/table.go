@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
-// table is the commands by their names.
+// table indexes the commands by name.
 type table struct {
 	byName map[string]*command
 	subs   map[string]*command // client|id
@@ -38,7 +38,7 @@ func newTable() *table {
 	return t
 }
 
-// longestName is more than that of any command has.
+// longestName exceeds the length of every command name.
 const longestName = 32
 
 // lookup returns the command that is called, nil if there is none.
@@ -71,7 +71,7 @@ func appendLower(dst, b []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// unknown returns what is answered to a command that there is not.
+// unknown returns the error reply for an unknown command.
 func (t *table) unknown(args [][]byte) string {
 	if c := t.byName[fold(args[0])]; c != nil && c.subs != nil && len(args) > 1 {
 		return "ERR unknown subcommand '" + cut(args[1]) + "'. Try " + strings.ToUpper(c.name) + " HELP."
@@ -93,7 +93,7 @@ func (t *table) unknown(args [][]byte) string {
 	return text.String()
 }
 
-// maxShown is how much of a client's own words an error has.
+// maxShown is the most bytes of client input that an error quotes.
 const maxShown = 128
 
 func cut(b []byte) string { return string(b[:min(len(b), maxShown)]) }
@@ -111,7 +111,7 @@ func commandAll(s *session, _ [][]byte) {
 	}
 }
 
-// flagNames are the words of COMMAND for flags that it knows.
+// flagNames are the flag names that COMMAND reports.
 var flagNames = []struct {
 	flag flags
 	name string
@@ -242,7 +242,7 @@ func commandGetKeys(s *session, args [][]byte) {
 	}
 }
 
-// help answers HELP of a command that has others.
+// help writes the HELP reply of a command with subcommands.
 func (c *command) help(w *resp.Writer) {
 	name := strings.ToUpper(c.name)
 	lines := []string{name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}

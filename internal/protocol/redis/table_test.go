@@ -13,8 +13,8 @@ import (
 
 const matrixFile = "../../../docs/protocol/redis.md"
 
-// TestSupportMatrix holds the table in the documentation against that in the program. Run
-// with -rewrite to bring it up to date.
+// TestSupportMatrix compares the table in the documentation with the one in the code. Run with
+// -rewrite to update it.
 func TestSupportMatrix(t *testing.T) {
 	doc, err := os.ReadFile(matrixFile)
 	if err != nil {
@@ -64,7 +64,7 @@ func matrix() string {
 	return b.String() + "\n"
 }
 
-// TestNoCommandLeaves: every command that there is.
+// No released command is removed.
 func TestNoCommandLeaves(t *testing.T) {
 	table := newTable()
 	var has []string
@@ -77,7 +77,7 @@ func TestNoCommandLeaves(t *testing.T) {
 	compat.Keep(t, "../../testkit/compat/redis.txt", has, *rewrite)
 }
 
-// TestTableIsSound: every command has what its table is read for.
+// Every row of the command table has all required fields.
 func TestTableIsSound(t *testing.T) {
 	for _, c := range newTable().all() {
 		for _, x := range append([]command{*c}, c.subs...) {

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// xack acknowledges entries. It does not wait: those of a pipeline share a commit.
+// xack acknowledges entries. It does not wait, so that a pipeline's acks share a commit.
 func xack(s *session, args [][]byte) {
 	st, ok := s.read(args[1])
 	if !ok {

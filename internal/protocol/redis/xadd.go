@@ -15,12 +15,12 @@ import (
 type adds struct {
 	dontMake bool
 	trim     trim
-	// id is the one that the client has chosen, and explicit says that it has; anySeq
-	// that the sequence is not its business.
+	// id is the client's entry id, if explicit is set. anySeq is set for ms-*, where the server
+	// chooses the sequence.
 	id               id
 	explicit, anySeq bool
 	fields           [][]byte
-	// names are those of an idempotent producer and, with IDMP, of its message.
+	// names holds the idempotent producer's ID and, with IDMP, the message's ID.
 	names [][]byte
 }
 
@@ -107,8 +107,8 @@ func xtrim(s *session, args [][]byte) {
 	}
 }
 
-// parse reads the options before the id of XADD, and returns where that is; or those of
-// XTRIM. refused is what is wrong with them.
+// parse parses the options of XADD, returning the index of the id, or the options of XTRIM.
+// refused is the error reply, or "".
 func (a *adds) parse(args [][]byte, adding bool) (at int, refused string) {
 	for at = 2; at < len(args) && refused == ""; at++ {
 		opt, more := args[at], len(args)-1-at
@@ -138,8 +138,7 @@ func (a *adds) parse(args [][]byte, adding bool) (at int, refused string) {
 	return at, cmp.Or(refused, a.trim.check(adding))
 }
 
-// parse reads MAXLEN or MINID at args[i] with what belongs to it, and returns where that
-// ends.
+// parse parses MAXLEN or MINID at args[i] with its arguments, and returns where they end.
 func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
 	by := redisstream.TrimByCount
 	if is(args[i], "minid") {
@@ -169,7 +168,7 @@ func (t *trim) parse(args [][]byte, i int) (end int, refused string) {
 	return i, ""
 }
 
-// check returns what is wrong with the options together.
+// check returns the error reply for an invalid combination of options, or "".
 func (t *trim) check(adding bool) string {
 	switch {
 	case t.Limit != 0 && t.By == 0:
@@ -200,7 +199,7 @@ func (a *adds) parseID(b []byte) (refused string) {
 	return ""
 }
 
-// atMost returns n, or all there can be if it is 0.
+// atMost returns n, or math.MaxInt64 (no limit) if n is 0.
 func atMost(n int64) int64 {
 	if n == 0 {
 		return math.MaxInt64

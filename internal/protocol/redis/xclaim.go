@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// xclaim gives entries that others have to a consumer.
+// xclaim transfers pending entries to a consumer.
 func xclaim(s *session, args [][]byte) {
 	st, ok := s.pendingOf(args[1], args[2])
 	if !ok {
@@ -79,7 +79,7 @@ func (s *session) parseClaim(c *redisstream.Claim, args [][]byte) (justID bool, 
 			return false, "ERR Unrecognized XCLAIM option '" + cut(opt) + "'"
 		}
 	}
-	if c.Idle < 0 || c.Idle > now { // a time that cannot be counts as now
+	if c.Idle < 0 || c.Idle > now { // an impossible time means now
 		c.Idle = 0
 	}
 	if justID && c.Count == redisstream.CountUp {
@@ -92,7 +92,7 @@ func parseClaimNumber(opt, arg []byte) (n int64, refused string) {
 	n, ok := resp.Int(arg)
 	switch {
 	case ok && is(opt, "retrycount"):
-		return max(n, -1), "" // -1 is as if it were not said
+		return max(n, -1), "" // -1 means not given
 	case ok:
 		return n, ""
 	case is(opt, "idle"):
@@ -112,8 +112,8 @@ func parseIdle(arg []byte, command string) (ms int64, refused string) {
 	return max(n, 0), ""
 }
 
-// pendingOf returns the stream of a group whose loans are asked for. ok is false if there
-// is no such group, which was answered.
+// pendingOf returns the stream for a command on a group's pending entries. If the group does
+// not exist, it writes the error reply and ok is false.
 func (s *session) pendingOf(key, group []byte) (st *stream, ok bool) {
 	if st, ok = s.read(key); !ok {
 		return nil, false
@@ -146,7 +146,7 @@ func (s *session) writeClaimed(st *stream, list []redisstream.PendingEntry, just
 	}
 }
 
-// xautoclaim gives a consumer what others have had for too long.
+// xautoclaim transfers pending entries that have been idle too long to a consumer.
 func xautoclaim(s *session, args [][]byte) {
 	c := &redisstream.Sweep{Consumer: string(args[3]), Most: 100, Redelivery: redisstream.Redelivery{Count: redisstream.CountUp}}
 	var refused string

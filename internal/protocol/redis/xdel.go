@@ -22,7 +22,8 @@ func xdel(s *session, args [][]byte) {
 	}
 }
 
-// parseEntries reads ids for entriesOf. ok is false if that failed, which was answered.
+// parseEntries parses ids and passes them to entriesOf. On failure it writes the error reply
+// and ok is false.
 func (s *session) parseEntries(st *stream, args [][]byte, locate bool) (_ []redisstream.Run, ok bool) {
 	ids, refused := parseIDs(args)
 	if s.refused(refused) {
@@ -79,7 +80,8 @@ func parseDeletion(args [][]byte) (refs redisstream.Refs, ids [][]byte, refused 
 	return refs, ids, ""
 }
 
-// parseList reads a count and so many arguments, or returns one of two errors.
+// parseList parses a count followed by that many arguments, or returns one of the two given
+// errors.
 func parseList(args [][]byte, notPositive, tooFew string) (list [][]byte, refused string) {
 	n, ok := resp.Int(args[0])
 	switch {

@@ -9,8 +9,8 @@ import (
 
 const errMakeStream = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
 
-// groupStream returns the stream that a subcommand of XGROUP is about. ok is false if there
-// is none, which was answered.
+// groupStream returns the stream for an XGROUP subcommand. If there is none, it writes the
+// error reply and ok is false.
 func (s *session) groupStream(key []byte) (st *stream, ok bool) {
 	if st, ok = s.read(key); ok && st == nil {
 		s.Error(errMakeStream)
@@ -19,12 +19,12 @@ func (s *session) groupStream(key []byte) (st *stream, ok bool) {
 	return st, ok
 }
 
-// noGroup says that a stream has no group of a name.
+// noGroup writes the error reply for a missing group.
 func (s *session) noGroup(key, group []byte) {
 	s.Error("NOGROUP No such consumer group '" + cut(group) + "' for key name '" + cut(key) + "'")
 }
 
-// groupError answers with what became of a command about a group.
+// groupError writes the error reply for a failed group command.
 func (s *session) groupError(err error, key, group []byte) {
 	switch {
 	case errors.Is(err, redisstream.ErrUnknown):
@@ -64,7 +64,7 @@ func (o *groupOptions) parse(name []byte, args [][]byte, creating bool) (refused
 	return ""
 }
 
-// parsePosition reads where a group is to read on. SETID also takes - and +.
+// parsePosition parses a group's last-delivered id. SETID also accepts - and +.
 func parsePosition(c *redisstream.Create, arg []byte) (ok bool) {
 	switch {
 	case string(arg) == "$":
@@ -80,7 +80,7 @@ func parsePosition(c *redisstream.Create, arg []byte) (ok bool) {
 func xgroupCreate(s *session, args [][]byte) { s.setGroup(args, true) }
 func xgroupSetID(s *session, args [][]byte)  { s.setGroup(args, false) }
 
-// setGroup makes a group, or moves one.
+// setGroup creates a group, or sets its position.
 func (s *session) setGroup(args [][]byte, creating bool) {
 	var o groupOptions
 	if s.refused(o.parse(args[1], args[5:], creating)) {
@@ -119,14 +119,14 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 func xgroupDestroy(s *session, args [][]byte) {
 	if st, ok := s.groupStream(args[2]); ok {
 		s.submit(st, &redisstream.Destroy{In: in(st, args[3])})
-		s.settle() // prompt commands look for the group
+		s.settle() // later prompt commands must not find the group
 	}
 }
 
 func xgroupCreateConsumer(s *session, args [][]byte) { s.join(args, false) }
 func xgroupDelConsumer(s *session, args [][]byte)    { s.join(args, true) }
 
-// join makes a consumer, or ends one.
+// join creates a consumer, or deletes it if leave is set.
 func (s *session) join(args [][]byte, leave bool) {
 	st, ok := s.groupStream(args[2])
 	if !ok {

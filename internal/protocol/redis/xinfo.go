@@ -5,10 +5,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// fullCount is how much XINFO STREAM FULL tells if it is not said.
+// fullCount is the default COUNT of XINFO STREAM FULL.
 const fullCount = 10
 
-// xinfoStream tells how a stream is, with FULL also its groups and some entries.
+// xinfoStream describes a stream; with FULL, also its groups and some entries.
 func xinfoStream(s *session, args [][]byte) {
 	st, ok := s.infoStream(args[2])
 	if !ok {
@@ -52,7 +52,7 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 		s.Map(16)
 	}
 	s.number("length", x.Len)
-	nodes := (x.Len + defaultTrimStep - 1) / defaultTrimStep // that Redis would need
+	nodes := (x.Len + defaultTrimStep - 1) / defaultTrimStep // the nodes that Redis would need
 	s.number("radix-tree-keys", nodes)
 	s.number("radix-tree-nodes", nodes+1)
 	s.String("last-generated-id")

@@ -7,19 +7,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// groupInfo is what XINFO tells of a group.
+// groupInfo is XINFO's description of a group.
 type groupInfo struct {
 	name      string
 	position  redisstream.Position
 	pending   int
 	consumers []consumerInfo
-	loans     []pending // the first, if they are asked for
+	loans     []pending // the first pending entries, if requested
 	released  int
 	lag       int64
 	lagKnown  bool
 }
 
-// consumerInfo is what XINFO tells of a consumer.
+// consumerInfo is XINFO's description of a consumer.
 type consumerInfo struct {
 	name         string
 	pending      int
@@ -27,8 +27,8 @@ type consumerInfo struct {
 	loans        []pending
 }
 
-// describe copies what XINFO tells of a group, with at most so many loans of the group and
-// of each consumer. left counts down how many may be listed in all.
+// describe copies a group's state for XINFO, with at most the given number of pending entries
+// for the group and for each consumer. left counts down the total that may still be listed.
 func (s *session) describe(st *stream, g *redisstream.Group, loans int, left *int) groupInfo {
 	list := func(of *redisstream.Consumer) []pending {
 		some := listPending(g, redisstream.Filter{Of: of}, min(loans, *left))
@@ -43,7 +43,7 @@ func (s *session) describe(st *stream, g *redisstream.Group, loans int, left *in
 	return x
 }
 
-// streamInfo is what XINFO tells of a stream.
+// streamInfo is XINFO's description of a stream.
 type streamInfo struct {
 	redisstream.Ends
 	state  redisstream.Stream
@@ -51,7 +51,7 @@ type streamInfo struct {
 	groups []groupInfo // by name
 }
 
-// survey returns what there is to tell of a stream; see describe for loans.
+// survey collects a stream's state for XINFO; see describe for the limit on pending entries.
 func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
 	x, left := &streamInfo{}, maxListed
 	err := s.look(st, func(v redisgroups.View) {
@@ -73,8 +73,8 @@ func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
 	return x, err
 }
 
-// infoStream returns the stream that a subcommand of XINFO is about. ok is false if there
-// is none, which was answered.
+// infoStream returns the stream for an XINFO subcommand. If there is none, it writes the error
+// reply and ok is false.
 func (s *session) infoStream(key []byte) (st *stream, ok bool) {
 	if st, ok = s.read(key); ok && st == nil {
 		s.Error(errNoKey)
@@ -83,7 +83,7 @@ func (s *session) infoStream(key []byte) (st *stream, ok bool) {
 	return st, ok
 }
 
-// xinfoGroups tells how the groups of a stream are.
+// xinfoGroups describes the groups of a stream.
 func xinfoGroups(s *session, args [][]byte) {
 	st, ok := s.infoStream(args[2])
 	if !ok {
@@ -124,7 +124,7 @@ func (g *groupInfo) writePosition(w *resp.Writer) {
 	}
 }
 
-// xinfoConsumers tells how the consumers of a group are.
+// xinfoConsumers describes the consumers of a group.
 func xinfoConsumers(s *session, args [][]byte) {
 	st, ok := s.infoStream(args[2])
 	if !ok {

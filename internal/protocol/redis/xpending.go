@@ -6,13 +6,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// pending is a loan as XPENDING tells of it.
+// pending is a pending entry with its consumer's name.
 type pending struct {
 	redisstream.PendingEntry
 	consumer string
 }
 
-// listPending returns the first n loans that a filter selects, with their consumers.
+// listPending returns the first n pending entries that a filter selects, with their consumers.
 func listPending(g *redisstream.Group, f redisstream.Filter, n int) []pending {
 	loans := g.List(f, n)
 	list := make([]pending, len(loans))
@@ -22,7 +22,7 @@ func listPending(g *redisstream.Group, f redisstream.Filter, n int) []pending {
 	return list
 }
 
-// xpending tells what a group's consumers have.
+// xpending reports a group's pending entries.
 func xpending(s *session, args [][]byte) {
 	if len(args) == 3 {
 		s.pendingSummary(args)
@@ -66,7 +66,7 @@ func xpending(s *session, args [][]byte) {
 	s.pendingList(st, args, &x, of, idle, min(count, maxListed))
 }
 
-// pendingList answers with the loans in a range, of one consumer if it is not nil.
+// pendingList replies with the pending entries in a range, of one consumer unless of is nil.
 func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, idle, count int64) {
 	now := s.server.opts.Clock.Now().UnixMilli()
 	var list []pending
@@ -101,7 +101,8 @@ func (s *session) pendingList(st *stream, args [][]byte, x *rangeOf, of []byte, 
 	}
 }
 
-// pendingSummary answers with how much is pending, from where to where, and who has it.
+// pendingSummary replies with the number of pending entries, their id range, and the count per
+// consumer.
 func (s *session) pendingSummary(args [][]byte) {
 	st, ok := s.pendingOf(args[1], args[2])
 	if !ok {

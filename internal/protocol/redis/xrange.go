@@ -82,8 +82,8 @@ func (s *session) writeEntry(i id, r *record.Record) {
 	s.writeContent(i, r)
 }
 
-// writeContent writes the id and the fields of an entry; null for those of a record that is
-// nil because it was deleted.
+// writeContent writes an entry's id and fields. The fields are null for a deleted entry, whose
+// record is nil.
 func (s *session) writeContent(i id, r *record.Record) {
 	if s.ids.write(&s.Writer, i); r == nil {
 		s.NullArray()
@@ -92,8 +92,8 @@ func (s *session) writeContent(i id, r *record.Record) {
 	s.fields = writeFields(&s.Writer, r, s.fields)
 }
 
-// insertArray puts the beginning of an array of n values before what was written since
-// mark: nobody knew how many there would be.
+// insertArray inserts the header of an array of n values at mark, for arrays whose length is
+// known only after writing them.
 func insertArray(w *resp.Writer, mark, n int) {
 	var b [24]byte
 	head := strconv.AppendInt(append(b[:0], '*'), int64(n), 10)
@@ -116,7 +116,7 @@ func (s *session) writeEntries(p *shard.Partition, from, to record.Offset, count
 	return n, nil
 }
 
-// writeRange is writeEntries for an answer that must be complete. errMuch.
+// writeRange is like writeEntries, but returns errMuch instead of truncating the reply.
 func (s *session) writeRange(p *shard.Partition, from, to record.Offset, count int64) error {
 	mark := len(s.B)
 	_, err := s.writeEntries(p, from, to, count, s.maxReply())
@@ -132,7 +132,7 @@ type rangeOf struct {
 	count       int64
 }
 
-// parse reads a range whose ends are at args[2] and args[3]. refused is what is wrong.
+// parse parses a range whose bounds are args[2] and args[3]. refused is the error reply, or "".
 func (x *rangeOf) parse(args [][]byte, reverse bool) (refused string) {
 	first, last := args[2], args[3]
 	if reverse {

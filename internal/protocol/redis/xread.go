@@ -12,8 +12,8 @@ import (
 
 // reads are the options of XREAD and XREADGROUP.
 type reads struct {
-	// count bounds the entries of each stream, maxCount those of all. maxSize is from how many
-	// bytes on the answer gets no more.
+	// count bounds the entries of each stream, maxCount those of all. No entry is added once
+	// the reply has maxSize bytes.
 	count, maxCount, maxSize int64
 	// timeout is how long to wait for entries, 0 for ever, negative: not at all.
 	timeout time.Duration
@@ -35,8 +35,8 @@ func keysOfRead(args [][]byte) [][]byte {
 	return nil
 }
 
-// parse reads what XREAD says, or XREADGROUP, whose options g has. refused is what is wrong
-// with it.
+// parse parses the arguments of XREAD, or of XREADGROUP if g is not nil. refused is the error
+// reply, or "".
 func (x *reads) parse(args [][]byte, g *groupRead) (refused string) {
 	x.count, x.maxCount, x.maxSize, x.timeout = math.MaxInt64, math.MaxInt64, maxReply, -1
 	for i := 1; i < len(args) && refused == ""; i += 2 {
@@ -82,9 +82,9 @@ func (x *reads) parseStreams(args [][]byte, group bool) (refused string) {
 	return ""
 }
 
-// readStreams writes the answer of a read, and reports whether there is one. each writes the
-// array of the ith stream, within the bounds that writeEntries has, and returns its length,
-// or -1 to leave the stream out.
+// readStreams writes a read's reply, and reports whether there is one. The callback each writes
+// the entries of stream i, with the same bounds as writeEntries, and returns their number, or
+// -1 to omit the stream.
 func (s *session) readStreams(x *reads, each func(i int, count int64, full int) (int, error)) (bool, error) {
 	mark, found, left := len(s.B), 0, x.maxCount
 	if mark >= s.maxReply() { // in a transaction
@@ -129,18 +129,18 @@ func parseTimeout(b []byte) (d time.Duration, refused string) {
 	return time.Duration(min(ms, int64(forever/time.Millisecond))) * time.Millisecond, ""
 }
 
-// tail is where XREAD reads a stream on.
+// readPosition is the position from which XREAD continues in one stream.
 type tail struct {
 	after id
-	// end says that only what comes from now on counts, last that the last entry does.
+	// end is set for the id $ (only new entries), last for + (the last entry).
 	end, last bool
-	// part and next are the stream and the offset that after has led to, as long as the
-	// stream is the same.
+	// at and next cache the stream and the offset that after resolved to. They are valid while
+	// the key names the same stream.
 	at   *stream
 	next record.Offset
 }
 
-// xread returns the entries behind given ids.
+// xread returns the entries after the given ids.
 func xread(s *session, args [][]byte) {
 	var x reads
 	if refused := x.parse(args, nil); refused != "" {
@@ -179,8 +179,8 @@ func xread(s *session, args [][]byte) {
 	})
 }
 
-// readOn writes the entries after a tail and returns how many, and notes what to wait for.
-// As in Redis, a reader that waits outlasts the deletion of its stream.
+// readOn writes the entries after a read position, returns their number, and records in w what
+// to wait for. As in Redis, a blocked reader keeps waiting if its stream is deleted.
 func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting) (n int, err error) {
 	st, is := s.find(key)
 	if is != isStream || st.part.Settings() == nil {
@@ -188,7 +188,7 @@ func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting)
 			w.pause = leastPause
 		}
 		w.missing = true
-		c.end, c.last, c.at = false, false, nil // what comes then is new
+		c.end, c.last, c.at = false, false, nil // all entries of a future stream are new
 		return 0, nil
 	}
 	seen := st.part.LastStable()
@@ -205,7 +205,7 @@ func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting)
 		if err != nil {
 			return 0, err
 		}
-		if c.end || c.last || c.next < seen { // else what comes may yet have lower ids
+		if c.end || c.last || c.next < seen { // otherwise later entries may still have lower ids
 			c.at = st
 		}
 	}

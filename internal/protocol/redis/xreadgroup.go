@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// groupRead is an XREADGROUP under way.
+// groupRead is the state of one XREADGROUP.
 type groupRead struct {
 	reads
 	consumer  []byte
@@ -23,7 +23,7 @@ type groupRead struct {
 	badID     string     // an error that Redis reports only if the groups exist
 }
 
-// history asks for what a consumer has already.
+// history requests the consumer's own pending entries after an id.
 type history struct{ after id }
 
 // parseOption reads NOACK, CLAIM or GROUP, and returns how many values it has.
@@ -44,7 +44,7 @@ func (x *groupRead) parseOption(opt []byte, rest [][]byte) (values int, refused 
 	return 1, refused
 }
 
-// parse reads what XREADGROUP says.
+// parse parses the arguments of XREADGROUP.
 func (x *groupRead) parse(args [][]byte) (refused string) {
 	if refused = x.reads.parse(args, x); refused != "" {
 		return refused
@@ -71,16 +71,16 @@ func (x *groupRead) parseIDs() (refused string) {
 		if !ok {
 			return errID
 		}
-		if after == mostID { // which Redis keeps for >
+		if after == mostID { // Redis uses this id for >
 			continue
 		}
 		x.histories[i] = &history{after}
-		x.timeout = -1 // what a consumer has does not grow by waiting
+		x.timeout = -1 // reading pending entries never blocks
 	}
 	return ""
 }
 
-// xreadgroup delivers new entries to a consumer, or again what it has.
+// xreadgroup delivers new entries to a consumer, or redelivers its pending entries.
 func xreadgroup(s *session, args [][]byte) {
 	x := &groupRead{}
 	if refused := x.parse(args); refused != "" {
@@ -94,8 +94,8 @@ func xreadgroup(s *session, args [][]byte) {
 	s.block(&x.reads, func(w *waiting) bool { return s.tryGroup(x, w) })
 }
 
-// tryGroup answers with what there is. If that is nothing it notes what to wait for, and
-// reports false.
+// tryGroup replies with the available entries. If there are none, it records in w what to wait
+// for and returns false.
 func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 	var key []byte
 	failed := func(err error) bool {
@@ -105,7 +105,7 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 		return s.failed(err)
 	}
 	streams := make([]*stream, 0, len(x.keys))
-	for _, key = range x.keys { // all before any entry is delivered
+	for _, key = range x.keys { // check all keys before delivering any entry
 		st, ok := s.read(key)
 		if !ok {
 			return true
@@ -142,11 +142,11 @@ func (s *session) tryGroup(x *groupRead, w *waiting) bool {
 	return failed(err) || answered
 }
 
-// deliver writes the next entries of a group once they are the consumer's, and returns how
-// many.
+// deliver assigns the group's next entries to the consumer, writes them, and returns their
+// number.
 func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (int, error) {
 	mark := len(s.B)
-	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // of the entries that are offered
+	bounds := append(make([]int, 0, min(most, maxBatchCount)+1), mark) // reply offsets between the offered entries
 	d := &redisgroups.Delivery{Consumer: string(x.consumer), Most: most, Settled: x.settled}
 	d.Each = func(i id, r *record.Record) bool {
 		if x.claims {
@@ -173,8 +173,8 @@ func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (i
 	}
 }
 
-// writeRedelivered writes an entry as reads with CLAIM do: with the ms since its last
-// delivery, and how many those were.
+// writeRedelivered writes an entry in the format of CLAIM: with the ms since its last delivery,
+// and its delivery count.
 func (s *session) writeRedelivered(i id, r *record.Record, idle, deliveries int64) {
 	s.Array(4)
 	s.writeContent(i, r)
@@ -182,8 +182,8 @@ func (s *session) writeRedelivered(i id, r *record.Record, idle, deliveries int6
 	s.Int(deliveries)
 }
 
-// reclaim writes the pending entries that have been idle for long enough once they are the
-// consumer's, and returns how many. It notes when the next one will be.
+// reclaim claims the pending entries that have been idle long enough, writes them, and returns
+// their number. It records in w when the next entry becomes claimable.
 func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, error) {
 	var since record.LogTime
 	var some bool
@@ -207,7 +207,7 @@ func (s *session) reclaim(st *stream, x *groupRead, most int, w *waiting) (int, 
 	})
 }
 
-// writeHistory writes the entries after an id that the consumer has, and returns how many.
+// writeHistory writes the consumer's pending entries after an id, and returns their number.
 func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (int, error) {
 	list, err := propose[[]redisstream.PendingEntry](s, st, &redisstream.Repeat{In: in(st, x.group), Consumer: string(x.consumer), After: h.after, Most: most})
 	if err != nil {
@@ -216,17 +216,17 @@ func (s *session) writeHistory(st *stream, x *groupRead, h *history, most int) (
 	return len(list), s.writePendingEntries(st, list)
 }
 
-// writePendingEntries writes the entries of loans as an array.
+// writePendingEntries writes the pending entries with their fields as an array.
 func (s *session) writePendingEntries(st *stream, list []redisstream.PendingEntry) error {
 	s.Array(len(list))
 	return s.walkPendingEntries(st, list, func(l *redisstream.PendingEntry, r *record.Record) { s.writeEntry(l.ID, r) })
 }
 
-// walkPendingEntries calls write for each loan with its record, nil if the log does not have it any
-// more. errMuch.
+// walkPendingEntries calls write for each pending entry with its record, nil if the log no
+// longer has it. It returns errMuch if the reply grows too large.
 func (s *session) walkPendingEntries(st *stream, list []redisstream.PendingEntry, write func(*redisstream.PendingEntry, *record.Record)) error {
 	for len(list) > 0 {
-		n, at := 1, 0 // neighbours are read at once
+		n, at := 1, 0 // adjacent offsets share one read
 		for n < len(list) && list[n].Offset == list[n-1].Offset+1 {
 			n++
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// xsetid sets from which id on a stream goes on, as tools do that copy one.
+// xsetid sets a stream's last id. Tools that copy streams use it.
 func xsetid(s *session, args [][]byte) {
 	c := &topic.SetID{Added: -1}
 	var ok bool
@@ -64,7 +64,7 @@ func xsetid(s *session, args [][]byte) {
 	}
 }
 
-// trySetID sets the id of a stream as it is now.
+// trySetID makes one attempt to set the id, based on the stream's current state.
 func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error) {
 	e, err := s.ends(st)
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 	return "", s.await(func(done func(error)) { st.part.SetID(&c, done) })
 }
 
-// ends returns where a stream begins and ends, with all that was acknowledged.
+// ends returns a stream's start and end, reflecting all acknowledged writes.
 func (s *session) ends(st *stream) (e shard.Ends, err error) {
 	err = s.await(func(done func(error)) {
 		st.part.Ends(func(x shard.Ends, err error) {

@@ -8,17 +8,15 @@ import (
 
 // Limits bound what a client may send.
 type Limits struct {
-	Args int // of a command
+	Args int // arguments per command
 	Bulk int // bytes of an argument
 }
 
-// maxLine bounds a line: the length of what follows, or a command typed by hand
-// (Redis: PROTO_INLINE_MAX_SIZE).
+// maxLine bounds a length line or an inline command, in bytes (Redis: PROTO_INLINE_MAX_SIZE).
 const maxLine = 64 << 10
 
-// Parser takes commands off a buffer. It goes on where it was when the rest of a
-// command has come, so that a large one is not read twice. The zero value is ready, but
-// for its limits.
+// Parser parses commands from a buffer. It resumes an incomplete command where it stopped, so
+// that a large one is not parsed twice. The zero value is ready once Limits is set.
 type Parser struct {
 	Limits
 
@@ -29,24 +27,24 @@ type Parser struct {
 
 // state is how far a command is parsed.
 type state struct {
-	pos  int // of the buffer
+	pos  int // offset in the buffer
 	want int // arguments of the command; 0: its first line has not been read
-	bulk int // length of the argument at pos; 0: its line has not been read, else one more
+	bulk int // length of the argument at pos, plus one; 0: not read yet
 }
 
 // span is an argument of the command, within the buffer.
 type span struct{ from, to int }
 
-// ProtocolError is what is wrong with what a client sent, in Redis' words. The
-// connection cannot go on: nobody knows where the next command begins.
+// ProtocolError describes malformed input, in Redis' wording. The connection must be closed,
+// since the start of the next command is unknown.
 type ProtocolError string
 
 func (e ProtocolError) Error() string { return "Protocol error: " + string(e) }
 
-// Next returns the command that b begins with, and how many bytes it takes: 0 if the rest
-// has yet to come. Until then b must grow at its end alone. A command may be empty, as
-// after an idle newline. The arguments alias b, and the slice of them is reused. Errors
-// are a ProtocolError.
+// Next returns the first command in b and its length in bytes, which is 0 if the command is
+// incomplete. Until it is complete, the caller may only append to b. A command may be empty, as
+// for a blank line. The arguments alias b, and the args slice is reused. Errors are a
+// ProtocolError.
 func (p *Parser) Next(b []byte) (args [][]byte, n int, err error) {
 	if p.want == 0 {
 		if len(b) == 0 {
@@ -124,7 +122,7 @@ func (p *Parser) length(b []byte, most int, endless, invalid string) (n int, ok 
 	return int(max(v, -1)), true, nil
 }
 
-// end returns the command whose arguments were found, and begins anew.
+// end returns the completed command and resets the parser.
 func (p *Parser) end(b []byte, n int) ([][]byte, int, error) {
 	args := p.args[:0]
 	if p.want > 0 {
@@ -139,11 +137,10 @@ func (p *Parser) end(b []byte, n int) ([][]byte, int, error) {
 	return args, n, nil
 }
 
-// keptArgs is for how many arguments memory is kept from command to command.
+// keptArgs is the largest argument capacity that is kept between commands.
 const keptArgs = 1 << 10
 
-// Missing returns how many more bytes than b has the argument takes that is being read,
-// 0 if that is not known.
+// Missing returns how many bytes of the current argument are not yet in b, 0 if unknown.
 func (p *Parser) Missing(b []byte) int {
 	if p.bulk == 0 {
 		return 0
@@ -183,7 +180,7 @@ func Int(b []byte) (int64, bool) {
 	return int64(v), true
 }
 
-// Uint is Int for what cannot be negative.
+// Uint is like Int, for unsigned numbers.
 func Uint(b []byte) (uint64, bool) {
 	if len(b) == 0 || len(b) > 20 || b[0] == '0' && len(b) > 1 {
 		return 0, false
@@ -201,8 +198,8 @@ func Uint(b []byte) (uint64, bool) {
 
 var errQuotes = errors.New("unbalanced quotes")
 
-// Split takes a line apart into words, of which those in quotes may have spaces and, in
-// double ones, escapes (Redis: sdssplitargs).
+// Split splits a line into words. Quoted words may contain spaces, and double-quoted words also
+// escapes (Redis: sdssplitargs).
 func Split(line []byte) (words [][]byte, err error) {
 	for i := 0; ; {
 		for i < len(line) && isSpace(line[i]) {
@@ -270,7 +267,7 @@ func unescape(line []byte, i int, quote byte, word []byte) (int, []byte) {
 	return i + 2, append(word, next)
 }
 
-// hex returns the value of a digit, 16 or more for what is none.
+// hex returns the value of a hexadecimal digit, 16 for any other byte.
 func hex(c byte) byte {
 	switch {
 	case c >= '0' && c <= '9':

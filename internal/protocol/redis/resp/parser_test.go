@@ -73,8 +73,7 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// TestParserBears: nothing that a client sends makes the parser panic, take more than
-// there is, or go on for ever.
+// No input makes the parser panic, consume more than it was given, or loop forever.
 func TestParserBears(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	parts := []string{"*", "$", "\r\n", "1", "3", "-1", "abc", "\"", "'", "\\x", " ", "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "\x00"}

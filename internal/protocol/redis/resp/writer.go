@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Writer makes replies in the version that the client has asked for. B is what was
-// written; whoever owns the writer may take it or cut it.
+// Writer encodes replies in the client's protocol version. B holds the output; the Writer's
+// owner may take or truncate it.
 type Writer struct {
 	B []byte
 	// Three says that the client speaks RESP3; else it is RESP2.
 	Three bool
-	// OnError, if not nil, is told of every error that is written.
+	// OnError, if not nil, is called for every error reply.
 	OnError func(text string)
 }
 
@@ -103,8 +103,7 @@ func (w *Writer) Set(n int) {
 	w.head('*', n)
 }
 
-// Null writes that there is no value. RESP2 knows two kinds: this is the one in the place
-// of bytes.
+// Null writes a null; in RESP2, the null bulk string.
 func (w *Writer) Null() {
 	if w.Three {
 		w.B = append(w.B, "_\r\n"...)
@@ -113,7 +112,7 @@ func (w *Writer) Null() {
 	w.B = append(w.B, "$-1\r\n"...)
 }
 
-// NullArray is Null in the place of an array.
+// NullArray writes a null; in RESP2, the null array.
 func (w *Writer) NullArray() {
 	if w.Three {
 		w.B = append(w.B, "_\r\n"...)
