@@ -21,7 +21,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 // Server is a running server. Its fields say where clients find it.
@@ -50,7 +49,7 @@ func Start(t testing.TB) *Server {
 	}
 	c.Kafka.GroupInitialRebalanceDelay = 0 // nobody waits for more members
 	s, err := server.Start(t.Context(), server.Options{
-		Config: c, Version: "polylogtest", FS: vfs.NewMem(), HTTP: api.New, Embedded: true,
+		Config: c, Version: "polylogtest", FS: vfs.NewMem(), Embedded: true,
 		Logger: slog.New(slog.NewMultiHandler(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}), testlog.New(t).Handler())),
 	})
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 // polylog runs command lines against a server of this process.
@@ -32,7 +31,7 @@ func start(t *testing.T) *polylog {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", "127.0.0.1:0"
 	c.AWS.Listen, c.Redis.Listen = "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), HTTP: api.New})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)
 	}

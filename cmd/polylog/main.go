@@ -13,7 +13,6 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // certificate authorities where the system has none, as in a container of the binary alone
 
 	"github.com/polylog-mq/polylog/internal/cli"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 // version is set by the Makefile.
@@ -41,7 +40,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	app := &cli.App{
 		Version: release(), Name: os.Args[0], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(),
-		HTTP: api.New, Import: api.Import, FirstUser: api.FirstUser, Restart: restart,
+		Restart: restart,
 	}
 	code := app.Run(ctx, os.Args[1:])
 	stop()

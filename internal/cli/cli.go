@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"strconv"
@@ -25,7 +24,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // App is what the command line runs in.
@@ -38,12 +36,6 @@ type App struct {
 	Err  io.Writer
 	// Environ holds the environment as "NAME=value".
 	Environ []string
-	// HTTP makes the handler that a server mounts on http.listen.
-	HTTP func(*server.Server) http.Handler
-	// Import makes what definitions say, and FirstUser an administrator, given as
-	// name:password, where there is no user yet.
-	Import    func(s *server.Server, definitions io.Reader) error
-	FirstUser func(s *server.Server, user string) error
 	// Restart replaces the process with a new run of the same command, and returns only if that
 	// fails. It may be nil.
 	Restart func() error

@@ -44,7 +44,7 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 		log.Warn(w)
 	}
 	defer ignoreHangups(log)()
-	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log, HTTP: a.HTTP}
+	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log}
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {
 		return nil // stopped before it had begun
@@ -108,14 +108,14 @@ func tellSystemd(log *slog.Logger, state string) {
 	}
 }
 
-// prepare makes what the server is told to begin with.
+// prepare creates the first user and imports the definitions file.
 func (a *App) prepare(s *server.Server, definitions string) error {
-	if user := a.env(config.EnvFirstUser, ""); user != "" && a.FirstUser != nil {
-		if err := a.FirstUser(s, user); err != nil {
+	if user := a.env(config.EnvFirstUser, ""); user != "" {
+		if err := s.CreateFirstUser(user); err != nil {
 			return hinted{err, config.EnvFirstUser + " takes name:password", exitUsage}
 		}
 	}
-	if definitions == "" || a.Import == nil {
+	if definitions == "" {
 		return nil
 	}
 	f, err := os.Open(definitions)
@@ -123,7 +123,7 @@ func (a *App) prepare(s *server.Server, definitions string) error {
 		return hinted{fmt.Errorf("reading definitions: %w", err), "--definitions names a file of definitions, in RabbitMQ's form", exitUsage}
 	}
 	defer f.Close()
-	if err := a.Import(s, f); err != nil {
+	if err := s.ImportDefinitions(f); err != nil {
 		s.Logger().Warn("some definitions were not imported", "file", definitions, "error", err)
 	}
 	return nil

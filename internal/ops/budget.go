@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // longWait is how long a request or an answer waits for the memory budget before health warns.
 const longWait = 5 * time.Second
 
-func checkMemoryAndBudget(s *server.Server) (status, message string) {
+func checkMemoryAndBudget(s Node) (status, message string) {
 	status, message = checkMemory(s.Broker().Health())
 	if problem := BudgetProblem(s.Budget().Usage()); problem != "" && status == ok {
 		return warning, message + ": " + problem

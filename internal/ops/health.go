@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -33,8 +32,8 @@ type Checkup struct {
 // checkup is a Checkup under way.
 type checkup struct {
 	Checkup
-	meter  *Meter
-	server *server.Server
+	meter *Meter
+	node  Node
 }
 
 // checks are in the order of the report.
@@ -43,12 +42,12 @@ var checks = []struct {
 	run  func(context.Context, *checkup) (status, message string)
 }{
 	{"ready", func(_ context.Context, c *checkup) (string, string) {
-		return ok, fmt.Sprintf("%s, up for %s", c.server.Version(), time.Since(c.server.Started()).Round(time.Second))
+		return ok, fmt.Sprintf("%s, up for %s", c.node.Version(), time.Since(c.node.Started()).Round(time.Second))
 	}},
-	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.server.Broker().Health()) }},
+	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.node.Broker().Health()) }},
 	{"memory", func(_ context.Context, c *checkup) (string, string) {
-		status, message := checkMemoryAndBudget(c.server)
-		if used, limit := c.server.Broker().Items.ItemMemory(); limit > 0 && used >= limit-limit/10 {
+		status, message := checkMemoryAndBudget(c.node)
+		if used, limit := c.node.Broker().Items.ItemMemory(); limit > 0 && used >= limit-limit/10 {
 			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
 			if status == ok {
 				status = warning
@@ -56,9 +55,9 @@ var checks = []struct {
 		}
 		return status, message
 	}},
-	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.server.Members().Status()) }},
+	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.node.Members().Status()) }},
 	{"certificates", func(_ context.Context, c *checkup) (string, string) {
-		return checkCertificates(c.server.Listening(), time.Now(), c.CertificateDays)
+		return checkCertificates(c.node.Listening(), time.Now(), c.CertificateDays)
 	}},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
@@ -72,7 +71,7 @@ const (
 
 // Health runs checks. The only error is that one of them does not exist. While the server
 // does not serve, every check is critical.
-func (m *Meter) Health(ctx context.Context, s *server.Server, asked Checkup) (apitypes.Health, error) {
+func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Health, error) {
 	var names []string
 	for _, c := range checks {
 		names = append(names, c.name)
@@ -89,7 +88,7 @@ func (m *Meter) Health(ctx context.Context, s *server.Server, asked Checkup) (ap
 			continue
 		}
 		result := apitypes.Check{Name: c.name, Status: critical, Message: "the server is " + state.String()}
-		if state == server.Serving {
+		if state == Serving {
 			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s})
 		}
 		if result.Status == critical || named && result.Status != ok {
@@ -157,12 +156,12 @@ func checkCluster(s membership.Status) (status, message string) {
 	}
 }
 
-func checkCertificates(listeners []server.Listener, now time.Time, days int) (status, message string) {
-	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l server.Listener) bool { return l.Expires.IsZero() })
+func checkCertificates(listeners []Listener, now time.Time, days int) (status, message string) {
+	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l Listener) bool { return l.Expires.IsZero() })
 	if len(listeners) == 0 {
 		return ok, "no listener uses TLS"
 	}
-	first := slices.MinFunc(listeners, func(a, b server.Listener) int { return a.Expires.Compare(b.Expires) })
+	first := slices.MinFunc(listeners, func(a, b Listener) int { return a.Expires.Compare(b.Expires) })
 	whose, day := "the certificate of "+first.Protocol+" at "+first.Address, first.Expires.UTC().Format(time.DateOnly)
 	switch {
 	case first.Expires.Before(now):
@@ -174,7 +173,7 @@ func checkCertificates(listeners []server.Listener, now time.Time, days int) (st
 }
 
 func checkLag(ctx context.Context, c *checkup) (status, message string) {
-	groups, err := c.meter.Groups(ctx, c.server.Broker())
+	groups, err := c.meter.Groups(ctx, c.node.Broker())
 	if err != nil {
 		return warning, err.Error()
 	}
@@ -193,11 +192,11 @@ func checkLag(ctx context.Context, c *checkup) (status, message string) {
 }
 
 func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {
-	found, err := refusedLetters(ctx, c.server.Broker(), c.Name)
+	found, err := refusedLetters(ctx, c.node.Broker(), c.Name)
 	if err != nil {
 		return warning, "checking dead letters: " + err.Error()
 	}
-	parking := ParkingQueues(ctx, c.server.Broker())
+	parking := ParkingQueues(ctx, c.node.Broker())
 	if c.Name != "" {
 		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found) == 0 {
 			return warning, fmt.Sprintf("there is no dead-letter queue %q", c.Name)

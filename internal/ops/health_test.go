@@ -9,12 +9,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestVerdicts covers the states that are hard to bring a server into. Package admin tests
+// TestVerdicts covers the states that are hard to bring a server into. Package web tests
 // lag and dead letters on a running one.
 func TestVerdicts(t *testing.T) {
 	line := func(status, message string) string { return status + ": " + message }
@@ -23,7 +22,7 @@ func TestVerdicts(t *testing.T) {
 	}
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	certificates := func(days int) string {
-		return line(checkCertificates([]server.Listener{
+		return line(checkCertificates([]Listener{
 			{Protocol: "http"}, {Protocol: "amqp", Expires: now.AddDate(1, 0, 0)}, {Protocol: "kafka", Address: ":9093", Expires: now.AddDate(0, 0, days)},
 		}, now, 30))
 	}

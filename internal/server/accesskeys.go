@@ -33,9 +33,9 @@ const vaultFile = "secrets.key"
 // vaultKey is the length of the key, in bytes: AES-256.
 const vaultKey = 32
 
-// AccessKeys are the access keys with their secrets. All methods may be called from any
+// accessKeys are the access keys with their secrets. All methods may be called from any
 // goroutine.
-type AccessKeys struct {
+type accessKeys struct {
 	broker *broker.Broker
 	key    []byte // of seal
 	seal   cipher.AEAD
@@ -49,7 +49,7 @@ type secret struct {
 }
 
 // openVault reads the key for secrets, or makes it where there is none.
-func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*AccessKeys, error) {
+func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*accessKeys, error) {
 	path := file
 	if path == "" {
 		path = fs.PathJoin(dir, vaultFile)
@@ -71,7 +71,7 @@ func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*AccessKeys, erro
 	if err != nil {
 		return nil, fmt.Errorf("the key for the secrets of access keys: %w", err)
 	}
-	return &AccessKeys{broker: b, key: key, seal: seal}, nil
+	return &accessKeys{broker: b, key: key, seal: seal}, nil
 }
 
 func readVaultKey(fs vfs.FS, path string) ([]byte, error) {
@@ -134,10 +134,10 @@ func writeVaultKey(fs vfs.FS, dir string, key []byte) error {
 }
 
 // Any implements aws.Keys.
-func (v *AccessKeys) Any() bool { return v.broker.Metadata.HasAccessKeys() }
+func (v *accessKeys) Any() bool { return v.broker.Metadata.HasAccessKeys() }
 
 // Key implements aws.Keys.
-func (v *AccessKeys) Key(id string) (k aws.Key, ok bool) {
+func (v *accessKeys) Key(id string) (k aws.Key, ok bool) {
 	known := v.broker.Metadata.AccessKey(id)
 	if known == nil {
 		return k, false
@@ -161,7 +161,7 @@ func about(k *access.AccessKey) []byte {
 	return []byte(k.ID + "\x00" + k.User + "\x00" + k.Tenant)
 }
 
-func (v *AccessKeys) unseal(k *access.AccessKey) ([]byte, error) {
+func (v *accessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 	n := v.seal.NonceSize()
 	if len(k.Sealed) < n {
 		return nil, errors.New("the secret is cut off")
@@ -169,10 +169,11 @@ func (v *AccessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 	return v.seal.Open(nil, k.Sealed[:n], k.Sealed[n:], about(k))
 }
 
-// Create makes an access key for a user, who may use it in a tenant, and returns it with
+// CreateAccessKey creates an access key for a user, who may use it in a tenant, and returns it with
 // its secret, which is shown this once. An empty id or secret is made up. ErrUnknownUser,
 // ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
-func (v *AccessKeys) Create(k access.AccessKey, text string, done func(id, secret string, err error)) {
+func (s *Server) CreateAccessKey(k access.AccessKey, text string, done func(id, secret string, err error)) {
+	v := s.keys
 	random := make([]byte, 8+30+v.seal.NonceSize())
 	_, _ = rand.Read(random) // it never fails
 	if k.ID == "" {

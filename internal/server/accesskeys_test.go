@@ -37,7 +37,7 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	create := func(k access.AccessKey, secret string) made {
 		t.Helper()
 		done := make(chan made, 1)
-		s.AccessKeys().Create(k, secret, func(id, secret string, err error) { done <- made{id, secret, err} })
+		s.CreateAccessKey(k, secret, func(id, secret string, err error) { done <- made{id, secret, err} })
 		return <-done
 	}
 	if got := create(access.AccessKey{User: "nobody"}, ""); !errors.Is(got.err, broker.ErrUnknownUser) {
@@ -53,7 +53,7 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	s.Stop()
 	s = start()
 	for _, k := range []made{random, given} {
-		if got, ok := s.AccessKeys().Key(k.id); !ok || string(got.Secret) != k.secret || got.User != "guest" || got.Tenant != "" {
+		if got, ok := s.keys.Key(k.id); !ok || string(got.Secret) != k.secret || got.User != "guest" || got.Tenant != "" {
 			t.Errorf("after a restart %s is %+v", k.id, got)
 		}
 	}
@@ -66,7 +66,7 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = start()
-	if _, ok := s.AccessKeys().Key("mine"); ok || !s.AccessKeys().Any() {
+	if _, ok := s.keys.Key("mine"); ok || !s.keys.Any() {
 		t.Error("another key opens the secret, or the lack of one lets everybody in")
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"net"
 	"net/http"
 	"syscall"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 // The protocols' names, which are also the prefixes of their settings.
@@ -32,20 +33,11 @@ type listener struct {
 	secured  *tls.Config // nil without TLS
 }
 
-// Listener describes a bound address, for display.
-type Listener struct {
-	Protocol string // kafka, amqp, aws, redis, http
-	Address  string // host:port
-	TLS      bool
-	// Expires is the certificate's expiry, zero without TLS.
-	Expires time.Time
-}
-
 // Listening returns the addresses that are bound.
-func (s *Server) Listening() []Listener {
-	var all []Listener
+func (s *Server) Listening() []ops.Listener {
+	var all []ops.Listener
 	for _, l := range s.listeners {
-		all = append(all, Listener{l.protocol, l.Addr().String(), l.secured != nil, listen.Expires(l.secured)})
+		all = append(all, ops.Listener{Protocol: l.protocol, Address: l.Addr().String(), TLS: l.secured != nil, Expires: listen.Expires(l.secured)})
 	}
 	return all
 }
@@ -173,7 +165,7 @@ func (s *Server) accept(protocol string, serve func(net.Listener) error) {
 }
 
 func (s *Server) serveHTTP() {
-	if len(s.of(protocolHTTP)) == 0 || s.opts.HTTP == nil {
+	if len(s.of(protocolHTTP)) == 0 {
 		return
 	}
 	protocols := new(http.Protocols)
@@ -181,7 +173,7 @@ func (s *Server) serveHTTP() {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	s.http = &http.Server{
-		Handler: paced(budgeted(s.opts.HTTP(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
+		Handler: paced(budgeted(web.New(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
 		Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,

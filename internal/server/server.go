@@ -1,6 +1,6 @@
 // Package server builds a node from the lower layers and runs it: the store, the Raft
-// host, the broker, and the protocols' listeners. It owns their lifetimes, and stops
-// them in the reverse order of starting.
+// host, the broker, the protocols' listeners and the HTTP port. It owns their lifetimes, and
+// stops them in the reverse order of starting.
 package server
 
 import (
@@ -26,6 +26,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
@@ -55,32 +56,13 @@ type Options struct {
 	Clock clock.Clock
 	// Logger; the default discards.
 	Logger *slog.Logger
-	// HTTP makes the handler for http.listen. It is called once, before the
-	// data folder is opened, and may ask the server about itself at any time.
-	HTTP func(*Server) http.Handler
 	// Embedded says that the server runs inside another program, such as a test. It then
 	// leaves the memory limit and the garbage collector alone, and refuses nothing for lack of
 	// memory.
 	Embedded bool
 }
 
-// State is what a server is doing.
-type State int32
-
-// The states, in the order in which they follow each other.
-const (
-	Starting State = iota // recovering; connections wait
-	Serving
-	Stopping
-	Failed // the store has failed; see Failure
-)
-
-// String returns the state's name.
-func (s State) String() string {
-	return [...]string{"starting", "serving", "stopping", "failed"}[s]
-}
-
-// Server is a running node. All methods may be called from any goroutine.
+// Server is a running node, and implements ops.Node. All methods may be called from any goroutine.
 type Server struct {
 	opts    Options
 	log     *slog.Logger
@@ -100,7 +82,7 @@ type Server struct {
 	broker atomic.Pointer[broker.Broker] // nil while the folder is opened
 	kafka  *kafka.Server
 	amqp   *amqp.Server
-	keys   *AccessKeys
+	keys   *accessKeys
 	aws    *aws.Server
 	redis  *redis.Server
 	http   *http.Server
@@ -128,16 +110,23 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 		pace(os.Getenv("GOGC"))
 	}
 	s := prepare(opts)
+	if err := s.startOrClose(ctx); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// startOrClose starts the server and releases the requests that wait in Await.
+func (s *Server) startOrClose(ctx context.Context) error {
 	err := s.start(ctx)
 	if err == nil {
-		s.state.CompareAndSwap(int32(Starting), int32(Serving))
+		s.state.CompareAndSwap(int32(ops.Starting), int32(ops.Serving))
 	}
 	close(s.begun)
 	if err != nil {
 		s.close()
-		return nil, err
 	}
-	return s, nil
+	return err
 }
 
 // Await waits up to startTime for the server to serve, and returns an error if it does not.
@@ -148,7 +137,7 @@ func (s *Server) Await(ctx context.Context) error {
 	case <-s.begun:
 	case <-ctx.Done():
 	}
-	if state := s.State(); state != Serving {
+	if state := s.State(); state != ops.Serving {
 		return fmt.Errorf("the server is %s", state)
 	}
 	return nil
@@ -385,7 +374,7 @@ func (s *Server) fail(err error) {
 	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: turnedAway}
 	}
-	s.state.Store(int32(Failed))
+	s.state.Store(int32(ops.Failed))
 	select {
 	case s.failure <- err:
 	default: // the first one counts
@@ -406,13 +395,13 @@ func (s *Server) Wait(ctx context.Context) error {
 // second; a cluster member first waits for Manager.Leave. Acknowledged writes are on disk in
 // any case.
 func (s *Server) Stop() {
-	s.state.CompareAndSwap(int32(Serving), int32(Stopping))
+	s.state.CompareAndSwap(int32(ops.Serving), int32(ops.Stopping))
 	s.stop.Do(s.close)
 }
 
 // close takes down whatever start has built.
 func (s *Server) close() {
-	if s.members != nil && s.State() != Failed {
+	if s.members != nil && s.State() != ops.Failed {
 		s.members.Leave()
 	}
 	end := time.Now().Add(drainTime)
@@ -428,7 +417,7 @@ func (s *Server) close() {
 		rest, cancel := context.WithDeadline(context.Background(), end)
 		defer cancel()
 		s.closing("the broker", b.Close(rest))
-		if s.State() != Failed && s.host.Checkpoint(rest) != nil {
+		if s.State() != ops.Failed && s.host.Checkpoint(rest) != nil {
 			s.log.Info("there was no time for a last checkpoint: the next start reads the log")
 		}
 	}
@@ -486,9 +475,6 @@ func (s *Server) closing(what string, err error) {
 	}
 }
 
-// AccessKeys returns the access keys. They are there once Broker is.
-func (s *Server) AccessKeys() *AccessKeys { return s.keys }
-
 // Trusts reports whether an anonymous client has full access.
 func (s *Server) Trusts(who access.Principal) bool {
 	return access.Policy{Insecure: s.opts.Config.Insecure}.Trusts(who)
@@ -498,7 +484,7 @@ func (s *Server) Trusts(who access.Principal) bool {
 func (s *Server) Logger() *slog.Logger { return s.log }
 
 // State tells what the server is doing.
-func (s *Server) State() State { return State(s.state.Load()) }
+func (s *Server) State() ops.State { return ops.State(s.state.Load()) }
 
 // Broker returns the broker, nil while the data folder is opened.
 func (s *Server) Broker() *broker.Broker { return s.broker.Load() }
@@ -518,7 +504,7 @@ func (s *Server) Version() string { return s.opts.Version }
 // AMQP returns the AMQP server, nil until the node serves and once it has failed. It
 // exists even without a listener, for clients within the process.
 func (s *Server) AMQP() *amqp.Server {
-	if state := s.State(); state == Serving || state == Stopping {
+	if state := s.State(); state == ops.Serving || state == ops.Stopping {
 		return s.amqp
 	}
 	return nil // start may still be creating it
@@ -527,7 +513,7 @@ func (s *Server) AMQP() *amqp.Server {
 // Kafka returns the Kafka server, nil until the node serves, once it has failed, and if
 // it has no listener.
 func (s *Server) Kafka() *kafka.Server {
-	if state := s.State(); state == Serving || state == Stopping {
+	if state := s.State(); state == ops.Serving || state == ops.Stopping {
 		return s.kafka
 	}
 	return nil
@@ -535,7 +521,7 @@ func (s *Server) Kafka() *kafka.Server {
 
 // Redis returns the Redis server, nil in the same cases as Kafka.
 func (s *Server) Redis() *redis.Server {
-	if state := s.State(); state == Serving || state == Stopping {
+	if state := s.State(); state == ops.Serving || state == ops.Stopping {
 		return s.redis
 	}
 	return nil

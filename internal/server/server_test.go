@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
@@ -20,17 +21,13 @@ func settings() config.Config {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
 	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.HTTP.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	c.Redis.Listen = ""
 	return c
-}
-
-// stateOf is a handler that says what the server is doing.
-func stateOf(s *Server) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s.State().String()) })
 }
 
 func start(t *testing.T, fs vfs.FS, c config.Config) *Server {
 	t.Helper()
-	s, err := Start(t.Context(), Options{Config: c, Version: "test", FS: fs, HTTP: stateOf})
+	s, err := Start(t.Context(), Options{Config: c, Version: "test", FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +39,7 @@ func TestLife(t *testing.T) {
 	fs := vfs.NewMem()
 	for range 3 { // a fresh folder, then one with a past
 		s := start(t, fs, settings())
-		if s.State() != Serving {
+		if s.State() != ops.Serving {
 			t.Errorf("the server is %v", s.State())
 		}
 		nc, err := net.Dial("tcp", s.KafkaAddress())
@@ -53,12 +50,12 @@ func TestLife(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := http.Get("http://" + s.HTTPAddress())
+		resp, err := http.Get("http://" + s.HTTPAddress() + "/readyz")
 		if err != nil {
 			t.Fatal(err)
 		}
 		body, err := io.ReadAll(resp.Body)
-		if err != nil || string(body) != "serving" {
+		if err != nil || string(body) != "ok\n" {
 			t.Errorf("HTTP says %q, %v", body, err)
 		}
 		resp.Body.Close()
@@ -68,7 +65,7 @@ func TestLife(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("stopping took %s with an idle client", took)
 		}
-		if s.State() != Stopping {
+		if s.State() != ops.Stopping {
 			t.Errorf("a stopped server is %v", s.State())
 		}
 		if n, err := nc.Read(make([]byte, 1)); err == nil {
@@ -105,12 +102,12 @@ func TestRefusalsToStart(t *testing.T) {
 		{"a busy port", busy, "kafka.listen"},
 		{"a folder in use", locked, "data.dir: data is in use by another server"},
 	} {
-		_, err := Start(t.Context(), Options{Config: c.with, FS: fs, HTTP: stateOf})
+		_, err := Start(t.Context(), Options{Config: c.with, FS: fs})
 		if _, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if first.State() != Serving {
+	if first.State() != ops.Serving {
 		t.Errorf("the first server is %v", first.State())
 	}
 }
@@ -120,11 +117,9 @@ func TestRefusalsToStart(t *testing.T) {
 func TestRefusedStartLeavesNothing(t *testing.T) {
 	fs := vfs.NewMem()
 	start(t, fs, settings())
-	var bound string
-	_, err := Start(t.Context(), Options{Config: settings(), FS: fs, HTTP: func(s *Server) http.Handler {
-		bound = s.KafkaAddress()
-		return stateOf(s)
-	}})
+	s := prepare(Options{Config: settings(), FS: fs})
+	err := s.startOrClose(t.Context())
+	bound := s.KafkaAddress()
 	if err == nil || bound == "" {
 		t.Fatalf("it starts (%v), or was never bound (%q)", err, bound)
 	}
@@ -176,7 +171,7 @@ func TestLocalhostIsEveryLoopbackAddress(t *testing.T) {
 	_, port, _ = net.SplitHostPort(taken.Addr().String())
 	c.AMQP.Listen = "localhost:" + port
 	var refusal *Refusal
-	if _, err := Start(t.Context(), Options{Config: c, Version: "test", FS: vfs.NewMem(), HTTP: stateOf}); !errors.As(err, &refusal) || refusal.Setting != "amqp.listen" {
+	if _, err := Start(t.Context(), Options{Config: c, Version: "test", FS: vfs.NewMem()}); !errors.As(err, &refusal) || refusal.Setting != "amqp.listen" {
 		t.Errorf("an address that is half another program's: %v", err)
 	}
 }

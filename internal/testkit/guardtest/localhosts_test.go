@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 // A client on this machine that uses another host name is refused and told which setting allows
@@ -20,7 +19,7 @@ func TestOtherHostNames(t *testing.T) {
 	c := config.Default()
 	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.Redis.Listen, c.HTTP.Listen, c.Cluster.Listen = free, free, free, free, free, free
 	c.Data.Dir, c.Data.Shards, c.LocalHosts = "data", 2, "first.test, allowed.test"
-	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), HTTP: api.New, Embedded: true})
+	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}

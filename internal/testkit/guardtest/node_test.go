@@ -16,7 +16,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 const (
@@ -52,7 +51,7 @@ func start(t *testing.T) *node {
 	c := config.Default()
 	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.Redis.Listen, c.HTTP.Listen, c.Cluster.Listen = free, free, free, free, free, free
 	c.Data.Dir, c.Data.Shards, c.Log.AuditFile = "data", 2, filepath.Join(t.TempDir(), "audit.json")
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), HTTP: api.New, Embedded: true})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}

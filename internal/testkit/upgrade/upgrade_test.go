@@ -24,7 +24,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
-	"github.com/polylog-mq/polylog/internal/web/api"
 )
 
 var rewrite = flag.String("rewrite", "", "release whose lists of contents are written anew")
@@ -89,7 +88,7 @@ func (f *folder) start(dir string) *server.Server {
 	}
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	defer cancel()
-	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), HTTP: api.New, Clock: f.clock})
+	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), Clock: f.clock})
 	if err != nil {
 		f.t.Error(err)
 	}

@@ -34,7 +34,7 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 	c.concerns("access key of user '%s'", n.User)
 	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
 	return ops.Await(c.Context(), func(done func(any, error)) {
-		d.s.AccessKeys().Create(key, n.Secret, func(id, secret string, err error) {
+		d.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
 			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
 		})
 	})

@@ -24,7 +24,7 @@ const drainTime = 30 * time.Second
 func (d definitions) getCluster(c *call) (any, error) { return d.describeCluster(c.b), nil }
 
 func (d definitions) describeCluster(b *broker.Broker) apitypes.Cluster {
-	status := d.s.Members().Status()
+	status := d.node.Members().Status()
 	answer := apitypes.Cluster{
 		ID: uuid.UUID(b.ClusterID()).String(), Node: uint64(b.NodeID()), Leader: uint64(b.Metadata.Controller()),
 		Level: b.FeatureLevel(), HighestLevel: member.HighestLevel, Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{},
@@ -62,7 +62,7 @@ func (d definitions) invite(c *call) (any, error) {
 	if err := json.NewDecoder(c.Body).Decode(&asked); err != nil {
 		return nil, wrong("the request is no JSON: %v", err)
 	}
-	token, err := d.s.Members().Invite(c.Context(), membership.Addresses{Listen: asked.Listen, Advertise: asked.Advertise})
+	token, err := d.node.Members().Invite(c.Context(), membership.Addresses{Listen: asked.Listen, Advertise: asked.Advertise})
 	switch {
 	case errors.Is(err, membership.ErrNoAddress):
 		return nil, wrong("%v; name one of its machine that they can reach, such as --listen 10.0.0.1:7633", err)
@@ -78,7 +78,7 @@ func (d definitions) invite(c *call) (any, error) {
 
 // finishUpgrade makes an upgrade final, and answers like getCluster.
 func (d definitions) finishUpgrade(c *call) (any, error) {
-	if err := d.s.Members().FinishUpgrade(c.Context()); err != nil {
+	if err := d.node.Members().FinishUpgrade(c.Context()); err != nil {
 		return nil, err
 	}
 	return d.getCluster(c)
@@ -101,7 +101,7 @@ func (d definitions) drain(c *call) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), drainTime)
 	defer cancel()
-	return nil, d.s.Members().DrainNode(ctx, id)
+	return nil, d.node.Members().DrainNode(ctx, id)
 }
 
 func (d definitions) safeToStop(c *call) (any, error) {
@@ -109,6 +109,6 @@ func (d definitions) safeToStop(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	why := d.s.Members().SafeToStop(id)
+	why := d.node.Members().SafeToStop(id)
 	return apitypes.SafeToStop{Safe: why == "", Why: why}, nil
 }

@@ -145,7 +145,7 @@ func (definitions) putTenant(c *call) (any, error) {
 
 func (d definitions) deleteTenant(c *call) (any, error) {
 	err := wait(c.Context(), func(done func(error)) { c.b.DeleteTenant(c.name(), done) })
-	if s := d.s.AMQP(); err == nil && s != nil {
+	if s := d.node.AMQP(); err == nil && s != nil {
 		s.EndVhost(c.name())
 	}
 	return nil, err
@@ -194,7 +194,7 @@ func (definitions) putUser(c *call) (any, error) {
 
 func (d definitions) deleteUser(c *call) (any, error) {
 	err := wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteUser(c.name(), done) })
-	if s := d.s.AMQP(); err == nil && s != nil {
+	if s := d.node.AMQP(); err == nil && s != nil {
 		s.EndUser(c.name())
 	}
 	return nil, err

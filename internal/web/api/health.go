@@ -11,13 +11,12 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
-// health runs the checks that a request asks for. If they fail it answers with the status
-// failed: probes want an error, clients of the API the report.
-func health(s *server.Server, m *ops.Meter, failed int) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// Health returns a handler that runs the checks that a request names, behind RequireMonitor. If
+// a check fails, the status is failed: probes want an error, and API clients the report.
+func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
+	return RequireMonitor(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked, err := readCheckup(r.URL.Query())
 		if err != nil {
 			fail(w, wrong("%v", err))
@@ -33,7 +32,7 @@ func health(s *server.Server, m *ops.Meter, failed int) http.Handler {
 		default:
 			writeJSON(w, failed, report)
 		}
-	})
+	}))
 }
 
 // checkupTime bounds how long checks wait for shards: less than the command line waits for them.

@@ -13,12 +13,12 @@ import (
 // listSettings answers with what was changed at run time: in this process, and durably
 // for the brokers.
 func (d definitions) listSettings(*call) (any, error) {
-	changed := d.s.Changed()
+	changed := d.node.Changed()
 	list := []apitypes.ChangedSetting{}
 	for _, key := range slices.Sorted(maps.Keys(changed)) {
 		list = append(list, apitypes.ChangedSetting{Name: key, Value: changed[key]})
 	}
-	set := d.s.Broker().Metadata.DynamicSettings()
+	set := d.node.Broker().Metadata.DynamicSettings()
 	own := set.Of(dynamic.Resource{Level: dynamic.Broker})
 	for _, p := range kafkaconfig.Overlay(own, set.Of(dynamic.Resource{Level: dynamic.Cluster})) {
 		s := apitypes.ChangedSetting{Name: p.Name, Value: p.Value, Stored: "cluster default", Doc: set.BrokerDefs().Lookup(p.Name).Doc}
@@ -36,9 +36,9 @@ func (d definitions) putSetting(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := d.s.Broker()
+	b := d.node.Broker()
 	if b.Metadata.DynamicSettings().BrokerDefs().Lookup(c.name()) == nil {
-		if err := d.s.Set(c.name(), body.Value); err != nil {
+		if err := d.node.Set(c.name(), body.Value); err != nil {
 			return nil, wrong("%w", err)
 		}
 		return nil, nil

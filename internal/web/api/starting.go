@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 const (
@@ -25,16 +25,16 @@ func (d definitions) whileStarting(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), startingTime)
 		defer cancel()
-		if d.s.Await(ctx) == nil || d.s.State() != server.Starting {
+		if d.node.Await(ctx) == nil || d.node.State() != ops.Starting {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if !d.s.Trusts(listen.Caller(r)) {
+		if !d.node.Trusts(listen.Caller(r)) {
 			fail(w, statusError{http.StatusServiceUnavailable, errors.New("the server is starting; its log says what it waits for")})
 			return
 		}
-		answer := apitypes.Cluster{Why: d.s.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
-		if b := d.s.Broker(); b != nil {
+		answer := apitypes.Cluster{Why: d.node.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
+		if b := d.node.Broker(); b != nil {
 			answer = d.describeCluster(b)
 			if answer.Why == "" {
 				answer.Why = "this node is catching up"

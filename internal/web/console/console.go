@@ -1,49 +1,16 @@
 package console
 
 import (
-	"context"
 	"embed"
 	"errors"
-	"log/slog"
 	"net/http"
-	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/cluster/membership"
-	"github.com/polylog-mq/polylog/internal/lib/budget"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/protocol/kafka"
-	"github.com/polylog-mq/polylog/internal/protocol/redis"
-	"github.com/polylog-mq/polylog/internal/server"
-	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
-
-// Node is the server that is shown.
-type Node interface {
-	// Broker and AMQP may be nil until the node serves, Kafka and Redis always.
-	Broker() *broker.Broker
-	AMQP() *amqp.Server
-	Kafka() *kafka.Server
-	Redis() *redis.Server
-	Members() *membership.Manager
-	Listening() []server.Listener
-	Budget() *budget.Budget
-	State() server.State
-	Version() string
-	Started() time.Time
-	Logger() *slog.Logger
-	// Caller returns where a request comes from.
-	Caller(*http.Request) access.Principal
-	// Identify returns who sends a request; see server.Server.
-	Identify(*http.Request) (access.Principal, error)
-	CheckPassword(r *http.Request, name, password string) error
-	// Await waits until the node serves, and says why it does not.
-	Await(context.Context) error
-}
 
 // console is the handler of all pages.
 type console struct {
-	node     Node
+	node     ops.Node
 	mux      *http.ServeMux
 	sessions sessions
 	notes    notes
@@ -58,13 +25,13 @@ var files embed.FS
 
 // New returns the handler of the console. It takes numbers for its graphs until the node
 // stops.
-func New(n Node) http.Handler {
+func New(n ops.Node) http.Handler {
 	c := newConsole(n)
 	c.history.begin()
 	return c.handler()
 }
 
-func newConsole(n Node) *console {
+func newConsole(n ops.Node) *console {
 	c := &console{node: n, mux: http.NewServeMux(), history: newHistory(n)}
 	c.sessions.open, c.notes.waiting = map[string]*session{}, map[string]note{}
 	for i := range routes {

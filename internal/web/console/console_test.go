@@ -1,4 +1,4 @@
-package console
+package console_test
 
 import (
 	"bufio"
@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -22,13 +23,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
+	"github.com/polylog-mq/polylog/internal/web/console"
 )
 
 // world is a server that keeps its data in memory, and a browser without scripts.
 type world struct {
 	t    *testing.T
 	s    *server.Server
-	c    *console
+	c    *console.Manual
 	http http.Client
 	base string
 	// host is what the browser asks for; another name than this machine's needs a login.
@@ -40,21 +42,19 @@ func start(t *testing.T) *world {
 	o := config.Default()
 	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
 	o.Redis.Listen = ""
-	w := &world{t: t}
-	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem(), HTTP: func(s *server.Server) http.Handler {
-		w.c = newConsole(s)
-		return w.c.handler()
-	}})
+	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)
 	}
+	c := console.NewManual(s)
+	front := httptest.NewServer(c.Handler())
+	t.Cleanup(front.Close)
 	t.Cleanup(s.Stop)
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.s, w.base, w.http.Jar = s, "http://"+s.HTTPAddress()+"/", jar
-	return w
+	return &world{t: t, s: s, c: c, base: front.URL + "/", http: http.Client{Jar: jar}}
 }
 
 // ask makes a request and follows it to its page.
@@ -145,7 +145,7 @@ func (w *world) send(q *queues.Queue, value string, headers ...string) {
 		rec.Headers.Add(headers[i], []byte(headers[i+1]))
 	}
 	err := await1(w.t.Context(), func(done func(error)) {
-		if err := publish(w.s.Broker(), q, &rec, done); err != nil {
+		if err := console.Publish(w.s.Broker(), q, &rec, done); err != nil {
 			done(err)
 		}
 	})
@@ -194,10 +194,7 @@ func (w *world) kill(q *queues.Queue, n int) {
 func (w *world) work(path string, form url.Values, texts ...string) {
 	w.t.Helper()
 	w.do(path, form)
-	w.c.jobs.mu.Lock()
-	last := w.c.jobs.all[len(w.c.jobs.all)-1]
-	w.c.jobs.mu.Unlock()
-	<-last.ended
+	w.c.AwaitLastJob()
 	w.see("dead-letters", texts...)
 }
 
@@ -265,7 +262,7 @@ func TestRedrive(t *testing.T) {
 	}
 	w.send(work, "<b>odd</b>", "x-exception-message", "<script>alert(1)</script>")
 	w.kill(work, 31)
-	w.c.history.look()
+	w.c.Sample()
 	page := w.see("dead-letters", "31 messages died, 30 of them for one reason", "currency eur is unknown", "&lt;script&gt;alert(1)", "Rejected in work", "9007199254741022")
 	if strings.Contains(page, "<script>alert") || strings.Contains(page, "<b>odd") {
 		t.Error("text of a message became HTML")
@@ -309,7 +306,7 @@ func TestRedrive(t *testing.T) {
 // first returns the first message of a queue, which stays there.
 func (w *world) first(q *queues.Queue) (value string) {
 	w.t.Helper()
-	err := forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
+	err := console.Forward(w.t.Context(), q, 0, q.Partition().HighWatermark(), func(r *record.Record, _ int64) bool {
 		value = string(r.Value)
 		return false
 	})
@@ -338,7 +335,7 @@ func TestMessages(t *testing.T) {
 	}
 	w.see("messages", "orders", ">250<")
 	page := w.see("messages?name=orders", "3 partitions, 250 records", "100 messages.", "Older ones")
-	if n := strings.Count(page, `class="row code"`); n != pageRows {
+	if n := strings.Count(page, `class="row code"`); n != console.PageRows {
 		t.Errorf("%d rows", n)
 	}
 	seen := map[string]bool{}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -319,7 +318,7 @@ func (q *request) alarms() (all []string) {
 	} else if health == membership.HealthDegraded {
 		all = append(all, "The cluster is degraded: "+why+".")
 	}
-	if q.c.node.State() == server.Stopping {
+	if q.c.node.State() == ops.Stopping {
 		all = append(all, "The server is stopping.")
 	}
 	return all
@@ -372,7 +371,7 @@ func (c *console) repeat(q *request) {
 func (q *request) pause(d time.Duration) bool {
 	often := time.NewTicker(tailPause)
 	defer often.Stop()
-	for end := time.Now().Add(d); q.c.node.State() == server.Serving; {
+	for end := time.Now().Add(d); q.c.node.State() == ops.Serving; {
 		select {
 		case <-q.Context().Done():
 			return false

@@ -1,12 +1,10 @@
-package console
+package console_test
 
 import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -36,7 +34,7 @@ func TestSeek(t *testing.T) {
 		w.send(parts[0], "x")
 	}
 	w.commit("billing", parts[0].Topic(), 20)
-	w.c.history.look()
+	w.c.Sample()
 	w.see("groups", "billing", "Nobody reads", ">30<")
 	w.see("group?name=billing", "Nobody reads.", "30 records wait", "orders/0")
 	w.see("group?name=billing&to=end", "30 records will never be handled", "Move, skip 30 records")
@@ -47,42 +45,6 @@ func TestSeek(t *testing.T) {
 	w.do("seek", url.Values{"name": {"billing"}, "to": {"shift"}, "shift": {"-5"}}, "billing was moved", ">35<")
 	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "Keeps up")
 	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No group yet")
-}
-
-// TestGroupVerdicts judges groups by their numbers.
-func TestGroupVerdicts(t *testing.T) {
-	now := time.Now()
-	members := []ops.Member{{ID: "m", Client: "worker-1"}}
-	trend := func(behind ...float32) *trace {
-		x := &trace{slow: true}
-		for _, b := range behind {
-			x.add(b, 0, 0, 0)
-		}
-		return x
-	}
-	part := func(lag int64, behind, still time.Duration) *partTrack {
-		return &partTrack{Position: &ops.Position{Topic: "t", Lag: lag, Behind: behind, Member: "worker-1"}, Moved: now.Add(-still)}
-	}
-	for _, c := range []struct {
-		want, said string
-		g          groupTrack
-	}{
-		{"Keeps up", "Keeps up.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Second, 0)}}},
-		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}}},
-		{"Falling behind", "1 min behind, and more", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
-		{"Catching up", "done in 10 s", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(100, time.Minute, 0)}, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
-		{"Nobody reads", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
-	} {
-		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, ops.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind
-		if c.g.trace == nil {
-			c.g.trace = trend()
-		}
-		v := c.g.verdict()
-		headline, _ := c.g.explain(v)
-		if v.Word != c.want || !strings.Contains(headline, c.said) {
-			t.Errorf("%s: %+v, %s", c.want, v, headline)
-		}
-	}
 }
 
 // TestQueuePages makes a queue, changes and empties it, and deletes it.
@@ -139,7 +101,7 @@ func TestRedisGroup(t *testing.T) {
 		return url.Values{"name": {"billing"}, "stream": {"orders"}, "to": {to}, "shift": {"2"}}
 	}
 	next("0")
-	w.c.history.look()
+	w.c.Sample()
 	w.see("groups", "stream=orders", ">redis<", ">kafka<")
 	w.see("group?name=billing&stream=orders", "worker", "holds 1 record", `data-l="records">4<`)
 	for _, c := range [][2]string{{"shift", "3"}, {"start", "0"}, {"end", ""}} {
@@ -160,20 +122,7 @@ func TestQueueHistory(t *testing.T) {
 		if err := await1(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
 			t.Fatal(err)
 		}
-		w.c.history.look()
+		w.c.Sample()
 	}
 	w.see("queues", `data-spark="1,2,3"`)
-}
-
-// TestSkipMovesOnePartition: the others keep their next record.
-func TestSkipMovesOnePartition(t *testing.T) {
-	now := time.Now()
-	g := &groupTrack{At: now, Group: ops.Group{Kind: ops.Kafka}, Parts: []*partTrack{
-		{Position: &ops.Position{Topic: "t", Number: 0, At: 5, End: 9, Lag: 4}, Moved: now},
-		{Position: &ops.Position{Topic: "t", Number: 1, At: 5, End: 9, Lag: 4, Behind: time.Hour}, Moved: now.Add(-time.Hour)},
-	}}
-	p, err := (&request{Request: &http.Request{Form: url.Values{"to": {"skip"}}}, all: true}).plan(g)
-	if err != nil || p.Skipped != 1 || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
-		t.Errorf("%+v, %v", p, err)
-	}
 }

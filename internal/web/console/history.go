@@ -13,14 +13,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // history is what the graphs show: the numbers of queues, topics and groups over the last
 // hours, and what changed. It looks every tick, whether somebody is there or not, and reads
 // counters that are kept anyway.
 type history struct {
-	node  Node
+	node  ops.Node
 	meter ops.Meter
 	count int // of ticks
 
@@ -85,7 +84,7 @@ type topicTrack struct {
 	seen  int
 }
 
-func newHistory(n Node) *history {
+func newHistory(n ops.Node) *history {
 	return &history{
 		node: n, queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
 		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deathTrack{},
@@ -97,11 +96,11 @@ func (h *history) begin() { time.AfterFunc(tick, h.tick) }
 
 func (h *history) tick() {
 	switch h.node.State() {
-	case server.Stopping, server.Failed:
+	case ops.Stopping, ops.Failed:
 		return
-	case server.Serving:
+	case ops.Serving:
 		h.look()
-	case server.Starting:
+	case ops.Starting:
 	}
 	h.begin()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
-	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
 
 // nodePage is how this node is.
@@ -26,7 +26,7 @@ type nodePage struct {
 
 // listenerRow is an address that clients connect to.
 type listenerRow struct {
-	server.Listener
+	ops.Listener
 	Ends string // when its certificate does
 	Soon bool
 }

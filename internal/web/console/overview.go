@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
 
 // overviewPage says what needs somebody, and how the node is.
@@ -174,4 +174,4 @@ func (q *request) describeNode(p *overviewPage) {
 	}
 }
 
-func portOf(l server.Listener) port { return port{Name: l.Protocol, Address: l.Address} }
+func portOf(l ops.Listener) port { return port{Name: l.Protocol, Address: l.Address} }

@@ -1,4 +1,4 @@
-package console
+package console_test
 
 import (
 	"net/http"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/web/console"
 )
 
 // TestEveryRouteIsGuarded walks the table without a login, and then as a user who may use the
@@ -31,15 +32,11 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 		if loggedIn {
 			w.base = strings.Replace(w.base, "://", "://ann:pw@", 1)
 		}
-		for i := range routes {
-			r := &routes[i]
-			if r.need == nobody || loggedIn && r.need == user {
-				continue
-			}
-			method, path, _ := strings.Cut(strings.TrimSuffix(r.pattern, "{$}"), " /")
+		for _, pattern := range console.GuardedRoutes(loggedIn) {
+			method, path, _ := strings.Cut(strings.TrimSuffix(pattern, "{$}"), " /")
 			status, page := w.ask(method, path+"?name=jobs", url.Values{})
 			if loggedIn && status != http.StatusForbidden || !loggedIn && status != http.StatusUnauthorized && !strings.Contains(page, `action="login"`) {
-				t.Errorf("%s, logged in %t: status %d", r.pattern, loggedIn, status)
+				t.Errorf("%s, logged in %t: status %d", pattern, loggedIn, status)
 			}
 		}
 	}

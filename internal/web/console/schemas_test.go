@@ -1,4 +1,4 @@
-package console
+package console_test
 
 import (
 	"net/http"
@@ -15,7 +15,7 @@ func TestSchema(t *testing.T) {
 		w.send(q, value)
 	}
 	w.kill(q, 1)
-	w.c.history.look()
+	w.c.Sample()
 	w.see("dead-letters", "1 message died")
 	form := func(text string) url.Values {
 		return url.Values{"name": {"orders"}, "type": {"protobuf"}, "schema": {text}}

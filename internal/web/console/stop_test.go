@@ -1,4 +1,4 @@
-package console
+package console_test
 
 import (
 	"testing"
@@ -18,7 +18,7 @@ func TestStopWhileLooking(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for i := range 2000 {
-			w.c.history.look()
+			w.c.Sample()
 			if i == 3 {
 				close(began)
 			}

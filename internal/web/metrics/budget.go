@@ -2,7 +2,7 @@ package metrics
 
 // writeBudget writes the state of the memory budget's two halves.
 func writeBudget(s *scrape) {
-	r, a := s.server.Budget().Usage()
+	r, a := s.node.Budget().Usage()
 	halves := func(requests, answers int64) map[string]float64 {
 		return map[string]float64{"requests": float64(requests), "answers": float64(answers)}
 	}

@@ -145,7 +145,7 @@ func writeFigures[T any](s *scrape, of []figure[T], objects []*T, labelsOf func(
 // writeDetailedClients writes what connections and channels say of themselves. The label
 // is channel for both, as in RabbitMQ.
 func writeDetailedClients(s *scrape, ofConnections []figure[connection], ofChannels []figure[channel]) {
-	x := s.server.AMQP()
+	x := s.node.AMQP()
 	if x == nil || len(ofConnections)+len(ofChannels) == 0 {
 		return
 	}

@@ -4,15 +4,15 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // writeServer writes the part of /metrics that needs no open data folder.
 func writeServer(s *scrape) {
-	s.one(gauge, "polylog_build_info", "What runs; always 1.", 1, "go", runtime.Version(), "version", s.server.Version())
-	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.server.Started()).Seconds())
-	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.server.State() == server.Serving))
+	s.one(gauge, "polylog_build_info", "What runs; always 1.", 1, "go", runtime.Version(), "version", s.node.Version())
+	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
+	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
 	s.one(counter, "polylog_panics_total", "Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
 }
 
@@ -69,13 +69,13 @@ func writeBacklog(s *scrape, queues []*queue) {
 // connections counts the open connections by protocol.
 func (s *scrape) connections() map[string]float64 {
 	open := map[string]float64{}
-	if x := s.server.Kafka(); x != nil {
+	if x := s.node.Kafka(); x != nil {
 		open["kafka"] = float64(len(x.Connections()))
 	}
-	if x := s.server.AMQP(); x != nil {
+	if x := s.node.AMQP(); x != nil {
 		open["amqp"] = float64(x.Counts().Connections)
 	}
-	if x := s.server.Redis(); x != nil {
+	if x := s.node.Redis(); x != nil {
 		open["redis"] = float64(len(x.Connections()))
 	}
 	return open
@@ -85,7 +85,7 @@ func writeClients(s *scrape) {
 	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP and Redis.", "protocol", s.connections())
 	s.one(gauge, "polylog_connections_limit", "How many there may be, all together.", float64(listen.Clients().Limit()))
 	expiry := map[string]float64{}
-	for _, l := range s.server.Listening() {
+	for _, l := range s.node.Listening() {
 		if !l.Expires.IsZero() {
 			expiry[l.Protocol] = float64(l.Expires.Unix())
 		}
@@ -97,7 +97,7 @@ func writeClients(s *scrape) {
 // writeKafkaLatency writes a histogram whose label key is "produce" or fetchName.
 func writeKafkaLatency(s *scrape, name, key, fetchName string) {
 	s.family(histogram, name, "Time to answer Produce, with its sync, and Fetch, with its wait for records.")
-	if k := s.server.Kafka(); k != nil {
+	if k := s.node.Kafka(); k != nil {
 		produce, fetch := k.Latencies()
 		count, sum, below := produce.Read()
 		s.buckets(name, count, sum, below, key, "produce")
@@ -123,7 +123,7 @@ func writeResources(s *scrape) {
 }
 
 func writeStore(s *scrape) {
-	n, u := s.server.Store().Stats(), s.server.Store().Usage()
+	n, u := s.node.Store().Stats(), s.node.Store().Usage()
 	s.one(counter, "polylog_wal_appended_bytes_total", "Entries given to the write-ahead log.", float64(n.Appended.Load()))
 	s.one(counter, "polylog_wal_flushes_total", "Writes of the write-ahead log, each with one sync.", float64(n.Flushes.Load()))
 	s.by(counter, "polylog_read_bytes_total", "Record bytes read, from memory or from files.", "from",
@@ -150,7 +150,7 @@ func writeStore(s *scrape) {
 }
 
 func writeCluster(s *scrape) {
-	status, own := s.server.Members().Status(), s.broker.NodeID()
+	status, own := s.node.Members().Status(), s.broker.NodeID()
 	alive, unreachable, stalled := 1.0, 0.0, 0.0
 	for _, n := range status.Nodes {
 		switch {
@@ -185,7 +185,7 @@ func writeCluster(s *scrape) {
 
 func writeTracing(s *scrape) {
 	var exported, failed, dropped int64
-	if t := s.server.Tracer(); t != nil {
+	if t := s.node.Tracer(); t != nil {
 		exported, failed, dropped = t.Counts()
 	}
 	s.by(counter, "polylog_tracing_spans_total", "Spans sent to the collector: exported or failed.", "result",

@@ -17,7 +17,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // scrapeTime bounds how long a scrape waits for shards: less than Prometheus waits for it.
@@ -25,22 +24,22 @@ const scrapeTime = 8 * time.Second
 
 // Pages returns the handlers by pattern. They check no permission, and answer also while
 // the server recovers.
-func Pages(s *server.Server, m *ops.Meter) map[string]http.Handler {
+func Pages(s ops.Node, m *ops.Meter) map[string]http.Handler {
 	process, rabbitProcess := prometheus.NewRegistry(), prometheus.NewRegistry()
 	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	rabbitProcess.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{Namespace: "rabbitmq"}))
 	return map[string]http.Handler{
-		"GET /metrics":            &page{server: s, meter: m, always: writeServer, serving: writeNode, rest: prometheus.Gatherers{process, rabbitProcess}},
-		"GET /metrics/per-object": &page{server: s, meter: m, serving: writeObjects, rest: rabbitProcess},
-		"GET /metrics/detailed":   &page{server: s, meter: m, serving: writeDetailed},
-		"GET /metrics/kafka":      &page{server: s, meter: m, serving: writeKafkaExporter},
-		"GET /metrics/redpanda":   &page{server: s, meter: m, serving: writeRedpanda},
+		"GET /metrics":            &page{node: s, meter: m, always: writeServer, serving: writeNode, rest: prometheus.Gatherers{process, rabbitProcess}},
+		"GET /metrics/per-object": &page{node: s, meter: m, serving: writeObjects, rest: rabbitProcess},
+		"GET /metrics/detailed":   &page{node: s, meter: m, serving: writeDetailed},
+		"GET /metrics/kafka":      &page{node: s, meter: m, serving: writeKafkaExporter},
+		"GET /metrics/redpanda":   &page{node: s, meter: m, serving: writeRedpanda},
 	}
 }
 
 // page is the handler of one path. Its parts are written in this order; always and rest may be nil.
 type page struct {
-	server  *server.Server
+	node    ops.Node
 	meter   *ops.Meter
 	always  func(*scrape)
 	serving func(*scrape) // once the data folder is open
@@ -51,7 +50,7 @@ type page struct {
 type scrape struct {
 	writer
 	request *http.Request
-	server  *server.Server
+	node    ops.Node
 	broker  *broker.Broker
 	meter   *ops.Meter
 }
@@ -60,7 +59,7 @@ type scrape struct {
 func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
 	defer cancel()
-	s := &scrape{request: r.WithContext(ctx), server: p.server, broker: p.server.Broker(), meter: p.meter}
+	s := &scrape{request: r.WithContext(ctx), node: p.node, broker: p.node.Broker(), meter: p.meter}
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	if s.openMetrics = prefersOpenMetrics(r.Header); s.openMetrics {
 		format = expfmt.NewFormat(expfmt.TypeOpenMetrics)

@@ -9,9 +9,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -122,10 +122,10 @@ var queueFamilies = []struct {
 // linkFamilies count the links to other servers by what they do, in RabbitMQ's words.
 var linkFamilies = []struct {
 	name, help string
-	states     func(*server.Server) []link.State
+	states     func(ops.Node) []link.State
 	words      map[link.State]string
 }{
-	{"shovel_dynamic", "Shovels, by `status`.", func(s *server.Server) (all []link.State) {
+	{"shovel_dynamic", "Shovels, by `status`.", func(s ops.Node) (all []link.State) {
 		if shovels := s.Shovels(); shovels != nil {
 			for _, x := range shovels.Status() {
 				all = append(all, x.State)
@@ -133,7 +133,7 @@ var linkFamilies = []struct {
 		}
 		return all
 	}, map[link.State]string{link.Starting: "starting", link.Running: "running", link.Blocked: "running", link.Terminated: "terminated"}},
-	{"federation_links", "Links of federation, by `status`.", func(s *server.Server) (all []link.State) {
+	{"federation_links", "Links of federation, by `status`.", func(s ops.Node) (all []link.State) {
 		if links := s.Federation(); links != nil {
 			for _, x := range links.Status() {
 				all = append(all, x.State)
@@ -177,7 +177,7 @@ func writeRabbit(s *scrape, list []*queue, perObject bool) {
 	}
 	for _, f := range linkFamilies {
 		count := map[string]float64{}
-		for _, state := range f.states(s.server) {
+		for _, state := range f.states(s.node) {
 			count[f.words[state]]++
 		}
 		s.by(gauge, "rabbitmq_"+f.name, f.help, "status", count)
@@ -191,13 +191,13 @@ func writeIdentity(s *scrape, endpoint string) {
 	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
 		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
 	s.one(gauge, "rabbitmq_build_info", "What runs; always 1.", 1,
-		"erlang_version", "", "product_name", "Polylog", "product_version", s.server.Version(), "rabbitmq_version", amqp.DefaultVersion)
+		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)
 }
 
 // numbersOf returns the numbers of now, without those of queues.
 func numbersOf(s *scrape) *rabbitNumbers {
-	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.server.Started())}
-	if x := s.server.AMQP(); x != nil {
+	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.node.Started())}
+	if x := s.node.AMQP(); x != nil {
 		n.amqp = x.Counts()
 	}
 	return n

@@ -28,15 +28,15 @@ func writeRedpanda(s *scrape) {
 
 func writeRedpandaNode(s *scrape) {
 	h := s.broker.Health()
-	s.one(gauge, "redpanda_application_build", "Polylog's version; always 1.", 1, "redpanda_version", s.server.Version())
-	s.one(counter, "redpanda_application_uptime_seconds_total", "Time since the server was started.", time.Since(s.server.Started()).Seconds())
+	s.one(gauge, "redpanda_application_build", "Polylog's version; always 1.", 1, "redpanda_version", s.node.Version())
+	s.one(counter, "redpanda_application_uptime_seconds_total", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
 	s.one(counter, "redpanda_cpu_busy_seconds_total", "Processor time, as the mean of the cores.", processorTime()/float64(runtime.GOMAXPROCS(0)))
 	s.one(gauge, "redpanda_memory_allocated_memory", "Bytes of memory in use.", float64(h.Memory.Used))
 	s.one(gauge, "redpanda_memory_available_memory", "Bytes left until messages are refused.", float64(h.Memory.Limit-min(h.Memory.Used, h.Memory.Limit)))
 	s.one(gauge, "redpanda_storage_disk_free_bytes", "Free space of the disk.", float64(h.Free))
 	s.one(gauge, "redpanda_storage_disk_total_bytes", "Size of the disk.", float64(h.Total))
 	s.one(gauge, "redpanda_storage_disk_free_space_alert", "0 ok, 1 filling up, 2 full or failed.", float64(min(h.State, store.DiskFull)))
-	s.one(untyped, "redpanda_io_queue_total_write_ops", "Writes of the write-ahead log.", float64(s.server.Store().Stats().Flushes.Load()))
+	s.one(untyped, "redpanda_io_queue_total_write_ops", "Writes of the write-ahead log.", float64(s.node.Store().Stats().Flushes.Load()))
 	s.one(untyped, "redpanda_raft_leadership_changes", "Elections that this node has won.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "redpanda_rpc_active_connections", "Open Kafka connections.", s.connections()["kafka"], "redpanda_server", "kafka")
 	writeKafkaLatency(s, "redpanda_kafka_request_latency_seconds", "redpanda_request", "consume")

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // This file gathers the objects that pages have series for.
@@ -83,12 +82,12 @@ func (s *scrape) ledPartitions(topics []*shard.Topic) []partition {
 
 // groups returns the groups that keep accepts. ok is false if they could not be read.
 func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool) {
-	if s.server.State() != server.Serving {
+	if s.node.State() != ops.Serving {
 		return nil, false
 	}
 	all, err := s.meter.Groups(s.request.Context(), s.broker)
 	if err != nil {
-		s.server.Logger().Warn("a page of metrics lacks the consumer groups", "error", err)
+		s.node.Logger().Warn("a page of metrics lacks the consumer groups", "error", err)
 	}
 	for i := range all {
 		if keep(&all[i]) {
@@ -137,7 +136,7 @@ type replicas struct{ all, alive int64 }
 
 // replication returns the replicas of each shard, and how many nodes can be reached.
 func (s *scrape) replication() (shards map[record.ShardID]replicas, nodes int) {
-	status := s.server.Members().Status()
+	status := s.node.Members().Status()
 	alive := map[record.NodeID]bool{s.broker.NodeID(): true}
 	for _, n := range status.Nodes {
 		if n.Reachable() {

@@ -1,6 +1,10 @@
 package rabbitapi
 
-import "context"
+import (
+	"context"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+)
 
 // Route is a row of the table of the API, for the test of rights.
 type Route struct{ Pattern, Need string }
@@ -15,7 +19,7 @@ func Routes() (all []Route) {
 
 // Get takes messages from a queue and gives them back, at most count and no more
 // after most bytes; it returns how many there were.
-func Get(n Node, queue string, count, most int) (int, error) {
+func Get(n ops.Node, queue string, count, most int) (int, error) {
 	c, err := (&api{node: n}).dial(context.Background(), &request{user: "guest"}, "/")
 	if err != nil {
 		return 0, err

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -98,7 +98,7 @@ func (a *api) checkReady(q *request) {
 	switch {
 	case q.broker == nil:
 		q.unhealthy("the rabbit node is not currently available to serve", nil)
-	case !slices.ContainsFunc(a.node.Listening(), func(l server.Listener) bool { return l.Protocol == "amqp" }):
+	case !slices.ContainsFunc(a.node.Listening(), func(l ops.Listener) bool { return l.Protocol == "amqp" }):
 		q.unhealthy("no active listeners for AMQP/AMQPS", nil)
 	case q.broker.Metadata.CutOff():
 		q.unhealthy("the node has no contact with a majority of its cluster", nil)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -22,7 +23,7 @@ import (
 // managed is a server in this process with its management API.
 type managed struct {
 	t              *testing.T
-	node           rabbitapi.Node
+	node           ops.Node
 	url            string
 	user, password string
 }

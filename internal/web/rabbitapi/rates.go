@@ -9,8 +9,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // queueTotals are numbers of messages.
@@ -195,7 +195,7 @@ func ageOf(r *http.Request, what string) time.Duration {
 // long as somebody has looked within watchTime: a rate is that of the last whole
 // span, whoever looks how often.
 type sampler struct {
-	node Node
+	node ops.Node
 
 	mu      sync.Mutex
 	series  map[string]series // by seriesName; "" is the server
@@ -257,7 +257,7 @@ func (s *sampler) tick() {
 
 func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 	b, now := s.node.Broker(), time.Now()
-	if b == nil || s.node.State() != server.Serving || now.Sub(s.looked) > watchTime {
+	if b == nil || s.node.State() != ops.Serving || now.Sub(s.looked) > watchTime {
 		s.series, s.ticking = nil, false
 		return
 	}

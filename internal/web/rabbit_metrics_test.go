@@ -1,4 +1,4 @@
-package api
+package web_test
 
 import (
 	"flag"
@@ -10,6 +10,7 @@ import (
 
 	amqpclient "github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 // overview are the families that RabbitMQ's Overview dashboard asks for and that
@@ -34,7 +35,7 @@ func scrape(t *testing.T, s *server.Server, path string) string {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest(http.MethodGet, path, nil)
 	r.RemoteAddr = "127.0.0.1:5"
-	New(s).ServeHTTP(w, r)
+	web.New(s).ServeHTTP(w, r)
 	if w.Code != 200 {
 		t.Fatalf("%s: %d %s", path, w.Code, w.Body)
 	}
@@ -48,7 +49,7 @@ func manage(t *testing.T, s *server.Server, method, path, body string) {
 	r.SetBasicAuth("guest", "guest")
 	r.RemoteAddr, r.Host = "127.0.0.1:1", "127.0.0.1"
 	w := httptest.NewRecorder()
-	if New(s).ServeHTTP(w, r); w.Code/100 != 2 {
+	if web.New(s).ServeHTTP(w, r); w.Code/100 != 2 {
 		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
 	}
 }

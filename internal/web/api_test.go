@@ -1,4 +1,4 @@
-package api
+package web_test
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 // client asks a server's handler.
@@ -26,7 +27,7 @@ type client struct {
 func serve(t *testing.T) *client {
 	t.Helper()
 	s := start(t)
-	return &client{t: t, h: New(s), b: s.Broker()}
+	return &client{t: t, h: web.New(s), b: s.Broker()}
 }
 
 // do sends a request from this machine and returns what came.

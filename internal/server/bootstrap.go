@@ -1,4 +1,4 @@
-package api
+package server
 
 import (
 	"errors"
@@ -7,21 +7,20 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
-// Import makes what definitions say, as RabbitMQ's load_definitions does: what is missing
-// is made, and users, policies and parameters become as they are there. What cannot be
-// here is in the error, and stops nothing.
-func Import(s *server.Server, definitions io.Reader) error {
+// ImportDefinitions imports definitions as RabbitMQ's load_definitions does: it creates missing
+// objects, and overwrites users, policies and parameters. A definition that fails is named in
+// the error, and the others are still imported.
+func (s *Server) ImportDefinitions(definitions io.Reader) error {
 	return rabbitapi.Import(s.Broker(), s.Logger(), definitions)
 }
 
-// FirstUser makes an administrator with all permissions in the vhost /, given as
-// name:password, unless somebody but the default user is there.
-func FirstUser(s *server.Server, user string) error {
+// CreateFirstUser creates an administrator, given as name:password, with all permissions in the
+// vhost /. It does nothing if a user other than guest exists.
+func (s *Server) CreateFirstUser(user string) error {
 	name, password, _ := strings.Cut(user, ":")
 	if name == "" || password == "" {
 		return errors.New("the first user is given as name:password")

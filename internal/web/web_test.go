@@ -1,9 +1,8 @@
-package api
+package web_test
 
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,9 +11,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 // start starts a server that keeps its data in memory.
@@ -23,7 +24,7 @@ func start(t *testing.T) *server.Server {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	c.AWS.Listen, c.Redis.Listen = "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem(), HTTP: New})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "v1", FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func get(t *testing.T, h http.Handler, path string) (int, string) {
 
 func TestServing(t *testing.T) {
 	s := start(t)
-	h := New(s)
+	h := web.New(s)
 	for _, c := range []struct {
 		path   string
 		status int
@@ -83,7 +84,7 @@ func TestServing(t *testing.T) {
 
 // TestRecovering: everything answers before the data folder is open.
 func TestRecovering(t *testing.T) {
-	h := New(&server.Server{})
+	h := web.New(&server.Server{})
 	if status, body := get(t, h, "/readyz"); status != 503 || body != "the server is starting\n" {
 		t.Errorf("/readyz: %d %q", status, body)
 	}
@@ -94,50 +95,16 @@ func TestRecovering(t *testing.T) {
 		t.Errorf("/metrics: %d", status)
 	}
 	status, body := get(t, h, "/v1/node")
-	var n node
+	var n struct {
+		State string
+		Disk  any
+	}
 	if err := json.Unmarshal([]byte(body), &n); err != nil || status != 200 || n.State != "starting" || n.Disk != nil {
 		t.Errorf("/v1/node: %d %s (%v)", status, body, err)
 	}
 }
 
-// TestRequestsWaitForTheStart: who asks while the data folder is opened is answered when
-// that is done, or when it has failed.
-func TestRequestsWaitForTheStart(t *testing.T) {
-	stopped, cancel := context.WithCancel(t.Context())
-	cancel()
-	for name, c := range map[string]struct {
-		ctx    context.Context
-		status int
-	}{"it starts": {t.Context(), 200}, "it does not": {stopped, 503}} {
-		answers := make(chan string, 2)
-		conf := config.Default()
-		conf.Data.Dir, conf.Data.Shards, conf.Kafka.Listen, conf.AMQP.Listen, conf.HTTP.Listen = "data", 2, "", "", "127.0.0.1:0"
-		conf.AWS.Listen, conf.Redis.Listen = "", ""
-		ask := func(s *server.Server) http.Handler {
-			h := New(s)
-			for _, path := range []string{"/v1/queues", "/api/queues"} {
-				go func() {
-					r := httptest.NewRequestWithContext(t.Context(), "GET", path, nil)
-					r.SetBasicAuth("guest", "guest")
-					r.RemoteAddr, r.Host = "127.0.0.1:1", "127.0.0.1"
-					w := httptest.NewRecorder()
-					h.ServeHTTP(w, r)
-					answers <- fmt.Sprintf("%s %d", path, w.Code)
-				}()
-			}
-			return h
-		}
-		s, err := server.Start(c.ctx, server.Options{Config: conf, Logger: testlog.New(t), FS: vfs.NewMem(), HTTP: ask})
-		if (err == nil) != (c.status == 200) {
-			t.Fatalf("%s: %v", name, err)
-		}
-		for range 2 {
-			if got := <-answers; !strings.HasSuffix(got, fmt.Sprint(" ", c.status)) {
-				t.Errorf("%s: %s, want %d", name, got, c.status)
-			}
-		}
-		if s != nil {
-			s.Stop()
-		}
-	}
+func wait(ctx context.Context, ask func(done func(error))) error {
+	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
+	return err
 }

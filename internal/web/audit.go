@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"fmt"
@@ -37,11 +37,6 @@ var harmless = regexp.MustCompile(`^/(produce|login|logout|api/exchanges/.*/publ
 // changes reports whether a request may change definitions.
 func changes(r *http.Request) bool {
 	return r.Method == http.MethodPut || r.Method == http.MethodDelete || r.Method == http.MethodPost && !harmless.MatchString(r.URL.EscapedPath())
-}
-
-// concerns tells the audit log the target of a call whose path does not name it.
-func (c *call) concerns(format string, args ...any) {
-	audit.RequestOf(c.Context()).Target = fmt.Sprintf(format, args...)
 }
 
 // answered remembers the status of an answer.

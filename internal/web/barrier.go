@@ -1,4 +1,4 @@
-package api
+package web
 
 import (
 	"errors"
@@ -6,21 +6,23 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/web/api"
+	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
-// current has a node of a cluster pass the metadata barrier before h answers a request about
+// withBarrier has a node of a cluster pass the metadata barrier before h answers a request about
 // definitions. Without a majority, changes are refused with 503. Reads show the node's own
 // copy, which operators need most then, but do not claim that an object or user is unknown.
-func current(s *server.Server, h http.Handler) http.Handler {
+func withBarrier(n ops.Node, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.State() != server.Serving || !usesDefinitions(r) {
+		if n.State() != ops.Serving || !usesDefinitions(r) {
 			h.ServeHTTP(w, r)
 			return
 		}
-		b := s.Broker()
+		b := n.Broker()
 		gone := func() bool { return listen.Abandoned(r) }
 		err := b.AdmitRequest(gone)
 		if err == nil {
@@ -55,9 +57,9 @@ func usesDefinitions(r *http.Request) bool {
 func unavailable(w http.ResponseWriter, r *http.Request, why error) {
 	switch {
 	case strings.HasPrefix(r.URL.Path, "/api/"):
-		writeJSON(w, http.StatusServiceUnavailable, map[string]string{"error": "service_unavailable", "reason": why.Error()})
+		rabbitapi.Unavailable(w, why)
 	case strings.HasPrefix(r.URL.Path, "/v1/"):
-		fail(w, statusError{http.StatusServiceUnavailable, why})
+		api.Unavailable(w, why)
 	default:
 		http.Error(w, why.Error(), http.StatusServiceUnavailable)
 	}

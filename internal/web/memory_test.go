@@ -1,4 +1,4 @@
-package api
+package web_test
 
 import (
 	"encoding/json"
@@ -6,13 +6,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 // TestMessagesOverHTTPStayInsideTheBudget, which is 32 MiB here.
 func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	s := start(t)
 	s.Budget().SetLimit(32 << 20)
-	c, base := &client{t: t, h: New(s), b: s.Broker()}, ""
+	c, base := &client{t: t, h: web.New(s), b: s.Broker()}, ""
 	for _, l := range s.Listening() {
 		if l.Protocol == "http" {
 			base = "http://" + l.Address

@@ -1,8 +1,10 @@
+// Package api is Polylog's own HTTP API, under /v1/. Its request and response bodies are in
+// package apitypes.
 package api
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/server"
-	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -32,9 +33,24 @@ const (
 	maxSchedule = 100_000
 )
 
-// definitions answers what is about queues, exchanges, bindings, tenants and
-// users. Paths and bodies are in package adminapi.
-type definitions struct{ s *server.Server }
+// Routes returns the API's handlers by http.ServeMux pattern. Each checks permissions itself.
+func Routes(n ops.Node, meter *ops.Meter) map[string]http.Handler {
+	all := map[string]http.Handler{
+		"GET /v1/health": Health(n, meter, http.StatusOK),
+		"GET /v1/node": RequireMonitor(n, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			writeJSON(w, http.StatusOK, describe(n))
+		})),
+	}
+	d := definitions{n}
+	for pattern, h := range d.routes() {
+		all[pattern] = d.guard(h)
+	}
+	all[clusterRoute] = d.whileStarting(all[clusterRoute])
+	return all
+}
+
+// definitions has the handlers that need an administrator.
+type definitions struct{ node ops.Node }
 
 // routes are the requests that are answered, by pattern.
 func (d definitions) routes() map[string]handler {
@@ -99,12 +115,12 @@ func missing(what, name, tenant string) error {
 // who comes from this machine and gives none.
 func (d definitions) guard(h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := d.s.Await(r.Context()); err != nil {
+		if err := d.node.Await(r.Context()); err != nil {
 			fail(w, statusError{http.StatusServiceUnavailable, err})
 			return
 		}
-		b := d.s.Broker()
-		if err := authorize(d.s, r); err != nil {
+		b := d.node.Broker()
+		if err := authorize(d.node, r); err != nil {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 			fail(w, err)
 			return
@@ -131,22 +147,6 @@ func (d definitions) guard(h handler) http.Handler {
 			writeJSON(w, http.StatusOK, body)
 		}
 	})
-}
-
-func authorize(s *server.Server, r *http.Request) error {
-	who, err := s.Identify(r)
-	if err != nil {
-		return statusError{http.StatusUnauthorized, err}
-	}
-	err = s.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
-	switch {
-	case err == nil:
-		return nil
-	case who.Name == "":
-		return statusError{http.StatusUnauthorized, fmt.Errorf("the request needs a name and password, or a token: %s",
-			cmp.Or(who.NotLocal, "it comes from another machine"))}
-	}
-	return statusError{http.StatusForbidden, err}
 }
 
 // statuses say which status the broker's errors are answered with.
@@ -257,4 +257,27 @@ func (c *call) name() string {
 func wait(ctx context.Context, ask func(done func(error))) error {
 	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
 	return err
+}
+
+// concerns tells the audit log the target of a call whose path does not name it.
+func (c *call) concerns(format string, args ...any) {
+	audit.RequestOf(c.Context()).Target = fmt.Sprintf(format, args...)
+}
+
+func writeJSON(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	_ = enc.Encode(body) // the client has gone
+}
+
+// Unavailable answers with status 503 and the reason.
+func Unavailable(w http.ResponseWriter, why error) {
+	fail(w, statusError{http.StatusServiceUnavailable, why})
+}
+
+// NotFound answers a request under /v1/ that no route matches.
+func NotFound(w http.ResponseWriter, r *http.Request) {
+	writeJSON(w, http.StatusNotFound, apitypes.Failure{Error: fmt.Sprintf("there is no %s %s", r.Method, r.URL.Path)})
 }

@@ -1,4 +1,4 @@
-package api
+package web_test
 
 import (
 	"compress/gzip"
@@ -25,6 +25,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/web"
 	"github.com/polylog-mq/polylog/internal/web/dashboards"
 )
 
@@ -112,7 +113,7 @@ func TestOpenMetrics(t *testing.T) {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
 	r.RemoteAddr, r.Host = "127.0.0.1:5", "127.0.0.1"
 	r.Header = http.Header{"Accept": {"application/openmetrics-text;version=1.0.0,text/plain;q=0.5"}, "Accept-Encoding": {"gzip"}}
-	New(start(t)).ServeHTTP(w, r)
+	web.New(start(t)).ServeHTTP(w, r)
 	unzipped, err := gzip.NewReader(w.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -164,19 +165,19 @@ func TestMetricsDocumented(t *testing.T) {
 			fmt.Fprintf(&want, "| `%s` | %s | %s |\n", m[1], strings.Join(slices.Sorted(maps.Keys(labels)), ", "), m[2])
 		}
 	}
-	const path = "../../../docs/guide/metrics.md"
+	const path = "../../docs/guide/metrics.md"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(want.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want.String() {
-		t.Errorf("%s is out of date (%v): go test ./internal/web/api -run MetricsDocumented -rewrite", path, err)
+		t.Errorf("%s is out of date (%v): go test ./internal/web -run MetricsDocumented -rewrite", path, err)
 	}
 }
 
 func TestHealthChecks(t *testing.T) {
-	h := New(busy(t))
+	h := web.New(busy(t))
 	for _, c := range []struct {
 		path   string
 		status int
@@ -198,7 +199,7 @@ func TestHealthChecks(t *testing.T) {
 			t.Errorf("%s: %d %s", c.path, status, body)
 		}
 	}
-	if status, body := get(t, New(&server.Server{}), "/healthz"); status != 503 || !strings.Contains(body, "the server is starting") {
+	if status, body := get(t, web.New(&server.Server{}), "/healthz"); status != 503 || !strings.Contains(body, "the server is starting") {
 		t.Errorf("during recovery: %d %s", status, body)
 	}
 }

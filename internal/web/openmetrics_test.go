@@ -1,4 +1,4 @@
-package api
+package web_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/web"
 )
 
 func scrapeWith(h http.Handler, path string, header http.Header) *httptest.ResponseRecorder {
@@ -26,7 +27,7 @@ func TestOpenMetricsNames(t *testing.T) {
 		"gauge": {""}, "unknown": {""}, "counter": {"_total", "_created"},
 		"histogram": {"_bucket", "_count", "_sum", "_created"}, "summary": {"", "_count", "_sum", "_created"},
 	}
-	h := New(busy(t))
+	h := web.New(busy(t))
 	for path := range strings.FieldsSeq("/metrics /metrics/per-object /metrics/kafka /metrics/redpanda " +
 		"/metrics/detailed?family=queue_metrics&family=queue_coarse_metrics&family=queue_consumer_count&family=node_metrics") {
 		page := scrapeWith(h, path, http.Header{"Accept": {"application/openmetrics-text"}}).Body.String()
@@ -57,7 +58,7 @@ func TestOpenMetricsNames(t *testing.T) {
 
 func TestScrapesObeyWeights(t *testing.T) {
 	const open, text = "application/openmetrics-text", "text/plain"
-	h := New(start(t))
+	h := web.New(start(t))
 	for accept, want := range map[string]string{
 		"": text, "*/*": text, open: open, open + ";q=0": text, open + ",*/*": open,
 		"text/plain;version=0.0.4;q=1," + open + ";version=1.0.0;q=0.5":                                         text,

@@ -1,0 +1,112 @@
+package ops
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/ops/tracing"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/security/audit"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/store"
+)
+
+// Node is a running node, as operators see it. Package server implements it. All methods may
+// be called from any goroutine, also while the node starts.
+type Node interface {
+	Lifecycle
+	Components
+	Authenticator
+
+	// Listening returns the addresses that are bound.
+	Listening() []Listener
+	// Set changes a setting until the node stops. It fails if the value is invalid, or if the
+	// setting needs a restart.
+	Set(key, value string) error
+	// Changed returns the values that Set has changed, by key.
+	Changed() map[string]string
+	// CreateAccessKey durably stores an access key with its encrypted secret, and then calls
+	// done. An empty id or secret is generated. The node must be serving.
+	CreateAccessKey(key access.AccessKey, secret string, done func(id, secret string, err error))
+}
+
+// Lifecycle reports how far a node has started.
+type Lifecycle interface {
+	Version() string
+	Started() time.Time
+	State() State
+	// Await waits for a limited time until the node serves, and returns an error if it does not.
+	Await(context.Context) error
+	// WaitsFor says why a starting node has no Broker yet.
+	WaitsFor() string
+}
+
+// Components gives access to the parts of a node.
+type Components interface {
+	// Logger, Audit, Budget and Calls are available from the start.
+	Logger() *slog.Logger
+	Audit() *audit.Log
+	Budget() *budget.Budget
+	Calls() *membership.Calls
+
+	// Broker, Store and Members return nil until the data folder is open.
+	Broker() *broker.Broker
+	Store() *store.Store
+	Members() *membership.Manager
+	// Tracer may be called once Broker is available. It returns nil if tracing is off.
+	Tracer() *tracing.Tracer
+
+	// These return nil until the node serves, and after it has failed.
+	AMQP() *amqp.Server
+	Kafka() *kafka.Server
+	Redis() *redis.Server
+	Shovels() *shovel.Shovels
+	Federation() *federation.Links
+}
+
+// Authenticator identifies the senders of HTTP requests.
+type Authenticator interface {
+	// Caller returns where a request comes from, as a principal without a name.
+	Caller(*http.Request) access.Principal
+	// Trusts reports whether a client has full access without a login.
+	Trusts(access.Principal) bool
+	// Identify checks a request's Basic credentials or Bearer token. Without credentials the
+	// principal has no name. A failed login is audited and delayed. The node must be serving.
+	Identify(*http.Request) (access.Principal, error)
+	// CheckPassword is Identify for the name and password of a login form.
+	CheckPassword(r *http.Request, name, password string) error
+}
+
+// State is the phase of a node's lifecycle.
+type State int32
+
+// The states, in the order in which they follow each other.
+const (
+	Starting State = iota // recovering; connections wait
+	Serving
+	Stopping
+	Failed // after a fatal error; nothing more is acknowledged
+)
+
+// String returns the state's name.
+func (s State) String() string {
+	return [...]string{"starting", "serving", "stopping", "failed"}[s]
+}
+
+// Listener describes a bound address.
+type Listener struct {
+	Protocol string // the prefix of the protocol's settings, such as "kafka"
+	Address  string // host:port
+	TLS      bool
+	// Expires is the certificate's expiry, zero without TLS.
+	Expires time.Time
+}

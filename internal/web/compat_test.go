@@ -1,0 +1,16 @@
+package web
+
+import (
+	"flag"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/compat"
+)
+
+// TestNoRouteIsRemoved covers all routes except RabbitMQ's API and the console's pages.
+func TestNoRouteIsRemoved(t *testing.T) {
+	has := slices.Collect(maps.Keys(routes(nil, nil)))
+	compat.Keep(t, "../testkit/compat/http.txt", has, flag.Lookup("rewrite").Value.String() == "true")
+}
