@@ -16,12 +16,12 @@ var (
 	ErrAbandoned = errors.New("the client disconnected while this node was out of contact with its cluster")
 )
 
-// Replicated reports whether other nodes can lead a shard, so that this node's state of it
-// may be behind.
+// Replicated reports whether other nodes can lead a shard, in which case this node's copy may
+// be behind.
 func (b *Broker) Replicated(id record.ShardID) bool { return b.node.Replicated(id) }
 
-// ReadBarrier calls done once reads at this node see all that a shard had committed
-// before; see shard.Node.ReadBarrier. ErrUnavailable, ErrClosed.
+// ReadBarrier calls done once reads at this node see everything that the shard had committed
+// before the call; see shard.Node.ReadBarrier. Errors: ErrUnavailable, ErrClosed.
 func (b *Broker) ReadBarrier(id record.ShardID, done func(error)) { b.node.ReadBarrier(id, done) }
 
 // Lookup calls find, which looks for a topic, queue, exchange, tenant, user, access key or
@@ -39,11 +39,11 @@ func (b *Broker) Lookup(find func() bool) (found bool, err error) {
 	return find(), nil
 }
 
-// AdmitRequest is called before a client's request is carried out. It returns nil at once
-// unless the node is Delayed. The request may then have lain in its socket for long, so
-// AdmitRequest returns ErrAbandoned if gone reports that the client no longer waits: it may
-// have continued at another node. A node that is OutOfContact first waits for current
-// definitions. ErrUnavailable, ErrClosed. It blocks like Lookup.
+// AdmitRequest is called before a client's request is executed. It returns nil at once unless
+// the node is Delayed. The request may then have waited in its socket for a long time, and the
+// client may have continued at another node, so AdmitRequest returns ErrAbandoned if gone
+// reports that the client no longer waits. A node that is OutOfContact first waits for current
+// definitions. Other errors: ErrUnavailable, ErrClosed. It blocks like Lookup.
 func (b *Broker) AdmitRequest(gone func() bool) (err error) {
 	if !b.Metadata.Delayed() {
 		return nil
@@ -57,10 +57,11 @@ func (b *Broker) AdmitRequest(gone func() bool) (err error) {
 	return err
 }
 
-// AdmitChange is called before a client's command for a shard that would undo later commands if
+// AdmitChange is called before proposing a client's command that would undo later commands if
 // it were applied late. It passes the shard's read barrier, so that the command goes only to a
-// leader that has just answered. If that takes long and gone then reports that the client no longer
-// waits, it returns ErrAbandoned. ErrUnavailable, ErrClosed. It blocks like Lookup.
+// leader that has just answered. If that is slow and gone then reports that the client no
+// longer waits, it returns ErrAbandoned. Other errors: ErrUnavailable, ErrClosed. It blocks
+// like Lookup.
 func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	if !b.Replicated(id) {
 		return nil

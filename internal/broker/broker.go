@@ -40,16 +40,16 @@ type Broker struct {
 	node    *shard.Node
 	ready   readiness
 	nodes   atomic.Pointer[nodeCache]
-	// controller signals when the metadata group has another leader.
+	// controller signals leader changes of the metadata group.
 	controller shard.Signal
 
 	queueHooks    queues.Hooks
 	metadataHooks metadata.Hooks
 }
 
-// Open recovers the node's shards, or begins a fresh cluster of one node in an
-// empty store, and opens their groups on the host. It serves once the host
-// runs; Ready tells when.
+// Open recovers the node's shards, or creates a one-node cluster in an empty store, and opens
+// their Raft groups on the host. The broker serves requests once the host runs and Ready is
+// closed.
 func Open(opts Options) (*Broker, error) {
 	if err := opts.complete(); err != nil {
 		return nil, err
@@ -118,9 +118,9 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 	}
 }
 
-// Close refuses new operations with ErrClosed and waits until those under way
-// are answered or ctx is done, whose error it then returns. The store and the
-// host stay open: stop them afterwards.
+// Close refuses new operations with ErrClosed and waits until the pending ones are answered. It
+// returns ctx's error if ctx ends first. The store and the host stay open: stop them
+// afterwards.
 func (b *Broker) Close(ctx context.Context) error {
 	select {
 	case <-b.Drain():
@@ -130,8 +130,8 @@ func (b *Broker) Close(ctx context.Context) error {
 	}
 }
 
-// Drain refuses new operations with ErrClosed and returns a channel that is
-// closed once those under way are answered.
+// Drain refuses new operations with ErrClosed and returns a channel that is closed once the
+// pending ones are answered.
 func (b *Broker) Drain() <-chan struct{} {
 	drained := b.node.Close()
 	b.Groups.EndWaits()
@@ -159,7 +159,7 @@ func (b *Broker) Nodes() []Node {
 		for _, a := range m.Addresses {
 			n.Addresses[a.Protocol] = a.Address
 		}
-		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // if it has no address, the one that the client connected to is used
+		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // without an address, the one that the client connected to is used
 			n.Addresses = b.opts.Nodes[0].Addresses
 		}
 		seen.nodes = append(seen.nodes, n)
@@ -168,7 +168,7 @@ func (b *Broker) Nodes() []Node {
 	return seen.nodes
 }
 
-// nodeCache are the members as clients see them.
+// nodeCache caches the result of Nodes for one snapshot of the members.
 type nodeCache struct {
 	members *member.Snapshot
 	nodes   []Node
@@ -177,8 +177,8 @@ type nodeCache struct {
 // Shards returns the ids of the data shards, in order.
 func (b *Broker) Shards() []record.ShardID { return b.node.Shards() }
 
-// CoordinatorNode returns the node that leads the shard which a group, a
-// transactional id or the like lives in. ErrNotLeader while there is none.
+// CoordinatorNode returns the leader of the shard that holds a key, such as a group id or
+// transactional id. It returns ErrNotLeader while there is no leader.
 func (b *Broker) CoordinatorNode(key string) (Node, error) {
 	leader := b.Groups.CoordinatorOf(key)
 	nodes := b.Nodes()
@@ -214,10 +214,10 @@ func (b *Broker) AutoCreateTopics() bool { return b.opts.AutoCreate }
 // one.
 func (b *Broker) DefaultPartitions() int32 { return b.opts.DefaultPartitions }
 
-// Authorize returns nil if the principal may perform action a on r, otherwise
-// an error that wraps access.ErrDenied. The protocols' tables call it for every
-// operation. The permissions of a user count, and the policy for anonymous
-// clients. It takes no lock and allocates nothing when it allows.
+// Authorize returns nil if the principal may perform action a on r, otherwise an error that
+// wraps access.ErrDenied. The protocols call it for every operation. Users are checked against
+// their permissions, anonymous clients against Options.Policy. It takes no lock and allocates
+// nothing when it allows.
 func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resource) error {
 	if who.Name == "" {
 		return b.opts.Policy.Authorize(who, a, r)
@@ -232,18 +232,17 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 // regardless gets ErrBusy.
 func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume) }
 
-// Help makes the loops process the appends that did not wake them. It may write the log
-// itself, and call Done of any append before it returns: the caller must hold no lock
-// that those callbacks take. It reports whether it did the work itself. See
-// replica.Host.Help.
+// Help processes the appends that were submitted without waking the shards' loops. It may write
+// the log itself, and call Done of any append before it returns: the caller must hold no lock
+// that those callbacks take. It reports whether it did the work itself. See replica.Host.Help.
 func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 
 // Health returns the state of this node's store and memory.
 func (b *Broker) Health() shard.Health { return b.node.Health() }
 
-// NewWaiter returns a waiter that calls wake once per Wait that ends by itself.
-// Wake runs on a shard's loop, on a timer or inside Wait; it must not block and
-// must not call the waiter's methods.
+// NewWaiter returns a waiter that calls wake once for each Wait that is not canceled. wake runs
+// on a shard's loop, on a timer or inside Wait; it must not block and must not call the
+// waiter's methods.
 func (b *Broker) NewWaiter(wake func()) *shard.Waiter { return b.node.NewWaiter(wake) }
 
 // WatchRoutes returns a channel that is closed by the next change of exchanges,

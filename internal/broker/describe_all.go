@@ -5,8 +5,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// DescribesAll reports whether Authorize lets who describe every topic of a tenant, whatever
-// its name. It answers false where only judging each name could tell. It takes no lock.
+// DescribesAll reports whether Authorize allows the principal to describe every topic of a
+// tenant, whatever its name. It returns false if each name would have to be checked. It takes
+// no lock.
 func (b *Broker) DescribesAll(who access.Principal, tenant string) bool {
 	if who.Name == "" {
 		return b.opts.Policy.Trusts(who)

@@ -1,26 +1,24 @@
-// Package broker is the one API that every protocol calls. It puts a node together from
-// packages that import only what is drawn below them, never each other:
+// Package broker is the one API that every protocol calls. It assembles a node from the
+// following packages, each of which imports only the rows below it:
 //
-//	broker                              what protocols call
-//	coordinator · dispatch · metadata   groups and transactions · queues · topics, exchanges, users
-//	cursors · items · shares            groups that read a log by a cursor · values by name · share groups
+//	broker                              the API for protocols
+//	coordinator · queues · metadata     groups and transactions · queues · topics, exchanges, users
+//	redisgroups · items · sharegroups   Redis consumer groups · values by name · Kafka share groups
 //	shard · deadletter                  partitions and the loop that applies entries · dead-letter headers
 //
-// A Broker embeds the APIs of the two middle rows. Its own methods are those that need
-// more than one of them.
+// A Broker has one field for each API of the two middle rows. Its own methods are the
+// operations that need more than one of them.
 //
 // # Callbacks
 //
-// Nothing here blocks on a commit: an operation takes a done function and
-// returns. Unless stated otherwise done runs exactly once, on the loop of the
-// shard that answered, or before the call returns when the operation was
-// refused at once. It must be short and must not block: hand the answer to the
-// connection's own goroutine.
+// Nothing here blocks on a commit: an operation takes a done function and returns. Unless
+// stated otherwise done runs exactly once, on the loop of the shard that answered, or before
+// the call returns when the operation was refused at once. It must be short and must not block:
+// hand the answer to the connection's own goroutine.
 //
 // # What an answer means
 //
-// A nil error means committed: synced to this node's disk and to those of a
-// majority of the shard's members. Errors are the sentinels of errors.go; a
-// protocol maps them in one table. ErrUnknownFate alone leaves open whether the
-// operation took place.
+// A nil error means committed: synced to this node's disk and to those of a majority of the
+// shard's members. Errors are the sentinels of errors.go; a protocol maps them in one table.
+// Only ErrUnknownFate leaves open whether the operation took effect.
 package broker

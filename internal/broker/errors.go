@@ -18,10 +18,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// What an operation can answer. Returned errors often wrap one of these with
-// details for people: match with errors.Is. Those of the floors below have a
-// name here too, so that a protocol's table of errors needs this package alone.
-// "Kafka" names the code that Kafka's own brokers use.
+// The errors that operations return, often wrapped with details: match with errors.Is. Errors
+// of lower layers are re-exported here, so that a protocol's error table needs only this
+// package. "Kafka" names the code that Kafka's own brokers use.
 var (
 	// ErrNotLeader: this node does not lead the shard, nothing happened, ask
 	// the leader. Kafka: NOT_LEADER_OR_FOLLOWER (groups: NOT_COORDINATOR,
@@ -79,8 +78,8 @@ var (
 	// ErrPolicy: a limit of the cluster (number of topics or partitions) would
 	// be exceeded. Kafka: POLICY_VIOLATION.
 	ErrPolicy = topic.ErrTooMany
-	// ErrInvalidParameter: a parameter with a value that it cannot have, or none
-	// of that name. ErrUnknownParameter: there is none to delete.
+	// ErrInvalidParameter: an invalid parameter name or value. ErrUnknownParameter: the
+	// parameter to delete does not exist.
 	ErrInvalidParameter = parameter.ErrInvalid
 	ErrUnknownParameter = parameter.ErrUnknown
 
@@ -105,21 +104,20 @@ var (
 	ErrProducerEpoch = dedup.ErrFenced
 	// ErrUnknownQueue: no queue of this name, or it was deleted. AMQP: 404.
 	ErrUnknownQueue = route.ErrUnknownQueue
-	// ErrExclusive: an exclusive consumer has the queue, or one asks for a queue
-	// that has consumers. AMQP: 403.
+	// ErrExclusive: the queue has an exclusive consumer, or exclusive access was requested for
+	// a queue that has consumers. AMQP: 403.
 	ErrExclusive = queues.ErrExclusive
 	// ErrConsumerTimeout: a session held a record longer than the queue allows,
 	// and has lost its leases in that queue. AMQP: 406 PRECONDITION_FAILED.
 	ErrConsumerTimeout = queues.ErrConsumerTimeout
-	// ErrSettled: the record was settled before.
+	// ErrSettled: the record was already settled.
 	ErrSettled = queues.ErrSettled
-	// ErrLeaseOver: the time of the lease has passed. SQS: the receipt handle has
-	// expired.
+	// ErrLeaseOver: the lease has expired. SQS: the receipt handle has expired.
 	ErrLeaseOver = queues.ErrLeaseOver
 	// ErrLeaseLost: the record has since been leased to another receiver, or
 	// this lease never existed.
 	ErrLeaseLost = queues.ErrLeaseLost
-	// ErrTooLong: the lease would last longer than it may in all.
+	// ErrTooLong: the lease would exceed its maximum total duration.
 	ErrTooLong = queues.ErrTooLong
 	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack. Kafka: POLICY_VIOLATION.
 	ErrRejected = shard.ErrRejected
@@ -129,12 +127,13 @@ var (
 	// ErrNoMoreIDs: the last possible entry id is taken, by a client that chose it.
 	ErrNoMoreIDs = shard.ErrNoMoreIDs
 
-	// ErrResharded: the stretch is not the open one of its partition; nothing happened.
+	// ErrResharded: the Kinesis shard is no longer the open one of its partition; nothing
+	// happened.
 	ErrResharded = shard.ErrResharded
-	// ErrResting: the partition has no open stretch. Kafka: POLICY_VIOLATION.
+	// ErrResting: the partition has no open Kinesis shard. Kafka: POLICY_VIOLATION.
 	ErrResting = shard.ErrResting
 
-	// ErrOffsetOutOfRange: below the floor or above the high watermark. Kafka:
+	// ErrOffsetOutOfRange: below the log start offset or above the high watermark. Kafka:
 	// OFFSET_OUT_OF_RANGE.
 	ErrOffsetOutOfRange = topic.ErrOffsetOutOfRange
 
@@ -156,14 +155,15 @@ var (
 	// ErrInvalidArgument: an argument that is malformed or out of range. AMQP:
 	// 406 PRECONDITION_FAILED.
 	ErrInvalidArgument = route.ErrInvalidArgument
-	// ErrNotEquivalent: declared again, and differently; always a
-	// *NotEquivalentError. AMQP: 406 PRECONDITION_FAILED.
+	// ErrNotEquivalent: redeclared with different properties; always a *NotEquivalentError.
+	// AMQP: 406 PRECONDITION_FAILED.
 	ErrNotEquivalent = route.ErrNotEquivalent
 	// ErrLocked: the queue belongs to another session. AMQP: 405 RESOURCE_LOCKED.
 	ErrLocked = route.ErrLocked
-	// ErrInUse: it has consumers or bindings. AMQP: 406 PRECONDITION_FAILED.
+	// ErrInUse: the queue has consumers, or the exchange has bindings. AMQP: 406
+	// PRECONDITION_FAILED.
 	ErrInUse = route.ErrInUse
-	// ErrNotEmpty: it has messages. AMQP: 406 PRECONDITION_FAILED.
+	// ErrNotEmpty: the queue has messages. AMQP: 406 PRECONDITION_FAILED.
 	ErrNotEmpty = errors.New("not empty")
 	// ErrUnknownPolicy: no policy of this name.
 	ErrUnknownPolicy = route.ErrUnknownPolicy
@@ -194,12 +194,12 @@ var (
 	// another one since, and every member that must rejoin because of a
 	// rebalance. Kafka: REBALANCE_IN_PROGRESS.
 	ErrRebalancing = group.ErrRebalanceInProgress
-	// ErrNotEnlisted refuses a batch of a transaction that the partition is not part
-	// of, and a batch outside of the transaction that its producer has there. Kafka:
-	// INVALID_TXN_STATE.
+	// ErrNotEnlisted refuses a transactional batch for a partition that was not added to the
+	// transaction, and a non-transactional batch from a producer with an open transaction
+	// there. Kafka: INVALID_TXN_STATE.
 	ErrNotEnlisted = topic.ErrNotEnlisted
-	// ErrStillOpen means that the producer's last transaction is not ended in the partition.
-	// Kafka: CONCURRENT_TRANSACTIONS.
+	// ErrStillOpen means that the producer's previous transaction is still open in the
+	// partition. Kafka: CONCURRENT_TRANSACTIONS.
 	ErrStillOpen = topic.ErrStillOpen
 )
 

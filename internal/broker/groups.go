@@ -6,9 +6,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// DeleteGroup deletes an empty group of any type with its offsets. Those of a
-// share group are stored with the partitions and deleted first, so that after a
-// failure the group is still there to be deleted again.
+// DeleteGroup deletes an empty group of any type with its offsets. A share group's offsets are
+// stored with the partitions and are deleted first, so that after a failure the group still
+// exists and the deletion can be retried.
 func (b *Broker) DeleteGroup(id string, done func(error)) {
 	deleteGroup := func(err error) {
 		if err != nil && !errors.Is(err, group.ErrUnknownGroup) {

@@ -10,7 +10,7 @@ var ErrUpgradeUnfinished = shard.ErrUpgradeUnfinished
 // no lock.
 func (b *Broker) FeatureLevel() uint32 { return b.node.FeatureLevel() }
 
-// RequireLevel calls done(nil) once the feature level is at least level. A node on its own
-// logs the level first; a cluster whose upgrade is not final answers ErrUpgradeUnfinished.
-// See shard.Node.RequireLevel.
+// RequireLevel calls done(nil) once the feature level is at least level. A single node raises
+// the level first; a cluster whose upgrade is not final answers ErrUpgradeUnfinished. See
+// shard.Node.RequireLevel.
 func (b *Broker) RequireLevel(level uint32, done func(error)) { b.node.RequireLevel(level, done) }

@@ -6,9 +6,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// LiveNodes returns Nodes without those that are down: this node is not connected to them,
-// and knows of no group that they lead. A node that is not connected to a majority returns
-// all, since it may be the one that is cut off. The result is read only.
+// LiveNodes is Nodes without the nodes that are down, meaning that this node is not connected
+// to them and knows of no group that they lead. If this node is not connected to a majority it
+// returns all nodes, since it may itself be cut off. The result is read only.
 func (b *Broker) LiveNodes() []Node {
 	all := b.Nodes()
 	if len(all) == 1 {

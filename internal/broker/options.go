@@ -23,10 +23,9 @@ import (
 type Options struct {
 	// Node is this node's id. Default: the store's, or 1 in an empty store.
 	Node record.NodeID
-	// Nodes lists the members, ordered by id, with the addresses they
-	// advertise, as long as the log knows none (Members). Default: this node alone,
-	// with no address (a protocol then advertises the address that the client
-	// connected to).
+	// Nodes lists the members, ordered by id, with their advertised addresses. It is used until
+	// the metadata log has members. Default: only this node, with no address (a protocol then
+	// advertises the address that the client connected to).
 	Nodes []Node
 	// Joins lists the cluster's data shards for a joining node, whose store has
 	// an identity but no data yet: other nodes will send it.
@@ -38,9 +37,9 @@ type Options struct {
 	// Clock is the time that sessions and long polls are measured by. Default:
 	// the system's.
 	Clock clock.Clock
-	// Rand makes uuids. Default: crypto/rand.Reader.
+	// Rand is the source of uuids. Default: crypto/rand.Reader.
 	Rand io.Reader
-	// Logger; the default discards.
+	// Logger receives log messages. By default they are discarded.
 	Logger *slog.Logger
 	// Policy says what anonymous clients may do. The default trusts loopback.
 	Policy access.Policy
@@ -66,14 +65,13 @@ type Options struct {
 	// Budget is the memory that queues reserve for deliveries to waiting consumers and long
 	// polls. By default they reserve none.
 	Budget *budget.Budget
-	// Observer, if not nil, is shown the records that are stored and delivered.
+	// Observer, if not nil, is notified of the records that are stored and delivered.
 	Observer Observer
-	// AutoCreate lets protocols make topics on first use. The broker itself
-	// never does; see AutoCreateTopics.
+	// AutoCreate lets protocols create topics on first use. The broker itself never does; see
+	// AutoCreateTopics.
 	AutoCreate bool
-	// Background runs work that may wait for a disk, outside the loops. The
-	// default is a few goroutines; a test that wants to own every step runs it
-	// at once.
+	// Background runs work that may wait for a disk, outside the loops. The default is a few
+	// goroutines; a deterministic test runs the work inline.
 	Background func(func())
 }
 
@@ -96,7 +94,7 @@ const (
 	DefaultShards = 16
 )
 
-// complete fills in the defaults and, in an empty store, begins a cluster.
+// complete fills in the defaults and, in an empty store, creates a cluster.
 func (o *Options) complete() error {
 	if o.Clock == nil {
 		o.Clock = clock.System()

@@ -8,9 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// alterDelay is AlterQueue for a queue with message groups whose delay changes. As in SQS,
-// the new delay also applies to the messages that are still delayed, except in a cluster
-// whose upgrade is not final. A single node raises its feature level only if there are any.
+// alterDelay is AlterQueue for a queue with message groups whose delay changes. As in SQS, the
+// new delay also applies to the messages that are still delayed, except in a cluster whose
+// upgrade is not final. A single node raises its feature level only if the queue has delayed
+// messages.
 func (b *Broker) alterDelay(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	alter := func(retroactive bool) {
 		change, settings := *c, *c.Settings

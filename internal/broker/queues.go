@@ -14,11 +14,11 @@ import (
 // QueueSpec describes a queue to declare.
 type QueueSpec struct {
 	Tenant, Name string
-	// Durable is ignored for an exclusive queue, which never is.
+	// Durable is ignored for an exclusive queue, which is never durable.
 	Durable, AutoDelete bool
-	// Exclusive is the session that alone may use the queue and whose end
-	// deletes it (AMQP: one per connection, beside those of its channels); nil:
-	// any session may use it.
+	// Exclusive is the only session that may use the queue; the queue is deleted when that
+	// session ends. nil means that any session may use it. AMQP has one such session per
+	// connection, in addition to one per channel.
 	Exclusive *queues.Session
 	// Arguments are those of the declaration, kept byte for byte and compared when it is
 	// declared again. They must not be modified afterwards.
@@ -37,12 +37,12 @@ type QueueSpec struct {
 	NeedsKafkaName bool
 }
 
-// DeclareQueue creates a queue, or a stream if the arguments say so, unless it
-// exists; then it must be equivalent (a *NotEquivalentError otherwise, which wraps
-// ErrNotEquivalent). A topic counts as a durable queue without arguments, and as
-// any stream if it has one partition; one of its partitions is answered (QueuesOf
-// has all). It answers when the queue can be used. ErrUnknownTenant, ErrLocked,
-// ErrNotQueue, ErrInvalidTopic, ErrInvalidArgument, ErrPolicy.
+// DeclareQueue creates a queue, or a stream if the arguments say so. An existing one must be
+// equivalent (otherwise a *NotEquivalentError, which wraps ErrNotEquivalent). A topic is
+// equivalent to a durable queue without arguments, and to any stream if it has one partition;
+// done then receives one of its partitions (QueuesOf returns all). done is called when the
+// queue can be used. Errors: ErrUnknownTenant, ErrLocked, ErrNotQueue, ErrInvalidTopic,
+// ErrInvalidArgument, ErrPolicy.
 func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *queues.Queue, created bool, err error)) {
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
@@ -64,10 +64,10 @@ func (b *Broker) DeclareQueue(s *QueueSpec, done func(q *queues.Queue, created b
 	})
 }
 
-// AlterQueue changes a queue's notes and, if the change has any, its own
-// settings, in one step; it answers when the queue's shard has applied the
-// change. ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for
-// settings of a topic that was not declared as a queue, ErrNotLeader, ErrBusy.
+// AlterQueue atomically changes a queue's protocol attributes and, if the change has any, its
+// declared settings. It answers when the queue's shard has applied the change. Errors:
+// ErrUnknownQueue, ErrChanged, ErrInvalidArgument, ErrNotQueue for settings of a topic that was
+// not declared as a queue, ErrNotLeader, ErrBusy.
 func (b *Broker) AlterQueue(q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	if s := c.Settings; s != nil && s.Grouped && s.Delay != q.OwnSettings().Delay {
 		b.alterDelay(q, c, done)
@@ -76,11 +76,11 @@ func (b *Broker) AlterQueue(q *queues.Queue, c *metadata.QueueChange, done func(
 	b.Metadata.AlterQueue(q.Topic(), c, done)
 }
 
-// DeleteQueue deletes a queue, its messages and its bindings, and answers, when
-// its shard has dropped it, how many messages were ready. ErrUnknownQueue if it
-// has been deleted already, ErrInUse if ifUnused is set and it has consumers,
-// ErrNotEmpty if ifEmpty is set and it has messages, ErrNotQueue for a topic that
-// was not declared as a queue, which is deleted as a topic.
+// DeleteQueue deletes a queue, its messages and its bindings. Once its shard has dropped it,
+// done receives the number of messages that were ready. Errors: ErrUnknownQueue if it was
+// already deleted, ErrInUse if ifUnused is set and it has consumers, ErrNotEmpty if ifEmpty is
+// set and it has messages, ErrNotQueue for a topic that was not declared as a queue (use
+// DeleteTopics).
 func (b *Broker) DeleteQueue(q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {
@@ -142,9 +142,8 @@ func (b *Broker) Queue(tenant, name string) *queues.Queue {
 	return b.queueHooks.Of(t.Partitions[0])
 }
 
-// QueuesOf returns what a name of a tenant stands for when it is consumed: a
-// queue, or each partition of a topic as one; none if there is neither. It takes
-// no lock.
+// QueuesOf returns the queues to consume for a name in a tenant: the queue of that name, or one
+// per partition of a topic, or none. It takes no lock.
 func (b *Broker) QueuesOf(tenant, name string) []*queues.Queue {
 	t := b.node.Topics.ByName(tenant, name)
 	if t == nil {
@@ -157,8 +156,8 @@ func (b *Broker) QueuesOf(tenant, name string) []*queues.Queue {
 	return list
 }
 
-// ListQueues iterates over a tenant's queues and streams (not over topics that were
-// not declared as one), sorted by name, as they are at the call.
+// ListQueues iterates over a snapshot of a tenant's queues and streams, without plain topics,
+// sorted by name.
 func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
 	return func(yield func(*queues.Queue) bool) {
 		for t := range b.node.Topics.Of(tenant) {
@@ -169,17 +168,15 @@ func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
 	}
 }
 
-// Bind adds a binding; one that exists is no error. Source and destination must
-// exist: ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which).
-// ErrReserved for the default exchange, ErrInvalidArgument for a binding that
-// the exchange's type does not accept. An exclusive queue is bound by its
-// session alone (by may be nil): ErrLocked.
+// Bind adds a binding; an existing one is not an error. Source and destination must exist:
+// ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
+// default exchange, ErrInvalidArgument for a binding that the exchange's type does not accept.
+// Only its own session may bind an exclusive queue: ErrLocked. by may be nil.
 func (b *Broker) Bind(x *metadata.Binding, by *queues.Session, done func(err error)) {
 	b.Metadata.Bind(x, by.Number(), done)
 }
 
-// Unbind removes a binding; one that does not exist is no error. Errors as for
-// Bind.
+// Unbind removes a binding; a missing one is not an error. Errors as for Bind.
 func (b *Broker) Unbind(x *metadata.Binding, by *queues.Session, done func(err error)) {
 	b.Metadata.Unbind(x, by.Number(), done)
 }

@@ -12,25 +12,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// Catalog is what the coordinator needs to know of deleted topics. Its methods may be
-// called from any goroutine.
+// Catalog tells the coordinator which topics were deleted. Its methods may be called from any
+// goroutine.
 type Catalog interface {
-	// Gone passes done those of these topics that were deleted. An id that was never given
-	// is not among them.
+	// Gone calls done with the ids that belong to deleted topics. An id that was never assigned
+	// is not included.
 	Gone(ids []record.TopicID, done func(gone []record.TopicID))
 }
 
-// Definitions is what groups need to know of topics and settings. Its methods may be
-// called from any goroutine.
+// Definitions gives groups access to topics and settings. Its methods may be called from any
+// goroutine.
 type Definitions interface {
-	// Topic and Topics return what Kafka's clients see; nil if there is no such topic.
+	// Topic and Topics return topics as Kafka clients see them; Topic returns nil for an
+	// unknown name.
 	Topic(name string) *shard.Topic
 	Topics() iter.Seq[*shard.Topic]
 	GroupConfig(id string) dynamic.GroupConfig
 }
 
-// Shard is what the groups and transactions of a shard need of it. *shard.Shard
-// implements it. Its methods may be called from any goroutine.
+// Shard is the part of *shard.Shard that groups and transactions use. Its methods may be called
+// from any goroutine.
 type Shard interface {
 	// Leads reports whether this node leads the shard, Term the current term, and Closed
 	// whether the node is closing.
@@ -39,7 +40,7 @@ type Shard interface {
 	Closed() bool
 	// Post runs fn on the shard's loop.
 	Post(fn func())
-	// ProposeOwn proposes one of the broker's own commands; see shard.Seat.
+	// ProposeOwn proposes one of the broker's own commands; see shard.Proposer.
 	ProposeOwn(kind shard.Kind, body []byte, done func(result any, err error))
 	// ProposeWith proposes a client's command, if this node leads.
 	ProposeWith(kind shard.Kind, body []byte, result any, done func(result any, err error))
@@ -58,8 +59,8 @@ type Coordinator struct {
 	txns   map[record.ShardID]*txns
 }
 
-// New returns the coordinator of a node without shards, and its internal API. s holds
-// the settings of its groups.
+// New returns a coordinator, which has no shards yet, and its internal API. s holds the
+// settings of its groups.
 func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
 	c := &Coordinator{
 		node: n, catalog: catalog, definitions: d, settings: s,
@@ -79,7 +80,7 @@ func (h Hooks) Components(s *shard.Shard) []shard.Component {
 	return []shard.Component{g, t}
 }
 
-// TopicDeleted lets every shard drop the offsets of a deleted topic.
+// TopicDeleted makes every shard drop the offsets of a deleted topic.
 func (h Hooks) TopicDeleted(id record.TopicID) {
 	n := h.c.node
 	for _, at := range n.Shards() {
@@ -133,10 +134,11 @@ const (
 	// waitingInterval is the heartbeat interval of a member that waits for partitions:
 	// no consumer reads them between their release and its next heartbeat.
 	waitingInterval = 100 * time.Millisecond
-	// minReplanInterval is the least time between two runs of an assignor for changes of topics
-	// that turn out not to concern the group.
+	// minReplanInterval is the minimum time between two assignor runs caused by topic changes
+	// that do not affect the group.
 	minReplanInterval = 250 * time.Millisecond
-	// patternRefresh is how often patterns are resolved anew, for changed permissions.
+	// patternRefresh is how often subscription patterns are resolved again, to pick up changed
+	// permissions.
 	patternRefresh = time.Minute
 	// endTimeout is how long an EndTransaction waits for its decision to be
 	// applied.

@@ -13,19 +13,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// CoordinatorOf returns the node that leads the shard which a group, a transactional
-// id or the like lives in, 0 while there is none.
+// CoordinatorOf returns the leader of the shard that holds a key, such as a group id or
+// transactional id, or 0 while there is no leader.
 func (co *Coordinator) CoordinatorOf(key string) record.NodeID {
 	return co.node.Shard(co.node.Home(key)).Leader()
 }
 
-// GroupSettings returns the settings of consumer groups in force.
+// GroupSettings returns the current settings of consumer groups.
 func (co *Coordinator) GroupSettings() group.Settings { return co.settings }
 
-// JoinGroup adds the sender of j to a group, or keeps it a member through the coming
-// rebalance, for which it may wait. A join without a member id gets a new one; j.New is
-// set here. The command is not retained. Errors are in the reply: those of state/group,
-// ErrNotLeader, ErrUnknownFate, ErrBusy, ErrClosed.
+// JoinGroup adds the sender of j to a group, or rejoins it for the next rebalance, and may wait
+// for that rebalance. A join without a member id gets a new one; j.New is set here. The command
+// is not retained. Errors are in the reply: those of state/group, ErrNotLeader, ErrUnknownFate,
+// ErrBusy, ErrClosed.
 func (co *Coordinator) JoinGroup(j *group.Join, done func(group.JoinReply)) *GroupWait {
 	reply := func(r group.Reply) { done(r.Join) }
 	if j.New = j.Member == ""; j.New {
@@ -46,7 +46,7 @@ func (co *Coordinator) SyncGroup(s *group.Sync, done func(group.SyncReply)) *Gro
 	return co.groupWait(memberKey{s.Group, s.Member}, s, func(r group.Reply) { done(r.Sync) })
 }
 
-// newMemberID makes a member id that was never used.
+// newMemberID returns a unique member id.
 func (co *Coordinator) newMemberID(prefix string) (string, error) {
 	id, err := co.node.NewUUID()
 	if err != nil {
@@ -82,13 +82,13 @@ func (co *Coordinator) groupCommand(id string, c group.Command, done func(group.
 }
 
 // localGroupCommand is groupCommand, but fails with ErrNotLeader unless this node is the
-// coordinator. Kafka's clients send their requests there, and after any timeout to the next
-// coordinator; a forwarded request could take effect after those.
+// coordinator. After a timeout Kafka clients continue at the next coordinator, and a forwarded
+// request could take effect after their later requests.
 func (co *Coordinator) localGroupCommand(id string, c group.Command, done func(group.Reply, error)) {
 	proposeGroup(co.node.Shard(co.node.Home(id)), c, done)
 }
 
-// proposeGroup checks a command and proposes it at a seat.
+// proposeGroup validates a command and submits it to the given proposer.
 func proposeGroup(at shard.Proposer, c group.Command, done func(group.Reply, error)) {
 	if err := group.Check(c); err != nil {
 		done(group.Reply{}, err)
@@ -100,8 +100,8 @@ func proposeGroup(at shard.Proposer, c group.Command, done func(group.Reply, err
 	})
 }
 
-// LeaveGroup takes members out of a group. The errors are one per member. ErrNotLeader
-// unless this node is the coordinator.
+// LeaveGroup removes members from a group, with one error per member. It fails with
+// ErrNotLeader unless this node is the coordinator.
 func (co *Coordinator) LeaveGroup(l *group.Leave, done func(each []error, err error)) {
 	co.localGroupCommand(l.Group, l, func(r group.Reply, err error) { done(r.Each, err) })
 }
@@ -112,7 +112,7 @@ func (co *Coordinator) CommitOffsets(c *group.Commit, done func(error)) {
 	co.localGroupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) })
 }
 
-// ResetOffsets is CommitOffsets for an operator, who may ask any node.
+// ResetOffsets is CommitOffsets for an operator, and works on any node.
 func (co *Coordinator) ResetOffsets(c *group.Commit, done func(error)) {
 	co.groupCommand(c.Group, c, func(_ group.Reply, err error) { done(err) })
 }
@@ -135,8 +135,8 @@ func (co *Coordinator) onLeader(id string, fn func(*groups), refused func(error)
 	onLeader(co.node.Shard(home), func() { fn(co.groups[home]) }, refused)
 }
 
-// Heartbeat renews a member's session; the error tells it what to do. The errors are
-// those of group.State.Heartbeat, ErrNotLeader and ErrClosed.
+// Heartbeat renews a member's session; an error tells the member what to do next. The errors
+// are those of group.State.Heartbeat, ErrNotLeader and ErrClosed.
 func (co *Coordinator) Heartbeat(id, member, instance string, generation int32, done func(error)) {
 	if id == "" {
 		done(group.ErrInvalidGroup)
@@ -158,9 +158,10 @@ type GroupPartition struct {
 	Partition int32
 }
 
-// FetchOffsets answers with a group's committed offsets for these partitions, in their order,
-// with -1 where there is none; for nil, with all its offsets. Those that a transaction may
-// yet replace are marked Unstable. The answer includes every commit made before the call.
+// FetchOffsets answers with a group's committed offsets for the given partitions, in order,
+// with -1 where there is none. If parts is nil it answers with all offsets. Offsets that an
+// open transaction may replace are marked Unstable. The answer includes every commit made
+// before the call.
 func (co *Coordinator) FetchOffsets(id string, parts []GroupPartition, done func([]group.Offset, error)) {
 	if co.node.Closed() {
 		done(nil, replica.ErrStopped)

@@ -36,13 +36,13 @@ func (co *Coordinator) GroupHeartbeatAs(h *group.Heartbeat, visible func(topic s
 	co.onLeader(h.Group, b.begin, b.fail)
 }
 
-// EnsureShareGroup makes an empty share group unless there is one. The errors are those
-// of group.EnsureShare.
+// EnsureShareGroup creates an empty share group unless it exists. The errors are those of
+// group.EnsureShare.
 func (co *Coordinator) EnsureShareGroup(id string, done func(error)) {
 	co.groupCommand(id, &group.EnsureShare{Group: id}, func(_ group.Reply, err error) { done(err) })
 }
 
-// CheckMemberEpoch answers with the verdict of group.State.CheckEpoch, ErrNotLeader or
+// CheckMemberEpoch answers with the result of group.State.CheckEpoch, ErrNotLeader or
 // ErrClosed.
 func (co *Coordinator) CheckMemberEpoch(id, member string, epoch int32, done func(error)) {
 	co.onLeader(id, func(g *groups) { done(g.state.CheckEpoch(id, member, epoch)) }, done)
@@ -54,8 +54,9 @@ type heartbeat struct {
 	h       *group.Heartbeat
 	visible func(topic string) bool
 	done    func(group.HeartbeatReply)
-	// owned is what the member may be reading. It must not be asked to give up a partition
-	// that it got while this heartbeat was under way: it would have nothing to report.
+	// owned lists the partitions that the member may be reading. The member must not be asked
+	// to revoke a partition that was assigned during this heartbeat: it would have nothing to
+	// report.
 	owned group.Partitions
 }
 
@@ -98,8 +99,9 @@ func (b *heartbeat) apply(next func(group.HeartbeatReply)) {
 	})
 }
 
-// applied answers at once if the group's target is up to date. Otherwise the heartbeat is
-// applied again once it is, so that the member need not wait for its next one.
+// applied answers at once if the group's target assignment is up to date. Otherwise the
+// heartbeat is applied again after the assignor has run, so that the member need not wait for
+// its next heartbeat.
 func (b *heartbeat) applied(r group.HeartbeatReply) {
 	g, h := b.g, b.h
 	p := g.plannerOf(h.Group)

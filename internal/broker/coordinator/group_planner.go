@@ -8,23 +8,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// planner keeps the target assignment of one consumer or share group up to date, on the
-// leader. The assignor runs beside the shard's loop, one run at a time; a run covers all
-// that has changed since the last one. Heartbeats drive it, so it has no timer.
+// planner keeps the target assignment of one consumer or share group up to date, on the leader.
+// The assignor runs outside the shard's loop, one run at a time; a run covers all changes since
+// the previous one. Heartbeats drive the planner, so it has no timer.
 type planner struct {
 	g  *groups
 	id string
-	// visible holds, by pattern, the test for which topics its latest subscriber may see.
+	// visible maps each pattern to a filter for the topics that its latest subscriber may see.
 	visible map[string]func(topic string) bool
-	// checked is the version of the topics that the last run saw, and ranAt when it began.
-	// Both count only if valid.
+	// checked is the version of the topics that the last run saw, and ranAt when it began. Both
+	// are meaningful only if valid is set.
 	valid   bool
 	checked uint64
 	ranAt   time.Duration
 	// idle means that the last run changed nothing.
 	idle    bool
 	running bool
-	waiting []func(error) // for the next run
+	waiting []func(error) // callers waiting for the next run
 }
 
 // plannerOf returns the planner of a group, nil if it needs none or this node does not lead.
@@ -67,8 +67,8 @@ func (p *planner) due() bool {
 	}
 }
 
-// await calls done after a run that begins now or later: on the shard's loop, unless it
-// has an error.
+// await calls done after a run that begins now or later. On success done runs on the shard's
+// loop.
 func (p *planner) await(done func(error)) {
 	if p.waiting = append(p.waiting, done); !p.running {
 		p.run()
@@ -112,7 +112,7 @@ func (p *planner) run() {
 	})
 }
 
-// visibleTopics is the topics as the members of one group see them.
+// visibleTopics is the topic catalog as the members of one group see it.
 type visibleTopics struct {
 	co      *Coordinator
 	visible map[string]func(topic string) bool

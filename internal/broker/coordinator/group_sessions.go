@@ -24,7 +24,7 @@ type sessions struct {
 type sessionTimer struct {
 	deadline.Place
 	key memberKey
-	due time.Duration // when the session is over
+	due time.Duration // when the session expires
 	at  time.Duration // the next check, never after due
 	// limit, if not 0, is the deadline for the member to advance beyond seen; see
 	// group.Session.RebalanceTimeout.
@@ -106,9 +106,9 @@ func (s *sessions) checkDue() {
 	s.arm()
 }
 
-// check expires an overdue member and returns the time of its next check. A member with
-// a waiting request counts as alive. One that has not yet received its id cannot retry
-// after a broken connection, so its wait is bounded.
+// check expires an overdue member and returns the time of its next check. A member with a
+// waiting request counts as alive. A member that has not yet received its id cannot retry after
+// a broken connection, so its wait is bounded.
 func (s *sessions) check(w *sessionTimer, known group.Session, now time.Duration) time.Duration {
 	timeout := s.timeout(w.key, known)
 	join, sync := s.g.joins[w.key], s.g.syncs[w.key]
@@ -123,7 +123,7 @@ func (s *sessions) check(w *sessionTimer, known group.Session, now time.Duration
 		return w.due
 	}
 	s.g.proposeOwn(&group.Expire{Group: w.key.group, Member: w.key.member, Seen: known.Seen, Overdue: w.due == w.limit})
-	return now + timeout // if the proposal is lost
+	return now + timeout // check again in case the proposal is lost
 }
 
 // clear stops all session timers.
@@ -136,7 +136,7 @@ func (s *sessions) clear() {
 	s.armedFor = 0
 }
 
-// Before orders watches by their next check.
+// Before orders session timers by their next check.
 func (w *sessionTimer) Before(o *sessionTimer) bool {
 	return cmp.Or(cmp.Compare(w.at, o.at), w.key.compare(o.key)) < 0
 }

@@ -13,9 +13,9 @@ import (
 // members.
 type GroupWait struct{ w groupWait }
 
-// Cancel reports that the requester's connection is closed. The member stays in the
-// group, unless it was never told its id: then it is removed at once, so that it does
-// not hold up the others. done may still be called.
+// Cancel reports that the requester's connection is closed. The member stays in the group,
+// unless it never received its id: then it is removed at once, so that it does not hold up the
+// others. done may still be called.
 func (w *GroupWait) Cancel() { w.w.cancel() }
 
 // groupWait is a request that waits, in groups.joins or groups.syncs.
@@ -55,8 +55,8 @@ func (g *groups) park(in map[memberKey]*groupWait, key memberKey, local *shard.C
 	}
 }
 
-// wake answers a request that has waited. It may be gone: its connection was
-// closed, or it waited on a leader before this one.
+// wake answers a member's parked request. There may be none: its connection was closed, or it
+// was parked on an earlier leader.
 func (g *groups) wake(in map[memberKey]*groupWait, key memberKey, r group.Reply) {
 	if _, ok := g.state.Session(key.group, key.member); ok {
 		g.sessions.touch(key)

@@ -90,8 +90,8 @@ func (g *groups) replanAfter(c group.Command) {
 	}
 }
 
-// injectFault injects the planted bugs for offset commits. It reports whether to skip the
-// command.
+// injectFault injects the deliberate bugs for offset commits (package fault). It reports
+// whether to skip the command.
 func (g *groups) injectFault(e *replica.Entry, c group.Command) bool {
 	commit, ok := c.(*group.Commit)
 	if !ok {

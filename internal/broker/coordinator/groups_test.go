@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// fakeShard is a shard whose loop is the test.
+// fakeShard is a shard that runs posted functions on the test's goroutine.
 type fakeShard struct {
 	leads, closed bool
 	proposed      []shard.Kind
@@ -31,7 +31,7 @@ func (s *fakeShard) ProposeWith(kind shard.Kind, body []byte, _ any, done func(a
 	s.ProposeOwn(kind, body, done)
 }
 
-// bench is the groups of a shard that this node leads.
+// bench is a test fixture: the groups component of a shard that this node leads.
 type bench struct {
 	t     *testing.T
 	s     *fakeShard
@@ -49,7 +49,7 @@ func newBench(t *testing.T) *bench {
 	return x
 }
 
-// apply puts a command through an entry.
+// apply applies a command as a log entry.
 func (x *bench) apply(c group.Command, local *shard.Command) {
 	x.t.Helper()
 	x.index++
@@ -60,7 +60,7 @@ func (x *bench) apply(c group.Command, local *shard.Command) {
 	x.g.Tick(e)
 }
 
-// join puts a join through an entry and returns the answers that it gets.
+// join applies a join as a log entry and returns the list that collects its answers.
 func (x *bench) join(member string, isNew bool) *[]error {
 	x.t.Helper()
 	answers := &[]error{}
@@ -84,7 +84,7 @@ func wantAnswer(t *testing.T, what string, answers []error, want error) {
 	}
 }
 
-// TestWaitingEndsWithTheLeadership: who waits must ask the next leader.
+// Waiting requests fail when leadership is lost, so that the clients retry at the next leader.
 func TestWaitingEndsWithTheLeadership(t *testing.T) {
 	x := newBench(t)
 	g := x.g
@@ -99,7 +99,7 @@ func TestWaitingEndsWithTheLeadership(t *testing.T) {
 	if len(g.sessions.byMember)+g.sessions.queue.Len() > 0 {
 		t.Error("a member is still watched over")
 	}
-	x.join("a", false) // the entry comes from the next leader: nobody waits here
+	x.join("a", false) // proposed by the next leader, so no request waits here
 	wantAnswer(t, "at the end", *waiting, replica.ErrNotLeader)
 }
 
@@ -110,7 +110,7 @@ func TestWaitingDoesNotBeginWhileStopping(t *testing.T) {
 	wantAnswer(t, "too late", *x.join("b", true), replica.ErrStopped)
 }
 
-// TestWatchesEnd: nothing is kept of members that are no more.
+// The session timers of removed members are dropped.
 func TestWatchesEnd(t *testing.T) {
 	x := newBench(t)
 	g := x.g

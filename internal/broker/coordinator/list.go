@@ -35,8 +35,7 @@ func list[T any](co *Coordinator, done func([]T, error), what func(record.ShardI
 	}
 }
 
-// describe takes in the next batch of a shard's list and leaves the rest for the loop's
-// next round.
+// describe describes the next batch of a shard's items and posts the rest to the loop.
 func (l *listing[T]) describe(s Shard, names []string, describe func(string) (T, bool)) {
 	n := min(listBatch, len(names))
 	found := make([]T, 0, n)
@@ -55,11 +54,11 @@ func (l *listing[T]) describe(s Shard, names []string, describe func(string) (T,
 	onLeader(s, func() { l.describe(s, names[n:], describe) }, l.finish)
 }
 
-// finish ends a shard's part, and with the last one answers.
+// finish records that a shard is done, and answers after the last shard.
 func (l *listing[T]) finish(err error) {
 	l.mu.Lock()
 	l.open--
-	if err != nil && !errors.Is(err, replica.ErrNotLeader) { // its leader lists it
+	if err != nil && !errors.Is(err, replica.ErrNotLeader) { // a shard led elsewhere is listed by its leader
 		l.err = err
 	}
 	last := l.open == 0

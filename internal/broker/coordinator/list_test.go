@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// queuedShard keeps what is posted until the test runs it.
+// queuedShard queues posted functions until the test runs them.
 type queuedShard struct {
 	fakeShard
 	posted []func()
@@ -16,7 +16,7 @@ type queuedShard struct {
 
 func (s *queuedShard) Post(fn func()) { s.posted = append(s.posted, fn) }
 
-// TestListYields: a long list is made in rounds of the shard's loop, each short.
+// A long list is built in several short rounds of the shard's loop.
 func TestListYields(t *testing.T) {
 	names := make([]string, 3*listBatch+1)
 	for i := range names {
@@ -24,7 +24,7 @@ func TestListYields(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name   string
-		lost   int // the round before which the shard is lost; 0: never
+		lost   int // the round before which leadership is lost; 0: never
 		rounds int
 		found  int
 	}{
@@ -42,7 +42,7 @@ func TestListYields(t *testing.T) {
 		}}
 		describe := func(name string) (string, bool) {
 			described++
-			return name, name != "7" // which was deleted meanwhile
+			return name, name != "7" // 7 was deleted meanwhile
 		}
 		l.describe(s, names, describe)
 		for len(s.posted) > 0 {

@@ -13,14 +13,14 @@ import (
 // to this node.
 type producerIDs struct {
 	mu sync.Mutex
-	// next up to end (excluded) are the ids in hand.
+	// [next, end) are the unused ids of the current block.
 	next, end  int64
 	requesting bool
 	waiting    []func(int64, error)
 }
 
-// AllocateProducerID answers a producer id that was never given before. ErrBusy,
-// ErrNotLeader, ErrUnknownFate, ErrClosed.
+// AllocateProducerID answers with a producer id that was never assigned before. Errors:
+// ErrBusy, ErrNotLeader, ErrUnknownFate, ErrClosed.
 func (co *Coordinator) AllocateProducerID(done func(id int64, err error)) {
 	x := &co.ids
 	x.mu.Lock()

@@ -2,8 +2,8 @@ package coordinator
 
 import "github.com/polylog-mq/polylog/internal/state/group"
 
-// ShareGroupActive passes done whether a share group has members, as far as this node
-// has applied the log of the group's shard, which it need not lead.
+// ShareGroupActive reports to done whether a share group has members, according to this node's
+// replica of the group's shard. It also works on a follower.
 func (h Hooks) ShareGroupActive(id string, done func(bool)) {
 	home := h.c.node.Home(id)
 	h.c.node.Shard(home).Post(func() {
@@ -12,9 +12,9 @@ func (h Hooks) ShareGroupActive(id string, done func(bool)) {
 	})
 }
 
-// CheckShareGroupEmpty answers, at any node, with nil for a share group without members.
-// group.ErrUnknownGroup, also for a group of another type; group.ErrNotEmpty, ErrNotLeader,
-// ErrClosed.
+// CheckShareGroupEmpty answers with nil if a share group has no members. It works on any node.
+// Errors: group.ErrUnknownGroup (also for a group of another type), group.ErrNotEmpty,
+// ErrNotLeader, ErrClosed.
 func (co *Coordinator) CheckShareGroupEmpty(id string, done func(error)) {
 	home := co.node.Home(id)
 	co.node.Shard(home).ConfirmLead(func(err error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// GroupSurvey is a consumer group as this node's replica has it. The receiver owns it.
+// GroupSurvey is a copy of a consumer group from this node's replica. The caller owns it.
 type GroupSurvey struct {
 	group.Description
 	Offsets []group.Offset

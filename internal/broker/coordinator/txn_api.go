@@ -62,8 +62,8 @@ func txnReply(done func(txn.Reply, error)) func(any, error) {
 	}
 }
 
-// join adds partitions and groups to a transaction through a seat of its coordinator.
-// done gets the transaction's number, for the marks that enlist the producer.
+// join adds partitions and groups to a transaction through a proposer for its coordinator's
+// shard. done receives the transaction's number, which the marks that enlist the producer need.
 func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint64, err error)) {
 	if err := txn.Check(c); err != nil {
 		done(0, err)
@@ -75,10 +75,10 @@ func (co *Coordinator) join(at shard.Proposer, c *txn.Add, done func(number uint
 	})
 }
 
-// AddToTransaction makes partitions and groups part of the transaction of a
-// producer, which it begins if need be, and lets the producer write there. The
-// errors are one per partition, then one per group; err is about all of them, and
-// ErrNotLeader unless this node is the coordinator; see localGroupCommand.
+// AddToTransaction adds partitions and groups to a producer's transaction, starting one if
+// necessary, and allows the producer to write to them. each has one error per partition, then
+// one per group. err applies to the whole request, and is ErrNotLeader unless this node is the
+// coordinator; see localGroupCommand.
 func (co *Coordinator) AddToTransaction(c *txn.Add, done func(each []error, err error)) {
 	co.join(co.node.Shard(co.node.Home(c.ID)), c, func(number uint64, err error) {
 		if err != nil {
@@ -201,9 +201,9 @@ func (co *Coordinator) EndByHand(producer int64, epoch int16, commit bool, parts
 	e.answered(nil, nil, nil)
 }
 
-// CommitInTransaction commits offsets as part of a transaction. With a
-// transactional id, the group is made part of it first (KIP-890); without, it has
-// been. Errors: those of state/txn and state/group, ErrUnknownFate, ErrBusy, ErrClosed, and
+// CommitInTransaction commits offsets as part of a transaction. If a transactional id is given,
+// the group is first added to the transaction (KIP-890); otherwise it must have been added
+// already. Errors: those of state/txn and state/group, ErrUnknownFate, ErrBusy, ErrClosed, and
 // ErrNotLeader unless this node is the group's coordinator; see localGroupCommand.
 func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done func(error)) {
 	propose := co.localGroupCommand
@@ -241,8 +241,8 @@ func (co *Coordinator) CommitInTransaction(id string, c *group.TxnCommit, done f
 	})
 }
 
-// DescribeTransaction answers with a transactional id as it is coordinated here;
-// its phase is Dead if there is none.
+// DescribeTransaction answers with the state of a transactional id that this node coordinates.
+// The phase is Dead if the id is unknown.
 func (co *Coordinator) DescribeTransaction(id string, done func(txn.Description, error)) {
 	home := co.node.Home(id)
 	onLeader(co.node.Shard(home), func() {

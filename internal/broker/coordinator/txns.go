@@ -13,21 +13,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// txns is the part of a shard that coordinates transactions: their state, and on
-// the leader the sending of decisions to partitions and groups. It is a
-// component; all of it belongs to the shard's loop.
+// txns is the shard component for transactions. It holds their state and, on the leader, sends
+// their decisions (commit or abort) to partitions and groups. The shard's loop owns it.
 type txns struct {
 	all   *Coordinator
 	s     Shard
 	state *txn.State
 	fx    txn.Effects
 
-	// sending are the transactional ids whose decision is under way.
+	// sending holds the transactional ids whose decision is being sent.
 	sending map[string]bool
 	// waiting holds the EndTransaction calls that wait for a decision to be applied
 	// everywhere.
 	waiting map[string][]*endWait
-	// leadership counts leader changes, so that work started before one stops.
+	// leadership counts leader changes, so that work from an earlier leadership can be
+	// abandoned.
 	leadership int
 }
 
@@ -153,7 +153,7 @@ type decisionSender struct {
 	err        error
 }
 
-// send sends the decision of a transactional id, unless it is under way.
+// send sends the decision of a transactional id, unless it is already being sent.
 func (t *txns) send(id string) {
 	d, ok := t.state.Decision(id)
 	if !ok || !t.s.Leads() || t.sending[id] {
@@ -170,7 +170,7 @@ func (t *txns) send(id string) {
 	x.answered(nil)
 }
 
-// toPartitions sends a mark to each shard that has partitions of the transaction.
+// toPartitions sends a transaction marker to each shard that has partitions of the transaction.
 func (x *decisionSender) toPartitions() {
 	n := x.t.all.node
 	byShard := map[record.ShardID][]record.PartitionID{}
@@ -202,7 +202,7 @@ func (x *decisionSender) toPartitions() {
 	}
 }
 
-// answered counts an answer. Any goroutine.
+// answered records one shard's answer. Any goroutine may call it.
 func (x *decisionSender) answered(err error) {
 	x.t.s.Post(func() {
 		if x.leadership != x.t.leadership {
@@ -250,8 +250,8 @@ func (x *decisionSender) retry(err error) {
 // errPartitionPending means that a partition is not known yet.
 var errPartitionPending = errors.New("a partition is not known on this node yet")
 
-// checkAllDeleted answers nil if all of these topics were deleted: a partition of which
-// there is no handle is either gone or not known yet. Any goroutine.
+// checkAllDeleted answers nil if all the given topics were deleted. A partition without a local
+// handle may be either deleted or not known here yet. Any goroutine may call it.
 func (co *Coordinator) checkAllDeleted(topics []record.TopicID, done func(error)) {
 	co.catalog.Gone(topics, func(gone []record.TopicID) {
 		if len(gone) < len(topics) {

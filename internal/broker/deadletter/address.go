@@ -8,10 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Where a dead letter goes, by RabbitMQ's rules: the dead-letter exchange is
-// given the message's headers, and the queue's dead-letter key or, if it has
-// none, the keys that the message was published with, those in its CC and BCC
-// headers too.
+// Dead letters are routed by RabbitMQ's rules. The dead-letter exchange receives the message's
+// headers and the queue's dead-letter routing key. If the queue has no such key, the message's
+// original routing keys are used, including those in its CC and BCC headers.
 
 // headerCC is the field of the headers table that names further routing keys.
 const headerCC = "CC"
@@ -19,7 +18,7 @@ const headerCC = "CC"
 // maxFieldName is the longest name in a headers table, in bytes.
 const maxFieldName = 255
 
-// Address is what a dead letter is routed by.
+// Address holds the routing keys and headers by which a dead letter is routed.
 type Address struct {
 	// Key is the routing key; Copies and Blind are the CC and BCC keys.
 	Key     []byte
@@ -28,7 +27,7 @@ type Address struct {
 	Headers route.Table
 }
 
-// AddressOf returns what a record was routed by when it came to a queue.
+// AddressOf returns the routing keys and headers with which a record reached a queue.
 func AddressOf(r *record.Record, history []Death, queue string) Address {
 	a := Address{Headers: headersOf(r)}
 	var ok bool
@@ -41,7 +40,7 @@ func AddressOf(r *record.Record, history []Death, queue string) Address {
 		}
 	}
 	if _, ok := r.Headers.Get(HeaderProperties); !ok {
-		return a // a field of that name is another protocol's
+		return a // CC and BCC have no meaning in other protocols
 	}
 	if cc, ok := a.Headers.Lookup(headerCC); ok {
 		for e := range cc.Elements() {
@@ -51,13 +50,13 @@ func AddressOf(r *record.Record, history []Death, queue string) Address {
 		}
 	}
 	if value, ok := r.Headers.Get(HeaderBlindCopies); ok && json.Unmarshal(value, &a.Blind) != nil {
-		a.Blind = nil // a foreign header of that name
+		a.Blind = nil // an unrelated header with the same name
 	}
 	return a
 }
 
-// headersOf returns the headers table of a record: what AMQP's publisher gave it,
-// or what AMQP's readers would see of another protocol's headers.
+// headersOf returns a record's AMQP headers table: the one that an AMQP publisher set, or
+// another protocol's headers as an AMQP consumer would see them.
 func headersOf(r *record.Record) route.Table {
 	if encoded, ok := r.Headers.Get(HeaderProperties); ok {
 		return tableIn(encoded)
@@ -71,7 +70,7 @@ func headersOf(r *record.Record) route.Table {
 	return t
 }
 
-// properties are AMQP's, of which the headers table can be routed by.
+// properties are AMQP message properties whose headers are parsed as a route.Table.
 type properties = amqpdata.Properties[route.Table]
 
 // tableIn returns the headers table within AMQP's encoded properties, nil if there
@@ -85,7 +84,7 @@ func tableIn(encoded []byte) route.Table {
 }
 
 // PriorityOf returns a dead letter's priority: the message's own, which its queue may have
-// capped or ignored, or level if it has none.
+// capped or ignored, or the given fallback if it has none.
 func PriorityOf(r *record.Record, level uint8) uint8 {
 	encoded, _ := r.Headers.Get(HeaderProperties)
 	var p properties

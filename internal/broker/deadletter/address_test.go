@@ -19,8 +19,7 @@ func encode(contentType string, headers route.Table) []byte {
 	return append(append(p, 0, 0, byte(len(headers)>>8), byte(len(headers))), headers...)
 }
 
-// FuzzTableIn: whatever a header of a record claims to be AMQP's properties, what
-// is found in it is a table.
+// FuzzTableIn checks that tableIn returns a valid table for arbitrary encoded properties.
 func FuzzTableIn(f *testing.F) {
 	headers := route.Table(route.AppendText(nil, "colour", "red"))
 	for _, contentType := range []string{"", "text/plain", string(make([]byte, 255))} {
@@ -37,8 +36,8 @@ func FuzzTableIn(f *testing.F) {
 	})
 }
 
-// TestLevelOf: the priority is found behind whatever comes before it; without one
-// the level of the queue stands.
+// The priority is found whichever properties precede it. Without one, the priority from the
+// queue is used.
 func TestLevelOf(t *testing.T) {
 	headers := route.Table(route.AppendText(nil, "priority", "no"))
 	mode := encode("text/plain", headers)

@@ -11,8 +11,7 @@ import (
 // The headers of a record that the broker itself reads and writes
 // (docs/protocol/mapping.md).
 const (
-	// HeaderDeaths holds the record's history of dead-lettering, as JSON. It
-	// stands before all others.
+	// HeaderDeaths holds the record's dead-lettering history, as JSON. It is the first header.
 	HeaderDeaths = "polylog.deaths"
 	// HeaderOrigin holds a record's original partition and offset, by which SQS
 	// identifies it: 8 bytes each, big endian.
@@ -20,29 +19,30 @@ const (
 	// HeaderExchange and HeaderRoutingKey say how AMQP has routed the record.
 	HeaderExchange   = "amqp.exchange"
 	HeaderRoutingKey = "amqp.routing-key"
-	// HeaderProperties is AMQP's properties as on the wire, flags first, and
-	// HeaderBlindCopies the routing keys of the BCC header, which is not among
-	// them: a JSON array.
+	// HeaderProperties holds the AMQP properties in wire format, flags first. HeaderBlindCopies
+	// holds, as a JSON array, the routing keys of the BCC header, which is removed from the
+	// properties.
 	HeaderProperties  = record.HeaderAMQPProperties
 	HeaderBlindCopies = record.HeaderAMQPBlindCopies
 )
 
-// Death means that a record has died in a queue for a reason, once or more often. A
-// record's history has the latest first, and each (queue, reason) once.
+// Death records that a record was dead-lettered from a queue for a reason, once or more, like
+// an entry of RabbitMQ's x-death header. A record's history has the latest first, and each
+// (queue, reason) once.
 type Death struct {
 	Queue  string `json:"queue"`
 	Reason string `json:"reason"` // rejected, expired, maxlen, delivery_limit
 	Count  int64  `json:"count"`
-	// Time is that of the first death, in ms since the Unix epoch.
+	// Time is when the record was first dead-lettered, in ms since the Unix epoch.
 	Time int64 `json:"time"`
 	// Exchange and Keys are where the record was published before it came to the
 	// queue.
 	Exchange string   `json:"exchange"`
 	Keys     []string `json:"routing-keys"`
-	// Rekeyed means that the record then got another key in place of these.
+	// Rekeyed is set if dead-lettering replaced Keys with another routing key.
 	Rekeyed bool `json:"rekeyed,omitempty"`
-	// FirstReceive is when the record was first received, in ms since the Unix epoch, if it
-	// died of a limit of receives; 0 if that is not known.
+	// FirstReceive is when the record was first received, in ms since the Unix epoch, if it was
+	// dead-lettered for exceeding a receive limit; 0 if unknown.
 	FirstReceive int64 `json:"first-receive,omitempty"`
 }
 
@@ -111,7 +111,7 @@ func WithOrigin(r *record.Record, partition record.PartitionID, offset record.Of
 	return out
 }
 
-// Letter returns the record to publish in place of one that has died.
+// Letter returns the record to publish for a dead-lettered record.
 func Letter(r *record.Record, history []Death, exchange, key []byte) (record.Record, error) {
 	value, err := json.Marshal(history)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxIndexes bounds the indexes that a node keeps of one table. One more discards them.
+	// maxIndexes bounds a node's indexes per table. Creating one more discards all of them.
 	maxIndexes = 32
 	// minStaleLimit is how many changed items an index may always have pending. An index
 	// with more than that, and more than twice the table's items, is discarded.
@@ -32,7 +32,7 @@ type index struct {
 	// component's mutex guards it.
 	stale map[string]*item.Item
 
-	mu    sync.Mutex // held during a lookup; taken before the component's
+	mu    sync.Mutex // held during a lookup; acquired before component.mu
 	keys  map[string]string
 	items map[string]map[string]*item.Item // by key, then by name
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// Items are the values that clients keep by name. All methods may be called from any
-// goroutine.
+// Items stores values by name: Redis strings and DynamoDB items. All methods may be called from
+// any goroutine.
 type Items struct {
 	node *shard.Node
 	// growing is how many bytes the writes in flight will add.
@@ -36,11 +36,11 @@ func (x *Items) home(k item.Key, spread bool) record.ShardID {
 	return x.node.Home(place)
 }
 
-// ItemShard returns the shard of an item. spread must be what it is put with.
+// ItemShard returns the shard of an item. spread must be the value passed to PutItem.
 func (x *Items) ItemShard(k item.Key, spread bool) record.ShardID { return x.home(k, spread) }
 
-// Item returns an item, nil if there is none or it has expired. spread must be
-// what it was put with.
+// Item returns an item, nil if there is none or it has expired. spread must be the value passed
+// to PutItem.
 func (x *Items) Item(k item.Key, spread bool) *item.Item {
 	c := x.component(x.home(k, spread))
 	c.mu.RLock()
@@ -82,8 +82,8 @@ func (x *Items) propose(home record.ShardID, c *item.Put, done func(*item.Item, 
 	})
 }
 
-// Items calls yield for the names and items of a table, in no order, as they are when it
-// comes to each shard, until it returns false.
+// Items calls yield for each name and item of a table, in no order, until it returns false.
+// Each shard's items are a snapshot taken when the iteration reaches that shard.
 func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item) bool) {
 	type named struct {
 		name string
@@ -109,7 +109,7 @@ func (x *Items) Items(tenant, table string, yield func(name string, i *item.Item
 }
 
 // CountItems returns how many items a table has in all shards, at a cost that does not depend
-// on their number. An item may count for expiryGrace after it has expired.
+// on their number. An expired item may still be counted for expiryGrace.
 func (x *Items) CountItems(tenant, table string) (n int) {
 	for _, id := range x.node.Shards() {
 		c := x.component(id)
@@ -121,7 +121,7 @@ func (x *Items) CountItems(tenant, table string) (n int) {
 	return n
 }
 
-// component is the items of one shard. The shard's loop alone changes the state, under mu.
+// component holds the items of one shard. Only the shard's loop changes the state, under mu.
 type component struct {
 	mu        sync.RWMutex
 	state     *item.State
@@ -201,7 +201,7 @@ func (r lockedSection) EncodePages(emit func(key, value []byte), more func() boo
 func (r lockedSection) RestorePage(key, value []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.indexes = nil // a lookup may have seen a part of the pages
+	r.indexes = nil // a lookup may have indexed a partly restored state
 	return r.state.RestorePage(key, value)
 }
 

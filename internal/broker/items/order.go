@@ -17,7 +17,7 @@ type shardCursor struct {
 }
 
 // ItemsFrom iterates in order over the positions of a table's items, in all shards, whose
-// hashes are at least from. Each takes logarithmic time. An item that exists throughout is
+// hashes are at least from. Each step takes logarithmic time. An item that exists throughout is
 // yielded exactly once.
 func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq[item.Position] {
 	return func(yield func(item.Position) bool) {

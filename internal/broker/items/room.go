@@ -8,10 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// Items stay in memory until they are deleted, so an alarm that they caused would never end.
-// They are therefore limited to a part of the memory. The limit is checked before a write is
-// proposed, since it differs between nodes and apply must not. A write that does not grow its
-// item is always accepted: that is how a node that is over the limit gets below it.
+// Items stay in memory until they are deleted, so a memory alarm caused by items would never
+// clear. They are therefore limited to a fraction of the memory. The limit is checked before a
+// write is proposed, because it differs between nodes and Apply must be deterministic. A write
+// that does not grow its item is always accepted, so that a node over the limit can get below
+// it.
 
 // ErrFull refuses a write that would take the items of a node over their limit.
 var ErrFull = errors.New("the memory for Redis values and DynamoDB items is used up")
@@ -28,8 +29,8 @@ func (x *Items) ItemMemory() (used, limit int64) {
 	return used, int64(x.node.MemoryLimit() / memoryDivisor)
 }
 
-// reserve returns by how many bytes a write grows the items, or why it may not. The caller
-// subtracts them from x.growing when the write is answered.
+// reserve adds a write's growth in bytes to x.growing and returns it, or an error if the write
+// is refused. The caller subtracts the growth when the write is answered.
 func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 	if put.Delete {
 		return 0, nil
@@ -54,8 +55,9 @@ func (x *Items) reserve(home record.ShardID, put *item.Put) (int64, error) {
 	return growth, nil
 }
 
-// ForceItem is PutItem that no limit or alarm refuses. It is for the few bytes that the server
-// itself writes in order to delete: a lock, or the mark on a table that is being emptied.
+// ForceItem is PutItem without the checks of limits and alarms. It is for the few bytes that
+// the server itself writes in order to delete: a lock, or the mark on a table that is being
+// emptied.
 func (x *Items) ForceItem(c *item.Put, spread bool, done func(*item.Item, error)) {
 	x.propose(x.home(c.Key, spread), c, done)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
-// AlteredConfig returns the topic settings that a queue or stream does not have from its
-// declaration or policies, but from AlterTopics. It returns nil for a plain topic.
+// AlteredConfig returns the topic settings of a queue or stream that were set by AlterTopics,
+// rather than by its declaration or policies. It returns nil for a plain topic.
 func (*Metadata) AlteredConfig(t *shard.Topic) []Config {
 	if t.Definition == nil {
 		return nil
@@ -17,7 +17,8 @@ func (*Metadata) AlteredConfig(t *shard.Topic) []Config {
 		return slices.DeleteFunc(slices.Clone(t.Config), func(c Config) bool { return slices.Contains(streamKeys[:], c.Name) })
 	}
 	config := slices.Clone(t.Config)
-	// A setting of queueConfig that was deleted has Kafka's default, which a new queue has not.
+	// A deleted queueConfig setting falls back to Kafka's default, which differs from a new
+	// queue's value.
 	for _, effective := range []Config{
 		{Name: "max.message.bytes", Value: strconv.Itoa(int(t.Settings.MaxMessageBytes))},
 		{Name: "retention.ms", Value: strconv.FormatInt(t.Settings.RetentionMs, 10)},

@@ -16,9 +16,9 @@ var ErrChanged = errors.New("it has changed meanwhile")
 
 // QueueChange is an atomic update of a queue, or of a topic used as one.
 type QueueChange struct {
-	// Was is the expected current value of Topic.Notes.
+	// Was is the expected current value of Topic.ProtocolAttributes.
 	Was []byte
-	// ProtocolAttributes replace them.
+	// ProtocolAttributes is the new value.
 	ProtocolAttributes []byte
 	// Settings, if not nil, replace the queue's declared settings. Policies still apply
 	// on top.

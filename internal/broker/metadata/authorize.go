@@ -15,8 +15,8 @@ import (
 // them, so that the answer does not depend on the protocol. Nothing here takes a lock.
 
 // AuthorizeUser returns nil if the user's rights allow action a on the object that r names,
-// otherwise an error wrapping access.ErrDenied. A name that no object has is judged as it is,
-// and by the denials on its futureNames.
+// otherwise an error wrapping access.ErrDenied. If no object has the name, the name itself is
+// checked, together with the deny rules for its futureNames.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
 	users, t := x.users.Load(), x.resolve(r)
@@ -81,8 +81,9 @@ func (x *Metadata) AllowsWithoutRules(who access.Principal, r access.Resource) b
 		!slices.ContainsFunc(names, func(name string) bool { return users.HasRuleFor(r.Type, name) })
 }
 
-// deniedPartitions returns the keys of t's partitions that denials for who name, if the request
-// is for the whole topic. Other protocols cannot leave a partition out, so they are refused.
+// deniedPartitions returns the Redis keys of t's partitions that appear in the principal's deny
+// rules, if the request is for the whole topic. Other protocols cannot exclude a partition, so
+// their requests are refused.
 func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal, t *shard.Topic, asked string) []string {
 	if t == nil || !hasPartitionKeys(t) || shard.TenantKey(t.Tenant) != "" || asked != t.Name && strings.HasSuffix(asked, "}") {
 		return nil
@@ -97,7 +98,7 @@ func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal
 // the topics that names resolve to.
 func (x *Metadata) AccessVersion() uint64 { return x.node.Routes.Version() }
 
-// appendAliases appends the names of t, which may be nil, other than the one that was asked for.
+// appendAliases appends all names of t except asked. t may be nil.
 func (x *Metadata) appendAliases(dst []string, t *shard.Topic, asked string) []string {
 	if t == nil {
 		return dst
@@ -142,8 +143,8 @@ func (x *Metadata) PartitionByKey(tenant, key string) (t *shard.Topic, n int) {
 	return t, n
 }
 
-// hasPartitionKeys reports whether Redis keys of the form topic:{n} stand for t's partitions. Beside
-// a stream or queue such a key is an unrelated name, as Redis users expect.
+// hasPartitionKeys reports whether Redis keys of the form topic:{n} stand for t's partitions.
+// For a stream or queue such a key is an unrelated name, as Redis users expect.
 func hasPartitionKeys(t *shard.Topic) bool { return t.Definition == nil }
 
 // splitPartitionKey parses a key of the form name:{n}.
@@ -154,7 +155,7 @@ func splitPartitionKey(key string) (name string, n int, ok bool) {
 	}
 	digits := key[at+2 : len(key)-1]
 	number, err := strconv.ParseUint(digits, 10, 31)
-	if err != nil || len(digits) > 1 && digits[0] == '0' { // one spelling for each partition
+	if err != nil || len(digits) > 1 && digits[0] == '0' { // no leading zeros, so each partition has one key
 		return "", 0, false
 	}
 	return key[:at], int(number), true

@@ -24,9 +24,9 @@ type barrierWaiter struct {
 	since time.Duration
 }
 
-// readBarrier calls do once this node has applied every acknowledged change, or with an
-// error if that cannot be confirmed in time. do runs on the group's loop, in the order of the
-// calls. Safe from any goroutine.
+// readBarrier calls fn once this node has applied every acknowledged change, or with an error
+// if that cannot be confirmed in time. fn runs on the group's loop, in the order of the calls.
+// Safe from any goroutine.
 func (m *machine) readBarrier(fn func(error)) {
 	m.Post(func() {
 		switch {

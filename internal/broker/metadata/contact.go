@@ -17,11 +17,12 @@ import (
 const (
 	// contactInterval is the polling interval.
 	contactInterval = 500 * time.Millisecond
-	// delayedAfter is the age of the latest confirmation from which this node may have been frozen
-	// or cut off for longer than an impatient client waits.
+	// delayedAfter is the time without confirmation after which a client with a short timeout
+	// may have given up on this node.
 	delayedAfter = 2 * contactInterval
-	// staleAfter is how old the latest confirmation may be. It is longer than an election,
-	// and shorter than other nodes wait for this one before they answer a definition.
+	// staleAfter is the maximum age of the latest confirmation. It is longer than an election,
+	// and shorter than other nodes wait for this one before they acknowledge a change of
+	// definitions.
 	staleAfter = 4 * time.Second
 	// IncarnationTimeout is how long a node may be silent before the others delete its exclusive
 	// queues. The node gives up its sessions after sessionLapse, which is sooner.
@@ -29,7 +30,7 @@ const (
 	sessionLapse       = 25 * time.Second
 )
 
-// contact is how recently the majority has confirmed this node's definitions.
+// contact tracks when a majority last confirmed that this node's definitions are current.
 type contact struct {
 	// confirmed is the monotonic time at which the latest successful ReadIndex began.
 	confirmed atomic.Int64
@@ -90,7 +91,8 @@ func (x *Metadata) Interrupted() bool {
 	return regained != 0 && x.node.Clock.Mono()-regained < shard.MaxDelay
 }
 
-// Delayed is Interrupted for shorter gaps too. It takes no lock.
+// Delayed is like Interrupted, but also reports gaps as short as delayedAfter. It takes no
+// lock.
 func (x *Metadata) Delayed() bool {
 	if x.sinceContact() > delayedAfter { // first, since resumed is stored before confirmed
 		return true
@@ -115,14 +117,15 @@ func (x *Metadata) CutOff() bool { return x.sinceContact() > staleAfter }
 func (x *Metadata) WatchLapse() <-chan struct{} { return x.contact.lapsed.Watch() }
 
 // EndIncarnation deletes the resources tied to another node's process, mainly its exclusive
-// queues. Only the leader of the metadata group can; ErrNotLeader.
+// queues. It fails with ErrNotLeader unless this node leads the metadata group.
 func (x *Metadata) EndIncarnation(node record.NodeID, done func(error)) {
 	cmd := route.StartNode{Node: node}
 	x.machine.ProposeOwn(shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// transientOwner returns the owner with which a transient exchange or non-exclusive queue is deleted.
-// In a cluster there is none: clients of other nodes use it across a restart of this one.
+// transientOwner returns the owner whose end deletes a transient exchange or non-exclusive
+// queue. In a cluster there is no such owner, because clients of other nodes keep using the
+// object while this node restarts.
 func (x *Metadata) transientOwner() route.Owner {
 	if x.machine.Shared() {
 		return route.Owner{}
@@ -130,9 +133,9 @@ func (x *Metadata) transientOwner() route.Owner {
 	return x.owner(0)
 }
 
-// retryIfOwnerUnreachable reports whether a declaration has met an exclusive queue of a node that
-// cannot be reached, and repeats it soon if so. It is probably that node's client, which
-// has reconnected here, and the queue is about to go.
+// retryIfOwnerUnreachable reports whether a declaration conflicts with an exclusive queue of an
+// unreachable node, and if so retries it shortly. The declaring client has probably reconnected
+// from that node, and the queue is about to be deleted.
 func (m *machine) retryIfOwnerUnreachable(d *declaration, t *topic.Topic) bool {
 	q, n := definitionOf(t), m.meta.node
 	if !q.Exclusive || q.Owner.Node == n.ID || n.Connected(q.Owner.Node) || d.waited > IncarnationTimeout+staleAfter || n.Closed() {

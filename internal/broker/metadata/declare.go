@@ -64,8 +64,7 @@ func (m *machine) TopicID(tenant, name string) record.TopicID {
 	return 0
 }
 
-// applyRoute applies a command about routes, and what follows from it for
-// topics.
+// applyRoute applies a route command and its effects on topics.
 func (m *machine) applyRoute(now record.LogTime, payload []byte) error {
 	cmd, err := route.DecodeCommand(payload)
 	if err != nil {
@@ -122,7 +121,7 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 	return deleted
 }
 
-// dropTopic deletes a topic that is there, as a part of another command.
+// dropTopic deletes an existing topic as part of another command.
 func (m *machine) dropTopic(now record.LogTime, id topic.ID) *topic.Topic {
 	cmd := &topic.DeleteTopic{UUID: m.catalog.ByID(id).UUID}
 	result, err := m.catalog.Apply(now, cmd)
@@ -165,7 +164,7 @@ func (m *machine) removeOwned(owner route.Owner, id topic.ID) {
 	owned := m.owned[owner]
 	i, ok := slices.BinarySearch(owned, id)
 	switch {
-	case !ok: // all of the owner's are being deleted
+	case !ok: // all of the owner's queues are being deleted
 	case len(owned) == 1:
 		delete(m.owned, owner)
 	default:
@@ -176,7 +175,7 @@ func (m *machine) removeOwned(owner route.Owner, id topic.ID) {
 // definitionOf returns a queue's declaration. A plain topic counts as a durable queue.
 func definitionOf(t *topic.Topic) *route.Queue {
 	q, err := route.DecodeQueue(t.Attributes)
-	if err != nil { // of another origin
+	if err != nil { // not declared as a queue
 		return &route.Queue{Durable: true}
 	}
 	return q
@@ -200,7 +199,7 @@ func (m *machine) checkTenant(cmd topic.CatalogCommand) error {
 // QueueSpec describes a queue to declare.
 type QueueSpec struct {
 	Tenant, Name string
-	// Durable is ignored for an exclusive queue, which never is.
+	// Durable is ignored for an exclusive queue, which is never durable.
 	Durable, AutoDelete, Exclusive bool
 	// Session is the number of the only session that may use an exclusive queue.
 	Session uint64
@@ -257,8 +256,8 @@ func (x *Metadata) DeclareQueue(s *QueueSpec, done func(t *shard.Topic, created 
 // ErrUnknownQueue.
 func (x *Metadata) DeleteQueue(t *shard.Topic, done func(error)) { x.machine.deleteQueue(t, done) }
 
-// EndExclusive deletes the queues that are exclusive to the session of this number. If the
-// cluster is unavailable it calls done all the same, and deletes them later.
+// EndExclusive deletes the queues that are exclusive to the given session. If the cluster is
+// unavailable it still calls done, and deletes them later.
 func (x *Metadata) EndExclusive(session uint64, done func()) {
 	x.machine.proposeRoute(&route.EndSession{Session: x.owner(session)}, func(_ routeResult, err error) {
 		if errors.Is(err, shard.ErrUnavailable) {
@@ -330,7 +329,7 @@ func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 		if len(t.Partitions) > 1 {
 			return fmt.Errorf("%w: '%s' in vhost '%s' has more than one order", shard.ErrNotQueue, d.name, route.TenantName(d.tenant))
 		}
-		current.Arguments = d.queue.Arguments // a topic can be read as a stream: its settings are its own
+		current.Arguments = d.queue.Arguments // a topic can be read as a stream, and keeps its own settings
 	}
 	if err := current.DeclaredBy(&d.queue, d.tenant, d.name); err != nil {
 		return err
@@ -371,7 +370,7 @@ func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	changes := m.policyPass.changes
 	m.ProposeAdmitted(shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 		switch {
-		case errors.Is(err, topic.ErrTopicExists): // declared twice at once
+		case errors.Is(err, topic.ErrTopicExists): // a concurrent declaration created it
 			m.declare(d)
 		case err != nil:
 			m.finishDeclaration(d, false, nil, err)
@@ -384,7 +383,7 @@ func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	})
 }
 
-// deleteQueue deletes a queue. Any goroutine.
+// deleteQueue deletes a queue. Any goroutine may call it.
 func (m *machine) deleteQueue(t *shard.Topic, done func(error)) {
 	m.readBarrier(func(err error) {
 		if err != nil {
@@ -434,8 +433,8 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 	}
 }
 
-// bind makes or removes a binding, unless its queue is exclusive to another
-// session. Any goroutine.
+// bind adds or removes a binding, unless its queue is exclusive to another session. Any
+// goroutine may call it.
 func (m *machine) bind(cmd route.Command, x *Binding, by uint64, done func(error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
 	m.readBarrier(func(err error) {
@@ -492,9 +491,9 @@ func (m *machine) restoreQueues() {
 	}
 }
 
-// hashTag returns what stands between the first braces of a name, "" if it has none. As in
-// Redis Cluster, streams with the same tag are kept together, so that one transaction can
-// change them atomically.
+// hashTag returns the text between the first braces of a name, "" if it has none. As in Redis
+// Cluster, streams with the same tag are kept together, so that one transaction can change them
+// atomically.
 func hashTag(name string) string {
 	_, rest, _ := strings.Cut(name, "{")
 	if tag, _, closed := strings.Cut(rest, "}"); closed {

@@ -40,8 +40,7 @@ func (d *deletions) recent(name string, now time.Duration) bool {
 	return ok && now-at < recentDeletionWindow
 }
 
-// JustDeleted reports whether this node has learnt within the last half second
-// that the topic of this name was deleted. A protocol that makes topics on first
-// use does not create it again so soon: otherwise a consumer that still asks for it would
-// bring it back at once, with default settings.
+// JustDeleted reports whether this node has learned within the last half second that the named
+// topic was deleted. Protocols do not auto-create such a topic: otherwise a consumer that still
+// asks for it would bring it back at once, with default settings.
 func (x *Metadata) JustDeleted(name string) bool { return x.deleted.recent(name, x.node.Clock.Mono()) }

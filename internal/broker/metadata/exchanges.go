@@ -20,12 +20,12 @@ type ExchangeSpec struct {
 	// x-consistent-hash.
 	Type                          string
 	Durable, AutoDelete, Internal bool
-	// Arguments are kept byte for byte. Routing reads alternate-exchange, x-delayed-type and
-	// hash-header of them. They must not be modified afterwards.
+	// Arguments are kept byte for byte. Routing uses alternate-exchange, x-delayed-type and
+	// hash-header. They must not be modified afterwards.
 	Arguments route.Table
 }
 
-// defaultExchange is that of every tenant: bound to every queue by its name.
+// defaultExchange is every tenant's default exchange, to which each queue is bound by its name.
 var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct, Durable: true}
 
 // DeclareExchange creates an exchange unless it exists; then it must be
@@ -41,9 +41,9 @@ func (x *Metadata) DeclareExchange(s *ExchangeSpec, done func(created bool, err 
 	x.machine.proposeRoute(cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
 
-// DeleteExchange deletes an exchange and the bindings from and to it; one that
-// does not exist is no error. ErrReserved, ErrInUse if ifUnused is set and it
-// is the source of a binding.
+// DeleteExchange deletes an exchange and the bindings from and to it. A missing exchange is not
+// an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
+// of a binding.
 func (x *Metadata) DeleteExchange(tenant, name string, ifUnused bool, done func(err error)) {
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
 	x.machine.proposeRoute(cmd, func(_ routeResult, err error) { done(err) })
@@ -59,8 +59,8 @@ func (x *Metadata) Exchange(tenant, name string) *Exchange {
 	return s.Exchange(shard.TenantKey(tenant), name)
 }
 
-// Exchanges iterates over a tenant's exchanges, the default one among them,
-// sorted by name, as they are at the call.
+// Exchanges iterates over a snapshot of a tenant's exchanges, including the default exchange,
+// sorted by name.
 func (x *Metadata) Exchanges(tenant string) iter.Seq[*Exchange] {
 	list := x.node.Routes.Snapshot().Exchanges(shard.TenantKey(tenant))
 	if len(list) > 0 {
@@ -88,24 +88,22 @@ func (x *Binding) ends() route.Ends {
 	}
 }
 
-// Bind adds a binding; one that exists is no error. Source and destination must exist:
-// ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for
-// the default exchange, ErrInvalidArgument for a binding that the exchange's type
-// rejects. Only its own session may bind an exclusive queue: ErrLocked. by is the
-// caller's session number, 0 for none.
+// Bind adds a binding; an existing one is not an error. Source and destination must exist:
+// ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
+// default exchange, ErrInvalidArgument for a binding that the exchange's type rejects. Only its
+// own session may bind an exclusive queue: ErrLocked. by is the caller's session number, 0 for
+// none.
 func (x *Metadata) Bind(b *Binding, by uint64, done func(err error)) {
 	x.machine.bind(&route.Bind{Ends: b.ends()}, b, by, done)
 }
 
-// Unbind removes a binding; one that does not exist is no error. Errors as for
-// Bind.
+// Unbind removes a binding; a missing one is not an error. Errors as for Bind.
 func (x *Metadata) Unbind(b *Binding, by uint64, done func(err error)) {
 	x.machine.bind(&route.Unbind{Ends: b.ends()}, b, by, done)
 }
 
-// Bindings passes done the bindings of a tenant, in the order they were made. The
-// implicit ones from the default exchange are not among them. What done gets may be read
-// by any goroutine, and later.
+// Bindings calls done with a tenant's bindings, in creation order, without the implicit ones of
+// the default exchange. The sequence may be read later and by any goroutine.
 func (x *Metadata) Bindings(tenant string, done func(iter.Seq[Binding])) {
 	x.machine.Post(func() {
 		routes := x.machine.routes
@@ -117,8 +115,8 @@ func (x *Metadata) Bindings(tenant string, done func(iter.Seq[Binding])) {
 	})
 }
 
-// BindingsFrom is Bindings for those that an exchange is the source of, none if it does
-// not exist.
+// BindingsFrom is like Bindings, but only for bindings whose source is the given exchange. A
+// missing exchange has none.
 func (x *Metadata) BindingsFrom(tenant, exchange string, done func(iter.Seq[Binding])) {
 	x.machine.Post(func() {
 		var from immutable.Set[*route.Binding]
@@ -129,8 +127,8 @@ func (x *Metadata) BindingsFrom(tenant, exchange string, done func(iter.Seq[Bind
 	})
 }
 
-// BindingsTo is Bindings for those that lead to a queue, or to an exchange, none if it
-// does not exist.
+// BindingsTo is like Bindings, but only for bindings to the given queue or exchange. A missing
+// destination has none.
 func (x *Metadata) BindingsTo(tenant, destination string, toExchange bool, done func(iter.Seq[Binding])) {
 	x.machine.Post(func() {
 		var dest route.Dest
@@ -143,8 +141,8 @@ func (x *Metadata) BindingsTo(tenant, destination string, toExchange bool, done 
 	})
 }
 
-// bindingsOf returns bindings by name, without those of which an end is deleted. The
-// metadata group's loop alone calls it.
+// bindingsOf resolves the ids in bindings to names, skipping bindings whose source or
+// destination is deleted. Only the metadata group's loop calls it.
 func (x *Metadata) bindingsOf(sets ...immutable.Set[*route.Binding]) iter.Seq[Binding] {
 	routes := x.machine.routes.Snapshot()
 	return func(yield func(Binding) bool) {
@@ -183,7 +181,7 @@ func (x *Metadata) describe(routes *route.Snapshot, b *route.Binding) (shown Bin
 	return shown, to != nil
 }
 
-// CountBindings returns how many bindings an exchange is the source of. It takes no lock.
+// CountBindings returns the number of bindings whose source is the exchange. It takes no lock.
 func (x *Metadata) CountBindings(from *Exchange) int {
 	return x.node.Routes.Snapshot().CountBindings(from.ID)
 }

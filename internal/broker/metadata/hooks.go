@@ -15,8 +15,8 @@ import (
 // package broker. It is safe for concurrent use.
 type Hooks struct{ meta *Metadata }
 
-// Open recovers the metadata group and opens it on the node's host. The shards that it
-// names are added to the node. Queues and groups are told of what concerns them.
+// Open recovers the metadata group and opens it on the node's host. The shards in its catalog
+// are added to the node. q and g are notified of changes that affect them.
 func (h Hooks) Open(q Queues, g Groups) error {
 	h.meta.queues, h.meta.groups = q, g
 	if err := h.meta.machine.Join(h.meta.machine); err != nil {
@@ -38,8 +38,8 @@ func (h Hooks) Post(fn func()) { h.meta.machine.Post(fn) }
 // ShardLed sends the pending definitions to a shard that this node has begun to lead.
 func (h Hooks) ShardLed(id record.ShardID) { h.Post(func() { h.meta.machine.send(id) }) }
 
-// Gone passes done the ids of deleted topics: those that the catalog has assigned and
-// no topic has, since ids are never reused.
+// Gone calls done with the ids that belong to deleted topics. Ids are never reused, so these
+// are the assigned ids that no topic has.
 func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 	h.Post(func() {
 		var gone []record.TopicID

@@ -16,7 +16,7 @@ import (
 
 // claims holds the Kafka names of this node's creations in flight, which the catalog does
 // not know yet. It is safe for concurrent use.
-type claims struct{ owners sync.Map } // Kafka name: own name
+type claims struct{ owners sync.Map } // Kafka name to the object's own name
 
 // claim reserves a Kafka name, and reports whether no other object has claimed it.
 func (c *claims) claim(kafkaName, owner string) bool {

@@ -12,20 +12,20 @@ const (
 	changeTimeout    = 10 * time.Second
 	changeRetryDelay = 50 * time.Millisecond
 
-	// sweepBatch bounds the bindings of deleted exchanges that are taken out before the loop
-	// does something else: about 2 ms.
+	// sweepBatch bounds the bindings of deleted exchanges that are removed before the loop
+	// yields: about 2 ms.
 	sweepBatch = 1 << 10
 
-	// recentDeletionWindow is how long a topic counts as just deleted: long enough to
-	// recreate it on purpose, and shorter than producers wait for a topic that they are told
-	// does not exist (sarama: 750 ms). maxDeleted is how many names are remembered for that.
+	// recentDeletionWindow is how long a topic counts as just deleted: long enough to recreate
+	// it on purpose, and shorter than producers wait for an unknown topic (sarama: 750 ms).
+	// maxDeleted bounds the remembered names.
 	recentDeletionWindow = 500 * time.Millisecond
 	maxDeleted           = 1024
 
-	// A stream's segments hold streamSegment bytes (RabbitMQ's default) and at most
-	// streamSpan ms; if its size or age is limited, one part in streamSegments of that,
-	// so that retention, which removes whole segments, follows it closely, but at
-	// least minStreamSegment bytes. A message has at most maxStreamMessage bytes.
+	// A stream's segments hold at most streamSegment bytes (RabbitMQ's default) and streamSpan
+	// ms. Retention removes whole segments, so a stream with a size or age limit gets segments
+	// of 1/streamSegments of that limit, but at least minStreamSegment bytes. A message has at
+	// most maxStreamMessage bytes.
 	streamSegment    = 500_000_000
 	streamSpan       = 7 * 86_400_000
 	streamSegments   = 8

@@ -47,12 +47,13 @@ type machine struct {
 	// confirms is a scratch buffer; now is the last entry's log time.
 	confirms []topic.Confirm
 	now      record.LogTime
-	index    record.Index // of that entry
+	index    record.Index // index of the last entry
 	barrier  barrierQueue
-	// leadership counts leader changes, so that work started before one stops.
+	// leadership counts leader changes, so that work from an earlier leadership can be
+	// abandoned.
 	leadership int
 	policyPass policyPass
-	// sweeping means that a sweep is posted.
+	// sweeping is set while a call of sweep is posted.
 	sweeping bool
 	// starting is set while this node's incarnation is being registered.
 	starting bool
@@ -103,7 +104,7 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 	})
 }
 
-// answer answers for topic i of a request.
+// answer sets the result for topic i of a request.
 func (m *machine) answer(t *topic.Topic, r *request, i int, err error) {
 	var view *shard.Topic
 	if err == nil {
@@ -208,7 +209,7 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 	if t := result.Topic; t != nil {
 		m.updateIndexes(cmd, t)
 		if _, ok := cmd.(*topic.CreateTopic); ok && !own {
-			m.reconcileQueue(t) // it was declared under the policies that another node knew
+			m.reconcileQueue(t) // the declaring node may have known other policies
 		}
 		if t.Deleted {
 			m.meta.unpublishTopic(t)

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// members are the nodes at one moment.
+// members is a published snapshot of the cluster's nodes.
 type members struct {
 	*member.Snapshot
 	changed chan struct{} // closed when the snapshot is replaced
@@ -21,8 +21,8 @@ func (x *Metadata) WatchMembers() (*member.Snapshot, <-chan struct{}) {
 	return m.Snapshot, m.changed
 }
 
-// publishMembers makes the present nodes readable from any goroutine. The metadata
-// group's loop alone calls it, once a broker is open.
+// publishMembers makes the current members readable from any goroutine. Once the broker is
+// open, only the metadata group's loop calls it.
 func (x *Metadata) publishMembers(s *member.Snapshot) {
 	old := x.members.Load()
 	if old != nil && old.Snapshot == s {
@@ -44,7 +44,7 @@ func (x *Metadata) ChangeMembers(cmd member.Command, done func(member.Result, er
 	})
 }
 
-// applyMember applies a command about members.
+// applyMember applies a membership command.
 func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	cmd, err := member.DecodeCommand(payload)
 	if err != nil {

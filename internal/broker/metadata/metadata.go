@@ -55,7 +55,8 @@ type Metadata struct {
 	parameters atomic.Pointer[parameters]
 	settings   atomic.Pointer[dynamic.Snapshot]
 	members    atomic.Pointer[members]
-	// queuesCreated and queuesDeleted count what the metadata group has applied.
+	// queuesCreated and queuesDeleted count the creations and deletions that this node has
+	// applied.
 	queuesCreated, queuesDeleted atomic.Int64
 	// incarnation counts the starts of this node, 0 until it is known.
 	incarnation atomic.Uint64

@@ -31,8 +31,8 @@ type parameters struct {
 	changed chan struct{} // closed when the snapshot is replaced
 }
 
-// publishParameters makes the present parameters readable from any goroutine. The
-// metadata group's loop alone calls it, once a broker is open.
+// publishParameters makes the current parameters readable from any goroutine. Once the broker
+// is open, only the metadata group's loop calls it.
 func (x *Metadata) publishParameters(s *parameter.Snapshot) {
 	old := x.parameters.Load()
 	if old != nil && old.Snapshot == s {
@@ -50,13 +50,13 @@ func (x *Metadata) WatchParameters() (all []Parameter, changed <-chan struct{}) 
 	return p.All(), p.changed
 }
 
-// PutParameter sets a parameter; a limit holds from then on.
-// ErrInvalidParameter, ErrUnknownTenant, ErrUnknownUser, ErrPolicy.
+// PutParameter sets a parameter; a limit applies from then on. Errors: ErrInvalidParameter,
+// ErrUnknownTenant, ErrUnknownUser, ErrPolicy.
 func (x *Metadata) PutParameter(p *Parameter, done func(created bool, err error)) {
 	x.machine.proposeParameter(&parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value}}, done)
 }
 
-// DeleteParameter takes a parameter away. ErrUnknownParameter.
+// DeleteParameter deletes a parameter. Error: ErrUnknownParameter.
 func (x *Metadata) DeleteParameter(k ParameterKey, done func(error)) {
 	x.machine.proposeParameter(&parameter.Delete{Key: keyOf(k)}, func(_ bool, err error) { done(err) })
 }
@@ -105,7 +105,7 @@ func (x *Metadata) SetClusterName(name string, done func(error)) {
 	x.PutParameter(p, func(_ bool, err error) { done(err) })
 }
 
-// proposeParameter carries out a command about parameters. Any goroutine.
+// proposeParameter proposes a parameter command. Any goroutine may call it.
 func (m *machine) proposeParameter(cmd parameter.Command, done func(created bool, err error)) {
 	m.readBarrier(func(err error) {
 		if err != nil {
@@ -160,7 +160,7 @@ func (m *machine) checkQueueLimit(tenant, name string) error {
 	return &QueueLimitError{Name: name, Tenant: tenant, Limit: limit}
 }
 
-// QueueLimitError means that a tenant has as many queues as it may have. It wraps ErrPolicy.
+// QueueLimitError means that a tenant has reached its queue limit. It wraps ErrPolicy.
 type QueueLimitError struct {
 	Name, Tenant string
 	Limit        int64

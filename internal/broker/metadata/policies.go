@@ -16,9 +16,9 @@ import (
 // default Tenant is "".
 type Policy = route.Policy
 
-// PutPolicy creates a policy, or replaces the one of its name. Exchanges follow it
-// when it is answered, queues soon after. ErrUnknownTenant, ErrInvalidName,
-// ErrInvalidArgument, ErrPolicy.
+// PutPolicy creates or replaces a policy. It applies to exchanges by the time done is called,
+// and to queues soon after. Errors: ErrUnknownTenant, ErrInvalidName, ErrInvalidArgument,
+// ErrPolicy.
 func (x *Metadata) PutPolicy(p *Policy, done func(created bool, err error)) {
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
@@ -31,7 +31,8 @@ func (x *Metadata) DeletePolicy(tenant, name string, operator bool, done func(er
 	x.machine.proposeRoute(cmd, func(_ routeResult, err error) { done(err) })
 }
 
-// Policies passes done a tenant's policies, those of operators or the others, sorted by name.
+// Policies calls done with a tenant's operator policies or its regular policies, sorted by
+// name.
 func (x *Metadata) Policies(tenant string, operator bool, done func([]*Policy)) {
 	x.machine.Post(func() { done(x.machine.routes.Policies(shard.TenantKey(tenant), operator)) })
 }
@@ -51,8 +52,8 @@ func (x *Metadata) PoliciesOf(topics []*shard.Topic, done func(user, operator []
 }
 
 const (
-	// matchBatch bounds the pattern matches that are made before the loop does something
-	// else: about 2 ms. A topic counts as one more.
+	// matchBatch bounds the pattern matches before the loop yields: about 2 ms. Each topic
+	// visited counts as one more match.
 	matchBatch = 1 << 12
 	// settingsCost is the cost of comparing a queue's settings, counted in matches.
 	settingsCost = 16
@@ -66,7 +67,7 @@ type policyPass struct {
 	scopes, next []*route.QueueScope
 	running      bool
 	last         topic.ID // the last topic checked
-	changes      int      // of policies
+	changes      int      // counts policy changes
 }
 
 // startPolicyPass reconciles the queues and topic lease sets in a scope (nil: all) with
@@ -165,7 +166,7 @@ func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *le
 			mergePolicy(&s, p.Definition, quorum, overflowDeclared)
 		}
 	}
-	if s.Check() != nil { // together they contradict each other
+	if s.Check() != nil { // the merged settings are inconsistent
 		return declared
 	}
 	return &s
@@ -226,13 +227,13 @@ func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowDeclared
 	}
 }
 
-// overflows are the policies of overflow in their order.
+// overflows lists the names of the overflow behaviors, indexed by their numeric value.
 var overflows = []string{"drop-head", "reject-publish", "reject-publish-dlx"}
 
 // clampInt32 caps n at math.MaxInt32.
 func clampInt32(n int64) int32 { return int32(min(n, math.MaxInt32)) }
 
-// lowerLimit lowers a limit to n; none stands for no limit, in both.
+// lowerLimit lowers *v to n. In both, the value none means no limit.
 func lowerLimit[N cmp.Ordered](v *N, none, n N) {
 	if n != none && (*v == none || n < *v) {
 		*v = n

@@ -7,9 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Reshard splits and merges stretches of a topic, and answers with its new view when all its
-// partitions have applied the change. ErrUnknownTopic, ErrChanged if it was resharded since
-// the caller read it, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
+// Reshard splits and merges the Kinesis shards of a topic, and answers with its new view when
+// all its partitions have applied the change. Errors: ErrUnknownTopic, ErrChanged if it was
+// resharded since the caller read it, ErrInvalidPartitions, ErrPolicy, ErrNotLeader, ErrBusy.
 func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
 	r := x.newRequest(1, false, func(results []TopicResult) {
 		err := results[0].Err
@@ -21,9 +21,8 @@ func (x *Metadata) Reshard(cmd *topic.Reshard, done func(*shard.Topic, error)) {
 	r.change(0, func(*topic.Catalog) (topic.CatalogCommand, error) { return cmd, nil })
 }
 
-// NextKinesisShard passes done topic.Lineage.Next of a topic with every reshard that is
-// logged, also one that this node does not show yet. ErrUnknownTopic, ErrNotLeader,
-// ErrClosed.
+// NextKinesisShard calls done with a topic's topic.Lineage.Next, including logged reshards that
+// this node has not published yet. Errors: ErrUnknownTopic, ErrNotLeader, ErrClosed.
 func (x *Metadata) NextKinesisShard(view *shard.Topic, done func(int32, error)) {
 	if err := x.node.Admit(shard.ProposalOverhead); err != nil {
 		done(0, err)

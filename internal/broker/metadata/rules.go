@@ -26,7 +26,7 @@ func (x *Metadata) PutRules(list []access.Rule, done func(error)) {
 	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
 	for i, r := range list {
-		if err := r.Check(); err != nil { // before the level is raised for nothing
+		if err := r.Check(); err != nil { // first, so that an invalid rule does not raise the feature level
 			done(err)
 			return
 		}
@@ -64,7 +64,7 @@ func (x *Metadata) DeleteRules(list []access.Rule, done func(error)) {
 		}
 		var cmd access.Command = &access.DeleteRules{Rules: found}
 		if slices.ContainsFunc(found, func(r access.Rule) bool { return r.PrincipalType != "" }) {
-			cmd = &access.DeleteExtendedRules{Rules: found} // storing that rule has raised the level
+			cmd = &access.DeleteExtendedRules{Rules: found} // storing such a rule already raised the feature level
 		}
 		x.machine.proposeUnless(err, cmd, func(_ bool, err error) { done(err) })
 	})

@@ -71,14 +71,14 @@ func (m *machine) notifySettled(t *topic.Topic) {
 	}
 }
 
-// publishLive makes a topic visible as it is, unless it is deleted.
+// publishLive publishes a topic's current state, unless it is deleted.
 func (m *machine) publishLive(t *topic.Topic) {
 	if !t.Deleted {
 		m.meta.publishTopic(t)
 	}
 }
 
-// resendLater sends to a shard once more, after a while.
+// resendLater retries sending a definition to a shard after a delay.
 func (m *machine) resendLater(id record.ShardID, err error) {
 	if errors.Is(err, replica.ErrStopped) || errors.Is(err, shard.ErrStorage) {
 		return

@@ -15,9 +15,9 @@ func (x *Metadata) DynamicSettings() *dynamic.Snapshot { return x.settings.Load(
 // no lock.
 func (x *Metadata) GroupConfig(id string) dynamic.GroupConfig { return x.settings.Load().Group(id) }
 
-// AlterSettings changes settings of the brokers or of a group durably. It answers when
-// all nodes that can be reached have them, and the topics concerned follow them. With
-// validateOnly nothing changes. ErrInvalidConfig, ErrNotLeader, ErrBusy.
+// AlterSettings durably changes settings of the brokers or of a group. It answers when all
+// reachable nodes and the affected topics have applied them. With validateOnly nothing changes.
+// Errors: ErrInvalidConfig, ErrNotLeader, ErrBusy.
 func (x *Metadata) AlterSettings(cmd *dynamic.Alter, validateOnly bool, done func(error)) {
 	m := x.machine
 	m.readBarrier(func(err error) {
@@ -49,7 +49,7 @@ func (m *machine) checkSettings(cmd *dynamic.Alter) error {
 	return m.catalog.CheckDefaults(next.Defaults(topic.ConfigDefs()))
 }
 
-// applySettings applies a change of settings, and what follows from it for topics.
+// applySettings applies a change of settings and its effects on topics.
 func (m *machine) applySettings(_ record.LogTime, payload []byte) error {
 	cmd, err := dynamic.Decode(payload)
 	if err != nil {

@@ -11,9 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// A stream is a topic of one partition that was declared as a queue is, and has
-// no lease set: it is read from any offset, and keeps what its age and size
-// allow.
+// A stream is a single-partition topic that is declared like a queue but has no lease set. It
+// can be read from any offset, and retains records up to its age and size limits.
 
 // streamKeys are the topic settings that only a stream's declaration and policies
 // control.

@@ -24,14 +24,13 @@ func (x *Metadata) Tenant(name string) bool {
 	return x.node.Routes.Snapshot().Tenant(shard.TenantKey(name))
 }
 
-// QueueArguments returns the arguments of a queue that is to be declared in a tenant,
-// with the type that its queues have by default where they do not say one; see
-// route.Snapshot.QueueArguments. It takes no lock.
+// QueueArguments returns the arguments of a queue to be declared, adding the tenant's default
+// queue type if they specify none; see route.Snapshot.QueueArguments. It takes no lock.
 func (x *Metadata) QueueArguments(tenant string, q *route.Queue) route.Table {
 	return x.node.Routes.Snapshot().QueueArguments(shard.TenantKey(tenant), q)
 }
 
-// Tenants iterates over the tenants, sorted by name, as they are at the call.
+// Tenants iterates over a snapshot of the tenants, sorted by name.
 func (x *Metadata) Tenants() iter.Seq[string] {
 	names := x.node.Routes.Snapshot().Tenants()
 	for i := range names {
@@ -66,8 +65,7 @@ func (x *Metadata) DescribeTenants(done func(names []string, infos []TenantInfo)
 	})
 }
 
-// ProtectTenant says whether a tenant is protected from being deleted.
-// ErrUnknownTenant.
+// ProtectTenant turns a tenant's deletion protection on or off. Error: ErrUnknownTenant.
 func (x *Metadata) ProtectTenant(name string, protected bool, done func(error)) {
 	k := protection(name)
 	if protected {

@@ -16,8 +16,8 @@ func (m *machine) topicSettings(t *topic.Topic) *lease.Settings {
 	return &settings
 }
 
-// reconcileTopic gives the lease sets of a topic's partitions that this node leads the
-// settings that follow from the policies.
+// reconcileTopic applies the policies to the lease sets of the topic's partitions that this
+// node leads.
 func (m *machine) reconcileTopic(t *topic.Topic) {
 	view := m.meta.node.Topics.ByID(t.ID)
 	if view == nil || t.Lease != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// The vocabulary of settings is that of package topic, which also has the table
-// of all settings and their defaults.
+// The types for topic settings come from package topic, which also lists all settings and their
+// defaults.
 type (
 	// Config is one setting of a topic, named as Kafka names it.
 	Config = topic.Config
@@ -30,11 +30,10 @@ const (
 	ConfigSubtract = topic.ConfigSubtract // take from a list
 )
 
-// Topic returns the topic of this name, nil if there is none. It takes no lock. Like
-// TopicByID and Topics it shows what Kafka's clients see: topics of the default tenant,
-// and those of its queues that are not exclusive and whose names are legal in Kafka. A
-// stream with another name, and an object whose name was taken, appears under its
-// topic.Topic.KafkaName.
+// Topic returns the named topic, or nil. It takes no lock. Like TopicByID and Topics it shows
+// the view of Kafka clients: the default tenant's topics, and its non-exclusive queues whose
+// names are legal in Kafka. A stream with an illegal name, and an object whose name was taken,
+// appears under its topic.Topic.KafkaName.
 func (x *Metadata) Topic(name string) *shard.Topic {
 	if t := visible(x.node.Topics.ByName("", name)); t != nil {
 		return t
@@ -64,7 +63,7 @@ func (x *Metadata) kafkaView(t *shard.Topic) *shard.Topic {
 	return nil
 }
 
-// Topics iterates over all topics, sorted by their own names, as they are at the call.
+// Topics iterates over a snapshot of all topics, sorted by their own names.
 func (x *Metadata) Topics() iter.Seq[*shard.Topic] {
 	return func(yield func(*shard.Topic) bool) {
 		for t := range x.node.Topics.All() {
@@ -102,7 +101,7 @@ type TopicRef struct {
 	UUID [16]byte
 }
 
-// TopicResult answers for one topic of a request, in the request's order.
+// TopicResult is the result for one topic of a request. Results are in the request's order.
 type TopicResult struct {
 	TopicRef
 	// Topic is its view after the change; nil after a deletion, an error or a
@@ -250,7 +249,7 @@ type AlterTopic struct {
 	Changes []ConfigChange
 }
 
-// AlterTopics changes settings. It answers when the shards follow them.
+// AlterTopics changes settings. It answers when the shards have applied them. Errors:
 // ErrUnknownTopic, ErrInvalidConfig.
 func (x *Metadata) AlterTopics(topics []AlterTopic, validateOnly bool, done func([]TopicResult)) {
 	r := x.newRequest(len(topics), validateOnly, done)
@@ -300,7 +299,7 @@ func (r *request) change(i int, command func(*topic.Catalog) (topic.CatalogComma
 	r.meta.machine.change(r, i, command)
 }
 
-// answer gives the result of topic i, which change was called for.
+// answer records the result of change for topic i.
 func (r *request) answer(i int, t *shard.Topic, err error) {
 	r.results[i].Topic, r.results[i].Err = t, err
 	if t != nil {
@@ -310,7 +309,7 @@ func (r *request) answer(i int, t *shard.Topic, err error) {
 	r.finishOne()
 }
 
-// finishOne ends the request with its last answer.
+// finishOne counts one result, and calls done after the last.
 func (r *request) finishOne() {
 	if r.left.Add(-1) == 0 {
 		r.done(r.results)

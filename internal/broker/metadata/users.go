@@ -18,12 +18,12 @@ type User = access.User
 // UserSpec describes a user to create or change.
 type UserSpec struct {
 	Name string
-	// Password is hashed with new salts, also for SCRAM. If it is empty, Hash and Hashing
-	// count: a salt and hash in RabbitMQ's form, which SCRAM cannot check.
+	// Password is hashed with new salts, also for SCRAM. If it is empty, Hash and Hashing are
+	// used instead: a salt and hash in RabbitMQ's form, which SCRAM cannot check.
 	Password string
 	Hash     []byte
 	Hashing  access.Hashing
-	// Verifiers are those of the same password for SCRAM, if they are known.
+	// Verifiers are the SCRAM verifiers of the same password, if known.
 	Verifiers []access.Verifier
 	// KeepPassword leaves an existing user's password as it is.
 	KeepPassword bool
@@ -43,8 +43,8 @@ func (x *Metadata) AccessSnapshot() *access.Snapshot { return x.users.Load() }
 // that wait for messages call it first, and authorize again when it is closed.
 func (x *Metadata) WatchAccess() <-chan struct{} { return x.accessChanged.Watch() }
 
-// publishAccess makes a snapshot current. A change also counts as one of the routes, so that
-// readers which wait for a topic to appear or change need only one channel.
+// publishAccess makes a snapshot current. A change is also signaled as a route change, so that
+// readers waiting for a topic to appear or change need only one channel.
 func (x *Metadata) publishAccess(s *access.Snapshot) {
 	if x.users.Swap(s) != s {
 		x.accessChanged.Notify()
@@ -67,7 +67,8 @@ func (x *Metadata) MayEnter(user, tenant string) bool {
 	return x.users.Load().MayEnter(user, shard.TenantKey(tenant))
 }
 
-// MayConnect is MayEnter for messaging protocols: a rule for every user also counts.
+// MayConnect is MayEnter for messaging protocols: a rule that applies to all users is also
+// sufficient.
 func (x *Metadata) MayConnect(user, tenant string) bool {
 	return x.users.Load().MayConnect(user, shard.TenantKey(tenant))
 }
@@ -80,8 +81,8 @@ func (x *Metadata) AuthorizeKey(who access.Principal, a access.Action, r access.
 	return x.users.Load().AuthorizeKey(who, a, r, key)
 }
 
-// PutUser creates a user, or changes password and tags of one. ErrInvalidUser,
-// ErrPolicy.
+// PutUser creates a user, or changes an existing user's password and tags. Errors:
+// ErrInvalidUser, ErrPolicy.
 func (x *Metadata) PutUser(s *UserSpec, done func(created bool, err error)) {
 	cmd := &access.PutUser{Name: s.Name, Hashing: s.Hashing, Hash: s.Hash, Verifiers: s.Verifiers, KeepHash: s.KeepPassword, Tags: s.Tags}
 	if cmd.Hashing == 0 {
@@ -122,9 +123,9 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 	return nil
 }
 
-// PutVerifier sets a user's password from a SCRAM verifier, and creates the user if need be. It
-// ends a password that was set as a whole, for every mechanism; a verifier that was itself set
-// this way for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy.
+// PutVerifier sets a user's password from a SCRAM verifier, and creates the user if necessary.
+// It invalidates a password set with PutUser, for every mechanism. A verifier that PutVerifier
+// set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy.
 func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error)) {
 	if err := v.Check(); err != nil {
 		done(err)
@@ -144,8 +145,8 @@ func (x *Metadata) PutVerifier(user string, v access.Verifier, done func(error))
 	})
 }
 
-// DeleteVerifier takes a SCRAM verifier from a user. With the last one the user loses its
-// password for every protocol. ErrUnknownUser, also if there is no such verifier.
+// DeleteVerifier removes a user's SCRAM verifier. Removing the last one removes the user's
+// password for every protocol. Error: ErrUnknownUser, also if there is no such verifier.
 func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(error)) {
 	if x.node.FeatureLevel() >= member.Level2 {
 		x.machine.proposeAccess(&access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
@@ -153,7 +154,7 @@ func (x *Metadata) DeleteVerifier(user string, m access.Mechanism, done func(err
 	}
 	x.changeUser(user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
 		if len(u.Verifiers) == 1 && u.Verifiers[0].Mechanism == m {
-			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // which drops the hash
+			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // this drops the hash
 		}
 		return nil
 	})
@@ -198,9 +199,9 @@ func (q *serialQueue) finish() {
 	}
 }
 
-// changeInTwoSteps proposes cmd. A user with a hash has its verifiers from that one password; for
-// such a user the command that before returns, if any, is applied first. If only that one is
-// applied, the old password still works and the request can be repeated.
+// changeInTwoSteps proposes cmd. If the user has a password hash, all its verifiers derive from
+// that password, and the command returned by before, if any, is applied first. If only that
+// first command is applied, the old password still works and the request can be repeated.
 func (x *Metadata) changeInTwoSteps(name string, cmd access.Command, done func(error), before func(*User) access.Command) {
 	m := x.machine
 	finish := func(_ bool, err error) { done(err) }

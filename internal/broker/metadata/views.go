@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// publishTopic makes a topic, or its new state, visible. Like hide and publishOnly it is called on
-// the loop of the metadata group.
+// publishTopic makes a topic, or its new state, visible. Like unpublishTopic and publishOnly it
+// is called on the loop of the metadata group.
 func (x *Metadata) publishTopic(t *topic.Topic) {
 	view := x.view(t, t.Name)
 	if name := t.KafkaName(); name != "" && name != t.Name {
@@ -19,7 +19,7 @@ func (x *Metadata) publishTopic(t *topic.Topic) {
 	x.node.Show(view)
 }
 
-// view returns what protocols see of a topic, under a name that it has.
+// view returns the protocols' view of a topic, under one of its names.
 func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 	view := &shard.Topic{
 		Tenant: route.TenantName(t.Tenant), Name: name, ID: t.ID, UUID: t.UUID,

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// receiveAttempts are the leases of repeatable Receives, by attempt id (their owner).
-// They are rebuilt from the log, so the next leader recognises a repeat too.
+// receiveAttempts maps the attempt id of each repeatable Receive to its leases, which have that
+// id as their owner. It is rebuilt from the log, so the next leader recognizes a repeat too.
 type receiveAttempts map[string][]LeaseID
 
 // openAttempts returns the attempts whose records are still leased.

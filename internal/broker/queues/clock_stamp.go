@@ -48,7 +48,8 @@ func (p *proxy) recordClock(reading time.Duration) {
 	p.send(respClock, 0, codec.AppendVarint(nil, reading))
 }
 
-// strict reports whether a consumer's records have one owner.
+// strict reports whether the consumer's records must never have two owners at once, even across
+// a leader change.
 func (c *Consumer) strict() bool { return c.queue.strict() }
 
 func (q *Queue) strict() bool {
@@ -56,7 +57,8 @@ func (q *Queue) strict() bool {
 	return s != nil && (s.Grouped || s.SingleActive)
 }
 
-// sendClock sends readings as long as there are consumers that need them.
+// sendClock periodically sends this node's clock readings to the leader while it has strict
+// consumers.
 func (f *forwarder) sendClock() {
 	if f.sendingClock {
 		return
@@ -82,7 +84,8 @@ func (f *forwarder) sendClock() {
 	})
 }
 
-// fresh reports whether deliveries may still be handed over.
+// fresh reports whether deliveries stamped with this reading are recent enough to pass to
+// consumers.
 func (f *forwarder) fresh(reading time.Duration) bool {
 	return reading == noClockStamp || f.q.clock.Mono()-reading <= leaderLease+clockInterval || fault.On(fault.LateDelivery)
 }

@@ -42,7 +42,7 @@ func (q *Queue) Recount(done func(error)) {
 	}})
 }
 
-// Count is Recount for callers that can do with older counts if no leader answers.
+// Count is Recount for callers that accept older counts if no leader answers.
 func (q *Queue) Count(done func()) { q.Recount(func(error) { done() }) }
 
 // awaitLocalCounts calls done once this node's counts are complete. ErrNotLeader.

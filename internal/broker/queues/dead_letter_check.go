@@ -45,9 +45,9 @@ func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
 	d.retryTransfer(refusedDelay)
 }
 
-// DeadLetterRefusal passes done how many dead letters wait in the queue, and why the oldest
-// cannot leave: a target refuses it, or it cannot be read. The reason is nil if there is no
-// such letter. It works on any node, since every replica has the records and the routes.
+// DeadLetterRefusal calls done with the number of dead letters waiting in the queue, and the
+// reason why the oldest is stuck: a target refuses it, or it cannot be read. The reason is nil
+// if none is stuck. It works on any node, since every replica has the records and the routes.
 // done is called on the shard's loop or on a background goroutine.
 func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 	q.owner.shard.Post(func() {

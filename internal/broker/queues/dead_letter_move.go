@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// move takes dead letters of one queue to targets in one shard. If that is the
-// queue's own, they are settled there by the same command. Each is known by its
-// number, which the targets remember: if sent twice, it arrives once.
+// move is a command that appends one queue's dead letters to targets in one shard. If that is
+// the queue's own shard, the same command settles them in the source. Each dead letter has a
+// sequence number by which the targets discard duplicates.
 type move struct {
 	source record.PartitionID
 	// settles is set if the move also settles the dead letters in the source;
@@ -27,11 +27,11 @@ type move struct {
 // movedLetter is one dead letter of a move.
 type movedLetter struct {
 	number   uint64
-	bytes    int64 // of the body, if the source still counts it
+	bytes    int64 // body size, if still counted in the source
 	targets  []shard.Target
-	bodySize int64 // of the record's value
+	bodySize int64 // size of the record's value
 	batch    []byte
-	// at is where batch lies within the payload it was decoded from.
+	// at is the position of batch within the decoded payload.
 	at int
 }
 
@@ -85,8 +85,7 @@ func decodeMove(payload []byte) (*move, error) {
 	return m, nil
 }
 
-// applyMove carries out a move, whose payload ends at byte end of the entry's
-// data.
+// applyMove applies a move, whose payload ends at byte end of the entry's data.
 func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local *shard.Command) error {
 	m, err := decodeMove(payload)
 	if err != nil {

@@ -28,7 +28,7 @@ func FuzzMove(f *testing.F) {
 			t.Fatal(err)
 		}
 		for i := range again.letters {
-			again.letters[i].at = m.letters[i].at // it was written in the shortest form
+			again.letters[i].at = m.letters[i].at // re-encoding may shorten varints
 		}
 		if !reflect.DeepEqual(m, again) {
 			t.Fatalf("%+v is read back as %+v", m, again)

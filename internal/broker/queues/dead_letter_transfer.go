@@ -12,10 +12,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// deadLetterTransfer moves a batch of a queue's dead letters, in the order in which they
-// died: first to targets in other shards, then, once they have arrived, to
-// those in the queue's own shard, where the same command settles them. After
-// any failure the whole transfer is retried.
+// deadLetterTransfer moves a batch of a queue's dead letters, in the order in which they were
+// dead-lettered: first to targets in other shards, then, once they have arrived, to targets in
+// the queue's own shard, where the same command settles them. After any failure the whole
+// transfer is retried.
 type deadLetterTransfer struct {
 	d      *dispatcher
 	deaths []lease.Dead
@@ -27,8 +27,8 @@ type deadLetterTransfer struct {
 	err        error
 }
 
-// errTargetUndefined keeps dead letters from a queue that its shard does not have yet. Apply
-// would take it for deleted, and drop them.
+// errTargetUndefined holds back dead letters for a queue that its shard does not have yet.
+// Apply would treat the queue as deleted and drop them.
 var errTargetUndefined = errors.New("a target is still being created")
 
 // transferDead begins the next transfer, unless one is under way.
@@ -67,8 +67,8 @@ func (d *dispatcher) transferDead() {
 	t.send()
 }
 
-// add takes a dead letter into the transfer and returns its size, or why it is refused.
-// rec is nil if the log no longer has the record.
+// add adds a dead letter to the transfer and returns its size, or why it is refused. rec is nil
+// if the log no longer has the record.
 func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, error) {
 	if rec == nil {
 		t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, 0)
@@ -113,8 +113,8 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 	return checkLetter(&out, targets)
 }
 
-// deadLetter returns the record that a dead-letter exchange is given in place of one that
-// has died, and the queues that it routes it to.
+// deadLetter returns the record to publish to the dead-letter exchange for rec, and the queues
+// that the exchange routes it to.
 func deadLetter(
 	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstTimedLease, now record.LogTime,
 ) (out record.Record, targets []*Queue, err error) {
@@ -163,7 +163,7 @@ func batchOf(r record.Record) ([]byte, error) {
 	return b.AppendTo(nil)
 }
 
-// propertyOf returns a property of AMQP's as records have it in their headers.
+// propertyOf returns an AMQP property from a record's headers.
 func propertyOf(r *record.Record, name string) []byte {
 	value, _ := r.Headers.Get(strings.ReplaceAll(name, "_", "-"))
 	return value
@@ -189,7 +189,7 @@ func routeLetter(router *Router, a *deadletter.Address, s *lease.Settings) (Rout
 	return router.RouteAll(exchange, keys, a.Headers)
 }
 
-// readOne reads one record through a buffer, whatever its level; nil if it does not exist.
+// readOne reads one record of any priority through a buffer; nil if it does not exist.
 func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, error) {
 	f, known := buffer.seek(o)
 	if !known {
@@ -206,7 +206,7 @@ func (q *Queue) readOne(buffer *readBuffer, o record.Offset) (*bufferedRecord, e
 	return f, nil
 }
 
-// send begins with the other shards.
+// send starts the transfer with the moves to other shards.
 func (t *deadLetterTransfer) send() {
 	t.unanswered = 1
 	for _, id := range shard.SortedKeys(t.moves) {
@@ -218,7 +218,8 @@ func (t *deadLetterTransfer) send() {
 	t.answered(nil)
 }
 
-// answered counts the answers of the other shards, and then settles.
+// answered records another shard's answer, and after the last one proposes the move that
+// settles the dead letters.
 func (t *deadLetterTransfer) answered(err error) {
 	t.err = errors.Join(t.err, err)
 	if t.unanswered--; t.unanswered > 0 || t.d.closed {
@@ -270,9 +271,9 @@ func (d *dispatcher) retryTransfer(after time.Duration) {
 	})
 }
 
-// Rejected implements shard.Gate. It dead-letters the records of a batch that
-// the queue had no room for, if its settings say so. They were never in the
-// queue, so a failed publish loses them.
+// Rejected implements shard.Gate. It dead-letters the records of a batch that the full queue
+// rejected, if its settings say so. They were never in the queue, so a failed publish loses
+// them.
 func (d *dispatcher) Rejected(batch []byte) {
 	settings := d.Set().Settings()
 	if d.closed || !settings.DeadLetter || settings.Overflow != lease.RejectPublishDeadLetter {

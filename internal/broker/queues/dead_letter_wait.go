@@ -5,7 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// deadWaiter waits for the dead letters of a queue up to a number.
+// deadWaiter waits until a queue's dead letters up to sequence number last have been moved.
 type deadWaiter struct {
 	last uint64
 	done func(error)
@@ -33,7 +33,7 @@ func (q *shardQueues) waitForDead(id record.PartitionID, done func(error)) {
 		done(nil)
 		return
 	}
-	q.afterCommit(func(error) { // wait until pending deaths are applied
+	q.afterCommit(func(error) { // wait until pending dead-lettering is applied
 		d := q.dispatcherOf(id)
 		if d == nil || d.closed {
 			done(nil)
@@ -48,7 +48,7 @@ func (q *shardQueues) waitForDead(id record.PartitionID, done func(error)) {
 	})
 }
 
-// notifyWaiters answers the waiters whose dead letters have gone.
+// notifyWaiters answers the waiters whose dead letters have been moved.
 func (d *dispatcher) notifyWaiters() {
 	if len(d.deadWaiters) == 0 {
 		return
@@ -66,7 +66,7 @@ func (d *dispatcher) notifyWaiters() {
 	d.deadWaiters = kept
 }
 
-// notifyAllWaiters answers all of them, since their dead letters will take longer.
+// notifyAllWaiters answers all waiters early, because the transfer is delayed.
 func (d *dispatcher) notifyAllWaiters() {
 	waiters := d.deadWaiters
 	d.deadWaiters = nil

@@ -6,10 +6,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/schedule"
 )
 
-// shiftDelayed moves the records that wait for their queue's delay by as much as new settings
-// change it, if these are retroactive. Records that wait for a retry, or for longer than the
-// old delay, stay. It runs after the Tick of the entry that has the settings, so q.now is the
-// same on every replica.
+// shiftDelayed reschedules the records that are waiting for their queue's delay when new
+// settings change that delay retroactively. Records that wait for a retry, or for longer than
+// the old delay, are unaffected. It runs after the Tick of the entry with the settings, so
+// q.now is the same on every replica.
 func (q *shardQueues) shiftDelayed(set *lease.Set, to *lease.Settings) {
 	if set == nil || !to.RetroactiveDelay {
 		return

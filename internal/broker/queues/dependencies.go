@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Shard is what the queues of a shard need of it. *shard.Shard implements it.
+// Shard is the part of *shard.Shard that a shard's queues use.
 type Shard interface {
 	Loop
 	Log
@@ -60,20 +60,20 @@ type Log interface {
 	// which translates the error.
 	Submit(p replica.Proposal)
 	ProposalDone(p replica.Proposal, err error) error
-	// FinishWith runs fn on the loop; the node does not close before.
+	// FinishWith runs fn on the loop; closing the node waits for it.
 	FinishWith(fn func())
 	// CatchUp calls done once all that was proposed before is applied or has failed.
 	CatchUp(done func())
-	// Proposer returns another shard's Seat.
+	// Proposer returns the proposer for another shard.
 	Proposer(id record.ShardID) shard.Proposer
 }
 
 // Records gives access to the shard's stored records. All methods except Read
 // must be called on the shard's loop.
 type Records interface {
-	// Read adds records of a partition to dst; see store.Store.Read. It adds nothing of
-	// a partition that is gone. store.ErrOnDisk if dst.InMemory is set and the disk would
-	// have to be read.
+	// Read adds records of a partition to dst; see store.Store.Read. A deleted partition adds
+	// nothing. It returns store.ErrOnDisk if dst.InMemory is set and the disk would have to be
+	// read.
 	Read(dst *store.Result, p *shard.Partition, from, limit record.Offset, maxBytes int) error
 	// Partition returns a partition that is defined here, otherwise nil.
 	Partition(id record.PartitionID) *shard.Partition
@@ -84,9 +84,8 @@ type Records interface {
 	Trim(now record.LogTime, p *shard.Partition, below record.Offset)
 	// Recompact updates the partition's compaction settings in the store.
 	Recompact(p *shard.Partition)
-	// KeepSettled gives the store a way to look up a partition's settled
-	// records, nil if only its floor counts. NoteSettled reports newly settled
-	// bytes.
+	// KeepSettled gives the store a way to look up a partition's settled records, or nil if
+	// only the log start offset matters. NoteSettled reports newly settled bytes.
 	KeepSettled(p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)
 	// Source returns a reader of the pages of one kind in the shard's durable
@@ -94,11 +93,11 @@ type Records interface {
 	Source(k shard.PageKind) func(from, to []byte, yield func(key, value []byte) error) error
 }
 
-// Definitions is what queues need of the metadata group. Its methods may be called
-// from any goroutine.
+// Definitions is the part of the metadata group that queues use. Its methods may be called from
+// any goroutine.
 type Definitions interface {
-	// SettingsFor hands done the settings of the lease set of a topic's partition, nil if
-	// the topic is not known.
+	// SettingsFor calls done with the lease settings for a topic's partition, nil if the topic
+	// is not known.
 	SettingsFor(p *shard.Partition, done func(*QueueSettings))
 	// DeleteUnused deletes a queue if used, which the metadata group calls,
 	// still returns false. Failures are not reported.
