@@ -1,16 +1,16 @@
-// Package dedup recognises what was sent before, so that it is appended once and
-// answered twice. A Table does so for idempotent producers (KIP-98): per partition and
-// producer it remembers the epoch and the last five batches. Once does so for batches
-// with a key, for five minutes. Both are pure state: (state, batch, log time) in, verdict
-// out.
+// Package dedup detects retries, so that a repeated batch is acknowledged again but appended
+// only once. Table handles idempotent producers (KIP-98): per partition and producer it
+// remembers the epoch and the last five batches. Keys handles batches with a deduplication key,
+// for five minutes. Both are pure state machines: the outcome depends only on the state, the
+// batch and the log time.
 //
-// Producers lie in leaves of 64 slots, which are the pages of the checkpoint. A
-// new one takes the lowest free slot, and each leaf knows a time before which
-// none of its producers expires. So a batch touches nothing but its producer,
-// every operation costs the same with one producer or a million, and two
-// replicas that applied the same batches have the same pages.
+// Producers are stored in leaves of 64 slots, and each leaf is a checkpoint page. A new
+// producer takes the lowest free slot, and each leaf has a time before which none of its
+// producers expires. So a batch touches only its own producer, every operation costs the same
+// with one producer or a million, and replicas that applied the same batches have the same
+// pages.
 //
-// A Table belongs to the loop of its shard and is not safe for concurrent use.
+// A Table belongs to its shard's loop and is not safe for concurrent use.
 package dedup
 
 import (
@@ -32,7 +32,7 @@ var (
 	ErrFenced = errors.New("producer epoch is fenced")
 )
 
-// Batch is what a verdict needs to know of a batch of an idempotent producer.
+// Batch holds the fields of an idempotent producer's batch that Check needs.
 type Batch struct {
 	Partition record.PartitionID
 	Producer  int64 // 0 or more
@@ -42,10 +42,10 @@ type Batch struct {
 	First, Last int32
 }
 
-// Outcome is what a table says of a batch.
+// Outcome is the result of Table.Check.
 type Outcome struct {
-	// Duplicate says that the very batch was appended before: it must not be
-	// again, and is answered with Base and Time.
+	// Duplicate means that this batch was already appended. The caller must not append it
+	// again, and replies with Base and Time.
 	Duplicate bool
 	Base      record.Offset  // of the first copy
 	Time      record.LogTime // at which the first copy was appended
@@ -61,12 +61,12 @@ type Table struct {
 	due    deadline.Queue[*leaf] // the same leaves
 	// free is the lowest leaf that may have a free slot.
 	free int
-	// later is when a tick that was told to hold wants to be asked again.
+	// later is the earliest time of the next tick, after a tick with hold set.
 	later record.LogTime
 
 	pages *page.Set[uint32] // by number of the leaf
-	// cut counts the cuts, so that a leaf that was touched since the last one
-	// is known without a look-up.
+	// cut counts checkpoint cuts, so that touch can tell without a map lookup whether a leaf is
+	// already dirty.
 	cut uint32
 }
 
@@ -79,8 +79,8 @@ type key struct {
 type leaf struct {
 	used    uint64 // bit i: slots[i] is taken
 	number  uint32
-	touched uint32         // the cut since which it is marked as changed
-	due     record.LogTime // when to look for expired ones: a lower bound, since producers speak again
+	touched uint32         // the cut in which it was last marked dirty
+	due     record.LogTime // lower bound of its producers' expiry times
 
 	deadline.Place // in Table.due
 
@@ -91,11 +91,11 @@ type leaf struct {
 type producer struct {
 	key
 	epoch int16
-	count uint8 // how many of the arrays' places are in use, at least 1
-	head  uint8 // the place of the newest batch
-	// What is remembered of the last batches.
+	count uint8 // array entries in use, at least 1
+	head  uint8 // index of the newest batch
+	// Sequence numbers of the most recent batches.
 	first, last [batches]int32
-	coordinator int32 // of the last marker, -1 if there was none
+	coordinator int32 // coordinator epoch of the last marker, or -1
 	base        [batches]record.Offset
 	time        [batches]record.LogTime
 }
@@ -110,9 +110,9 @@ func New() *Table {
 // Len returns the number of (partition, producer) pairs that are remembered.
 func (t *Table) Len() int { return len(t.index) }
 
-// Check judges a batch and changes nothing: a duplicate, a batch to append, or
-// ErrOutOfOrder or ErrFenced. A producer that is unknown in the partition may
-// begin with any sequence.
+// Check reports whether a batch is a duplicate or may be appended, or fails with ErrOutOfOrder
+// or ErrFenced. It changes nothing. A producer that is unknown in the partition may start with
+// any sequence.
 func (t *Table) Check(b *Batch) (Outcome, error) {
 	slot, ok := t.index[key{b.Partition, b.Producer}]
 	if !ok {
@@ -147,9 +147,8 @@ func follows(last, next int32) bool {
 	return next == last+1
 }
 
-// Record remembers that a batch was appended at base. The verdict must be what
-// Check said of it, with nothing recorded in between. It allocates nothing for
-// a producer that is known.
+// Record remembers that a batch was appended at base. v must be the result of Check for that
+// batch, with no other batch recorded in between. It allocates nothing for a known producer.
 func (t *Table) Record(now record.LogTime, b *Batch, v Outcome, base record.Offset) {
 	p := v.producer
 	if p == nil {
@@ -163,10 +162,10 @@ func (t *Table) Record(now record.LogTime, b *Batch, v Outcome, base record.Offs
 	p.record(b.First, b.Last, base, now)
 }
 
-// Fence shuts out the epochs of a producer below the given one: the marker of a
-// transaction does so. A batch of this epoch then begins with sequence 0. If the
-// producer is known under this epoch or a later one, only coordinator is taken
-// in: the epoch, 0 or more, of the coordinator that wrote the marker.
+// Fence applies a transaction marker: it fences the producer's epochs below the given one, and
+// the next batch of this epoch must start at sequence 0. coordinator is the epoch, 0 or more,
+// of the coordinator that wrote the marker. If the producer already has this epoch or a later
+// one, only coordinator is recorded.
 func (t *Table) Fence(now record.LogTime, partition record.PartitionID, id int64, epoch int16, coordinator int32) {
 	slot, ok := t.index[key{partition, id}]
 	var p *producer
@@ -187,8 +186,8 @@ func (t *Table) Fence(now record.LogTime, partition record.PartitionID, id int64
 	p.record(beforeFirst, beforeFirst, 0, now)
 }
 
-// beforeFirst is the sequence that 0 follows: that of the batch which stands for
-// a marker.
+// beforeFirst is the sequence before 0. It is recorded for the placeholder batch that
+// represents a marker.
 const beforeFirst = -1
 
 // noEpoch is below every epoch.

@@ -17,14 +17,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// failer is a test of the testing package or of rapid.
+// failer is implemented by *testing.T and *rapid.T.
 type failer interface {
 	Helper()
 	Fatal(...any)
 	Fatalf(string, ...any)
 }
 
-// A dump is every page that a table has, by number.
+// dump returns all pages of a table, by number.
 func dump(t *Table) map[uint32]string {
 	d := map[uint32]string{}
 	for n := range t.leaves {
@@ -51,7 +51,7 @@ func restored(t failer, d map[uint32]string) *Table {
 	return o
 }
 
-// list returns the producers by slot, and checks what is derived.
+// list returns the producers by slot, and checks the derived indexes.
 func list(t failer, tab *Table) (all []*producer) {
 	t.Helper()
 	leaves := 0
@@ -120,7 +120,7 @@ func (d *driver) run(c *script.Command) string {
 	return "unknown command " + c.Name
 }
 
-// send takes seq=first-last.
+// send runs the script command "send", which takes seq=first-last.
 func (d *driver) send(c *script.Command) string {
 	var b Batch
 	if _, err := fmt.Sscanf(c.Str("seq", "0-0"), "%d-%d", &b.First, &b.Last); err != nil {
@@ -157,7 +157,7 @@ func (d *driver) state() string {
 	return b.String() + "next never"
 }
 
-// The model keeps everything and judges by Kafka's words.
+// The model remembers every batch and applies Kafka's rules.
 type modelKey struct {
 	p   record.PartitionID
 	pid int64
@@ -207,7 +207,7 @@ type twin struct {
 	now   record.LogTime
 	next  record.Offset
 	disk  map[uint32]string
-	want  map[uint32]string // of the cut under way
+	want  map[uint32]string // expected pages of the current cut
 }
 
 func (w *twin) send(t *rapid.T) {
@@ -363,7 +363,7 @@ func TestFullTableForgetsTheLongestSilent(t *testing.T) {
 		v, _ := tab.Check(&b)
 		tab.Record(MaxProducers, &b, v, 0)
 	}
-	for pid := range int64(slotsPerLeaf) { // the first leaf is silent no longer
+	for pid := range int64(slotsPerLeaf) { // the first leaf's producers are active again
 		send(1, pid, 1)
 	}
 	send(2, 7, 0)
@@ -482,8 +482,8 @@ func BenchmarkCheckpoint1M(b *testing.B) {
 	b.ReportMetric(float64(bytes)/1000, "page-B/batch")
 }
 
-// TestMarkersAreRemembered: a marker says which coordinator wrote it, whether or
-// not it shuts anybody out, and a checkpoint keeps that.
+// A marker records its coordinator's epoch, whether or not it fences a producer, and
+// checkpoints preserve that epoch.
 func TestMarkersAreRemembered(t *testing.T) {
 	s := New()
 	b := Batch{Partition: 1, Producer: 7, Epoch: 3, First: 0, Last: 4}
@@ -512,7 +512,7 @@ func TestMarkersAreRemembered(t *testing.T) {
 	}
 }
 
-// TestPagesOfVersion1: they lack the coordinators, and are read all the same.
+// Version 1 pages, which lack coordinator epochs, are still readable.
 func TestPagesOfVersion1(t *testing.T) {
 	page, err := hex.DecodeString("01038081e3d0fa6201d00f06020a0e0080a0abfef96210101480a0abfef962f0a204d20f0001feffffff0f022880a0abfef962")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// look returns when a producer that was seen last at that time is forgotten:
-// after 24 hours, rounded up, so that many share a tick.
+// look returns when a producer last seen at the given time expires: 24 hours later, rounded up
+// so that many producers share a tick.
 func look(seen record.LogTime) record.LogTime { return ((seen+ExpiryMs)/lookMs + 1) * lookMs }
 
 // NextDeadline returns the log time at which Tick has work to do, and false if
@@ -21,9 +21,8 @@ func (t *Table) NextDeadline() (record.LogTime, bool) {
 	return max(t.later, t.due.First().due), true
 }
 
-// Tick forgets producers that have been silent for 24 hours, of a bounded
-// number of leaves at a time (NextDeadline stays in the past while there are
-// more). With hold it forgets nothing.
+// Tick expires producers that have been idle for 24 hours. It processes a bounded number of
+// leaves; NextDeadline stays in the past while more remain. If hold is set, nothing expires.
 func (t *Table) Tick(now record.LogTime, hold bool) {
 	if hold {
 		t.later = now + lookMs
@@ -62,8 +61,8 @@ func (t *Table) forget(l *leaf, limit record.LogTime) {
 	}
 }
 
-// forgetOldest makes room in a full table: it forgets those that have been
-// silent longest, to the minute, in the first such leaf.
+// forgetOldest makes room in a full table. It evicts the longest-idle producers, to the minute,
+// from the first leaf that has any.
 func (t *Table) forgetOldest() {
 	for {
 		l := t.due.First()
@@ -76,8 +75,8 @@ func (t *Table) forgetOldest() {
 	t.forget(l, l.due-ExpiryMs)
 }
 
-// Before orders leaves by when they are due, then by number, so that which of
-// them a bounded tick looks at does not depend on how the queue grew.
+// Before orders leaves by deadline, then by number, so that the leaves a bounded tick visits do
+// not depend on insertion order.
 func (l *leaf) Before(o *leaf) bool {
 	return cmp.Or(cmp.Compare(l.due, o.due), cmp.Compare(l.number, o.number)) < 0
 }

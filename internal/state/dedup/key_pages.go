@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (t *Keys) Freeze() {
 	t.pages.Freeze()
 	t.cut++
@@ -46,7 +46,7 @@ func (t *Keys) encodePage(dst []byte, n uint64) ([]byte, bool) {
 	return dst, true
 }
 
-// leastTaken is the size of the shortest key on a page.
+// leastTaken is the size in bytes of the smallest encoded key entry.
 const leastTaken = 16 + 3
 
 // RestorePage takes one page of a checkpoint into an empty table, in any order. Key and
@@ -79,13 +79,13 @@ func (t *Keys) RestorePage(key, value []byte) error {
 	return nil
 }
 
-// restoring is a block that was restored, before all are there.
+// restoring holds a restored block until all pages have been read.
 type restoring struct {
 	number uint64
 	block  *block
 }
 
-// Restored ends a restore and rebuilds what is derived.
+// Restored completes a restore and rebuilds the indexes.
 func (t *Keys) Restored() error {
 	slices.SortFunc(t.restoring, func(a, b restoring) int { return cmp.Compare(a.number, b.number) })
 	for i, x := range t.restoring {

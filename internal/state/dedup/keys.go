@@ -8,8 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Key names a batch that a partition takes once. Its bytes look random: whoever has
-// something longer, or chosen by somebody, takes its hash. The zero key names nothing.
+// Key is a deduplication key: a partition appends only the first batch with a given key. Its
+// bytes must look random, so callers hash longer or client-chosen ids. The zero value means no
+// key.
 type Key [16]byte
 
 // First is the first batch that had a key.
@@ -18,26 +19,27 @@ type First struct {
 	Time record.LogTime // at which it was appended
 }
 
-// Keys is which keys the partitions of a shard have taken in the last KeyWindowMs of log
-// time, whatever has become of their records since.
+// Keys holds the deduplication keys that a shard's partitions have seen in the last KeyWindowMs
+// of log time, even if their records have been deleted since.
 //
-// The keys lie in blocks in the order of their arrival, which is also that of their
-// end: so a block, which is a page of the checkpoint, is written while it is the last
-// one, and then never again. Like a Table it belongs to the loop of its shard.
+// Keys are stored in blocks in arrival order, which is also expiry order. A block is a
+// checkpoint page, and only the last block ever changes. Like a Table, Keys belongs to its
+// shard's loop.
 type Keys struct {
-	// index has the newest place of every fingerprint, as the low half of its number.
-	// Each place knows the one before it.
+	// index maps a fingerprint to the low 32 bits of its newest entry's position. Each entry
+	// links to the previous one with that fingerprint.
 	index map[uint32]uint32
 	// blocks have consecutive numbers from first on.
 	blocks []*block
 	first  uint64
-	// forgotten is the place, for some partitions, below which their keys count no more.
+	// forgotten holds, per partition, the position below which its keys are invalid; see
+	// Forget.
 	forgotten map[record.PartitionID]uint64
 	later     record.LogTime // see Table
 
 	pages *page.Set[uint64] // by number of the block
 	cut   uint32
-	// restoring are the blocks of a restore under way.
+	// restoring holds the blocks read so far during a restore.
 	restoring []restoring
 }
 
@@ -45,19 +47,19 @@ type Keys struct {
 type block struct {
 	began   record.LogTime // of the first key
 	used    int
-	touched uint32 // the cut since which it is marked as changed
+	touched uint32 // the cut in which it was last marked dirty
 	taken   [keysPerBlock]taken
 }
 
-// taken is a key that a partition has taken. The zero key says that the partition has
-// forgotten those before.
+// taken is a key that a partition has seen. An entry with the zero key invalidates the
+// partition's earlier keys.
 type taken struct {
 	key       Key
 	partition record.PartitionID
 	base      record.Offset
 	after     uint32 // ms since the block began
-	// back is how many places before this one the last one with its fingerprint is, 0 if
-	// there was none.
+	// back is the distance to the previous entry with the same fingerprint, or 0 if there is
+	// none.
 	back uint32
 }
 
@@ -68,7 +70,7 @@ func NewKeys() *Keys {
 	return t
 }
 
-// Len returns how many keys are remembered, to within those whose time has passed.
+// Len returns the number of stored keys, which may include expired ones.
 func (t *Keys) Len() int {
 	if len(t.blocks) == 0 {
 		return 0
@@ -76,8 +78,8 @@ func (t *Keys) Len() int {
 	return (len(t.blocks)-1)*keysPerBlock + t.blocks[len(t.blocks)-1].used
 }
 
-// Find returns the batch of a key that the partition has taken less than KeyWindowMs ago,
-// and false if there is none.
+// Find returns the batch that the partition appended with this key less than KeyWindowMs ago,
+// or false.
 func (t *Keys) Find(now record.LogTime, partition record.PartitionID, key Key) (First, bool) {
 	low, ok := t.index[fingerprint(partition, key)]
 	if !ok {
@@ -100,13 +102,13 @@ func (t *Keys) Find(now record.LogTime, partition record.PartitionID, key Key) (
 	return First{}, false
 }
 
-// Add remembers that a partition has taken the batch of a key, which Find has not
-// found, at base.
+// Add records that a partition appended the key's batch at base. Find must not have found the
+// key.
 func (t *Keys) Add(now record.LogTime, partition record.PartitionID, key Key, base record.Offset) {
 	t.add(now, taken{key: key, partition: partition, base: base})
 }
 
-// Forget lets a partition take all keys anew.
+// Forget invalidates all keys of a partition, so that they can be used again.
 func (t *Keys) Forget(now record.LogTime, partition record.PartitionID) {
 	if t.Len() > 0 {
 		t.add(now, taken{partition: partition})
@@ -131,7 +133,7 @@ func (t *Keys) add(now record.LogTime, k taken) {
 	t.link(number*keysPerBlock+uint64(b.used-1), &b.taken[b.used-1])
 }
 
-// link puts the newest key into what is derived.
+// link adds the newest key to the indexes.
 func (t *Keys) link(place uint64, k *taken) {
 	if k.key == (Key{}) {
 		t.forgotten[k.partition] = place
@@ -145,7 +147,7 @@ func (t *Keys) link(place uint64, k *taken) {
 	t.index[f] = uint32(place)
 }
 
-// whole returns the number of a place of which the low half is known.
+// whole reconstructs a position from its low 32 bits.
 func (t *Keys) whole(low uint32) uint64 {
 	next := (t.first + uint64(len(t.blocks))) * keysPerBlock
 	return next - uint64(uint32(next)-low)
@@ -156,13 +158,12 @@ func (t *Keys) at(place uint64) (*block, *taken) {
 	return b, &b.taken[place%keysPerBlock]
 }
 
-// fingerprint is what a key is looked up by.
+// fingerprint returns the 32-bit hash under which a key is indexed.
 func fingerprint(partition record.PartitionID, key Key) uint32 {
 	return binary.LittleEndian.Uint32(key[:]) ^ uint32(partition)*0x9E3779B1
 }
 
-// end returns when the last key of a block has had its time, rounded up, so that blocks
-// share a tick.
+// end returns when the block's last key expires, rounded up so that blocks share a tick.
 func (b *block) end() record.LogTime {
 	last := b.began + record.LogTime(b.taken[b.used-1].after)
 	return ((last+KeyWindowMs)/onceLookMs + 1) * onceLookMs
@@ -177,8 +178,7 @@ func (t *Keys) NextDeadline() (record.LogTime, bool) {
 	return max(t.later, t.blocks[0].end()), true
 }
 
-// Tick frees the memory of keys that have had their time, of a bounded number at a time.
-// With hold it does nothing.
+// Tick frees a bounded number of blocks of expired keys. If hold is set, it frees nothing.
 func (t *Keys) Tick(now record.LogTime, hold bool) {
 	if hold {
 		t.later = now + onceLookMs

@@ -49,7 +49,7 @@ type onceTwin struct {
 	now   record.LogTime
 	next  record.Offset
 	disk  map[uint64]string
-	want  map[uint64]string // of the cut under way
+	want  map[uint64]string // expected pages of the current cut
 }
 
 // send sends many batches, some with the fingerprint of others.
@@ -57,7 +57,7 @@ func (w *onceTwin) send(t *rapid.T) {
 	for range rapid.IntRange(1, keysPerBlock).Draw(t, "batches") {
 		n := rapid.IntRange(1, 3*keysPerBlock).Draw(t, "key")
 		id := onceID{partition: record.PartitionID(n%2 + 1)}
-		binary.LittleEndian.PutUint32(id.key[:], uint32(n%50)) // of which the fingerprint is made
+		binary.LittleEndian.PutUint32(id.key[:], uint32(n%50)) // the bytes that form the fingerprint
 		binary.LittleEndian.PutUint32(id.key[4:], uint32(n))
 		first, known := w.model[id]
 		known = known && w.now-first.Time < KeyWindowMs
@@ -134,7 +134,7 @@ func TestOnceAgainstModel(t *testing.T) {
 	})
 }
 
-// TestOncePlacesPassTheirLowHalf: the index keeps 32 bits of a place.
+// Lookups still work after positions overflow the 32 bits that the index stores.
 func TestOncePlacesPassTheirLowHalf(t *testing.T) {
 	o := NewKeys()
 	o.first = 1<<32/keysPerBlock - 1

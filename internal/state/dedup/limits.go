@@ -7,32 +7,29 @@ const (
 	// ExpiryMs is how long a silent producer is remembered, in ms
 	// (producer.id.expiration.ms).
 	ExpiryMs = 24 * 60 * 60 * 1000
-	// lookMs is how finely expiry is judged, in ms, so that many producers
-	// share a tick.
+	// lookMs is the granularity of producer expiry, in ms, so that many producers share a tick.
 	lookMs = 60_000
-	// leavesPerTick is how many leaves one tick looks at before it leaves the
-	// rest to the next.
+	// leavesPerTick is the most leaves that one tick processes.
 	leavesPerTick = 64
-	// MaxProducers bounds the (partition, producer) pairs of a shard. Beyond
-	// it, those that have been silent longest are forgotten early. It takes
-	// some 200 MB.
+	// MaxProducers bounds the (partition, producer) pairs of a shard, at about 200 MB. Beyond
+	// it, the longest-idle producers are evicted.
 	MaxProducers = 1 << 20
-	// slotsPerLeaf is the number of producers in a page of the checkpoint: the
-	// bits of a word, few enough that a lone busy producer rewrites little.
+	// slotsPerLeaf is the number of producers in a checkpoint page. It matches a 64-bit mask,
+	// and is small enough that one busy producer rewrites little.
 	slotsPerLeaf = 64
-	// pageVersion begins the value of every checkpoint page; firstVersion is the
-	// first that is read. Version 1 has no epochs of coordinators.
+	// pageVersion is the first byte of every checkpoint page, and firstVersion the oldest
+	// readable version. Version 1 has no coordinator epochs.
 	pageVersion  = 2
 	firstVersion = 1
 
-	// KeyWindowMs is for how long a key of Once keeps others out, in ms.
+	// KeyWindowMs is how long a deduplication key suppresses duplicates, in ms.
 	KeyWindowMs = 5 * 60 * 1000
-	// onceLookMs is how finely it is judged when the memory of keys is freed, in ms.
+	// onceLookMs is the granularity at which expired keys are freed, in ms.
 	onceLookMs = 10_000
-	// keysPerBlock is the number of keys in a page of Once, some 3 KB.
+	// keysPerBlock is the number of keys in a page of Keys, about 3 KB.
 	keysPerBlock = 128
-	// maxBlock is beyond the number of every page.
+	// maxBlock is an exclusive upper bound of block numbers.
 	maxBlock = 1 << 50
-	// oncePageVersion begins the value of every page of Once.
+	// oncePageVersion is the first byte of every page of Keys.
 	oncePageVersion = 1
 )

@@ -16,7 +16,7 @@ const maxLeaves = MaxProducers / slotsPerLeaf
 // maxTime is later than any log time, and safe to add to.
 const maxTime = math.MaxInt64 / 2
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (t *Table) Freeze() {
 	t.pages.Freeze()
 	t.cut++
@@ -121,7 +121,7 @@ func (t *Table) restore(p *producer, r *codec.Reader, version byte) {
 	}
 }
 
-// Restored ends a restore and rebuilds what is derived.
+// Restored completes a restore and rebuilds the deadline queue.
 func (t *Table) Restored() error {
 	for _, l := range t.leaves {
 		if l != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Producer is what is known of a producer in a partition, for people.
+// Producer describes a producer's state in a partition, for display.
 type Producer struct {
 	ID       int64
 	Epoch    int16

@@ -11,22 +11,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Senders knows how far the commands were applied that other nodes have sent under
-// numbers, so that each is applied once and in its order, however often it was sent. A
-// node has one lane to a group; its commands are numbered from 1 on in each of its
-// lives.
+// Senders tracks the numbered commands that other nodes forward to a Raft group, so that each
+// is applied exactly once and in order, however often it is resent. Each incarnation of a node
+// numbers its commands from 1.
 type Senders struct {
 	byNode map[record.NodeID]Sender
 	pages  *page.Set[record.NodeID]
 }
 
-// Sender is where a node's stands.
+// Sender records the last command applied from one node.
 type Sender struct {
-	Incarnation uint64 // the latest that commands have come from
+	Incarnation uint64 // the node's latest known incarnation
 	Last        uint64 // the number of the latest one applied
 }
 
-// NewSenders returns lanes without commands.
+// NewSenders returns an empty Senders.
 func NewSenders() *Senders {
 	l := &Senders{byNode: map[record.NodeID]Sender{}}
 	l.pages = page.New(func(dst []byte, n record.NodeID) ([]byte, bool) {
@@ -39,9 +38,9 @@ func NewSenders() *Senders {
 // senderPageVersion begins the value of a page.
 const senderPageVersion = 1
 
-// Take reports whether a command is the next one of its lane, and counts it if it is.
-// The others are not to be applied: they were, or an earlier one is missing, or their
-// node has begun another life.
+// Take reports whether a command is the node's next one, and records it if so. Otherwise the
+// command must be skipped: it was already applied, an earlier one is missing, or it is from an
+// old incarnation.
 func (l *Senders) Take(node record.NodeID, life, number uint64) bool {
 	if next := l.Next(node, life); number != next && !(fault.On(fault.AcceptGap) && next > 0 && number > next) || number == 0 {
 		return false
@@ -51,7 +50,8 @@ func (l *Senders) Take(node record.NodeID, life, number uint64) bool {
 	return true
 }
 
-// Next returns the number of the next command of a node's life, 0 if that has ended.
+// Next returns the next command number of a node's incarnation, or 0 if that incarnation has
+// been superseded.
 func (l *Senders) Next(node record.NodeID, life uint64) uint64 {
 	switch is := l.byNode[node]; {
 	case life < is.Incarnation:
@@ -63,7 +63,7 @@ func (l *Senders) Next(node record.NodeID, life uint64) uint64 {
 	}
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (l *Senders) Freeze() { l.pages.Freeze() }
 
 // EncodePages emits pages as Table.EncodePages does. A key is a node, 8 bytes, big endian.
@@ -95,5 +95,5 @@ func (l *Senders) RestorePage(key, value []byte) error {
 	return nil
 }
 
-// Restored implements what restores a state page by page.
+// Restored completes a restore.
 func (l *Senders) Restored() error { return nil }

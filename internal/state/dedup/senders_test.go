@@ -19,9 +19,9 @@ func TestLanes(t *testing.T) {
 		{7, 1, 2, true},
 		{8, 5, 1, true}, // another node
 		{7, 1, 4, false},
-		{7, 2, 3, false}, // another life begins anew
+		{7, 2, 3, false}, // a new incarnation must start at 1
 		{7, 2, 1, true},
-		{7, 1, 3, false}, // and ends the one before
+		{7, 1, 3, false}, // the old incarnation is fenced
 		{7, 2, 0, false},
 		{7, 2, 2, true},
 	} {

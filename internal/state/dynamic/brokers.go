@@ -27,7 +27,8 @@ func brokerDefs(topics iter.Seq[*kafkaconfig.Def]) *kafkaconfig.Table {
 	return kafkaconfig.NewTable("dynamic broker", appendDefaults(defs, "groups", groupDefs.All()))
 }
 
-// appendDefaults appends the broker's settings that other settings take their defaults from.
+// appendDefaults appends the broker settings that provide the defaults of the given topic or
+// group settings.
 func appendDefaults(defs []kafkaconfig.Def, whose string, of iter.Seq[*kafkaconfig.Def]) []kafkaconfig.Def {
 	for d := range of {
 		if d.Synonym != "" {

@@ -7,8 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// groupDefs are the settings of groups, with the names and defaults of Kafka 4.3. The
-// bounds are wider than its default ones, which only a restart of its brokers moves.
+// groupDefs are the group settings, with the names and defaults of Kafka 4.3. The bounds are
+// wider than Kafka's default bounds, which in Kafka can be changed only by restarting the
+// brokers.
 var groupDefs = kafkaconfig.NewTable("group", []kafkaconfig.Def{
 	{
 		Name: "consumer.heartbeat.interval.ms", Type: kafkaconfig.Int, Default: "5000", Synonym: "group.consumer.heartbeat.interval.ms", Honoured: true,

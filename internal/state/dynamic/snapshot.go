@@ -1,11 +1,11 @@
-// Package dynamic holds the settings of brokers and groups that are changed while the
-// cluster runs (Kafka's dynamic configs). Those of topics are in the catalog.
+// Package dynamic holds the broker and group settings that can be changed at run time (Kafka's
+// dynamic configs). Topic settings are in the catalog.
 //
-// A value is looked for at the group or topic, then at the broker, then among the
-// defaults of the cluster, and last in the table. All nodes share the broker's level:
-// the replicas of a partition must agree on what it keeps.
+// A value is looked up on the group or topic, then on the broker, then in the cluster defaults,
+// and last in the built-in table. All nodes share one set of broker settings, because the
+// replicas of a partition must agree on what it retains.
 //
-// State belongs to the metadata group. What it hands out never changes.
+// State belongs to the metadata group. Its snapshots are immutable.
 package dynamic
 
 import (
@@ -24,13 +24,13 @@ type Level uint8
 const (
 	// Cluster is Kafka's default of all brokers.
 	Cluster Level = 1 + iota
-	// Broker is what was set under the id of any node.
+	// Broker holds the values set for any broker id; all nodes share them.
 	Broker
 	// Group is one group of any type.
 	Group
 )
 
-// Resource names what has settings. Only a Group has a name.
+// Resource identifies an object with settings. Only a Group has a name.
 type Resource struct {
 	Level Level
 	Name  string
@@ -43,7 +43,7 @@ func (r Resource) hash() uint64 { return immutable.Hash(r.Name) + uint64(r.Level
 type Snapshot struct {
 	brokerDefs *kafkaconfig.Table
 	values     immutable.Map[Resource, []kafkaconfig.Pair]
-	brokers    []kafkaconfig.Pair // Broker over Cluster
+	brokers    []kafkaconfig.Pair // Cluster values, overridden by Broker values
 }
 
 // Of returns what was set for a resource, sorted by name.
@@ -63,7 +63,7 @@ func (s *Snapshot) Default(d *kafkaconfig.Def) string {
 	return d.Default
 }
 
-// Defaults returns those of some settings whose defaults were changed, in their order.
+// Defaults returns, in order, the given settings whose defaults were changed.
 func (s *Snapshot) Defaults(of iter.Seq[*kafkaconfig.Def]) (changed []kafkaconfig.Pair) {
 	for d := range of {
 		if v := s.Default(d); v != d.Default {
@@ -84,8 +84,7 @@ func (s *Snapshot) Groups() (ids []string) {
 	return ids
 }
 
-// Altered returns the settings as they are after a command. Its error wraps
-// setting.ErrInvalid.
+// Altered returns the settings with a command applied. Its error wraps kafkaconfig.ErrInvalid.
 func (s *Snapshot) Altered(cmd *Alter) (*Snapshot, error) {
 	table, err := s.table(cmd.Resource)
 	if err != nil {

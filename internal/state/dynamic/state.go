@@ -57,8 +57,8 @@ type State struct {
 	pages    *page.Set[Resource]
 }
 
-// New returns a state in which nothing is set. Brokers can change the defaults of these
-// settings of topics.
+// New returns a state in which nothing is set. topics lists the topic settings whose defaults
+// can be changed at broker level.
 func New(topics iter.Seq[*kafkaconfig.Def]) *State {
 	s := &State{snapshot: &Snapshot{brokerDefs: brokerDefs(topics)}}
 	s.pages = page.New(s.encodePage)
@@ -79,7 +79,7 @@ func (s *State) Apply(cmd *Alter) error {
 	return err
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists)

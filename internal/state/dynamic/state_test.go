@@ -26,7 +26,7 @@ var steps = []struct {
 	{alter(Group, "g", kafkaconfig.Delete, "share.session.timeout.ms", ""), "[{policy a,b}] 45000"},
 }
 
-// restored writes a checkpoint to disk and returns what that holds.
+// restored writes a checkpoint to disk and returns the snapshot restored from it.
 func restored(t *testing.T, s *State, disk map[string][]byte) *Snapshot {
 	t.Helper()
 	s.Freeze()
@@ -67,7 +67,7 @@ func TestDefaultsAreValid(t *testing.T) {
 	}
 }
 
-// FuzzCommand: what is accepted comes back from a checkpoint.
+// Every accepted command survives a checkpoint and restore.
 func FuzzCommand(f *testing.F) {
 	for _, step := range steps {
 		f.Add(step.cmd.AppendTo(nil))

@@ -27,8 +27,8 @@ var assignors = map[string]func([]planned, []subscribed) [][]Partition{
 	simpleAssignor:  assignSimple,
 }
 
-// assignRange gives each subscriber of a topic one range of its partitions. Topics with
-// as many partitions and the same subscribers are divided alike, which joins rely on.
+// assignRange gives each subscriber of a topic one range of its partitions. Topics with the
+// same partition count and subscribers are divided identically, which stream joins rely on.
 func assignRange(members []planned, topics []subscribed) [][]Partition {
 	out := make([][]Partition, len(members))
 	for _, t := range topics {
@@ -49,7 +49,7 @@ func assignRange(members []planned, topics []subscribed) [][]Partition {
 // member a partition of every topic that it subscribes to.
 func assignSimple(members []planned, topics []subscribed) [][]Partition {
 	out := make([][]Partition, len(members))
-	turn := 0 // goes on from topic to topic, so that the first members do not get every remainder
+	turn := 0 // carries over between topics, so that the first members do not get every remainder
 	for _, t := range topics {
 		slots := max(len(t.members), int(t.Partitions))
 		for i := range slots {
@@ -65,9 +65,9 @@ func assignSimple(members []planned, topics []subscribed) [][]Partition {
 type pool struct {
 	members []int
 	size    int
-	held    [][]Partition // by each of members, so far
+	held    [][]Partition // current partitions, parallel to members
 	free    []Partition
-	quota   []int // how many each of members is to have
+	quota   []int // target counts, parallel to members
 }
 
 // assignUniform evens out the number of partitions and moves as few as it can. If all
@@ -100,7 +100,7 @@ func assignUniform(members []planned, topics []subscribed) [][]Partition {
 	return out
 }
 
-// makePools returns the pools, those with the least choice first.
+// makePools returns the pools, those with the fewest subscribers first.
 func makePools(members []planned, topics []subscribed) (pools []*pool) {
 	holders := map[Partition]int{}
 	for i := range members {
@@ -153,7 +153,7 @@ func (p *pool) level(load []int) bool {
 		p.quota[i] = max(level-load[m], 0)
 		load[m] += p.quota[i]
 	}
-	// The remainder goes first to those that would otherwise lose a partition.
+	// The remainder goes first to members that would otherwise lose a partition.
 	left := p.size
 	for _, n := range p.quota {
 		left -= n

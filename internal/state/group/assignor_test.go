@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// fixedCatalog is partition counts by the names t1 to t9.
+// fixedCatalog maps the topic names t1 to t9 to partition counts.
 type fixedCatalog map[string]int32
 
 func (c fixedCatalog) Topic(name string) Topic {
@@ -70,7 +70,7 @@ func TestAssignors(t *testing.T) {
 // fault says what is wrong with the assignment of one topic.
 func (p *Plan) fault(assignor string, t Topic) string {
 	var all []Partition
-	var counts, loads []int // of the subscribers: in this topic, and in all
+	var counts, loads []int // partitions per subscriber: in this topic, and in total
 	heaviest := 0
 	for i := range p.members {
 		m := &p.members[i]

@@ -58,8 +58,8 @@ func (c Cause) String() string {
 	return fmt.Sprintf("member %s (%s) %s", c.Member, c.ClientHost, reasons[c.Reason].text)
 }
 
-// blame records the cause of the rebalance that is about to begin. What happens while
-// the members of a classic group are joining begins no other.
+// blame records the cause of the rebalance that is about to start. Events during a classic
+// group's join phase start no new rebalance and are not recorded.
 func (g *group) blame(now record.LogTime, r Reason, m *member) {
 	if g.phase != PreparingRebalance {
 		g.cause = Cause{Reason: r, Member: cmp.Or(m.instance, m.id), ClientHost: m.clientHost, At: now}

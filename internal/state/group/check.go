@@ -1,9 +1,9 @@
 package group
 
-// Check judges a command against the limits that do not depend on the state. The
-// proposer calls it; what the log holds has passed it. ErrTooLarge,
-// ErrInvalidGroup, ErrInvalidSession, ErrInconsistentProtocol (a protocol without
-// a name), ErrInvalidHeartbeat, ErrUnknownAssignor, ErrInvalidPattern.
+// Check validates a command against the limits that do not depend on the state. The proposer
+// calls it, so every logged command has passed it. Errors: ErrTooLarge, ErrInvalidGroup,
+// ErrInvalidSession, ErrInconsistentProtocol (a protocol without a name), ErrInvalidHeartbeat,
+// ErrUnknownAssignor, ErrInvalidPattern.
 func Check(c Command) error {
 	switch c := c.(type) {
 	case *Join:
@@ -119,8 +119,8 @@ func (c *Sync) check() error {
 	return nil
 }
 
-// An empty group id is an old way of consumers without a group; offsets may be
-// committed under it.
+// check accepts an empty group id, under which old consumers without a group commit their
+// offsets.
 func (c *Commit) check() error {
 	if tooLong(c.Group, c.Member, c.Instance) {
 		return ErrTooLarge

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// A command that Check passes and Decode refuses would end every replica that
-// applies it.
+// A command that Check accepts and Decode rejects would stop every replica that applies it.
 func TestCheckRefusesWhatDecodeWould(t *testing.T) {
 	long := strings.Repeat("x", MaxName+1)
 	big := make([]byte, MaxMetadata+1)

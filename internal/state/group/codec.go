@@ -7,16 +7,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// reader reads the encodings of commands and pages; docs/format/group.md draws
-// them.
+// reader decodes commands and pages; see docs/format/group.md.
 type reader struct{ codec.Reader }
 
 func newReader(b []byte) *reader { return &reader{codec.NewReader(b)} }
 
-// name reads a string that Check has seen.
+// name reads a string of at most MaxName bytes, as enforced by Check.
 func (r *reader) name() string { return r.String(MaxName) }
 
-// blob reads bytes of at most so many, copied; nil if there are none.
+// blob reads and copies at most the given number of bytes. It returns nil for an empty value.
 func (r *reader) blob(most int) []byte { return append([]byte(nil), r.Bytes(most)...) }
 
 func (r *reader) int32() int32 { return int32(r.Varint(math.MinInt32, math.MaxInt32)) }

@@ -12,12 +12,11 @@ type Command interface {
 	AppendTo(dst []byte) []byte
 }
 
-// Join asks to be a member, or to stay one through the coming rebalance. It is
-// answered with a JoinReply.
+// Join adds a member to a group, or rejoins it during a rebalance. The answer is a JoinReply.
 type Join struct {
 	Group string
-	// Member is the id of the member; with New, the one that the proposer has
-	// made up for a client that has none yet. It must never have been used.
+	// Member is the member id. With New, it is an id that the proposer generated for a client
+	// without one, and must never have been used.
 	Member string
 	New    bool
 	// Instance is the static member's instance id (KIP-345), "" for a dynamic
@@ -33,11 +32,10 @@ type Join struct {
 	// SessionTimeout and RebalanceTimeout are in milliseconds.
 	SessionTimeout, RebalanceTimeout int32
 	ProtocolType                     string
-	// Protocols are those that the member can follow, the best first.
+	// Protocols are the assignment protocols that the member supports, in order of preference.
 	Protocols []Protocol
-	// Partitions is how many there are to share in the topics that the member
-	// subscribes to, 0 if that is not known. An empty group does not wait for
-	// more members than that.
+	// Partitions is the total partition count of the member's subscribed topics, or 0 if
+	// unknown. An empty group does not wait for more members than that.
 	Partitions int32
 }
 
@@ -47,8 +45,8 @@ type Protocol struct {
 	Metadata []byte
 }
 
-// Sync asks for the member's assignment, and from the leader it brings those of
-// all. It is answered with a SyncReply.
+// Sync requests the member's assignment. The group leader's Sync also carries the assignments
+// of all members. The answer is a SyncReply.
 type Sync struct {
 	Group, Member, Instance string
 	Generation              int32
@@ -69,15 +67,17 @@ type Leave struct {
 	Members []Leaver
 }
 
-// Leaver names a member by its id, its instance id or both. With an instance id
-// alone, whoever holds it leaves (an administrator's removal).
+// Leaver identifies a member by member id, instance id or both. An instance id alone removes
+// the member that currently holds it (removal by an administrator).
 type Leaver struct{ Member, Instance string }
 
-// Expire takes out a member whose session is over, unless its Seen has moved on.
+// Expire removes a member whose session has timed out, unless its Session.Seen has changed
+// since.
 type Expire struct {
 	Group, Member string
 	Seen          uint64
-	// Overdue says that it is its rebalance timeout that has passed; see Session.RebalanceTimeout.
+	// Overdue means that the rebalance timeout expired, not the session; see
+	// Session.RebalanceTimeout.
 	Overdue bool
 }
 
@@ -87,15 +87,14 @@ type Commit struct {
 	// Generation is the member's epoch in a Consumer group. It is negative for a commit
 	// from outside the group's membership, which only an empty group takes.
 	Generation int32
-	// Retention is the time to keep the offsets in ms, negative for that of
-	// the settings (OffsetCommit before v5 can ask for its own).
+	// Retention is how long to keep the offsets, in ms, or negative to use Settings.Retention.
+	// Only OffsetCommit before v5 can set it.
 	Retention int64
 	Topics    []CommitTopic
 }
 
-// CommitTopic is the part of a Commit that is about one topic.
-// The name is only ever compared with what members subscribe to, which they do
-// by name.
+// CommitTopic is one topic's part of a Commit. Name is used only to compare with subscriptions,
+// which list topics by name.
 type CommitTopic struct {
 	Topic      record.TopicID
 	Name       string
@@ -140,7 +139,7 @@ type Settings struct {
 	// InitialDelay is how long an empty group waits for more members after the
 	// first, in ms (group.initial.rebalance.delay.ms).
 	InitialDelay int32
-	// MaxSize is the number of members that a group takes (group.max.size).
+	// MaxSize is the most members that a group may have (group.max.size).
 	MaxSize int32
 	// Retention is how long offsets are kept once the group is empty, in ms
 	// (offsets.retention.minutes).

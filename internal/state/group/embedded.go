@@ -8,7 +8,7 @@ import (
 // Consumers of the classic protocol embed subscriptions and assignments in their joins
 // and syncs, in Kafka's ConsumerProtocol. Later versions only add fields at the end.
 
-// embedded reads that protocol. After a fault it returns zeros.
+// embedded decodes Kafka's ConsumerProtocol. After an error it returns zero values.
 type embedded struct {
 	b   []byte
 	bad bool
@@ -62,11 +62,11 @@ func (e *embedded) partitions() (all []TopicPartitions) {
 	return all
 }
 
-// classicSubscription is what a classic consumer says of itself when it joins.
+// classicSubscription is the subscription that a classic consumer sends when it joins.
 type classicSubscription struct {
 	topics     []string
-	owned      []TopicPartitions // what it goes on reading meanwhile (KIP-429)
-	generation int32             // in which it got them
+	owned      []TopicPartitions // partitions it keeps reading during the rebalance (KIP-429)
+	generation int32             // in which owned was assigned
 	rack       string
 }
 
@@ -88,7 +88,8 @@ func readSubscription(b []byte) (s classicSubscription, ok bool) {
 	return s, !e.bad
 }
 
-// stockAssignors come with clients. Some put user data into assignments, and do without.
+// stockAssignors are the assignors built into clients. Some put user data into assignments, but
+// all work without it.
 var stockAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
 // readAssignment fails on the user data of a custom assignor, which the server cannot

@@ -2,8 +2,7 @@ package group
 
 import "errors"
 
-// What a command or a question can answer. Kafka's name of the code is in
-// capitals.
+// Errors of commands and queries, each with its Kafka error code in capitals.
 var (
 	// ErrUnknownMember: UNKNOWN_MEMBER_ID. The group or the member does not
 	// exist (any more): join again without an id.

@@ -4,14 +4,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// expiryRule returns the function that tells when an offset of the group
-// expires, as things are (KIP-211):
-//   - the offsets of an empty group, when the retention has passed since it
-//     became empty;
-//   - those of a group that never had members, when it has passed since the
-//     commit;
-//   - those of a stable group of consumers, likewise, if nobody is subscribed to
-//     the topic.
+// expiryRule returns a function that computes an offset's expiry time in the group's current
+// state (KIP-211):
+//   - in an empty group, the retention starts when the group became empty;
+//   - in a group that never had members, it starts at the commit;
+//   - in a stable consumer group, it starts at the commit if no member
+//     subscribes to the topic.
 //
 // It returns nil if nothing expires.
 func (g *group) expiryRule(retention int64) func(*offset) record.LogTime {
@@ -38,11 +36,11 @@ func (g *group) expiryRule(retention int64) func(*offset) record.LogTime {
 	return nil
 }
 
-// nextExpiry returns when the first of the group's offsets, or the group
-// itself, expires as things are.
+// nextExpiry returns when the group's first offset, or the group itself, expires in the current
+// state.
 func (g *group) nextExpiry(retention int64) record.LogTime {
 	if len(g.topics) == 0 {
-		if g.phase == Empty && g.kind != Share { // whose progress is kept in its partitions
+		if g.phase == Empty && g.kind != Share { // a share group's progress is stored in its partitions
 			return g.since + idleGroup
 		}
 		return never

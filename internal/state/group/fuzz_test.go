@@ -70,7 +70,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestDecodeSharesNothing: what is decoded outlives the entry's bytes.
+// A decoded command does not alias the log entry's bytes.
 func TestDecodeSharesNothing(t *testing.T) {
 	for _, c := range samples() {
 		b := c.AppendTo(nil)
@@ -87,8 +87,7 @@ func TestDecodeSharesNothing(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what can be decoded can be encoded, and carried out if the
-// proposer would have let it pass.
+// Every decodable command can be encoded again, and can be applied if it passes Check.
 func FuzzDecode(f *testing.F) {
 	for _, c := range samples() {
 		f.Add(c.AppendTo(nil))
@@ -122,8 +121,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzPages loads checkpoints that nobody wrote, and goes on from those that
-// are accepted.
+// FuzzPages loads mutated checkpoints, and keeps using the state if they are accepted.
 func FuzzPages(f *testing.F) {
 	for _, script := range [][]string{
 		{"join g a new", "join g b new instance=B", "join g a", "sync g a 2 give=b:x", "commit g member=a generation=2 t1/0=5:x"},
@@ -170,7 +168,7 @@ func joinPages(disk map[string][]byte) []byte {
 	return b
 }
 
-// FuzzSubscription: the clients' bytes name no more topics than they can hold.
+// Decoding a subscription never yields more topics than its bytes can hold.
 func FuzzSubscription(f *testing.F) {
 	f.Add([]byte{0, 3, 0, 0, 0, 1, 0, 1, 't', 0xff, 0xff, 0xff, 0xff})
 	f.Add([]byte{0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0})

@@ -8,15 +8,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Type is the protocol of a group. All types share one namespace of ids. Its numbers are
-// stored, and those of Classic and Consumer are Kafka's for the types of members.
+// Type is a group's protocol. All types share one namespace of ids. The numbers are stored;
+// those of Classic and Consumer match Kafka's member types.
 type Type uint8
 
 // The types of groups.
 const (
-	// Classic: the members' leader assigns, and all stop while it does.
+	// Classic: the group leader assigns partitions, and all members pause meanwhile.
 	Classic Type = iota
-	// Consumer: the server assigns, and each member follows by itself (KIP-848).
+	// Consumer: the server assigns partitions, and each member reconciles independently
+	// (KIP-848).
 	Consumer
 	// Share: as Consumer, but members may have partitions in common, and there are no
 	// committed offsets (KIP-932).
@@ -57,7 +58,7 @@ func (p Phase) String() string {
 	return "Unknown"
 }
 
-// group is one group. What a page holds of it is said in page.go.
+// group is one group. See page.go for its checkpoint encoding.
 type group struct {
 	id           string
 	phase        Phase
@@ -69,13 +70,13 @@ type group struct {
 	protocolType string  // "" for a group that has only ever had offsets
 	protocol     string  // of the present generation
 	leader       string  // a member's id, "" if there are no members
-	seen         uint64  // the last number given out as a member's seen or order
+	seen         uint64  // counter for member.seen and member.order
 
-	// deadline is when the present step of a rebalance is over (joining, or
-	// syncing, which may reach into Stable), never if there is none.
+	// deadline ends the current rebalance step (joining, or syncing, which may extend into
+	// Stable). It is never if there is no such step.
 	deadline record.LogTime
-	// initial: the rebalance began in an Empty group. It then ends by its
-	// deadline alone, which may move by up to left ms as long as members come.
+	// initial means that the rebalance started in an Empty group. It then ends only at its
+	// deadline, which is extended by up to left ms while new members keep arriving.
 	initial bool
 	left    int64
 	arrived bool
@@ -89,12 +90,12 @@ type group struct {
 	pages  []*offsetPage
 	txns   map[int64]*txn // by producer
 	room   int            // no page below this one has room
-	// expires is when offsets, or the group itself, are to be looked at for
-	// expiry; review asks to find that out anew.
+	// expires is when to check the offsets, or the group itself, for expiry. review requests
+	// that it be recomputed.
 	expires record.LogTime
 	review  bool
 
-	loaded bool  // false until RestorePage has met the group's own page
+	loaded bool  // false until RestorePage has read the group's own page
 	timer  timer // in State.timers
 	expiry timer // in State.expiries
 }
@@ -115,7 +116,7 @@ type member struct {
 	assignment                         []byte
 	order                              uint64 // its place in group.members
 	seen                               uint64
-	fresh                              bool // was in no generation yet
+	fresh                              bool // not yet part of any generation
 	joined                             bool // waits for the rebalance to end
 	synced                             bool // has asked for its assignment in this generation
 	progress
@@ -139,7 +140,7 @@ func (g *group) next() uint64 {
 	return g.seen
 }
 
-// check judges whether a request comes from a member.
+// check verifies that a request comes from a current member.
 func (g *group) check(id, instance string) error {
 	if instance != "" {
 		switch holder := g.static[instance]; {
@@ -155,7 +156,7 @@ func (g *group) check(id, instance string) error {
 	return nil
 }
 
-// supports judges whether a member with these protocols fits in.
+// supports reports whether a member with these protocols is compatible with the group.
 func (g *group) supports(protocolType string, protocols []Protocol) bool {
 	if protocolType == "" || len(protocols) == 0 {
 		return false
@@ -167,13 +168,13 @@ func (g *group) supports(protocolType string, protocols []Protocol) bool {
 		slices.ContainsFunc(protocols, func(p Protocol) bool { return g.common(p.Name) })
 }
 
-// common reports whether every classic member follows the protocol.
+// common reports whether every classic member supports the protocol.
 func (g *group) common(protocol string) bool {
 	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.classic() && !m.follows(protocol) })
 }
 
-// elect lets each member vote for the first of its protocols that all follow.
-// A tie goes to what the leader likes better.
+// elect chooses the group's protocol. Each member votes for its first protocol that all members
+// support, and the leader's preference breaks ties.
 func (g *group) elect() string {
 	followers := map[string]int{}
 	for _, m := range g.members {
@@ -254,12 +255,12 @@ func (g *group) joinedCount() int {
 	return n
 }
 
-// complete reports whether nobody is missing from the rebalance.
+// complete reports whether all members have joined and no member id is still reserved.
 func (g *group) complete() bool {
 	return len(g.reserved) == 0 && g.joinedCount() == len(g.members)
 }
 
-// rebalanceTimeout is the longest that a member asks for, in ms.
+// rebalanceTimeout returns the longest rebalance timeout of any member, in ms.
 func (g *group) rebalanceTimeout() int64 {
 	longest := int32(0)
 	for _, m := range g.members {
@@ -291,7 +292,7 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// matches reports whether a join brings nothing new.
+// matches reports whether a join's protocols and metadata are unchanged.
 func (m *member) matches(ps []Protocol) bool {
 	return slices.EqualFunc(m.protocols, ps, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)

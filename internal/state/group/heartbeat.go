@@ -9,11 +9,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// The epochs of a Heartbeat that have a meaning of their own.
+// Special values of Heartbeat.Epoch.
 const (
 	// JoinEpoch joins the group, or joins it again without any partitions.
 	JoinEpoch = 0
-	// LeaveEpoch leaves it.
+	// LeaveEpoch leaves the group.
 	LeaveEpoch = -1
 	// AwayEpoch says that a static member stops and will be back within its session
 	// timeout. Its partitions wait for it.
@@ -25,23 +25,23 @@ const (
 type Heartbeat struct {
 	Type          Type
 	Group, Member string
-	// Epoch is the last one that the member was told, or one of the constants above.
+	// Epoch is the last epoch that the member received, or one of the constants above.
 	Epoch int32
 	// Instance, Rack, ClientID and ClientHost are taken from a join.
 	Instance, Rack       string
 	ClientID, ClientHost string
 
-	// The following are zero if they are as in the member's last heartbeat.
+	// The following fields are zero if unchanged since the member's last heartbeat.
 
 	// RebalanceTimeout is how long the member may take to give up partitions, in ms.
 	RebalanceTimeout int32
-	// Topics are the names that it subscribes to, sorted, each once.
+	// Topics are the subscribed topic names, sorted and distinct.
 	Topics []string
-	// Pattern subscribes it to the topics whose whole name matches (RE2); "" to none.
+	// Pattern subscribes to the topics whose whole name matches (RE2); "" matches none.
 	Pattern *string
-	// Assignor is the one that it prefers.
+	// Assignor is the member's preferred assignor.
 	Assignor string
-	// Owned are the partitions that it reads.
+	// Owned are the partitions that the member currently reads.
 	Owned Partitions
 
 	// Resend asks for the assignment even if that has not changed.
@@ -56,17 +56,18 @@ type HeartbeatReply struct {
 	Err    error
 	Member string
 	Epoch  int32
-	// Assigned says that Assignment is all that the member may read from now on.
-	// Otherwise it goes on as before.
+	// Assigned means that Assignment is the member's complete new assignment. Otherwise its
+	// assignment is unchanged.
 	Assigned   bool
 	Assignment []TopicPartitions
-	// Waiting says that it will get more partitions once others have given them up.
+	// Waiting means that the member will get more partitions once other members have revoked
+	// them.
 	Waiting bool
 	// Interval is when to send the next heartbeat, in ms. The leader sets it.
 	Interval int32
 }
 
-// EnsureShare makes an empty share group unless there is one. ErrWrongType, ErrNotEmpty,
+// EnsureShare creates an empty share group if none exists. Errors: ErrWrongType, ErrNotEmpty,
 // ErrTooManyGroups.
 type EnsureShare struct{ Group string }
 
@@ -127,7 +128,7 @@ func (s *State) Peek(c *Heartbeat) (r HeartbeatReply, ok bool) {
 	return g.heartbeatReply(m, c, false), true
 }
 
-// sender finds the member that has sent a heartbeat which is no join.
+// sender returns the member that sent a heartbeat other than a join.
 func (s *State) sender(c *Heartbeat) (*group, *member, error) {
 	g := s.groups[c.Group]
 	switch {
@@ -151,8 +152,9 @@ func (s *State) sender(c *Heartbeat) (*group, *member, error) {
 	}
 }
 
-// mayBeAt reports whether a member can rightly believe that it has an epoch. Answers get
-// lost, so any since the last one that it sent will do, unless it reads what is not its own.
+// mayBeAt reports whether an epoch from the member is acceptable. Responses can be lost, so any
+// epoch since the last confirmed one is accepted, unless the member reports partitions that it
+// does not own.
 func (m *member) mayBeAt(epoch int32, owned Partitions) bool {
 	if m.away || epoch > m.epoch || epoch < m.confirmed {
 		return false
@@ -216,8 +218,8 @@ func (s *State) enter(now record.LogTime, c *Heartbeat, fx *Effects) HeartbeatRe
 	return g.heartbeatReply(m, c, true)
 }
 
-// open returns, touched, the group that a member of this type can join, and makes it if
-// there is none.
+// open returns the group that a member of this type can join, creating it if needed, and marks
+// its page dirty.
 func (s *State) open(now record.LogTime, id string, t Type) (*group, error) {
 	g := s.groups[id]
 	switch {
@@ -237,7 +239,7 @@ func (g *group) wrongType() error {
 	return fmt.Errorf("%w: %.100q is a %v group", ErrWrongType, g.id, g.kind)
 }
 
-// admits judges a heartbeat that joins.
+// admits checks whether a joining heartbeat may be accepted.
 func (g *group) admits(c *Heartbeat, limit int32) error {
 	m, holder := g.byID[c.Member], g.static[c.Instance]
 	switch {
@@ -251,8 +253,8 @@ func (g *group) admits(c *Heartbeat, limit int32) error {
 	return nil
 }
 
-// proposer returns, touched, the member that joins a Consumer or Share group: the one with
-// this id, the static one that it takes the place of, or a new one.
+// proposer returns the member that joins a Consumer or Share group, and marks its page dirty:
+// the member with this id, the static member that it replaces, or a new member.
 func (s *State) proposer(g *group, id, instance string) *member {
 	s.touchMemberID(g, id)
 	m := cmp.Or(g.byID[id], g.static[instance])

@@ -6,7 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// The commands and pages of Consumer and Share groups; docs/format/group.md draws them.
+// This file encodes the commands and pages of Consumer and Share groups; see
+// docs/format/group.md.
 
 // AppendTo implements Command.
 func (c *Heartbeat) AppendTo(dst []byte) []byte {
@@ -90,7 +91,7 @@ func (g *group) loadTarget(r *reader) {
 	t.began, t.epoch, t.assignor, t.topics = r.time(), r.int32(), r.name(), newTopicIndex(r.topics())
 }
 
-// restoredTarget returns the target, whose own page may be yet to come.
+// restoredTarget returns the group's target, creating it if its page has not been restored yet.
 func (g *group) restoredTarget() *target {
 	if g.target == nil {
 		g.target = &target{owners: map[Partition]owner{}}
@@ -98,7 +99,7 @@ func (g *group) restoredTarget() *target {
 	return g.target
 }
 
-// appendProgress ends the page of a member.
+// appendProgress appends the last part of a member's page: its reconciliation state.
 func (g *group) appendProgress(dst []byte, m *member) []byte {
 	if g.kind == Classic {
 		return dst
@@ -117,14 +118,14 @@ func (g *group) appendProgress(dst []byte, m *member) []byte {
 
 func (g *group) loadProgress(m *member, r *reader) {
 	if r.Len() == 0 {
-		return // of a classic group
+		return // a classic group's page ends here
 	}
 	m.epoch, m.confirmed, m.away, m.rack = r.int32(), r.int32(), r.Bool(), r.name()
 	m.interest = interest{topics: r.names(), pattern: r.name(), assignor: r.name()}
 	m.target, m.assigned, m.revoking = r.partitions(), r.partitions(), r.partitions()
 	owners := g.restoredTarget().owners
 	if r.Len() == 0 {
-		return // of a share group
+		return // a share group's page ends here
 	}
 	for _, p := range slices.Concat(m.assigned, m.revoking) {
 		if owners[p].member != nil {

@@ -58,8 +58,8 @@ func assignVerb(h *harness, a *args) Command {
 	return h.planned
 }
 
-// applyBeat applies a heartbeat, and holds Peek against it: what that answers must have
-// the same answer when it is logged.
+// applyBeat applies a heartbeat and checks Peek: if Peek answers, the logged heartbeat must get
+// the same answer.
 func (h *harness) applyBeat(c *Heartbeat, fx *Effects) {
 	peeked, unlogged := h.s.Peek(c)
 	got := showBeat(h.s.Apply(h.now, c, fx).Heartbeat)

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// join reports the answer, or that it has to wait.
+// join applies a Join and returns its reply, or reports that the request must wait.
 func (s *State) join(now record.LogTime, c *Join, fx *Effects) (r JoinReply, waiting bool) {
 	g := s.groups[c.Group]
 	switch {
@@ -59,9 +59,8 @@ func refuse(c *Join, err error) (JoinReply, bool) {
 	return JoinReply{Err: err, Generation: -1, Member: c.Member}, false
 }
 
-// accepts judges the size of the group against the limit. While members are
-// joining, those that have joined count: if the limit was lowered, the last to
-// rejoin have to go.
+// accepts checks the group's size limit. During the join phase only members that have joined
+// are counted, so if the limit was lowered, the last members to rejoin are removed.
 func (g *group) accepts(m *member, limit int32) bool {
 	switch g.phase {
 	case Empty:
@@ -76,7 +75,7 @@ func (g *group) accepts(m *member, limit int32) bool {
 // joinNew is the join of a client that has no member id.
 func (s *State) joinNew(now record.LogTime, g *group, c *Join, fx *Effects) (JoinReply, bool) {
 	switch {
-	case g.byID[c.Member] != nil: // the proposer's promise of a new id is broken
+	case g.byID[c.Member] != nil: // the proposer reused a member id
 		return refuse(c, ErrUnknownMember)
 	case c.Instance != "" && g.static[c.Instance] != nil:
 		return s.replace(now, g, g.static[c.Instance], c, fx)
@@ -107,12 +106,12 @@ func (s *State) addMember(now record.LogTime, g *group, c *Join, fx *Effects) (J
 	g.blame(now, MemberJoined, m)
 	s.rebalance(now, g, fx)
 	if g.initial && c.Partitions > 0 && len(g.members) >= int(c.Partitions) && g.complete() {
-		s.nextGeneration(now, g, fx) // one more would get nothing
+		s.nextGeneration(now, g, fx) // another member would get no partitions
 	}
 	return JoinReply{}, true
 }
 
-// update takes over what a member says of itself.
+// update copies a member's client details, timeouts and protocols from its Join.
 func (g *group) update(m *member, c *Join) {
 	m.clientID, m.clientHost = c.ClientID, c.ClientHost
 	m.session, m.rebalance = c.SessionTimeout, max(c.RebalanceTimeout, minRebalanceTimeout)
@@ -126,12 +125,12 @@ func (s *State) rejoin(now record.LogTime, g *group, m *member, c *Join, fx *Eff
 	unchanged := m.matches(c.Protocols)
 	switch {
 	case g.phase == CompletingRebalance && unchanged:
-		// It may not have got the answer to its first join.
+		// The member may have missed the response to its first join.
 		m.seen = g.next()
 		return g.joinReply(m), false
 	case g.phase == Stable && unchanged && g.leader != m.id:
-		// A leader may have seen what its subscription does not tell, such as
-		// new partitions; a follower has nothing to say.
+		// An unchanged follower needs no rebalance. A leader does, because it may have seen
+		// changes that its subscription does not show, such as new partitions.
 		m.seen = g.next()
 		return g.joinReply(m), false
 	}
@@ -142,8 +141,8 @@ func (s *State) rejoin(now record.LogTime, g *group, m *member, c *Join, fx *Eff
 	return JoinReply{}, true
 }
 
-// reasonFor tells why a member joins again. Its metadata alone does not: that changes
-// with the partitions that it owns.
+// reasonFor returns why a member rejoins. Comparing raw metadata is not enough, because it also
+// changes with the owned partitions.
 func (m *member) reasonFor(c *Join) Reason {
 	before, _ := Subscribed(c.ProtocolType, m.protocols[0].Metadata)
 	if after, _ := Subscribed(c.ProtocolType, c.Protocols[0].Metadata); !slices.Equal(before, after) {
@@ -164,8 +163,7 @@ func (s *State) rename(g *group, m *member, id string) {
 	g.index(m)
 }
 
-// replace gives a static member a new id: its process has started anew
-// (KIP-345).
+// replace gives a static member a new member id after its process has restarted (KIP-345).
 func (s *State) replace(now record.LogTime, g *group, m *member, c *Join, fx *Effects) (JoinReply, bool) {
 	leader := g.leader
 	s.answerWaiting(g, m, ErrFencedInstance, fx)
@@ -175,9 +173,9 @@ func (s *State) replace(now record.LogTime, g *group, m *member, c *Join, fx *Ef
 	g.review = true
 	if g.phase == Stable && g.elect() == g.protocol {
 		r := g.joinReply(m)
-		// The assignment stands. A client that understands is told that it
-		// leads and must not assign; to others it must look as if it did not
-		// lead, since a stable group ignores what it would assign.
+		// The assignment is unchanged. A leader that supports SkipAssignment is asked not to
+		// assign. An older client must not learn that it leads, since a stable group would
+		// ignore its assignment.
 		r.SkipAssignment = c.CanSkip && g.leader == m.id
 		if !c.CanSkip {
 			r.Leader, r.Members = leader, nil
@@ -189,14 +187,14 @@ func (s *State) replace(now record.LogTime, g *group, m *member, c *Join, fx *Ef
 	if g.phase == PreparingRebalance {
 		s.settle(now, g, fx)
 	} else {
-		// A leader may be about to assign to the old id, so that the new one
-		// would go without.
+		// The leader may be about to assign partitions to the old id, leaving the new id
+		// without any.
 		s.prepare(now, g, fx)
 	}
 	return JoinReply{}, true
 }
 
-// joinReply tells a member of the present generation.
+// joinReply returns a member's reply for the current generation.
 func (g *group) joinReply(m *member) JoinReply {
 	r := JoinReply{
 		Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader, Member: m.id,

@@ -16,7 +16,7 @@ func (s *State) leave(now record.LogTime, c *Leave, fx *Effects) Reply {
 	if len(g.members) < before {
 		s.rebalance(now, g, fx)
 	} else if g.phase == PreparingRebalance {
-		s.settle(now, g, fx) // it may have waited for a reserved id alone
+		s.settle(now, g, fx) // the rebalance may have been waiting only for a reserved id
 	}
 	s.schedule(g)
 	return r
@@ -63,8 +63,7 @@ func (s *State) expire(now record.LogTime, c *Expire, fx *Effects) {
 	s.schedule(g)
 }
 
-// removeMember takes a member out. A request of its that waits is told to join
-// anew.
+// removeMember removes a member and fails its waiting request with ErrUnknownMember.
 func (s *State) removeMember(g *group, m *member, fx *Effects) {
 	s.answerWaiting(g, m, ErrUnknownMember, fx)
 	s.touchMember(g, m)

@@ -30,27 +30,26 @@ const (
 	// wait for its first generation; the leader then proposes Expire.
 	NewMemberTimeout = 300_000
 
-	// maxProducers is of how many producers a group remembers a transaction that
-	// has ended, and maxPending how many offsets one transaction may commit.
+	// maxProducers bounds the producers whose completed transaction a group remembers.
+	// maxPending bounds the offsets that one transaction may commit.
 	maxProducers = 1024
 	maxPending   = 1 << 16
-	// minRebalanceTimeout is the least that counts of what a member asks for, so
-	// that a rebalance without a leader does not spin.
+	// minRebalanceTimeout is the lower bound of a member's rebalance timeout, so that a
+	// rebalance without a leader does not spin.
 	minRebalanceTimeout = 1_000
 	// maxReserved is how many member ids a group keeps for clients that have
 	// yet to join with them.
 	maxReserved = 4096
 	// idleGroup is how long a group without members and offsets is kept.
 	idleGroup = 600_000
-	// expiryInterval is the least time between two looks at the offsets of a
-	// group, which may so live longer than they have to
-	// (offsets.retention.check.interval.ms).
+	// expiryInterval is the minimum time between expiry checks of a group's offsets, which may
+	// therefore outlive their retention (offsets.retention.check.interval.ms).
 	expiryInterval = 600_000
 	// maxRetention keeps sums of times in range.
 	maxRetention = 1 << 52
-	// holdPause is how long nothing expires after a tick that says so.
+	// holdPause is how long expiry is suspended after a Tick with hold set.
 	holdPause = 60_000
-	// maxTick is how many groups one Tick judges.
+	// maxTick is the most groups that one Tick processes.
 	maxTick = 1024
 
 	// pageEntries and pageBytes bound a page of offsets; a page begins no new

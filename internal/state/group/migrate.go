@@ -9,12 +9,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A live group moves between the protocols one member at a time. The first member of the
-// new protocol makes it a Consumer group. Classic members go on in it: their generation is
-// their member epoch, a join is their next step, and none of them is told that it leads.
-// When only they are left, the group is classic again.
+// A live group migrates between protocols one member at a time. The first member with the new
+// protocol converts it to a Consumer group. Classic members keep working in it: their
+// generation is their member epoch, a join advances their reconciliation, and none of them is
+// named leader. When only classic members remain, the group becomes classic again.
 
-// convert gives a group another type. The group has been touched.
+// convert changes a group's type. The caller has called touch.
 func (s *State) convert(now record.LogTime, g *group, t Type, topics []Topic) {
 	s.touchTarget(g)
 	g.kind, g.target, g.review = t, nil, true
@@ -27,14 +27,15 @@ func (s *State) convert(now record.LogTime, g *group, t Type, topics []Topic) {
 	g.target = &target{began: now, epoch: g.generation, topics: newTopicIndex(topics), owners: map[Partition]owner{}}
 }
 
-// claim is what a classic member may be reading.
+// claim lists the partitions that a classic member may be reading.
 type claim struct {
 	member *member
 	classicSubscription
-	given []TopicPartitions // by the leader, unless the member has joined since
+	given []TopicPartitions // the leader's assignment, unless the member has rejoined since
 }
 
-// claims reads those of a classic group. ErrWrongType if it is no group of plain consumers.
+// claims returns the claims of a classic group's members. It fails with ErrWrongType unless
+// they are all standard consumers.
 func (g *group) claims() ([]claim, error) {
 	all := make([]claim, len(g.members))
 	for i, m := range g.members {
@@ -72,7 +73,7 @@ func (s *State) ClassicTopics(group string) []string {
 	return claimedTopics(claims)
 }
 
-// upgrade makes a Consumer group of a classic one. Members keep what they are reading.
+// upgrade converts a classic group to a Consumer group. Members keep their partitions.
 func (s *State) upgrade(now record.LogTime, g *group, known []Topic, fx *Effects) error {
 	claims, err := g.claims()
 	if err != nil {
@@ -94,8 +95,8 @@ func (s *State) upgrade(now record.LogTime, g *group, known []Topic, fx *Effects
 	}
 	s.convert(now, g, Consumer, known)
 	g.enter(Stable, now)
-	// What the leader has assigned counts first. Then comes what cooperative members
-	// have not given up yet, the latest claim first.
+	// The leader's assignment takes precedence. Next come the partitions that cooperative
+	// members have not revoked yet, newest generation first.
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.generation, a.generation) })
 	for i := range claims {
 		c := &claims[i]
@@ -109,16 +110,16 @@ func (s *State) upgrade(now record.LogTime, g *group, known []Topic, fx *Effects
 	return nil
 }
 
-// grant adds those of some partitions that have no owner to a member's assignment and target.
+// grant adds the named partitions that have no owner to a member's assignment and target.
 func (g *group) grant(m *member, named []TopicPartitions) {
 	free, _ := g.target.topics.resolve(named).split(func(p Partition) bool { return g.target.owners[p].member == nil })
 	m.target = NewPartitions(append(free, m.assigned...))
 	g.take(m, &step{epoch: g.generation, assigned: m.target})
 }
 
-// downgrade makes a classic group of a Consumer group whose members are all classic, and
-// reports whether it did. It waits until they all have the group's epoch: a classic group
-// has one generation, and a member with another could not commit what it has read.
+// downgrade converts a Consumer group with only classic members to a classic group, and reports
+// whether it did. It waits until all members have the group's epoch: a classic group has one
+// generation, and a member with a different one could not commit its offsets.
 func (s *State) downgrade(now record.LogTime, g *group, fx *Effects) bool {
 	if len(g.members) == 0 || slices.ContainsFunc(g.members, func(m *member) bool { return !m.classic() || m.epoch != g.generation }) {
 		return false
@@ -164,9 +165,9 @@ func (s *State) joinMixed(now record.LogTime, g *group, c *Join) (JoinReply, boo
 	return JoinReply{Generation: m.epoch, ProtocolType: consumerType, Protocol: c.Protocols[0].Name, Member: m.id}, false
 }
 
-// stillOwned returns the partitions that a classic member reports, never nil. The group
-// has no names for topics that it has ceased to read, so a member that reports any such
-// topic is taken to read all that it has of them.
+// stillOwned returns the partitions that a classic member reports as owned, never nil. The
+// group no longer knows the names of unsubscribed topics, so a member that reports an unknown
+// name is assumed to still own all its partitions of such topics.
 func (g *group) stillOwned(m *member, named []TopicPartitions) Partitions {
 	topics := g.target.topics
 	owned := append(Partitions{}, topics.resolve(named)...)
@@ -177,7 +178,7 @@ func (g *group) stillOwned(m *member, named []TopicPartitions) Partitions {
 	return NewPartitions(owned)
 }
 
-// checkMixed judges the generation that a classic request names in a Consumer or Share group.
+// checkMixed validates the generation of a classic request in a Consumer or Share group.
 func (m *member) checkMixed(generation int32) error {
 	switch {
 	case !m.classic():

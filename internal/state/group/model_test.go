@@ -12,9 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestModel sends random commands to a shard's groups and holds what comes back
-// against what must be true of any history. A second state, a follower, gets the
-// same commands and is now and then made anew from a checkpoint.
+// TestModel sends random commands to a shard's groups and checks invariants on the results. A
+// follower state receives the same commands and is occasionally restored from a checkpoint.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
@@ -26,7 +25,7 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// where is a waiting request's place.
+// where identifies a waiting request.
 type where struct{ group, member string }
 
 type committed struct {
@@ -83,7 +82,7 @@ func (m *model) step() {
 		m.cutStep()
 	case n < 96:
 		m.restartFollower()
-	default: // a new leader: whoever waited has lost its connection
+	default: // a new leader: all waiting requests lose their connection
 		for w := range m.joins {
 			m.joins[w] = false
 		}
@@ -177,8 +176,7 @@ func (m *model) commitTopic() CommitTopic {
 	return t
 }
 
-// apply sends a command through its encoding to both states and judges what
-// comes back.
+// apply encodes and decodes a command, applies it to both states and checks the results.
 func (m *model) apply(c Command) {
 	encoded := c.AppendTo(nil)
 	decoded, err := Decode(encoded)
@@ -197,7 +195,7 @@ func (m *model) apply(c Command) {
 		if r.Waiting {
 			m.syncs[w] = true
 		} else if r.Sync.Err == nil && string(r.Sync.Assignment) != "" && string(r.Sync.Assignment) != "for "+c.Member {
-			// A static member that came back has what its old self was given.
+			// A restarted static member keeps its previous assignment.
 			if c.Instance == "" {
 				m.t.Fatalf("%v was given %q", w, r.Sync.Assignment)
 			}
@@ -252,7 +250,7 @@ func (m *model) tick() {
 	}
 }
 
-// effects judges the answers to those who wait.
+// effects checks the answers to waiting requests.
 func (m *model) effects(fx *Effects) {
 	leaders, generations := map[string]int{}, map[string]int32{}
 	for _, j := range fx.Joined {
@@ -292,7 +290,7 @@ func (m *model) effects(fx *Effects) {
 	}
 }
 
-// check holds the state against what must always be true.
+// check verifies the state's invariants.
 func (m *model) check() {
 	t := m.t
 	if got, want := dump(m.follower), dump(m.s); got != want {
@@ -353,7 +351,8 @@ func (m *model) checkOffsets() {
 	}
 }
 
-// forgetGone takes over what was deleted or has expired, which takes an age.
+// forgetGone removes from the model the offsets that were deleted or have expired; expiry
+// requires the given age.
 func (m *model) forgetGone(age int64) {
 	for at, c := range m.committed {
 		if _, ok := m.s.Offset(at.group, at.topic, at.partition); ok {
@@ -398,8 +397,7 @@ func (m *model) restartFollower() {
 	m.follower = load(m.t, m.disk)
 }
 
-// comeToRest lets time pass until no deadline is left that a member could wait
-// for: then nobody waits.
+// comeToRest advances time until no rebalance deadline remains. No request may be waiting then.
 func (m *model) comeToRest() {
 	for range 1000 {
 		at := m.s.timers.next()

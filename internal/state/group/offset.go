@@ -22,21 +22,21 @@ type offset struct {
 	epoch     record.Epoch
 	metadata  string
 	at        record.LogTime // of the commit
-	expires   record.LogTime // what the commit asked for, never: by the settings
+	expires   record.LogTime // expiry set by the commit, or never to use Settings
 
 	page *offsetPage
 	slot int // in page.entries
 }
 
-// offsetPage is a piece of a group's offsets that is checkpointed as a whole.
-// Which page holds an offset follows from the contents of the pages alone.
+// offsetPage is a subset of a group's offsets that forms one checkpoint page. The page chosen
+// for an offset depends only on the pages' contents.
 type offsetPage struct {
 	number  uint64
 	entries []*offset
 	bytes   int
 }
 
-// cost is about what an offset takes in its page.
+// cost returns the approximate encoded size of an offset, in bytes.
 func (o *offset) cost() int { return 32 + len(o.metadata) }
 
 func (p *offsetPage) hasRoom() bool { return len(p.entries) < pageEntries && p.bytes < pageBytes }
@@ -114,9 +114,9 @@ func (c *Commit) hasOffsets() bool {
 	return slices.ContainsFunc(c.Topics, func(t CommitTopic) bool { return len(t.Partitions) > 0 })
 }
 
-// mayCommit judges a commit. A member of the present generation may commit
-// while the others are joining (what it gives up in a cooperative rebalance is
-// committed then), but not while it waits for its assignment.
+// mayCommit checks whether a commit is allowed. A member of the current generation may commit
+// during the join phase (cooperative members commit revoked partitions then), but not while it
+// waits for its assignment.
 func (g *group) mayCommit(c *Commit) error {
 	switch {
 	case g.kind == Share:
@@ -154,7 +154,7 @@ func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires 
 		topic.parts[p.Partition] = o
 		s.place(g, o)
 	case o.page.bytes-o.cost()+fresh.cost() > pageBytes && len(o.page.entries) > 1:
-		// Its text has outgrown the page.
+		// The offset's metadata no longer fits its page.
 		s.displace(g, o)
 		*o = fresh
 		s.place(g, o)

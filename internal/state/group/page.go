@@ -292,7 +292,7 @@ func (s *State) Restored() error {
 	return nil
 }
 
-// fault names what cannot be in a group, "" if nothing.
+// fault describes an inconsistency in a restored group, or returns "".
 func (g *group) fault() string {
 	static := 0
 	for i, m := range g.members {

@@ -58,8 +58,8 @@ func TestCheckpointCostsWhatChanged(t *testing.T) {
 	}
 }
 
-// TestPagesStayBounded: texts that grow and offsets that come and go leave no
-// page above its bounds, and free room is found again.
+// Pages stay within their bounds as metadata grows and offsets are added and deleted, and freed
+// space is reused.
 func TestPagesStayBounded(t *testing.T) {
 	s, disk := New(), map[string][]byte{}
 	var fx Effects
@@ -102,8 +102,7 @@ func TestPagesStayBounded(t *testing.T) {
 	}
 }
 
-// TestRoomIsFoundAlike: a state loaded from a checkpoint puts the next offsets
-// where the state that never stopped puts them.
+// A state restored from a checkpoint puts new offsets on the same pages as the original state.
 func TestRoomIsFoundAlike(t *testing.T) {
 	s, disk := New(), map[string][]byte{}
 	var fx Effects

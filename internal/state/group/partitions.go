@@ -13,7 +13,7 @@ type Topic struct {
 	ID   record.TopicID
 	UUID [16]byte
 	Name string
-	// Partitions is how many it has; 0 if no topic has this name.
+	// Partitions is the partition count, or 0 if the topic does not exist.
 	Partitions int32
 }
 
@@ -58,7 +58,7 @@ func (ps Partitions) split(test func(Partition) bool) (passed, others Partitions
 	return passed, others
 }
 
-// byTopic returns the parts of the set that belong to one topic each.
+// byTopic splits the set into one run per topic.
 func (ps Partitions) byTopic() (runs []Partitions) {
 	start := 0
 	for i := range ps {
@@ -94,7 +94,8 @@ func newTopicIndex(list []Topic) *topicIndex {
 	return x
 }
 
-// export names the topics of a set. It leaves out those that the group no longer reads.
+// export groups a set by topic and adds the topic names. It omits topics that the group no
+// longer reads.
 func (x *topicIndex) export(ps Partitions) (out []TopicPartitions) {
 	for _, run := range ps.byTopic() {
 		t := x.byUUID[run[0].Topic]
@@ -110,8 +111,7 @@ func (x *topicIndex) export(ps Partitions) (out []TopicPartitions) {
 	return out
 }
 
-// resolve makes a set of partitions that are given by the names of their topics. It
-// leaves out those that do not exist.
+// resolve converts partitions given by topic name to a set, omitting those that do not exist.
 func (x *topicIndex) resolve(named []TopicPartitions) Partitions {
 	var list []Partition
 	for _, n := range named {

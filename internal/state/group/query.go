@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Heartbeat judges a classic heartbeat: nil, ErrRebalanceInProgress (a sign of life all
-// the same), ErrUnknownMember, ErrIllegalGeneration or ErrFencedInstance.
+// Heartbeat checks a classic heartbeat. It returns nil, ErrRebalanceInProgress (which still
+// keeps the session alive), ErrUnknownMember, ErrIllegalGeneration or ErrFencedInstance.
 func (s *State) Heartbeat(group, member, instance string, generation int32) error {
 	g := s.groups[group]
 	if g == nil {
@@ -32,25 +32,26 @@ func (s *State) Heartbeat(group, member, instance string, generation int32) erro
 	return nil
 }
 
-// Session is what the leader must know of a member to watch over it.
+// Session holds what the shard's leader needs to track a member's timeouts.
 type Session struct {
 	// Type is the protocol that the member speaks.
 	Type Type
-	// Timeout is that of a classic member, in ms. The others have that of their group.
+	// Timeout is a classic member's session timeout, in ms. Other members use their group's
+	// setting.
 	Timeout int32
-	// RebalanceTimeout, if not 0, is how long the member may take to move Seen, in ms, whatever
-	// heartbeats it sends: others wait for its partitions.
+	// RebalanceTimeout, if not 0, is the time in ms within which Seen must advance, regardless
+	// of heartbeats, because other members are waiting for this member's partitions.
 	RebalanceTimeout int32
-	// Pattern is the one that it subscribes to, "" if none.
+	// Pattern is the subscribed regular expression, or "".
 	Pattern string
-	// Seen moves with every join, sync and step of the member in the log.
+	// Seen increases with each logged join, sync or reconciliation step of the member.
 	Seen uint64
-	// New: the member has not been told its id yet, so it cannot heartbeat. It
-	// may wait for its first generation for NewMemberTimeout.
+	// New means that the member has not received its id yet, so it cannot heartbeat. It may
+	// wait up to NewMemberTimeout for its first generation.
 	New bool
 }
 
-// Session returns that of a member; false if there is no such member.
+// Session returns a member's session, or false if there is no such member.
 func (s *State) Session(group, member string) (Session, bool) {
 	g := s.groups[group]
 	if g == nil || g.byID[member] == nil {
@@ -87,7 +88,7 @@ func (s *State) Members() iter.Seq2[string, string] {
 // Offset is a committed offset.
 type Offset struct {
 	Topic     record.TopicID
-	Name      string // of the topic, as the commit had it
+	Name      string // the topic's name at commit time
 	Partition int32
 	Offset    record.Offset
 	Epoch     record.Epoch // -1 if unknown
@@ -139,7 +140,7 @@ func (s *State) Topics() []record.TopicID {
 // HasTopic reports whether any group has offsets for a topic.
 func (s *State) HasTopic(t record.TopicID) bool { return s.topics[t] > 0 }
 
-// Summary is a line of a list of groups.
+// Summary is one row in a list of groups.
 type Summary struct {
 	Group, ProtocolType string
 	Phase               Phase

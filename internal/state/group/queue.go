@@ -8,26 +8,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// never is the deadline that does not come.
+// never means no deadline.
 const never record.LogTime = math.MaxInt64
 
-// timer is a group's place in a queue.
+// timer is a group's entry in a deadline queue.
 type timer struct {
 	deadline.Place
 	group *group
 	at    record.LogTime
 }
 
-// Before orders timers by deadline, then by group, so that every member of a
-// shard judges them in the same order.
+// Before orders timers by deadline, then by group id, so that all replicas process them in the
+// same order.
 func (t *timer) Before(o *timer) bool {
 	return cmp.Or(cmp.Compare(t.at, o.at), cmp.Compare(t.group.id, o.group.id)) < 0
 }
 
-// queue is the timers that run.
+// queue holds the running timers.
 type queue struct{ deadline.Queue[*timer] }
 
-// set moves the timer to a deadline; never takes it out.
+// set changes a timer's deadline. The value never removes the timer from the queue.
 func (q *queue) set(t *timer, at record.LogTime) {
 	if t.at == at && t.Queued() == (at != never) {
 		return

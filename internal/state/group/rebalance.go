@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// rebalance begins a rebalance, or ends the one under way if nobody is missing.
+// rebalance starts a rebalance, or completes the current join phase if all members have joined.
 func (s *State) rebalance(now record.LogTime, g *group, fx *Effects) {
 	switch {
 	case g.kind != Classic:
@@ -44,18 +44,18 @@ func (s *State) prepare(now record.LogTime, g *group, fx *Effects) {
 	s.settle(now, g, fx)
 }
 
-// settle ends the joining if nobody is missing. An empty group that fills up is
-// left to its deadline.
+// settle ends the join phase if all members have joined. The initial rebalance of an empty
+// group waits for its deadline instead.
 func (s *State) settle(now record.LogTime, g *group, fx *Effects) {
 	if !g.initial && g.complete() {
 		s.nextGeneration(now, g, fx)
 	}
 }
 
-// joinsOver is called when the time for joining is over.
+// joinsOver handles the deadline of the join phase.
 func (s *State) joinsOver(now record.LogTime, g *group, fx *Effects) {
 	if g.initial && g.arrived && g.left > 0 {
-		// Others came in the meantime, so more may: wait on.
+		// New members arrived during the delay, so wait for more.
 		delay := min(int64(s.settings.InitialDelay), g.left)
 		g.arrived = false
 		g.left -= delay
@@ -65,8 +65,8 @@ func (s *State) joinsOver(now record.LogTime, g *group, fx *Effects) {
 	s.nextGeneration(now, g, fx)
 }
 
-// nextGeneration ends the joining. Dynamic members that did not join are out;
-// static ones stay until their session ends.
+// nextGeneration ends the join phase. Dynamic members that did not join are removed; static
+// members stay until their session expires.
 func (s *State) nextGeneration(now record.LogTime, g *group, fx *Effects) {
 	for _, m := range slices.Clone(g.members) {
 		if !m.joined && m.instance == "" {
@@ -74,8 +74,8 @@ func (s *State) nextGeneration(now record.LogTime, g *group, fx *Effects) {
 		}
 	}
 	if len(g.members) > 0 && !g.ensureLeader() {
-		// Nobody is here to assign: wait until somebody joins, or until the
-		// sessions of the static members end.
+		// No member has joined that could be the leader. Wait until one does, or until the
+		// static members' sessions expire.
 		g.initial = false
 		g.deadline = now + record.LogTime(g.rebalanceTimeout())
 		return
@@ -129,7 +129,8 @@ func (s *State) syncsOver(now record.LogTime, g *group, fx *Effects) {
 	}
 }
 
-// sync reports the answer, or that it has to wait for the leader's assignment.
+// sync applies a Sync and returns its reply, or reports that it must wait for the leader's
+// assignment.
 func (s *State) sync(now record.LogTime, c *Sync, fx *Effects) (r SyncReply, waiting bool) {
 	g := s.groups[c.Group]
 	if g == nil {
@@ -168,7 +169,7 @@ func (s *State) sync(now record.LogTime, c *Sync, fx *Effects) (r SyncReply, wai
 	return r, waiting
 }
 
-// assign takes the leader's assignment over and answers all who wait for it.
+// assign stores the leader's assignment and answers the waiting syncs.
 func (s *State) assign(now record.LogTime, g *group, as []Assignment, fx *Effects) {
 	given := make(map[string][]byte, len(as))
 	for _, a := range as {
@@ -192,7 +193,7 @@ func (s *State) answerSync(g *group, m *member, r SyncReply, fx *Effects) {
 	fx.Synced = append(fx.Synced, Synced{Group: g.id, Member: m.id, Reply: r})
 }
 
-// answerWaiting answers whatever a member waits for with an error.
+// answerWaiting fails a member's waiting join or sync with err.
 func (s *State) answerWaiting(g *group, m *member, err error, fx *Effects) {
 	if m.joined {
 		r := JoinReply{Err: err, Generation: -1, Member: m.id}

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Reconciliation (KIP-848) moves each member by itself from what it has to its target.
-// It first gives up what it is to lose, at its old epoch. Then it takes the epoch of the
-// target, and each new partition as soon as that has no owner. So a partition never has
-// two owners, and a member whose target is unchanged never stops reading.
+// Reconciliation (KIP-848) moves each member independently from its current assignment to its
+// target. The member first revokes the partitions that it loses, at its old epoch. It then
+// takes the target's epoch, and gets each new partition as soon as that has no owner. So a
+// partition never has two owners, and a member whose target is unchanged never stops reading.
 
-// progress is what only a member of a Consumer or Share group has.
+// progress is the member state that exists only in Consumer and Share groups.
 type progress struct {
 	step
 	interest interest
@@ -24,18 +24,19 @@ type progress struct {
 	away      bool // see AwayEpoch
 }
 
-// step is where a member stands on the way to its target.
+// step is a member's current reconciliation state.
 type step struct {
 	epoch    int32
-	assigned Partitions // what it may read
-	revoking Partitions // what it has been told to give up
+	assigned Partitions // partitions it may read
+	revoking Partitions // partitions it has been asked to revoke
 }
 
 func (s *step) equal(o *step) bool {
 	return s == o || s.epoch == o.epoch && slices.Equal(s.assigned, o.assigned) && slices.Equal(s.revoking, o.revoking)
 }
 
-// interest is all that the target assignment takes from a member.
+// interest is a member's input to the target assignment: its subscription and preferred
+// assignor.
 type interest struct {
 	topics            []string
 	pattern, assignor string
@@ -73,8 +74,8 @@ func (m *member) shownEpoch() int32 {
 	return m.epoch
 }
 
-// subscribe takes a member's interest. If that or the member is new, the group needs
-// another target.
+// subscribe stores a member's interest. If the interest changed or the member is new, the group
+// needs a new target assignment.
 func (g *group) subscribe(now record.LogTime, m *member, i interest) {
 	switch {
 	case m.epoch == JoinEpoch:
@@ -97,8 +98,8 @@ func (g *group) reconciled(m *member) bool {
 	return m.epoch == g.target.epoch && len(m.assigned) == len(m.target)
 }
 
-// nextStep returns how far a member can go that reads the owned partitions; nil stands
-// for all that it was given. It changes nothing.
+// nextStep returns the next reconciliation state of a member that reports the owned partitions;
+// nil means that it still owns all it was given. It changes nothing.
 func (g *group) nextStep(m *member, owned Partitions) *step {
 	reads := func(ps Partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.Has)) }
 	switch {
@@ -117,8 +118,8 @@ func (g *group) nextStep(m *member, owned Partitions) *step {
 	return &step{epoch: g.target.epoch, assigned: free}
 }
 
-// reconcile takes a member's next step and reports whether its assignment has changed.
-// Group and member have been touched.
+// reconcile advances a member to its next step and reports whether its assignment changed. The
+// caller has called touch and touchMember.
 func (g *group) reconcile(m *member, owned Partitions) bool {
 	before := m.assigned
 	if next := g.nextStep(m, owned); !next.equal(&m.step) {
@@ -148,7 +149,7 @@ func (g *group) take(m *member, next *step) {
 	m.step, m.seen = *next, g.next()
 }
 
-// fence judges the member and the generation or member epoch that a commit names.
+// fence validates a commit's member id and its generation or member epoch.
 func (g *group) fence(c *Commit) error {
 	if err := g.check(c.Member, c.Instance); err != nil {
 		return err
@@ -165,9 +166,9 @@ func (g *group) fence(c *Commit) error {
 	return ErrStaleEpoch
 }
 
-// ownedSince reports whether a member has had all partitions of a commit ever since the
-// commit's epoch. A heartbeat that overtakes such a commit does not fail it (KIP-1251),
-// which would abort a transaction for nothing.
+// ownedSince reports whether a member has owned all of a commit's partitions since the commit's
+// epoch. Such a commit is accepted even if a heartbeat has raised the epoch meanwhile
+// (KIP-1251); rejecting it would abort a transaction needlessly.
 func (g *group) ownedSince(m *member, c *Commit) bool {
 	for i := range c.Topics {
 		t := g.target.topics.byID[c.Topics[i].Topic]
@@ -183,8 +184,8 @@ func (g *group) ownedSince(m *member, c *Commit) bool {
 	return true
 }
 
-// CheckEpoch judges the member and epoch that a request for the offsets of a Consumer
-// group names: nil, ErrUnknownMember or ErrStaleEpoch. Other groups do not look at them.
+// CheckEpoch validates the member and epoch of an offset fetch in a Consumer group: nil,
+// ErrUnknownMember or ErrStaleEpoch. Other group types ignore them.
 func (s *State) CheckEpoch(group, member string, epoch int32) error {
 	switch g := s.groups[group]; {
 	case g == nil || g.kind != Consumer:
@@ -197,7 +198,7 @@ func (s *State) CheckEpoch(group, member string, epoch int32) error {
 	return nil
 }
 
-// Held returns all that a member of a Consumer group may be reading, never nil.
+// Held returns all partitions that a member of a Consumer group may be reading, never nil.
 func (s *State) Held(group, member string) Partitions {
 	held := Partitions{}
 	if g := s.groups[group]; g != nil && g.byID[member] != nil {

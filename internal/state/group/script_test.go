@@ -60,7 +60,7 @@ func newHarness(t *testing.T) *harness {
 	return &harness{t: t, s: New(), now: 1_000_000, term: 1, disk: map[string][]byte{}, shown: map[string]string{}, catalog: fixedCatalog{"t1": 4}}
 }
 
-// run carries out one line and returns what it answers.
+// run executes one script line and returns its output.
 func (h *harness) run(line string) string {
 	h.out.Reset()
 	verb, args, _ := strings.Cut(line, " ")
@@ -161,8 +161,7 @@ func (h *harness) changed() {
 	h.shown = now
 }
 
-// checkpoint writes what changed and holds a state made of it against the
-// present one.
+// checkpoint writes the changed pages and compares the restored state with the current one.
 func (h *harness) checkpoint() {
 	h.t.Helper()
 	save(h.s, h.disk)

@@ -15,8 +15,8 @@ type State struct {
 	groups   map[string]*group
 	topics   map[record.TopicID]int // how many groups have offsets for it
 	timers   queue                  // by the next deadline of a rebalance
-	expiries queue                  // by the next look at offsets and disuse
-	held     record.LogTime         // nothing expires before
+	expiries queue                  // by the next expiry check
+	held     record.LogTime         // expiry is suspended until this time
 	pages    *page.Set[pageKey]
 }
 
@@ -27,13 +27,12 @@ func New() *State {
 	return s
 }
 
-// Settings returns those in force.
+// Settings returns the current settings.
 func (s *State) Settings() Settings { return s.settings }
 
-// Begin is to be called before the commands of every entry. The first entry of
-// a term is a new leader's: what the time without one has cost does not count
-// against the members, so rebalances under way and reserved member ids get their
-// full time again.
+// Begin must be called before the commands of every entry. The first entry of a term comes from
+// a new leader. Time without a leader must not count against members, so the timeouts of
+// rebalances and reserved member ids restart.
 func (s *State) Begin(now record.LogTime, term record.Term) {
 	if term == s.term {
 		return
@@ -52,7 +51,7 @@ func (s *State) Begin(now record.LogTime, term record.Term) {
 	}
 }
 
-// resume gives what the group waits for its full time again.
+// resume restarts the group's rebalance and reservation timeouts.
 func (g *group) resume(now record.LogTime, initialDelay int32) {
 	for i := range g.reserved {
 		r := &g.reserved[i]
@@ -67,8 +66,8 @@ func (g *group) resume(now record.LogTime, initialDelay int32) {
 	}
 }
 
-// Rebalancing reports whether members are waiting for each other, or are
-// expected, so that Tick has something to judge soon.
+// Rebalancing reports whether any rebalance or member id reservation is pending, so that Tick
+// will have work soon.
 func (s *State) Rebalancing() bool { return s.timers.Len() > 0 }
 
 // Apply carries out a command. Answers to waiting requests, that of this very
@@ -116,8 +115,8 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	panic(fmt.Sprintf("group: a command of type %T", c))
 }
 
-// Tick judges the deadlines that have passed, a bounded number at a time; with
-// hold no offset expires. It is to be called after the commands of every entry.
+// Tick processes a bounded number of expired deadlines. If hold is set, no offsets expire. It
+// must be called after the commands of every entry.
 func (s *State) Tick(now record.LogTime, hold bool, fx *Effects) {
 	for range maxTick {
 		if s.timers.next() > now {
@@ -146,7 +145,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return at, at != never
 }
 
-// judge carries out what a group's timer was set for.
+// judge handles a group's expired timer.
 func (s *State) judge(now record.LogTime, g *group, fx *Effects) {
 	s.touch(g)
 	before := len(g.reserved)
@@ -164,8 +163,8 @@ func (s *State) judge(now record.LogTime, g *group, fx *Effects) {
 	s.schedule(g)
 }
 
-// schedule puts the group where its deadlines belong. It ends every change of a
-// group; the group's own page has been touched.
+// schedule updates the group's timers. It is the last step of every change to a group; the
+// caller has called touch.
 func (s *State) schedule(g *group) {
 	if g.review {
 		g.expires, g.review = g.nextExpiry(s.settings.Retention), false
@@ -252,7 +251,7 @@ func (s *State) touchTarget(g *group) { s.pages.Touch(pageKey{kind: pageTarget, 
 // touchMember must be called before a change of a member.
 func (s *State) touchMember(g *group, m *member) { s.touchMemberID(g, m.id) }
 
-// touchMemberID is touchMember for a member that is about to be.
+// touchMemberID is touchMember for a member that does not exist yet.
 func (s *State) touchMemberID(g *group, id string) {
 	s.pages.Touch(pageKey{kind: pageMember, group: g.id, member: id})
 }

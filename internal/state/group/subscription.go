@@ -7,8 +7,8 @@ const consumerType = "consumer"
 // subscription is the set of topics that a group's members want.
 type subscription struct {
 	topics map[string]struct{}
-	target *topicIndex // those of a Consumer group, in place of topics
-	all    bool        // not known: every topic may be in it
+	target *topicIndex // replaces topics in a Consumer group
+	all    bool        // unknown: assume that all topics are subscribed
 }
 
 func (s subscription) has(topic string) bool {
@@ -47,7 +47,8 @@ func (g *group) subscription() subscription {
 	return s
 }
 
-// add takes in the topics of a consumer's metadata, and reports whether it makes sense.
+// add adds the topics of a consumer's metadata, and reports whether the metadata could be
+// decoded.
 func (s *subscription) add(metadata []byte) bool {
 	names, ok := Subscribed(consumerType, metadata)
 	for _, name := range names {

@@ -11,8 +11,8 @@ import (
 // target is the target assignment of a Consumer or Share group; each member has its own
 // part. It is out of date while its epoch is below the group's.
 type target struct {
-	// began is when the group got its type. It tells the group from an earlier one of
-	// its name.
+	// began is when the group got its type. It distinguishes the group from an earlier group of
+	// the same name.
 	began    record.LogTime
 	epoch    int32
 	assignor string
@@ -25,7 +25,7 @@ type target struct {
 // nothing unless the target is still the one that it was computed from.
 type Assign struct {
 	Group string
-	// Began and After name that target.
+	// Began and After identify the target that this one was computed from.
 	Began record.LogTime
 	After int32
 	// Epoch is the group's epoch when it was computed.
@@ -33,11 +33,11 @@ type Assign struct {
 	Assignor string
 	// Topics are all that members subscribe to, sorted by name; nil if they are as before.
 	Topics []Topic
-	// Targets are those that change.
+	// Targets lists only the members whose target changes.
 	Targets []MemberTarget
 }
 
-// MemberTarget is what one member is to have.
+// MemberTarget is one member's target assignment.
 type MemberTarget struct {
 	// Order names the member by its place in the group, which outlives the restart of a
 	// static member.
@@ -53,7 +53,7 @@ func (s *State) setTarget(now record.LogTime, c *Assign) {
 	s.touch(g)
 	s.touchTarget(g)
 	g.target.epoch, g.target.assignor = c.Epoch, c.Assignor
-	if c.Epoch == c.After { // no member has asked for it
+	if c.Epoch == c.After { // the change was not caused by a member
 		g.generation++
 		g.target.epoch++
 		g.cause = Cause{Reason: TopicsChanged, At: now}
@@ -71,7 +71,7 @@ func (s *State) setTarget(now record.LogTime, c *Assign) {
 	s.schedule(g)
 }
 
-// shrunk follows the removal of members from a Consumer or Share group.
+// shrunk updates a Consumer or Share group after members were removed.
 func (s *State) shrunk(now record.LogTime, g *group, fx *Effects) {
 	if s.downgrade(now, g, fx) {
 		return
@@ -98,8 +98,8 @@ func (s *State) Target(group string) (assigned, outdated bool) {
 type Catalog interface {
 	// Topic returns the topic of this name, without partitions if there is none.
 	Topic(name string) Topic
-	// Matching returns the names that match among those of the topics that the
-	// subscribers of a pattern may see; ok is false if it is not known which those are.
+	// Matching returns the matching names among the topics that the pattern's subscribers are
+	// authorized to see. ok is false if their authorization is not known yet.
 	Matching(pattern string, matches func(name string) bool) (names []string, ok bool)
 }
 
@@ -170,7 +170,7 @@ func (p *Plan) Assign(catalog Catalog) *Assign {
 	return &c
 }
 
-// assignor returns the one that most members prefer.
+// assignor returns the assignor that most members prefer.
 func (p *Plan) assignor() string {
 	votes := map[string]int{}
 	for i := range p.members {
@@ -208,12 +208,13 @@ func (p *Plan) subscribers(catalog Catalog) (wanted []subscribed) {
 	return wanted
 }
 
-// matching resolves a pattern. A new leader does not know what its subscribers may see
-// until one of them has sent a heartbeat; till then they keep the topics that they have.
+// matching resolves a pattern. A new leader does not know which topics the subscribers are
+// authorized to see until one of them sends a heartbeat. Until then they keep their current
+// topics.
 func (p *Plan) matching(catalog Catalog, pattern string) []string {
 	matches, err := compilePattern(pattern)
 	if err != nil {
-		return nil // Check lets none such in
+		return nil // Check rejects invalid patterns
 	}
 	names, ok := catalog.Matching(pattern, matches)
 	if ok {

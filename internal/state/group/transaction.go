@@ -8,14 +8,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Offsets that are committed as part of a transaction (KIP-98). A producer is
-// enlisted with the group before it may commit any; they stay pending until the
-// decision of the transaction's coordinator comes, which makes them the group's
-// or drops them. What has been decided is remembered by its number, so that a
-// command that comes late cannot open it again.
+// This file handles offsets committed within a transaction (KIP-98). A producer must be
+// enlisted with the group before it commits. The offsets stay pending until the transaction
+// coordinator's decision commits or drops them. The number of a decided transaction is
+// remembered, so that a late command cannot reopen it.
 
-// Enlist lets a producer commit offsets of its transaction of this number.
-// ErrStillOpen, ErrNotEnlisted (the transaction is decided), ErrTooManyGroups.
+// Enlist lets a producer commit offsets in its transaction with the given number. Errors:
+// ErrStillOpen, ErrNotEnlisted (the transaction is already decided), ErrTooManyGroups.
 type Enlist struct {
 	Group    string
 	Producer int64
@@ -23,9 +22,8 @@ type Enlist struct {
 	Number   uint64
 }
 
-// TxnCommit stores offsets as part of the transaction that the producer is
-// enlisted with. Retention is not looked at. A member and generation are checked
-// if there are any (KIP-447). ErrNotEnlisted, and what Commit answers.
+// TxnCommit stores offsets in the producer's enlisted transaction. Retention is ignored. Member
+// and generation are checked if present (KIP-447). Errors: ErrNotEnlisted and those of Commit.
 type TxnCommit struct {
 	Commit
 	Producer int64
@@ -36,7 +34,7 @@ type TxnCommit struct {
 type Resolve struct {
 	Group    string
 	Producer int64
-	// Epoch shuts out older ones.
+	// Epoch fences older producer epochs.
 	Epoch  int16
 	Number uint64
 	Commit bool
@@ -99,8 +97,8 @@ func (s *State) enlist(now record.LogTime, c *Enlist) error {
 	return nil
 }
 
-// putTxn replaces what is known of a producer. Beyond a limit those whose
-// transactions ended longest ago are forgotten.
+// putTxn replaces a producer's transaction state. Beyond maxProducers, the producers whose
+// transactions ended longest ago are evicted.
 func (s *State) putTxn(g *group, t *txn) {
 	s.touchTxn(g, t.producer)
 	if g.txns == nil {
@@ -161,8 +159,8 @@ func (s *State) commitTxn(now record.LogTime, c *TxnCommit) error {
 }
 
 func (s *State) resolve(now record.LogTime, c *Resolve) {
-	// The Enlist that would create the group may still be on its way from another node. If
-	// the decision were not kept, that would open a transaction which nobody ends.
+	// The Enlist that creates the group may still be in flight from another node. Store the
+	// decision, or that Enlist would open a transaction that never ends.
 	g := s.groupOfTxn(now, c.Group)
 	if g == nil {
 		return
@@ -221,7 +219,7 @@ func (g *group) sortedTxns() []*txn {
 	return all
 }
 
-// touchTxn must be called before a change of what is known of a producer.
+// touchTxn must be called before a producer's transaction state changes.
 func (s *State) touchTxn(g *group, producer int64) {
 	s.pages.Touch(pageKey{kind: pageTxn, group: g.id, number: uint64(producer)})
 }

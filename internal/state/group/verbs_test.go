@@ -144,7 +144,7 @@ var commands = map[string]func(*harness, *args) Command{
 	},
 }
 
-// questions are the verbs that are not logged.
+// questions are the script verbs that are not logged.
 var questions = map[string]func(*harness, *args){
 	"plan":  planVerb,
 	"cause": func(h *harness, a *args) { h.printf("%v", h.s.groups[a.word(0)].cause) },

@@ -1,7 +1,7 @@
-// Package item keeps small values by name: what clients of other systems expect to find
-// beside their streams, such as locks and the leases of consumers.
+// Package item is a small key-value store for data that clients of other systems expect next to
+// their streams, such as locks and consumer leases.
 //
-// Every write names the version that it has read, and changes nothing if there is another
-// since. So whoever evaluates a condition may do so anywhere, and write if it still holds.
-// An item may end by time, which is log time.
+// Every write is a compare-and-swap on the item's version. A caller can therefore evaluate a
+// condition on any node, and the write succeeds only if the item has not changed since. Items
+// may expire, by log time.
 package item

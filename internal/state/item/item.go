@@ -23,11 +23,11 @@ const (
 	// Overhead is the memory that an item takes beside its key and value, in bytes.
 	Overhead = 256
 
-	// endsPerTick bounds the items that one tick ends.
+	// endsPerTick bounds the items that expire in one tick.
 	endsPerTick = 1 << 10
 )
 
-// What a command can be refused with.
+// Errors that a command can return.
 var (
 	// ErrChanged: the item has another version than the command names.
 	ErrChanged = errors.New("the item has changed")
@@ -40,14 +40,14 @@ type Key struct{ Tenant, Table, Name string }
 
 // Item is a value at one moment. It never changes.
 type Item struct {
-	// Version is never given again to an item of the same key, and never 0.
+	// Version is never reused for the same key, and is never 0.
 	Version uint64
-	// Ends is when the item does, 0: never.
+	// Ends is when the item expires, or 0 for never.
 	Ends  record.LogTime
 	Value []byte
 }
 
-// Live reports whether there is an item and it has not ended.
+// Live reports whether the item exists and has not expired.
 func (x *Item) Live(now record.LogTime) bool { return x != nil && (x.Ends == 0 || x.Ends > now) }
 
 // entry is an item in the state.
@@ -57,7 +57,7 @@ type entry struct {
 	deadline.Place
 }
 
-// Before orders items by when they end.
+// Before orders items by expiry time.
 func (e *entry) Before(o *entry) bool {
 	if e.Ends != o.Ends {
 		return e.Ends < o.Ends
@@ -78,7 +78,7 @@ type State struct {
 	count  int   // of all tables
 	bytes  int64 // the sum of SizeOf
 	due    deadline.Queue[*entry]
-	last   uint64 // version that was given last
+	last   uint64 // the last version assigned
 	pages  *page.Set[Key]
 }
 
@@ -91,7 +91,7 @@ func New() *State {
 
 func (s *State) find(k Key) *entry { return s.tables[k.table()][k.Name] }
 
-// Get returns an item, nil if there is none; it may have ended.
+// Get returns an item, which may have expired, or nil.
 func (s *State) Get(k Key) *Item {
 	if e := s.find(k); e != nil {
 		return e.Item
@@ -99,7 +99,7 @@ func (s *State) Get(k Key) *Item {
 	return nil
 }
 
-// Each calls visit for the items of a table, in no order; they may have ended.
+// Each calls visit for each item of a table, in no order, including expired items.
 func (s *State) Each(tenant, name string, visit func(name string, i *Item)) {
 	for k, e := range s.tables[table{tenant, name}] {
 		visit(k, e.Item)
@@ -117,7 +117,7 @@ func SizeOf(k Key, value []byte) int64 {
 	return int64(Overhead + len(k.Tenant) + len(k.Table) + len(k.Name) + len(value))
 }
 
-// Bytes returns the sum of SizeOf over all items, also those that have ended.
+// Bytes returns the sum of SizeOf over all items, including expired ones.
 func (s *State) Bytes() int64 { return s.bytes }
 
 // Deletions returns the commands that delete a tenant's items, in no order.
@@ -152,7 +152,7 @@ func (c *Put) AppendTo(dst []byte) []byte {
 
 const kindPut = 1
 
-// DecodePut reads what AppendTo wrote. Of b it keeps nothing.
+// DecodePut decodes a command written by AppendTo. It does not retain b.
 func DecodePut(b []byte) (*Put, error) {
 	r := codec.NewReader(b)
 	if kind := r.Byte(); kind != kindPut {
@@ -207,7 +207,7 @@ func (s *State) add(e *entry) {
 		s.tables[t] = map[string]*entry{}
 	}
 	if old := s.tables[t][e.key.Name]; old != nil {
-		e.key = old.key // the order shares its name
+		e.key = old.key // share the name's memory with the ordered set
 		s.uncount(old)
 	} else {
 		s.orders[t] = s.orders[t].With(positionOf(e.key.Name))
@@ -244,8 +244,7 @@ func (s *State) uncount(e *entry) {
 	s.bytes -= SizeOf(e.key, e.Value)
 }
 
-// NextDeadline returns the log time at which Tick has work to do, and false if no item
-// ends.
+// NextDeadline returns the log time at which Tick has work to do, or false if no item expires.
 func (s *State) NextDeadline() (record.LogTime, bool) {
 	if s.due.Len() == 0 {
 		return 0, false
@@ -253,7 +252,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return s.due.First().Ends, true
 }
 
-// Tick forgets items that have ended, of which a bounded number.
+// Tick deletes a bounded number of expired items.
 func (s *State) Tick(now record.LogTime) {
 	for range endsPerTick {
 		if s.due.Len() == 0 || s.due.First().Ends > now {
@@ -277,7 +276,7 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 	return false
 }
 
-// encodePage encodes an item; the empty key has what there is once.
+// encodePage encodes an item. The page with the empty key holds the last assigned version.
 func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 	if k == (Key{}) {
 		return codec.AppendUvarint(dst, s.last), true

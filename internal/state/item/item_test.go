@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestItems writes, ends and restores items; a map says what there is.
+// TestItems writes, expires and restores items, and compares the state with a map.
 func TestItems(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 3))
@@ -31,7 +31,7 @@ func TestItems(t *testing.T) {
 			if was != nil {
 				c.Was = was.Version
 			}
-			if rng.IntN(10) == 0 { // somebody was faster
+			if rng.IntN(10) == 0 { // simulate a concurrent write
 				c.Was++
 				if _, err := s.Apply(now, c); !errors.Is(err, ErrChanged) {
 					t.Fatalf("over another version: %v", err)

@@ -32,8 +32,8 @@ func (p Position) Compare(o Position) int {
 	return cmp.Compare(p.Name, o.Name)
 }
 
-// Order returns a snapshot of the positions of a table's items, which may have ended. It takes
-// constant time.
+// Order returns, in constant time, a snapshot of the positions of a table's items, including
+// expired ones.
 func (s *State) Order(tenant, name string) immutable.Set[Position] {
 	return s.orders[table{tenant, name}]
 }

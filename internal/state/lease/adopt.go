@@ -22,7 +22,7 @@ type Held struct {
 // adoption is a lease of an earlier leader. Its holder keeps using the old id.
 type adoption struct {
 	id ID
-	at int32 // its slot in the table, plus 1
+	at int32 // slot in the lease table, plus 1
 }
 
 // Compare orders the ids of one partition by when the leases were given.
@@ -30,9 +30,9 @@ func (id ID) Compare(other ID) int {
 	return cmp.Or(cmp.Compare(id.Term, other.Term), cmp.Compare(id.Counter, other.Counter))
 }
 
-// Adopt continues a lease of an earlier leader and reports whether it could: not if the
-// record has been settled or returned since, or is adopted already. Of two leases of one
-// record the caller offers the newer first. Adopt must precede the first Next.
+// Adopt takes over a lease from an earlier leader. It returns false if the record has been
+// settled or returned since, or is already adopted. If a record has two leases, the caller
+// offers the newer one first. Adopt must precede the first Next.
 func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
 	o := x.Offset
 	if _, taken := d.adopted[o]; taken || x.Term >= d.term || int(x.Priority) >= len(d.levels) || d.leases.full() {
@@ -105,9 +105,9 @@ func (d *Dispatcher) Promote(x *Consumer) {
 	c.updateEligibility(x)
 }
 
-// ShrinkWindow shrinks the delivery window to what was delivered, before a planned
-// change of leaders. Unlike Stop it covers records that are yet to come, and
-// deliveries can resume once it is applied.
+// ShrinkWindow shrinks the delivery window to the records delivered so far, before a planned
+// leader change. Unlike Stop it also covers records not yet appended, and deliveries can resume
+// once it is applied.
 func (d *Dispatcher) ShrinkWindow() {
 	for i := range d.levels {
 		n, l := uint8(i), &d.levels[i]

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// handedOver returns a queue of three records under a new leader, and the leases of the
-// first two under the old one. before is what the old one does last.
+// handedOver returns a queue of three records under a new leader, and the old leader's leases
+// of the first two. before runs as the old leader's last action.
 func handedOver(t *testing.T, before func(*harness)) (*harness, []Held) {
 	h := &harness{t: t}
 	h.do("queue", "append n=3", "consumer a credit=2", "commit", "deliver")
@@ -27,7 +27,7 @@ func (h *harness) do(lines ...string) {
 	}
 }
 
-// rest gives away all that can be given, and returns the redelivered flags by offset.
+// rest delivers all deliverable records and returns their redelivered flags by offset.
 func (h *harness) rest() map[record.Offset]bool {
 	given, c := map[record.Offset]bool{}, &Consumer{Holder: &Holder{}}
 	for w, ok := h.d.Next(); ok; w, ok = h.d.Next() {
@@ -70,8 +70,8 @@ func TestSettledRecordsAreNotAdopted(t *testing.T) {
 	}
 }
 
-// A hand-over can fail. A delivery within the window that is about to close would come
-// again without its flag.
+// A leadership transfer can fail. A record delivered within the closing window would later be
+// redelivered without the redelivered flag.
 func TestNothingIsGivenWhileTheWindowNarrows(t *testing.T) {
 	handedOver(t, func(h *harness) {
 		h.d.ShrinkWindow()

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// saved returns the state that comes out of the pages of s.
+// saved checkpoints s and returns the restored state.
 func saved(t *testing.T, s *State, disk map[string][]byte) *State {
 	t.Helper()
 	s.Freeze()
@@ -28,8 +28,8 @@ func saved(t *testing.T, s *State, disk map[string][]byte) *State {
 	return again
 }
 
-// TestLettersArriveOnce: in a partition without a lease set too, across
-// checkpoints, and still when it gets one.
+// Each dead letter arrives once: in a partition without a lease set, across checkpoints, and
+// after the partition gets a lease set.
 func TestLettersArriveOnce(t *testing.T) {
 	s, disk := New(nil), map[string][]byte{}
 	arrive := func(from record.PartitionID, number uint64, want bool) {

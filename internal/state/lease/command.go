@@ -21,63 +21,64 @@ type Report struct{ Changes []Change }
 // Change is a Report's part about one set.
 type Change struct {
 	Partition record.PartitionID
-	// Bytes is the total body size of Settled and Died.
+	// Bytes is the total body size of Settled and DeadLettered.
 	Bytes int64
-	// Settled records are done with, or were never records for a consumer.
+	// Settled lists the offsets that are finished with, or that never held a deliverable
+	// record.
 	Settled []Range
 	// Returned are counted returns. Each adds an attempt; the settings decide whether
 	// the record is redelivered, delayed or dead-lettered.
 	Returned []Return
 	// DeadLettered are to be dead-lettered, or settled if there is no target.
 	DeadLettered []Death
-	// Marks raise how far deliveries may go. One that follows directly on a higher one of
-	// its level lowers it: deliveries have ended there.
+	// Marks raise the limit up to which records may be delivered. A mark that directly follows
+	// a higher mark of the same priority lowers the limit: deliveries have stopped there.
 	Marks []Mark
-	// TimedLeases are the loan changes, in order; Term is the reporting leader's.
+	// TimedLeases are the changes to timed leases, in order. Term is the reporting leader's
+	// term.
 	TimedLeases []TimedLeaseChange
 	Term        record.Term
 
 	records int64 // the records that the dispatcher counts as pending for it
 }
 
-// Return is a counted return of a record of a level.
+// Return is a return of a record that counts as a delivery attempt.
 type Return struct {
 	Offset   record.Offset
 	Priority uint8
 }
 
-// Death marks records dead. With the reason Expired it does so only if log time
-// has reached Deadline and expiry is not suspended; otherwise they are
-// requeued.
+// Death marks records for dead-lettering. With reason Expired it applies only if log time has
+// reached Deadline and expiry is not suspended; otherwise the records are requeued.
 type Death struct {
 	Range
 	Reason   Reason
 	Deadline record.LogTime
 }
 
-// Open makes a lease set over all that a partition holds, if it has none. The
-// shard carries it out, with Define and Append.
+// Open creates a lease set over all records of a partition, if it has none. The shard applies
+// it by calling Define and Append.
 type Open struct {
 	Partition record.PartitionID
 	Settings  *Settings
 }
 
-// TimedLeaseChange changes a record's loan. Except for Lend, it identifies the loan by Term
-// and Counter, and is ignored if that loan is no longer current.
+// TimedLeaseChange changes a record's timed lease. Except for TimedGrant, it identifies the
+// lease by Term and Counter, and is ignored if that lease is no longer current.
 type TimedLeaseChange struct {
 	What    TimedLeaseOp
 	Offset  record.Offset
 	Term    record.Term
 	Counter uint64
-	// Outcome is that of Settle.
+	// Outcome is used by Settle.
 	Outcome Outcome
-	// New, Owner and For are the number, owner and duration in ms (negative: until
-	// claimed) of the loan that Lend or Claim creates. For Extend, For is the new
-	// remaining time, and 0 releases the record.
+	// New, Owner and For are the number, owner and duration in ms (negative: until claimed) of
+	// the lease that TimedGrant or Claim creates. For Extend, For is the new remaining time,
+	// and 0 releases the record.
 	New   uint64
 	Owner string
 	For   int64
-	// Priority, Group and Size are those of a record that is lent.
+	// Priority, Group and Size describe the record of a TimedGrant.
 	Priority uint8
 	Group    uint64
 	Size     int32
@@ -89,7 +90,7 @@ type TimedLeaseChange struct {
 // TimedLeaseOp is what a TimedLeaseChange does. The numbers are logged.
 type TimedLeaseOp uint8
 
-// The changes of loans.
+// The operations on timed leases.
 const (
 	TimedGrant TimedLeaseOp = iota
 	Settle
@@ -109,7 +110,7 @@ const (
 const (
 	kindReport      = 1
 	kindOpen        = 2
-	kindTimedLeases = 3 // a report in which a part about loans ends every change
+	kindTimedLeases = 3 // a report in which each change ends with its timed leases
 )
 
 // AppendTo implements Command.
@@ -134,12 +135,12 @@ func (c *Report) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// lends reports whether the report has loan changes.
+// lends reports whether the report changes any timed lease.
 func (c *Report) lends() bool {
 	return slices.ContainsFunc(c.Changes, func(x Change) bool { return len(x.TimedLeases) > 0 })
 }
 
-// appendTo writes offsets as distances from the one before.
+// appendTo delta-encodes the offsets.
 func (c *Change) appendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, c.Partition)
 	dst = codec.AppendVarint(dst, c.Bytes)

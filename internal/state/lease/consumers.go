@@ -20,13 +20,13 @@ type Consumer struct {
 
 	credit    int64
 	unlimited bool
-	class     *class // nil if it is not at the dispatcher
+	class     *class // nil while not added to a dispatcher
 	waiting   bool   // it is in its class's round-robin list
 	prev      *Consumer
 	next      *Consumer
 }
 
-// Credit returns how many records the consumer may yet have, -1 for any number.
+// Credit returns how many more records the consumer may receive, or -1 for unlimited.
 func (c *Consumer) Credit() int64 {
 	if c.unlimited {
 		return -1
@@ -100,7 +100,7 @@ func (c *consumers) classOf(priority int32) *class {
 	return c.classes[i]
 }
 
-// add takes a consumer in; ErrExclusive.
+// add adds a consumer, or fails with ErrExclusive.
 func (c *consumers) add(x *Consumer, credit int64) error {
 	if len(c.all) > 0 && (x.Exclusive || c.all[0].Exclusive) {
 		return ErrExclusive
@@ -114,7 +114,7 @@ func (c *consumers) add(x *Consumer, credit int64) error {
 	return nil
 }
 
-// remove takes a consumer out, and makes the next one active if it was.
+// remove removes a consumer. If it was the single active consumer, the next one takes over.
 func (c *consumers) remove(x *Consumer) {
 	if x.class == nil {
 		return
@@ -137,12 +137,12 @@ func (c *consumers) wait(n int) {
 	x := &c.receives
 	if x.class == nil {
 		x.class = c.classOf(x.Priority)
-		x.class.members++ // it stays
+		x.class.members++ // the pseudo-consumer is never removed
 	}
 	c.limit(x, int64(n))
 }
 
-// limit replaces the credit of x; negative is any.
+// limit replaces the credit of x; negative means unlimited.
 func (c *consumers) limit(x *Consumer, n int64) {
 	x.credit, x.unlimited = n, n < 0
 	c.updateEligibility(x)

@@ -81,13 +81,13 @@ type returnCount struct {
 	attempts uint16
 }
 
-// container is the state of a chunk that is neither all settled nor all new: settled
-// offsets, held offsets (unsettled but not deliverable, such as delayed or dying
-// records), and return counts.
+// container is the state of a chunk that is neither fully settled nor untouched: settled
+// offsets, held offsets (unsettled but not deliverable, such as records that are delayed or
+// being dead-lettered), and return counts.
 type container struct {
 	settled, held offsets
 	returns       []returnCount
-	cut           uint32 // since which it is marked as changed
+	cut           uint32 // the cut in which it was last marked dirty
 }
 
 // empty reports whether the container holds no state.

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Reason says why a record died.
+// Reason says why a record was dead-lettered.
 type Reason uint8
 
 // The reasons.
@@ -58,7 +58,7 @@ func (d *deadLettering) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(d.list, number, func(a Dead, n uint64) int { return cmp.Compare(a.Number, n) })
 }
 
-// Letters returns how many records have left for their dead-letter target, ever.
+// Letters returns the total number of records sent to the dead-letter target.
 func (s *Set) Letters() int64 { return int64(s.deadLettering.next) - s.DeadLettering() }
 
 // Deaths returns up to n records that wait to be dead-lettered, from the given number
@@ -68,8 +68,7 @@ func (s *Set) Deaths(from uint64, n int) []Dead {
 	return s.deadLettering.list[i:min(i+n, len(s.deadLettering.list))]
 }
 
-// Dead returns the record that died under this number, and false if it no longer
-// waits.
+// Dead returns the dead letter with this number, or false if it is no longer waiting.
 func (s *Set) Dead(number uint64) (Dead, bool) {
 	i, ok := s.deadLettering.find(number)
 	if !ok {
@@ -88,8 +87,8 @@ func (s *State) SettleDead(set *Set, number uint64, bytes int64) {
 	}
 }
 
-// markDead marks a record dead: it waits for its dead-letter target, or is settled
-// at once if there is none. It reports whether it waits.
+// markDead queues a record for its dead-letter target, or settles it immediately if there is
+// none. It reports whether the record was queued.
 func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	if !set.settings.DeadLetter && why != Moved {
 		s.settle(set, o, o)
@@ -119,8 +118,8 @@ func placeholder(o record.Offset, first record.LogTime) TimedLease {
 
 func (l *TimedLease) isPlaceholder() bool { return l.Over && l.Term == 0 && l.Counter == 0 }
 
-// FirstLent returns when the record at o was first lent, 0 if that is not known. The time remains
-// known while a record that has reached the receive limit waits to be dead-lettered.
+// FirstLent returns when the record at o first got a timed lease, or 0 if unknown. The time is
+// kept while a record that has reached the receive limit waits to be dead-lettered.
 func (s *Set) FirstLent(o record.Offset) record.LogTime {
 	if l := s.timedLeases.at(o); l != nil {
 		return l.First

@@ -23,8 +23,8 @@ func (d *Dispatcher) Discard(list []Found) (n int64) {
 	return n
 }
 
-// notDiscarding returns the first ready offset from o on, which is ready, that is
-// not being discarded.
+// notDiscarding returns the first ready offset at or after o that is not being discarded. o
+// must be ready.
 func (d *Dispatcher) notDiscarding(o record.Offset) record.Offset {
 	for len(d.discarding) > 0 {
 		if _, yes := d.discarding[o]; !yes {

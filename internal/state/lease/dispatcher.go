@@ -30,9 +30,9 @@ type Dispatcher struct {
 
 	unreported Change
 	pending    int64 // records in unreported, or in changes that are not applied yet
-	// lending are the records that are being lent, or claimed, by changes that are
-	// not applied yet: lends counts the former, with bodies of lendingBytes. The
-	// loans of those in forgetting are being forgotten.
+	// lending holds the records whose timed lease is granted or claimed by a change that is not
+	// applied yet. lends counts the grants, and lendingBytes is their body size. forgetting
+	// holds the records whose timed lease is being removed.
 	lending, forgetting map[record.Offset]struct{}
 	lends, lendingBytes int64
 
@@ -106,17 +106,16 @@ func (d *Dispatcher) Configure() {
 // Set returns the dispatcher's lease set.
 func (d *Dispatcher) Set() *Set { return d.set }
 
-// Priorities returns the number of priority levels; every record's level is less.
+// Priorities returns the number of priority levels; every record's priority is less.
 func (d *Dispatcher) Priorities() int { return len(d.levels) }
 
-// Leased returns how many records are leased, including loans.
+// Leased returns how many records are leased, including timed leases.
 func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.TimedLeaseCount() + d.lends }
 
 // LeasesGranted returns how many leases the dispatcher has given, ever.
 func (d *Dispatcher) LeasesGranted() uint64 { return d.leases.given }
 
-// HeldSince returns, each once, the holders that still have one of the first n
-// leases.
+// HeldSince returns the distinct holders that still have one of the first n leases granted.
 func (d *Dispatcher) HeldSince(n uint64) []*Holder { return d.leases.upTo(n) }
 
 // Ready returns how many records could be delivered if there were consumers.
@@ -144,15 +143,14 @@ func (d *Dispatcher) SingleActive() *Consumer {
 // rescan marks a level to be scanned again.
 func (d *Dispatcher) rescan(n uint8) { d.nonEmpty[n/64] |= 1 << (n % 64) }
 
-// Appended notes that records up to last were appended at a level.
+// Appended notes that records up to last were appended with priority n.
 func (d *Dispatcher) Appended(n uint8, last record.Offset) {
 	n = min(n, uint8(len(d.levels)-1))
 	d.levels[n].high = max(d.levels[n].high, last+1)
 	d.rescan(n)
 }
 
-// Add lets a consumer take records: as many as credit says, negative for any
-// number. ErrExclusive.
+// Add adds a consumer with the given credit; negative means unlimited. Errors: ErrExclusive.
 func (d *Dispatcher) Add(c *Consumer, credit int64) error {
 	if err := d.consumers.add(c, credit); err != nil {
 		return err
@@ -169,7 +167,7 @@ func (d *Dispatcher) Remove(c *Consumer) { d.consumers.remove(c) }
 // Grant adds to a consumer's credit.
 func (d *Dispatcher) Grant(c *Consumer, n int64) { d.consumers.grant(c, n) }
 
-// Limit replaces a consumer's credit; negative is any number.
+// Limit replaces a consumer's credit; negative means unlimited.
 func (d *Dispatcher) Limit(c *Consumer, n int64) { d.consumers.limit(c, n) }
 
 // Want identifies the record to deliver next: the one at From if Exact,
@@ -187,7 +185,8 @@ type Want struct {
 // Returned reports whether the record was delivered before and requeued.
 func (w Want) Returned() bool { return w.Exact && !w.fresh }
 
-// HasDemand reports whether a consumer with credit waits, and may have a record.
+// HasDemand reports whether a consumer with credit is waiting and the in-flight limit allows a
+// delivery.
 func (d *Dispatcher) HasDemand() bool {
 	return d.consumers.pick() != nil && !d.Full()
 }
@@ -221,8 +220,8 @@ func (d *Dispatcher) Full() bool {
 	return most > 0 && d.Leased() >= most || d.leases.full()
 }
 
-// Next returns the record to deliver next, highest level first, and false if there is
-// none. The caller answers with Assign, MarkDead or Pass.
+// Next returns the record to deliver next, highest priority first, or false if there is none.
+// The caller answers with Assign, MarkDead or Pass.
 func (d *Dispatcher) Next() (Want, bool) {
 	if w, ok := d.sameGroup(); ok {
 		return w, true
@@ -244,7 +243,7 @@ func (d *Dispatcher) Next() (Want, bool) {
 	return d.oldestSkipped(true)
 }
 
-// Head is Next of one level.
+// Head is Next for one priority.
 func (d *Dispatcher) Head(n uint8) (Want, bool) {
 	if d.nonEmpty[n/64]&(1<<(n%64)) == 0 {
 		return Want{}, false
@@ -298,8 +297,8 @@ func (d *Dispatcher) popRequeued(l *level) *group {
 	return d.unready(o)
 }
 
-// Pass notes that the level has no record in [w.From, to): the scan continues
-// at to. With gap set no level has one, and the offsets count as settled.
+// Pass notes that [w.From, to) has no record of the wanted priority, so the scan continues at
+// to. gap means that the range has no records at all, and settles its offsets.
 func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
 	l := &d.levels[w.Priority]
 	if w.Exact {
@@ -313,10 +312,10 @@ func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
 	}
 }
 
-// Found is the record that a Want has led to.
+// Found is the record that the caller found for a Want.
 type Found struct {
 	Offset record.Offset
-	// Size is that of its body, in bytes.
+	// Size is the body size, in bytes.
 	Size int32
 	// Group is the hash of its key, 0 if it has none or the set is not grouped.
 	Group uint64
@@ -328,7 +327,7 @@ type Grant struct {
 	Lease       ID
 	Redelivered bool
 	Attempts    int32
-	// First is when the record was lent first, 0 if this is the first time.
+	// First is when the record first got a timed lease, or 0 if this is the first time.
 	First record.LogTime
 }
 
@@ -438,7 +437,7 @@ func (d *Dispatcher) SetWindow(n int64) {
 	d.ahead = record.Offset(min(max(n, minWindow), maxWindow))
 }
 
-// MarkDead marks the record dead.
+// MarkDead marks the record for dead-lettering.
 func (d *Dispatcher) MarkDead(w Want, f Found, why Reason, deadline record.LogTime) {
 	d.advancePast(w, f)
 	d.groupDeath(f, why)
@@ -456,7 +455,7 @@ func (d *Dispatcher) Drop(w Want, f Found) {
 	d.settleRange(Range{f.Offset, f.Offset}, f.Size)
 }
 
-// rememberLevel remembers the level of a record that may come back.
+// rememberLevel remembers the priority of a record that may be requeued.
 func (d *Dispatcher) rememberLevel(n uint8, o record.Offset) {
 	if n > 0 {
 		d.pendingLevels[o] = n
@@ -491,9 +490,8 @@ func (d *Dispatcher) settleRange(r Range, size int32) {
 	d.unreported.Settled = append(d.unreported.Settled, r)
 }
 
-// Settle carries out a verdict of a holder, and reports whether it held the
-// lease. Leases end with the leadership that gave them, unless they are
-// adopted.
+// Settle applies a holder's outcome to a lease, and reports whether the holder had that lease.
+// Leases end with the term that granted them, unless they are adopted.
 func (d *Dispatcher) Settle(h *Holder, id ID, v Outcome) bool {
 	at := d.slotOf(h, id)
 	if at == 0 {
@@ -528,8 +526,8 @@ func (d *Dispatcher) countsReturns() bool {
 	return s.DeliveryLimit >= 0 || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0
 }
 
-// requeue requeues a record. If the cursor has not reached it yet, because an
-// earlier leader lent it, the scan finds it in order.
+// requeue requeues a record. If the cursor has not reached it yet, because an earlier leader
+// leased it, the scan finds it in order.
 func (d *Dispatcher) requeue(n uint8, o record.Offset, fresh bool) {
 	d.rescan(n)
 	delete(d.levels[n].skip, o)

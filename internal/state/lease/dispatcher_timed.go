@@ -2,25 +2,23 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// SettleResult is the result of a verdict on a loan.
+// SettleResult is the result of settling or extending a timed lease.
 type SettleResult uint8
 
-// The outcomes.
+// The possible results.
 const (
-	// Valid: the verdict counts, if it gets into the log.
+	// Valid: the operation takes effect once it is logged.
 	Valid SettleResult = iota
 	// WasSettled: the record was settled before.
 	WasSettled
-	// WasExpired: the loan has expired, and the verdict needs an active one.
+	// WasExpired: the lease has expired, and the operation needs an active one.
 	WasExpired
-	// WasLost: the record has gone to another receiver, or this loan never
-	// existed.
+	// WasLost: the record has gone to another receiver, or this lease never existed.
 	WasLost
 )
 
-// GrantTimed leases the record to an owner without a session, for ms or, if ms is
-// negative, until it is claimed. The loan is valid once the Change is applied
-// and Holds confirms it.
+// GrantTimed leases the record to an owner without a session, for ms or, if ms is negative,
+// until it is claimed. The lease is valid once the Change is applied and Holds confirms it.
 func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 	g := d.grant(w, f)
 	if l := d.set.TimedLease(f.Offset); l != nil {
@@ -39,7 +37,7 @@ func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 	return g
 }
 
-// timedLeaseApplied notes that a change of a loan was applied.
+// timedLeaseApplied notes that a TimedLeaseChange was applied.
 func (d *Dispatcher) timedLeaseApplied(c *TimedLeaseChange) {
 	switch c.What {
 	case TimedGrant:
@@ -54,7 +52,7 @@ func (d *Dispatcher) timedLeaseApplied(c *TimedLeaseChange) {
 	}
 }
 
-// forgetTimedLease logs the removal of a record's expired loan when a session gets the
+// forgetTimedLease logs the removal of a record's expired timed lease when a session gets the
 // record.
 func (d *Dispatcher) forgetTimedLease(o record.Offset) {
 	if l := d.set.TimedLease(o); l != nil {
@@ -63,7 +61,8 @@ func (d *Dispatcher) forgetTimedLease(o record.Offset) {
 	}
 }
 
-// timedLease returns the loan of an id, and Valid or the reason why it is not active.
+// timedLease returns the timed lease with this id, and Valid or the reason why it is not
+// active.
 func (d *Dispatcher) timedLease(id ID) (*TimedLease, SettleResult) {
 	l := d.set.TimedLease(id.Offset)
 	_, lending := d.lending[id.Offset]
@@ -79,7 +78,7 @@ func (d *Dispatcher) timedLease(id ID) (*TimedLease, SettleResult) {
 	return l, Valid
 }
 
-// Holds reports whether a loan, or the lease of a holder, is still active.
+// Holds reports whether a holder's lease, or a timed lease if h is nil, is still active.
 func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	if h != nil {
 		return d.slotOf(h, id) != 0
@@ -88,9 +87,8 @@ func (d *Dispatcher) Holds(h *Holder, id ID) bool {
 	return l != nil && !l.Over && l.Term == id.Term && l.Counter == id.Counter
 }
 
-// SettleTimedLease carries out a verdict on a loan. Accept and Reject also apply to
-// an expired loan, unless strict is set or the record was given to another
-// receiver.
+// SettleTimedLease applies an outcome to a timed lease. Accept and Reject also apply to an
+// expired lease, unless strict is set or the record was given to another receiver.
 func (d *Dispatcher) SettleTimedLease(id ID, v Outcome, strict bool) SettleResult {
 	_, o := d.timedLease(id)
 	if o == WasExpired && !strict && (v == Accept || v == Reject) {
@@ -104,8 +102,8 @@ func (d *Dispatcher) SettleTimedLease(id ID, v Outcome, strict bool) SettleResul
 	return o
 }
 
-// ExtendTimedLease lets a loan last so many ms from when it is applied, negative until it is
-// claimed; 0 requeues the record and counts a return.
+// ExtendTimedLease makes a timed lease expire ms after the change is applied. A negative ms
+// keeps it until it is claimed; 0 requeues the record and counts a return.
 func (d *Dispatcher) ExtendTimedLease(id ID, ms int64) SettleResult {
 	_, o := d.timedLease(id)
 	if o == Valid {
@@ -116,9 +114,9 @@ func (d *Dispatcher) ExtendTimedLease(id ID, ms int64) SettleResult {
 	return o
 }
 
-// Claim transfers a loan, even an expired one, to another owner, using c's
-// Owner, For, Idle and Attempts. It reports false if the record is being given
-// to another receiver, or if the loan has expired in a grouped set.
+// Claim transfers a timed lease, even an expired one, to another owner, using c's Owner, For,
+// Idle and Attempts. It reports false if the record is being given to another receiver, or if
+// the lease has expired in a grouped set.
 func (d *Dispatcher) Claim(l *TimedLease, c TimedLeaseChange) (Grant, bool) {
 	_, busy := d.lending[l.Offset]
 	if _, forgetting := d.forgetting[l.Offset]; busy || forgetting || l.Over && d.set.settings.Grouped {

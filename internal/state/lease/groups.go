@@ -48,8 +48,8 @@ func (g *group) find(o record.Offset) (int, bool) {
 	return slices.BinarySearchFunc(g.inFlight, o, func(x groupRecord, o record.Offset) int { return cmp.Compare(x.offset, o) })
 }
 
-// blocks reports whether a record in flight keeps the one at o from a Receive, or with
-// receive 0 from everyone.
+// blocks reports whether an in-flight record prevents delivering the record at o to the given
+// Receive, or to any consumer if receive is 0.
 func (g *group) blocks(o record.Offset, receive uint64) bool {
 	for _, x := range g.inFlight {
 		if x.offset >= o {
@@ -72,7 +72,8 @@ func (x *groups) acquire(key uint64, o record.Offset, receive uint64) {
 	g.inFlight[i], x.of[o] = groupRecord{o, receive}, key
 }
 
-// release ends what acquire began and returns the record's group, nil if it was not in flight.
+// release undoes acquire and returns the record's group, or nil if the record was not in
+// flight.
 func (x *groups) release(o record.Offset) *group {
 	key, ok := x.of[o]
 	if !ok {
@@ -101,19 +102,19 @@ func (x *groups) group(key uint64) *group {
 	return g
 }
 
-// BeginReceive assigns all deliveries until EndReceive to one owner, which gets as many
-// records of one group as there are before it gets those of the next.
+// BeginReceive assigns all deliveries until EndReceive to one owner, which gets all available
+// records of one group before any of the next group.
 func (d *Dispatcher) BeginReceive() {
 	d.groups.received++
 	d.groups.receive = d.groups.received
 }
 
-// EndReceive ends what BeginReceive began.
+// EndReceive ends the Receive started by BeginReceive.
 func (d *Dispatcher) EndReceive() { d.groups.receive, d.groups.same = 0, 0 }
 
-// Blocked reports whether a record must wait for others of its group or, in a Fair set,
-// for other keys. The dispatcher then scans past it. Call it before the record is
-// delivered or dies.
+// Blocked reports whether a record must wait for others of its group or, in a Fair set, for
+// other keys. The dispatcher then scans past it. Call it before the record is delivered or
+// dead-lettered.
 func (d *Dispatcher) Blocked(w Want, f Found) bool {
 	switch {
 	case w.Exact:
@@ -124,7 +125,7 @@ func (d *Dispatcher) Blocked(w Want, f Found) bool {
 		return false
 	}
 	l := &d.levels[w.Priority]
-	if d.set.isHeld(f.Offset) { // lent, scheduled or dying: it still blocks its group
+	if d.set.isHeld(f.Offset) { // leased, scheduled or being dead-lettered: it still blocks its group
 		l.cursor = f.Offset + 1
 		if _, known := d.groups.of[f.Offset]; !known && f.Group != 0 {
 			d.groups.acquire(f.Group, f.Offset, 0)
@@ -163,8 +164,9 @@ func (d *Dispatcher) groupAcquire(key uint64, o record.Offset) {
 	}
 }
 
-// groupDeath notes that a record is being marked dead. An expiry blocks the group until it is
-// applied, because the log may refuse it. Any other death is certain, so the group goes on.
+// groupDeath notes that a record is being marked for dead-lettering. An expiry blocks the group
+// until it is applied, because the log may reject it. Any other reason is certain to apply, so
+// the group continues.
 func (d *Dispatcher) groupDeath(f Found, why Reason) {
 	switch {
 	case !d.set.settings.Grouped || f.Group == 0:
@@ -261,8 +263,8 @@ func (d *Dispatcher) sameGroup() (Want, bool) {
 	return w, ok
 }
 
-// removeWanted takes the record of a Want that names it, and returns its group if it was
-// the group's next.
+// removeWanted removes the record of an exact Want from its queue, and returns its group if it
+// was the group's next record.
 func (d *Dispatcher) removeWanted(w Want) *group {
 	if w.parked != 0 && d.removeSkipped(w) {
 		return nil

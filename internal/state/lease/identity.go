@@ -7,7 +7,8 @@ import "github.com/polylog-mq/polylog/internal/record"
 type ID struct {
 	Partition record.PartitionID
 	Offset    record.Offset
-	// Term is that of the leader who gave the lease, Counter its number there.
+	// Term is the term of the leader that granted the lease, and Counter is its number within
+	// that term.
 	Term    record.Term
 	Counter uint64
 }
@@ -15,16 +16,16 @@ type ID struct {
 // Outcome is what becomes of a leased record.
 type Outcome uint8
 
-// The verdicts.
+// The outcomes.
 const (
 	// Accept: the work is done, the record is settled.
 	Accept Outcome = iota
 	// Release requeues the record at its original position, flagged as redelivered.
 	Release
-	// ReleaseCounted does so and counts the attempt: the delivery limit and the
-	// retry policy use the count.
+	// ReleaseCounted requeues the record and counts the attempt towards the delivery limit and
+	// the retry policy.
 	ReleaseCounted
-	// Reject: the record dies. It is dead-lettered if the queue says where to.
+	// Reject dead-letters the record, or drops it if the queue has no dead-letter target.
 	Reject
 	verdicts
 )

@@ -21,7 +21,7 @@ type lease struct {
 // slotBits is how many bits of a lease's number tell its slot in the table.
 const slotBits = 24
 
-// leases is the table.
+// leases is the table of session leases.
 type leases struct {
 	table []lease
 	free  int32 // the first free slot plus 1
@@ -32,7 +32,7 @@ type leases struct {
 // full reports whether the table has no room for another lease.
 func (t *leases) full() bool { return t.free == 0 && len(t.table) == 1<<slotBits-1 }
 
-// number returns one for a loan, which has no slot in the table.
+// number returns a number for a timed lease, which has no slot in the table.
 func (t *leases) number() uint64 {
 	t.given++
 	return t.given << slotBits
@@ -58,7 +58,8 @@ func (t *leases) add(h *Holder, o record.Offset, level uint8, size int32) uint64
 	return l.number
 }
 
-// find returns the slot plus 1 of a lease with this number; 0 if it has ended or is another's.
+// find returns the slot plus 1 of the lease with this number, or 0 if it has ended or belongs
+// to another holder.
 func (t *leases) find(h *Holder, number uint64) int32 {
 	at := int32(number & (1<<slotBits - 1))
 	if at == 0 || int(at) > len(t.table) {
@@ -92,7 +93,7 @@ func (t *leases) remove(at int32) lease {
 	return was
 }
 
-// upTo returns, each once, the holders of leases that were among the first n.
+// upTo returns the distinct holders of any of the first n leases granted.
 func (t *leases) upTo(n uint64) (holders []*Holder) {
 	for i := range t.table {
 		l := &t.table[i]
@@ -115,7 +116,8 @@ func (t *leases) sorted() []record.Offset {
 	return list
 }
 
-// requeued is a record that was returned, or freed without having been given before.
+// requeued is a record that was returned, or that became deliverable without having been
+// delivered before.
 type requeued struct {
 	offset record.Offset
 	fresh  bool

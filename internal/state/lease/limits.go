@@ -24,11 +24,11 @@ const (
 	// ttlsPerPage and deadPerPage bound what a page holds.
 	ttlsPerPage = 512
 	deadPerPage = 512
-	// timedLeasesPerPage is how many consecutive offsets a page of loans covers,
-	// maxOwner bounds the name of an owner, in bytes.
+	// timedLeasesPerPage is how many consecutive offsets a page of timed leases covers.
+	// maxOwner bounds an owner's name, in bytes.
 	timedLeasesPerPage = 512
 	maxOwner           = 255
-	// endsPerTick bounds the loans that end in one entry. minEndsToPurge is the
+	// endsPerTick bounds the timed leases that expire in one log entry. minEndsToPurge is the
 	// smallest number of deadlines at which stale ones are purged.
 	endsPerTick    = 4096
 	minEndsToPurge = 1024
@@ -56,8 +56,8 @@ const (
 	// flight, and more than one in busyDivisor of all in flight.
 	busyMinRecords = 30
 	busyDivisor    = 10
-	// skipsPerRecord is how many records of busy tenants are skipped at most for each that
-	// is delivered, in the long run, and maxSkipBudget how many at a time.
+	// skipsPerRecord is the most records of busy tenants that are skipped per delivered record,
+	// on average. maxSkipBudget is the most that are skipped in a row.
 	skipsPerRecord = 16
 	maxSkipBudget  = 1 << 10
 	// shrinkLeases is the size from which the table of leases is freed when it
@@ -78,8 +78,7 @@ const (
 	// maxSetAside is how many records of a share may wait for their next attempt or for
 	// the dead-letter topic before no new ones are handed out.
 	maxSetAside = 100_000
-	// maxRedriveDistance is for how many offsets behind its start a share
-	// remembers its archived records. A redrive costs a page for every chunk
-	// that the start goes back.
+	// maxRedriveDistance is how many offsets below its start a share remembers archived
+	// records. A redrive costs one page for every chunk by which the start moves back.
 	maxRedriveDistance = 1 << 29
 )

@@ -21,8 +21,8 @@ type model struct {
 	limit                int32
 }
 
-// TestSetAgainstModel holds sets against a table, and each against what comes out
-// of its pages, written out while it changes.
+// TestSetAgainstModel compares sets with a table model, and with their restored checkpoints,
+// which are written while the sets change.
 func TestSetAgainstModel(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModel(t, seed) })
@@ -92,7 +92,7 @@ func (r *modelRun) step() {
 		if r.rng.IntN(4) > 0 {
 			return
 		}
-		r.checkpoint(func() { // what changes while it is written must not show
+		r.checkpoint(func() { // later changes must not appear in the checkpoint
 			x := r.someRange()
 			r.report(Change{Settled: []Range{x}})
 			r.m.settle(x)
@@ -171,7 +171,7 @@ func (r *modelRun) die() {
 	}
 }
 
-// compare holds a set against the table.
+// compare checks a set against the model.
 func (r *modelRun) compare(s *State, set *Set) {
 	r.t.Helper()
 	for r.m.firstUnsettled < r.m.next && r.m.settled[r.m.firstUnsettled] {
@@ -252,7 +252,7 @@ func (r *modelRun) reload() *State {
 	return s
 }
 
-// TestSpans holds spans against a map.
+// TestSpans compares spans with a map.
 func TestSpans(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	var s spans

@@ -2,9 +2,8 @@ package lease
 
 import "math/bits"
 
-// offsets is a set of offsets of a chunk: as spans, or as a bitmap once there are
-// so many that this is smaller, as where every other record is settled. The zero
-// value is empty.
+// offsets is a set of offsets within a chunk. It is stored as spans, or as a bitmap when that
+// is smaller, for example when every other record is settled. The zero value is empty.
 type offsets struct {
 	list spans
 	bits *bitmap
@@ -94,7 +93,7 @@ func (s *offsets) toBits() {
 	s.list = nil
 }
 
-// changed goes back to spans when there are few, and passes n on.
+// changed converts the bitmap back to spans if there are few of them, and returns n.
 func (s *offsets) changed(n int64) int64 {
 	if s.bits.spans < fewSpans {
 		b := offsets{bits: s.bits}
@@ -124,8 +123,8 @@ func (b *bitmap) from(o uint16) (x span, ok bool) {
 	return span{lo, hi - 1}, true
 }
 
-// next returns the first offset at or after o whose bit is set, or with all bits
-// flipped, is not.
+// next returns the first offset at or after o whose bit is set, or is clear if flip is all
+// ones.
 func (b *bitmap) next(o uint16, flip uint64) (uint16, bool) {
 	i := int(o / 64)
 	w := (b.words[i] ^ flip) >> (o % 64) << (o % 64)

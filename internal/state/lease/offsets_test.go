@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// TestOffsets holds a set of offsets against an array, as it grows to a bitmap and
-// shrinks to spans again, and against what comes out of a page.
+// TestOffsets compares a set of offsets with an array and with its decoded page, as it grows
+// into a bitmap and shrinks back to spans.
 func TestOffsets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 1))
 	var s offsets

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Leave is asked for as far ahead as is given in a while, within bounds.
+// The delivery window extends by the number of deliveries expected soon, within bounds.
 func TestPace(t *testing.T) {
 	s := New(nil)
 	settings := DefaultSettings()

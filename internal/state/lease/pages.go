@@ -23,12 +23,12 @@ type pageKey struct {
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot          = 's' // a set without what follows
-	pageChunk         = 'c' // what is settled, held and returned of chunkSize offsets
+	pageRoot          = 's' // a set's fields that are not on the pages below
+	pageChunk         = 'c' // settled and held offsets and return counts of one chunk
 	pageTTLs          = 't' // up to ttlsPerPage changes of the time to live
 	pageArrivals      = 'm' // dead-letter arrivals at a partition without a set
 	pageDeadLettering = 'd' // up to deadPerPage records that wait for their dead-letter target
-	pageTimedLeases   = 'l' // the loans of timedLeasesPerPage offsets
+	pageTimedLeases   = 'l' // the timed leases of timedLeasesPerPage offsets
 )
 
 func (k pageKey) appendKey(dst []byte) []byte {
@@ -55,7 +55,7 @@ func (s *State) touchChunk(set *Set, k uint64, c *container) {
 	}
 }
 
-// chunk returns a container to be changed, made if need be.
+// chunk returns a container for modification, creating it if needed.
 func (s *State) chunk(set *Set, k uint64) *container {
 	c := set.chunks[k]
 	if c != nil {
@@ -83,7 +83,7 @@ func (s *State) touchDeadLettering(set *Set, number uint64) {
 // evicted.
 func (s *State) Durable() { s.evictTTLs() }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() {
 	s.pages.Freeze()
 	s.cut++
@@ -150,8 +150,8 @@ func (c *container) encode(dst []byte) []byte {
 	return dst
 }
 
-// encode appends the spans, or a bitmap if they are many: that is a function of
-// what is in the set, however it is kept.
+// encode appends the spans, or a bitmap if there are many. The encoding depends only on the
+// set's contents, not on its in-memory form.
 func (s *offsets) encode(dst []byte) []byte {
 	if s.count() > manySpans {
 		full := *s

@@ -47,8 +47,7 @@ func cut[T any](list *[]T, limit int) []T {
 	return taken
 }
 
-// count returns how many records the change settles, returns, marks dead or
-// lends.
+// count returns how many records the change settles, returns, dead-letters or leases.
 func (c *Change) count() int64 {
 	n := int64(len(c.Returned))
 	for _, r := range c.Settled {
@@ -65,7 +64,7 @@ func (c *Change) count() int64 {
 	return n
 }
 
-// Items returns how long the lists are together.
+// Items returns the total length of the change's lists.
 func (c *Change) Items() int {
 	return len(c.Settled) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases)
 }
@@ -141,9 +140,9 @@ func (d *Dispatcher) Free(n uint8, o record.Offset) {
 	d.requeue(n, o, fresh)
 }
 
-// Stop ends the deliveries, since the node closes, and reports how far they
-// went: the next leader then does not flag undelivered records as redelivered.
-// Strict dispatchers report that all the time.
+// Stop ends deliveries when the node shuts down, and reports how far they went, so that the
+// next leader does not flag undelivered records as redelivered. Strict dispatchers report that
+// continuously.
 func (d *Dispatcher) Stop() {
 	d.stopped = true
 	for i := range d.levels {

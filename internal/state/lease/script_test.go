@@ -10,10 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// TestScripts runs testdata/*.txt: commands to a set and to the dispatcher over it, and
-// what they say. Verdicts take effect with "commit", which applies what the dispatcher
-// has decided, as the log would. "restart" is a change of leadership, "stop" what comes
-// before a planned one.
+// TestScripts runs testdata/*.txt: commands to a set and its dispatcher, with the expected
+// output. Outcomes take effect at "commit", which applies the dispatcher's decisions as the log
+// would. "restart" is a leader change, and "stop" precedes a planned one.
 func TestScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(*script.Command) string {
 		h := &harness{t: t}
@@ -34,7 +33,7 @@ type harness struct {
 	d           *Dispatcher
 	term        record.Term
 	now         record.LogTime
-	levels      map[record.Offset]uint8 // of the records there are
+	levels      map[record.Offset]uint8 // priority of each existing record
 	consumers   map[string]*Consumer
 	holders     map[string]*Holder
 	leases      map[string]ID // the latest by record and holder
@@ -241,7 +240,7 @@ func (h *harness) verdict(w []string) string {
 	return out
 }
 
-// expire lets the first record of every level die, whatever its time.
+// expire expires the first record of every priority, regardless of its TTL.
 func (h *harness) expire(w []string) string {
 	for n := range h.d.Priorities() {
 		want, ok := h.d.Head(uint8(n))
@@ -274,7 +273,7 @@ func (h *harness) commit() string {
 	return out.String()
 }
 
-// effects tells the dispatcher what was done, and what is to be done later.
+// effects passes the applied effects to the dispatcher and formats them.
 func (h *harness) effects() string {
 	var out strings.Builder
 	for _, r := range h.fx.Requeued {
