@@ -23,7 +23,7 @@ const (
 	ExplicitIDs   = segment.ExplicitIDs
 )
 
-// AllPriorities as a level means every priority level of a partition.
+// AllPriorities, passed as a priority, selects every priority of a partition.
 const AllPriorities uint8 = 0xff
 
 // Entry is an entry of a group's Raft log. Data is immutable once passed to Append or
@@ -56,14 +56,14 @@ func (e *Entry) Size() int { return wal.Spliced(e.Data, e.Splices) }
 // Whole returns the entry's data with its splices, as a copy.
 func (e *Entry) Whole() []byte { return wal.Join(make([]byte, 0, e.Size()), e.Data, e.Splices) }
 
-// HardState is what a Raft member must not forget.
+// HardState is the Raft state that a member must persist.
 type HardState struct {
 	Term   record.Term
 	Vote   uint64 // Raft id of the member voted for
 	Commit record.Index
 }
 
-// Append is what one group adds to its log.
+// Append holds one group's additions to its log.
 type Append struct {
 	Group     record.ShardID
 	HardState *HardState // nil if unchanged
@@ -83,7 +83,7 @@ type Page struct{ Key, Value []byte }
 type GroupCut struct {
 	Group   record.ShardID
 	Applied record.Index
-	Term    record.Term // of the entry Applied
+	Term    record.Term // term of the entry at Applied
 	Conf    []byte      // the members as of Applied, not interpreted
 	// Pages are those changed since the previous cut; all pages for Bootstrap, and
 	// none for Import.Commit.
@@ -99,7 +99,7 @@ type Meta struct {
 	Node    record.NodeID
 }
 
-// HealthState is what the store can do at present.
+// HealthState says which operations the store can currently perform.
 type HealthState uint8
 
 const (

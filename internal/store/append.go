@@ -27,7 +27,7 @@ func (s *Store) Append(batch []Append, done func(error)) {
 	a := appendings.Get().(*appending)
 	a.s, a.done = s, done
 	if a.batch.Done == nil {
-		a.batch.Done = a.finish // once, since it allocates
+		a.batch.Done = a.finish // bind only once: a method value allocates
 	}
 	// Entries that Raft has accepted cannot be refused or overtaken by later frames of
 	// the group, so all may use the reserve. Health makes callers refuse records
@@ -82,8 +82,8 @@ func (a *appending) add(in *Append) {
 	a.s.stats.Appended.Add(uint64(bytes))
 }
 
-// joined points the entry's Data at the assembled frame. It must be called from the
-// lane's Done, while the lane still holds the chunk.
+// joined points the entry's Data at the assembled frame. It must be called from the WAL batch's
+// Done, while the WAL still holds the chunk.
 func (e *Entry) joined(at wal.Position, f *wal.Frame) {
 	if !f.Chunk.Hold() {
 		panic("store: an entry was evicted before its append was done")
@@ -91,7 +91,7 @@ func (e *Entry) joined(at wal.Position, f *wal.Frame) {
 	e.Data, e.Splices, e.Chunk = f.Chunk.Bytes(at.Offset, e.Size()), nil, f.Chunk
 }
 
-// finish is the lane's Done.
+// finish is the WAL batch's Done callback.
 func (a *appending) finish(pos []wal.Position, err error) {
 	s, done := a.s, a.done
 	if err == nil {

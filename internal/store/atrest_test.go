@@ -19,8 +19,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// rest is a data directory at rest, with every kind of file in it, and what
-// must be in there.
+// rest is a data directory at rest that holds every kind of file, together with its expected
+// contents.
 type rest struct {
 	t       testing.TB
 	o       Options
@@ -30,7 +30,7 @@ type rest struct {
 	moments []*crashfs.FS
 }
 
-// restEntry is an entry and what apply makes of it.
+// restEntry is a log entry and the runs that applying it adds.
 type restEntry struct {
 	data []byte
 	runs []Run
@@ -62,8 +62,8 @@ func (r *rest) open() {
 	replay(r.x.s, r.entries)
 }
 
-// replay does what apply does after a start: the runs of all entries above the
-// checkpoint.
+// replay adds the runs of all entries above the checkpoint, as the state machine does after a
+// start.
 func replay(s *Store, entries []restEntry) {
 	applied, _, _, _ := s.Applied(0)
 	for i := applied; i < record.Index(len(entries)) && i < s.Log(0).LastIndex(); i++ {
@@ -106,7 +106,7 @@ func (r *rest) rewrite() {
 
 func (r *rest) fs() *crashfs.FS { return r.o.FS.(*crashfs.FS) }
 
-// remember keeps a copy of the present moment.
+// remember saves a copy of the directory's current state.
 func (r *rest) remember() { r.moments = append(r.moments, r.fs().Kill()) }
 
 func (r *rest) must(err error) {
@@ -155,7 +155,7 @@ func (r *rest) fill() {
 	}
 }
 
-// kindOf tells the kinds of files apart.
+// kindOf classifies a file of the data directory.
 func kindOf(s *Store, path string, from wal.FileNum) string {
 	name := path[strings.LastIndexByte(path, '/')+1:]
 	switch {
@@ -206,7 +206,7 @@ func files(fs *crashfs.FS, dir string) (all []string) {
 	return all
 }
 
-// The verdicts.
+// The possible outcomes of opening a damaged directory.
 const (
 	vFine    = "fine"
 	vRefused = "refused"
@@ -214,8 +214,8 @@ const (
 	vEarlier = "as an earlier kill"
 )
 
-// verdict opens a damaged directory and holds what is there against what must
-// be. Anything but a verdict is a failure of the store.
+// outcome opens a damaged directory and compares its contents with the expected ones. It
+// returns one of the outcomes above, or an error if the store misbehaves.
 func (r *rest) verdict(fs *crashfs.FS, path string) (string, error) {
 	before := fs.Kill()
 	o := r.o
@@ -226,7 +226,7 @@ func (r *rest) verdict(fs *crashfs.FS, path string) (string, error) {
 	}
 	defer s.Close()
 	if m, ok := s.Meta(); !ok || m.Node != 1 {
-		// A node would begin anew here, were it let.
+		// A node would bootstrap here, so the store must refuse that.
 		err := s.Bootstrap(Meta{Cluster: uuid.UUID{2}, Node: 1}, nil)
 		if !errors.Is(err, ErrDamaged) {
 			return "", fmt.Errorf("it has forgotten who it is, and begins again: %w", err)
@@ -255,7 +255,7 @@ func (r *rest) verdict(fs *crashfs.FS, path string) (string, error) {
 
 var errShort = errors.New("acknowledged entries are missing")
 
-// refusal checks that an error says where and what now, and that nothing was
+// refusal checks that an error names the damaged file and gives a hint, and that no file was
 // changed.
 func (r *rest) refusal(before, after *crashfs.FS, err error, path string) (string, error) {
 	var where, hint string
@@ -272,13 +272,14 @@ func (r *rest) refusal(before, after *crashfs.FS, err error, path string) (strin
 	default:
 		return "", fmt.Errorf("refused, without saying what is damaged: %w", err)
 	}
-	// A log that ends early is told by where it ends, or by who counts on more.
+	// For a truncated log, the error names either the file where the log ends or a file that
+	// refers to the missing part.
 	if !strings.HasPrefix(path, where) && !strings.HasPrefix(where, path) && !strings.HasPrefix(where, "data/wal") && !strings.HasPrefix(where, "data/segment") || hint == "" {
 		return "", fmt.Errorf("refused for %q, with the hint %q: %w", where, hint, err)
 	}
 	for _, f := range files(before, "data") {
 		if strings.HasPrefix(f, "data/checkpoint/") || strings.HasSuffix(f, "/LOCK") || strings.HasSuffix(f, "/BALLAST") {
-			continue // Pebble reads its log into a table
+			continue // Pebble flushes its WAL to a table on open
 		}
 		if _, serr := after.Stat(f); serr != nil || !bytes.Equal(readFile(r.t, before, f), readFile(r.t, after, f)) {
 			return "", fmt.Errorf("refused (%w), but %s was changed", err, f)
@@ -326,7 +327,7 @@ func (r *rest) readAll(s *Store, path string) (string, error) {
 	return verdict, nil
 }
 
-// sameRecords holds the first batch of a read against the bytes appended.
+// sameRecords compares the first batch of a read with the bytes appended.
 func sameRecords(res *Result, want []byte, base record.Offset) (err error) {
 	err = errors.New("nothing was returned")
 	res.Batches(func(_ *Run, b []byte) bool {
@@ -334,7 +335,7 @@ func sameRecords(res *Result, want []byte, base record.Offset) (err error) {
 		switch {
 		case berr != nil:
 			err = berr
-		case h.BaseOffset != base || !bytes.Equal(b[21:], want[21:]): // behind offset, epoch and checksum
+		case h.BaseOffset != base || !bytes.Equal(b[21:], want[21:]): // skip offset, epoch and checksum
 			err = fmt.Errorf("the batch at %d is not what was appended", h.BaseOffset)
 		default:
 			err = nil
@@ -352,14 +353,14 @@ type harm struct {
 	do   func(fs *crashfs.FS, path string)
 }
 
-// harms are those of a file. Where it is hit depends on its name alone, not on how many
-// files the database of the checkpoint happens to have.
+// harms returns the ways to damage a file. The damaged positions depend only on the file's
+// name, not on how many files the checkpoint database happens to have.
 func (r *rest) harms(fs *crashfs.FS, path string) (all []harm) {
 	size := len(readFile(r.t, fs, path))
 	rng := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(path))), 2))
 	for i := range 16 {
 		at := rng.IntN(max(size, 1))
-		if i < 5 { // headers, where there are any
+		if i < 5 { // hit the file's headers, if it has any
 			at = min(i*13, max(size-1, 0))
 		}
 		if size > 0 {
@@ -390,7 +391,7 @@ func (r *rest) harms(fs *crashfs.FS, path string) (all []harm) {
 	return all
 }
 
-// folders are harms of whole folders.
+// folders returns the ways to damage whole folders.
 func (r *rest) folders() map[string][]harm {
 	all := map[string][]harm{}
 	for _, dir := range []string{"data/wal", "data/checkpoint", "data/segment"} {
@@ -408,7 +409,7 @@ func (r *rest) folders() map[string][]harm {
 	return all
 }
 
-// kinds tells what the files of a directory are.
+// kinds maps each path in the directory to its kind of file.
 func (r *rest) kinds() map[string]string {
 	st, err := r.x.s.db.Load()
 	r.must(err)
@@ -419,14 +420,14 @@ func (r *rest) kinds() map[string]string {
 	return kinds
 }
 
-// TestDamageAtRest damages every kind of file in a directory in every way, after
-// a clean stop and after a kill: what was acknowledged is there, or an error says
-// where it was. The table of what happens is in docs/guide/damage.md.
+// TestDamageAtRest damages every kind of file in every way, after a clean stop and after a
+// kill. Acknowledged data must be readable, or an error must name the damaged file. The table
+// of outcomes is in docs/guide/damage.md.
 func TestDamageAtRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
 	}
-	verdicts := map[[2]string]map[string]int{} // kind and harm → verdict → how often
+	verdicts := map[[2]string]map[string]int{} // kind and harm → outcome → count
 	cases := 0
 	for _, killed := range []bool{false, true} {
 		r := newRest(t)
@@ -455,7 +456,7 @@ func TestDamageAtRest(t *testing.T) {
 				v, err := r.verdict(fs, path)
 				log := kinds[path] == "WAL file, newest" || kinds[path] == "wal/"
 				if killed && log && h.name == olderCopy && errors.Is(err, errShort) {
-					v, err = vEarlier, nil // it is just what that kill would have left
+					v, err = vEarlier, nil // same state as after an earlier kill
 				}
 				if err != nil {
 					t.Errorf("killed %t, %s (%s), %s, case %d: %v", killed, path, kinds[path], h.name, i, err)
@@ -467,7 +468,7 @@ func TestDamageAtRest(t *testing.T) {
 				}
 				verdicts[key][v]++
 				if kinds[path] == "checkpoint: *.log" && v == vRefused {
-					verdicts[key][vFine]++ // had the database put it into a table by then
+					verdicts[key][vFine]++ // possible if Pebble had already flushed this log
 				}
 			}
 		}
@@ -494,8 +495,8 @@ func damageTable(verdicts map[[2]string]map[string]int) string {
 	return out
 }
 
-// FuzzDamage writes whatever bytes anywhere into any file of a directory at
-// rest: what was acknowledged is there, or an error says where it was.
+// FuzzDamage overwrites any file of a closed directory with arbitrary bytes. Acknowledged data
+// must be readable, or an error must name the damaged file.
 func FuzzDamage(f *testing.F) {
 	r := newRest(f)
 	r.fill()

@@ -30,7 +30,7 @@ func (s *Store) ballastPath() string { return s.o.FS.PathJoin(s.stateDir(), ball
 func (s *Store) findBallast() error {
 	old := s.o.FS.PathJoin(s.o.Dir, ballastName)
 	if _, err := s.o.FS.Stat(old); err == nil {
-		if s.o.FS.Rename(old, s.ballastPath()) != nil { // the checkpoint has another disk
+		if s.o.FS.Rename(old, s.ballastPath()) != nil { // the checkpoint is on another disk
 			if err := wal.DropNow(s.o.FS, old); err != nil {
 				return fmt.Errorf("removing what held room for a checkpoint: %w", err)
 			}

@@ -22,8 +22,8 @@ func openBench(b *testing.B, o Options) *simple {
 	return x
 }
 
-// BenchmarkProduce is the life of one entry on an idle node: append, one sync,
-// the run, and a reader at the tail.
+// BenchmarkProduce measures one entry on an idle node: append, sync, AddRuns and a read at the
+// tail.
 func BenchmarkProduce(b *testing.B) {
 	for _, size := range []int{100, 1 << 10, 64 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -60,7 +60,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkGroupCommit is the same with many entries per sync.
+// BenchmarkGroupCommit is BenchmarkProduce with many entries per sync.
 func BenchmarkGroupCommit(b *testing.B) {
 	for _, size := range []int{100, 1 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -114,7 +114,7 @@ func BenchmarkRead(b *testing.B) {
 				x := openBench(b, o)
 				fillBench(b, x, size, 32<<20)
 				if where != "memory" {
-					fillBench(b, x, 1<<20, 80<<20) // pushes it into sealed files
+					fillBench(b, x, 1<<20, 80<<20) // pushes the data into sealed files
 					x.checkpoint()
 				}
 				for did := where == "level1"; did; {

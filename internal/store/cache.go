@@ -20,15 +20,16 @@ func (s *Store) Cached() int64 {
 // and reports whether it did. Run does this in the background.
 func (s *Store) GrowCache() bool { return s.cache.Grow() }
 
-// missed lets the cache reach back to a file that a consumer had to read from the disk,
-// whatever the memory costs: it will probably be as far behind again.
+// missed is called when a consumer had to read a file from disk. It raises the cache budget
+// enough to cover a file of that age, however slow allocating the memory is, because the
+// consumer will probably lag as far again.
 func (s *Store) missed(f *file) {
 	if f.cached.WAL == 0 {
 		return // a level 1 file of unknown age
 	}
 	files := int64(uint64(s.lane.Active())-f.cached.WAL) + 1
 	if f.level > 0 {
-		files += int64(s.o.Rewriting.MaxFiles) // it has the age of its newest source
+		files += int64(s.o.Rewriting.MaxFiles) // its age is that of its newest input
 	}
 	bytes := files * s.o.WALFileSize
 	s.cache.Want(bytes + bytes/missedSlack)
@@ -59,7 +60,7 @@ func (s *Store) runCacheGrowth(ctx context.Context) {
 
 // dutyCycle limits work to 1/growthShare of the time, with bursts of growthBurst.
 type dutyCycle struct {
-	paid time.Duration // the time at which all work so far is within its share
+	paid time.Duration // when the work so far will be back within its share
 }
 
 // worked records work between two readings of a monotonic clock, and returns how long to

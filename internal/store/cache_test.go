@@ -12,9 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Records whose runs have left memory are still found there, through the index of
-// their file, as far as the cache reaches; a smaller cache gives them back, and what
-// nothing wants any more leaves it with its file.
+// Cached records whose runs have left memory are still served from the cache, through their
+// file's index. Lowering the limit frees them, and freeing a file evicts its records.
 func TestCache(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 256 << 10, TailBytes: 64 << 10})
 	defer x.s.Close()
@@ -24,7 +23,7 @@ func TestCache(t *testing.T) {
 		x.growCache()
 	}
 	x.checkpoint()
-	x.checkpoint() // sheds the runs of the files that the first one made final
+	x.checkpoint() // frees the runs of files finalized by the first checkpoint
 	if u := x.s.Usage(); u.Tail < 300*5000 || u.Tail > 4<<20 {
 		t.Fatalf("%d bytes are in memory", u.Tail)
 	}
@@ -70,8 +69,8 @@ func TestCache(t *testing.T) {
 	}
 }
 
-// Once a consumer has had to read from files, the next one that is as far behind does not,
-// though GrowCache never runs; unless it is further behind than the limit allows.
+// After a consumer has had to read from files, the next consumer with the same lag is served
+// from the cache, even without GrowCache, unless the lag exceeds the cache's limit.
 func TestCacheReachesBack(t *testing.T) {
 	for limit, want := range map[int64]bool{4 << 20: true, 1 << 20: false} {
 		x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 256 << 10, TailBytes: 64 << 10})
@@ -96,9 +95,9 @@ func (x *simple) growCache() {
 	}
 }
 
-// A rewrite takes cached records from memory and leaves its output there, so that neither
-// it nor later readers need the files. The files have the same, and the output leaves the
-// cache with its file.
+// A rewrite reads cached records from memory and caches its output, so that neither it nor
+// later readers read the files. The files hold the same bytes, and the output is evicted when
+// its file is freed.
 func TestRewriteStaysCached(t *testing.T) {
 	fs := &countedReads{FS: vfs.NewMem()}
 	x := openSimple(t, Options{FS: fs, WALFileSize: 256 << 10, TailBytes: 64 << 10, Rewriting: Rewriting{MinFiles: 2}})
@@ -175,8 +174,8 @@ func TestDutyCycle(t *testing.T) {
 	const minute = time.Minute
 	for _, c := range []struct {
 		name        string
-		work, every time.Duration // a step takes work, and is wanted every so often
-		want        time.Duration // of work in a minute
+		work, every time.Duration // duration of a step, and interval between steps
+		want        time.Duration // expected work per minute
 	}{
 		{"huge pages at 200 MB/s", 160 * time.Microsecond, 20 * time.Millisecond, minute / 125},
 		{"pages that a hypervisor must back", 10 * time.Millisecond, 10 * time.Millisecond, minute/growthShare + growthBurst},
@@ -192,7 +191,8 @@ func TestDutyCycle(t *testing.T) {
 	}
 }
 
-// Lasting results point into the cache only for large batches, and only a few of them.
+// Long-lived results (Result.Lasting) pin cache chunks only for large batches, and only a few
+// chunks.
 func TestLastingResultsPinLittle(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()

@@ -61,11 +61,11 @@ func (s *Store) Checkpoint(cuts []GroupCut) error {
 // cut is a checkpoint in progress.
 type cut struct {
 	checkpoint.Cut
-	groups  map[record.ShardID]checkpoint.Group // after the cut
+	groups  map[record.ShardID]checkpoint.Group // group records after this checkpoint
 	sealed  []wal.FileInfo
 	free    []wal.FileNum // WAL files to recycle
 	removed []*file       // files to forget
-	// restarts is set if the groups' logs begin anew.
+	// restarts is set if the groups' logs restart from a snapshot.
 	restarts bool
 }
 
@@ -75,7 +75,7 @@ type pending struct {
 	files      map[checkpoint.FileID]checkpoint.File
 	partitions map[record.PartitionID]checkpoint.Partition
 	forgotten  []record.PartitionID
-	stale      []*segment.Index // versions that the checkpoint makes obsolete
+	stale      []*segment.Index // index versions that the checkpoint makes obsolete
 	// unnamed is set while new index files still need a directory sync, possibly from a
 	// failed checkpoint.
 	unnamed bool
@@ -254,8 +254,8 @@ func (s *Store) writeIndex(f *file, final bool) error {
 	return nil
 }
 
-// runsIn returns the runs of a level that are in memory and lie in a file,
-// span by span, each in pieces.
+// runsIn returns the in-memory runs of one priority that lie in a file: for each span, the
+// slices of its runList.
 func (p *partition) runsIn(level uint8, f *file) (found [][][]memRun) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -268,7 +268,7 @@ func (p *partition) runsIn(level uint8, f *file) (found [][][]memRun) {
 	return found
 }
 
-// indexed notes where the final index of a file lists a span.
+// indexed records where a file's final index lists a span.
 func (p *partition) indexed(f *file, s *segment.Span) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -280,7 +280,8 @@ func (p *partition) indexed(f *file, s *segment.Span) {
 	}
 }
 
-// settlePartitions adds the floors and drops that the cut covers to the checkpoint.
+// settlePartitions adds the log start offsets and partition drops that the cut covers to the
+// checkpoint.
 func (s *Store) settlePartitions(c *cut) {
 	for _, p := range s.partitions.takeUnsaved() {
 		rec, more := p.settle(func(g record.ShardID) record.Index { return c.groups[g].Applied })

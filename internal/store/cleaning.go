@@ -50,7 +50,7 @@ func newCleaning(s *Store, d *dirt, how *Compaction) *cleaning {
 	return c
 }
 
-// begin begins a round.
+// begin starts a compaction round at offset from.
 func (c *cleaning) begin(from record.Offset) {
 	c.from, c.upto, c.at, c.next, c.some = from, c.until, from, 0, false
 	c.open, c.begun = map[int64]bool{}, map[int64]bool{}
@@ -80,7 +80,7 @@ func (c *cleaning) step(budget int) (bool, error) {
 		return true, nil
 	}
 	if uint64(j.bytes) > c.s.roomLeft(c.s.segmentDir())/2 {
-		return false, nil // until there is room, files are freed only whole
+		return false, nil // wait for space; only fully dead files are freed
 	}
 	c.s.job = j
 	return true, nil
@@ -94,7 +94,7 @@ func (c *cleaning) read(budget int) error {
 		return fmt.Errorf("reading its keys: %w", err)
 	}
 	if res.Next == c.at {
-		c.at = c.upto // nothing is left below
+		c.at = c.upto // no records remain below upto
 		return nil
 	}
 	c.at = res.Next
@@ -257,7 +257,7 @@ func (j *job) chunk() {
 		}
 		j.lo = min(j.lo, s.first)
 		j.bytes += int64(s.bytes)
-		// Until the index is final only memory knows the runs.
+		// Until the index is final, only the in-memory list has all runs.
 		if final := s.file.isFinal(); final {
 			s.mem = nil
 		} else {
@@ -269,7 +269,7 @@ func (j *job) chunk() {
 	j.hi = j.stop
 }
 
-// passed notes that a job is done.
+// passed advances the compaction past a finished job.
 func (c *cleaning) passed(j *job) { c.next, c.begun = j.hi, c.open }
 
 // thin compacts and writes a window's runs.
@@ -373,8 +373,8 @@ func (j *job) install() {
 	}
 }
 
-// exchange replaces a chain's runs in [lo, hi) with those of finished files, and returns the
-// bytes of these; s.cutting is held.
+// exchange replaces a chain's runs in [lo, hi) with the runs of finished files, and returns the
+// size of the new runs in bytes; s.cutting is held.
 func (s *Store) exchange(k chainKey, lo, hi record.Offset, done []*finished) (left int64) {
 	var spans []span
 	for _, d := range done {

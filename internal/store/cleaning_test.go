@@ -72,7 +72,7 @@ func (x *simple) rewriteAll() {
 	}
 }
 
-// left lists the offsets of the records of a partition.
+// left returns the offsets of a partition's remaining records.
 func (x *simple) left(p record.PartitionID) (offsets []record.Offset) {
 	x.tb.Helper()
 	res := Result{Lasting: true}
@@ -120,7 +120,7 @@ func TestWhatWasNotReplacedCostsNoWrite(t *testing.T) {
 	}
 }
 
-// A compaction waits for the checkpoint that covers what allows it.
+// Compaction waits until a checkpoint covers the entry that allowed it.
 func TestCompactionWaitsForTheCheckpoint(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
@@ -174,8 +174,7 @@ func unreadable(t *testing.T) []byte {
 	return batch
 }
 
-// Several partitions lie in the same files, which are compacted one after the
-// other, and once more after a restart.
+// Partitions that share files are compacted one after the other, and again after a restart.
 func TestCompactionOfSharedFiles(t *testing.T) {
 	o := Options{FS: vfs.NewMem(), WALFileSize: 16 << 10, TailBytes: 4 << 10}
 	o.Rewriting.CompactChunk = 2 << 10
@@ -219,7 +218,7 @@ func TestCompactionOfSharedFiles(t *testing.T) {
 	}
 }
 
-// Where a file keeps runs below a gap, the gap does not reach over them.
+// A gap in a file does not extend over lower runs that the file keeps.
 func TestGapsOfAFile(t *testing.T) {
 	f, g, h := &file{}, &file{num: 1}, &file{num: 2}
 	p := &partition{id: 1}
@@ -243,8 +242,8 @@ func TestGapsOfAFile(t *testing.T) {
 	}
 }
 
-// Between two jobs of a compaction another rewrite may have joined what was
-// done with what was not.
+// Between two jobs of a compaction, a rewrite may merge compacted and uncompacted records into
+// one span.
 func TestCompactionGoesOnWithinASpan(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
@@ -264,7 +263,7 @@ func TestCompactionGoesOnWithinASpan(t *testing.T) {
 	}
 }
 
-// Positions at the end are good though the records there are gone.
+// Offsets at the end of a partition stay valid after their records are removed.
 func TestTheEndOutlivesItsRecords(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
@@ -283,7 +282,7 @@ func TestTheEndOutlivesItsRecords(t *testing.T) {
 	}
 }
 
-// Damage ends the compaction of the partition that has it, not that of others.
+// Damage stops the compaction of the damaged partition only.
 func TestCompactionMeetsDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	x := openSimple(t, Options{FS: fs, WALFileSize: 16 << 10, TailBytes: 1})
@@ -332,8 +331,8 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	}
 }
 
-// A batch with more keys than there is memory for leaves older records of some:
-// they must not come back to life when its tombstones would have had their time.
+// If a batch has more keys than the key map holds, older records of some keys remain. The
+// batch's tombstones must then outlast their retention, or those records would reappear.
 func TestTombstonesOfAWideBatchStay(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), CompactionBytes: 5 * slotBytes})
 	defer x.s.Close()
@@ -414,7 +413,7 @@ func TestPlantedCompactionBugs(t *testing.T) {
 	}
 }
 
-// stopped is what a test that must fail panics with.
+// stopped is the panic value of a test that is expected to fail.
 type stopped struct{ testing.TB }
 
 func (s stopped) Fatal(...any)          { panic(s) }

@@ -22,8 +22,7 @@ func TestCloseTwice(t *testing.T) {
 	}
 }
 
-// TestDeepDirectoriesSurvive a crash right after the first entry, all levels of
-// them.
+// Every level of a newly created data path survives a crash right after the first entry.
 func TestDeepDirectoriesSurvive(t *testing.T) {
 	fs := crashfs.New()
 	o := Options{FS: fs, Dir: "/srv/deep/below/data", WALFileSize: 32 << 10}
@@ -45,7 +44,7 @@ func TestDeepDirectoriesSurvive(t *testing.T) {
 	}
 }
 
-// TestNoSecondLife: a log without an identity is no place to begin a node.
+// Bootstrap refuses a store that has log entries but no node identity.
 func TestNoSecondLife(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()

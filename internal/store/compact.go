@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Compaction says how the log of a partition is to be compacted: of the records
-// below an offset the last one of each key is kept (docs/adr/0011-log-compaction.md).
+// Compaction configures a partition's log compaction: below a given offset, only the last
+// record of each key is kept (docs/adr/0011-log-compaction.md).
 type Compaction struct {
-	// Below is the dirty point: records at or above it stay as they are. Records
-	// below Overdue, which is not above it, are compacted however few they are.
+	// Records at or above Below are not compacted. Records below Overdue (Overdue <= Below) are
+	// compacted regardless of DirtyPermille.
 	Below, Overdue record.Offset
-	// At is the log time at which that was decided.
+	// At is the log time at which these offsets were set.
 	At record.LogTime
 	// DirtyPermille is the share of uncompacted bytes that triggers compaction, in
 	// thousandths.
@@ -51,9 +51,9 @@ func (s *Store) SetCompaction(g record.ShardID, i record.Index, p record.Partiti
 	}
 }
 
-// KeepTombstones forbids compactions that begin later to remove the group's tombstones and
-// commit markers whose delete horizon is at or after a log time. It is not durable. Any
-// goroutine may call it.
+// KeepTombstones stops later compactions from removing the group's tombstones and commit
+// markers whose delete horizon is at or after the log time from. The setting is not durable. It
+// is safe for concurrent use.
 func (l *Log) KeepTombstones(from record.LogTime) { l.keepFrom.Store(&from) }
 
 // expiry returns the latest delete horizon that has passed for a partition at a log time.
@@ -99,8 +99,8 @@ func (t *partitionTable) toCompact() []*partition {
 	return ps
 }
 
-// compaction holds a partition's compaction settings, both applied and checkpointed
-// (see floor), and its progress.
+// compaction holds a partition's compaction settings, both applied and checkpointed (see
+// logStart), and its progress.
 type compaction struct {
 	now, old, durable       *Compaction
 	nowAt, oldAt, durableAt record.Index
@@ -151,7 +151,7 @@ func (d *dirt) due(c *Compaction) bool {
 	return d.from < d.upto && (d.overdue || d.share > float64(c.DirtyPermille)/1000)
 }
 
-// dirt measures the partition up to where c allows; p.mu is held.
+// dirt measures the partition's uncompacted data up to c.Below; p.mu is held.
 func (p *partition) dirt(c *Compaction) dirt {
 	d := dirt{p: p}
 	if c == nil || p.compaction.now == nil || p.compaction.broken || p.drop.dropped {
@@ -163,7 +163,7 @@ func (p *partition) dirt(c *Compaction) dirt {
 		case ch.level == 0:
 			level0 = ch
 		case len(ch.spans) > 0:
-			return d // keys are compared within one level only
+			return d // keys are compared within one priority only
 		}
 	}
 	if level0 == nil {
@@ -258,7 +258,7 @@ func (s *Store) giveUp(c *cleaning, err error) (bool, error) {
 	s.cleaning = nil
 	switch {
 	case errors.Is(err, errGone) || errors.Is(err, ErrNoPartition) || errors.Is(err, ErrOffsetOutOfRange):
-		return true, nil // dropped, trimmed or moved under it
+		return true, nil // partition dropped, trimmed or moved concurrently
 	case errors.Is(err, ErrDamaged):
 		c.p.mu.Lock()
 		c.p.compaction.broken = true
@@ -304,8 +304,8 @@ type gap struct {
 	from, below record.Offset
 }
 
-// exchange replaces the runs of a priority level in [lo, hi) with spans, and returns
-// the gaps left in the old files.
+// exchange replaces the runs of one priority in [lo, hi) with spans, and returns the gaps left
+// in the old files.
 func (p *partition) exchange(level uint8, lo, hi record.Offset, spans []span) (gaps []gap) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

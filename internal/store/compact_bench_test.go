@@ -12,9 +12,8 @@ import (
 
 var compactKeys = flag.Int("compact.keys", 1_000_000, "how many keys BenchmarkCompaction writes; a tenth of them are written again")
 
-// BenchmarkCompaction compacts a partition of many keys. Beside the time it
-// reports the most heap that was in use while it compacted, and what it read and
-// wrote.
+// BenchmarkCompaction compacts a partition with many keys. It also reports the peak heap size
+// and the bytes read and written.
 func BenchmarkCompaction(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()

@@ -18,8 +18,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// keyed is a store with compacted partitions and a model that remembers every
-// record: what is missing in the store must be what compaction may remove.
+// keyed is a store with compacted partitions, and a model that remembers every record. The
+// store may lack only records that compaction is allowed to remove.
 type keyed struct {
 	tb    testing.TB
 	fs    *crashfs.FS
@@ -31,11 +31,11 @@ type keyed struct {
 
 	entries []keyedEntry
 	end     *keyedState // after all entries
-	now     *keyedState // after those applied
+	now     *keyedState // after the applied entries
 	applied record.Index
 	acked   record.Index
 
-	mu     sync.Mutex // guards inside, and what a hook looks at while that is set
+	mu     sync.Mutex // guards inside and, while it is set, what hooks read
 	inside bool
 }
 
@@ -44,12 +44,12 @@ type keyedEntry struct {
 	ops  []keyedOp
 }
 
-// keyedOp is something that an entry does to a partition.
+// keyedOp is an entry's operation on one partition.
 type keyedOp struct {
 	p         record.PartitionID
 	pos, end  int           // batches appended
 	logStart  record.Offset // if above 0
-	below     record.Offset // compaction is allowed so far, if above 0
+	below     record.Offset // if above 0, compaction is allowed below it
 	marks     bool          // the batch is a marker
 	level     uint8
 	settled   []stretch
@@ -85,7 +85,7 @@ type keyedRec struct {
 	control, commit bool
 	aborted         bool
 	open            bool
-	allowed         record.LogTime // when it may have been compacted first
+	allowed         record.LogTime // earliest time at which it could be compacted
 }
 
 const (
@@ -154,7 +154,7 @@ func (w *keyed) touch(fn func()) {
 	fn()
 }
 
-// batch returns a batch of some keys' records.
+// batch returns a batch of records with random keys.
 func (w *keyed) batch(producer int64, now record.LogTime) []byte {
 	h := record.Template(record.Codec(w.rng.IntN(5)))
 	if producer >= 0 {
@@ -184,7 +184,7 @@ func (w *keyed) built(b *record.Builder) []byte {
 	return out
 }
 
-// propose adds an entry to the log that does something to some partitions.
+// propose appends an entry with random operations on some partitions.
 func (w *keyed) propose() {
 	i := record.Index(len(w.entries) + 1)
 	e := keyedEntry{data: []byte("prefix")}
@@ -210,7 +210,7 @@ func (w *keyed) propose() {
 
 func (w *keyed) op(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 	if slices.ContainsFunc(e.ops, func(o keyedOp) bool { return o.p == id }) {
-		return // what an operation says counts from the state before the entry
+		return // operations refer to the state before the entry
 	}
 	p := w.end.part(id)
 	op := keyedOp{p: id, pos: len(e.data), producer: -1}
@@ -236,7 +236,7 @@ func (w *keyed) op(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 	case n == 16 && w.rng.IntN(3) == 0 && p.next > 0:
 		op.logStart = p.logStart + record.Offset(w.rng.Int64N(int64(p.next-p.logStart)/3+1))
 	default:
-		// Anywhere between batches, but not behind the last one.
+		// Pick any batch boundary, but not the one after the last batch.
 		o := p.below + record.Offset(w.rng.Int64N(int64(max(p.stable()-p.below, 0))+1))
 		for base, last := range p.batches {
 			if base < o && o <= last {
@@ -330,7 +330,8 @@ func (p *keyedPart) decide(op *keyedOp, first, marker record.Offset) {
 	}
 }
 
-// showKeyed tells a record apart from all others; it is called very often.
+// showKeyed returns a string that identifies a record. It must be fast, because it is called
+// very often.
 func showKeyed(r *record.Record) string {
 	b := make([]byte, 0, 24+len(r.Key)+len(r.Value))
 	b = binary.AppendVarint(binary.AppendVarint(b, int64(r.Offset)), r.Timestamp)
@@ -341,7 +342,8 @@ func showKeyed(r *record.Record) string {
 	return string(append(append(b, '='), r.Value...))
 }
 
-// tell gives the store what apply of entry i allows; 0: what a checkpoint says.
+// tell passes the compaction settings of entry i to the store; i is 0 when restoring a
+// checkpoint.
 func (w *keyed) tell(i record.Index, id record.PartitionID, p *keyedPart) {
 	if queued(id) {
 		w.s.SetSettled(0, id, keyedPages{})
@@ -384,7 +386,7 @@ func (w *keyed) checkpoint() {
 	if w.applied > 0 {
 		c.Term = 1
 	}
-	for range w.rng.IntN(4) { // life goes on between cut and checkpoint
+	for range w.rng.IntN(4) { // work continues between cut and checkpoint
 		w.flush()
 		w.apply(w.rng.IntN(4))
 		w.rewrite()
@@ -435,7 +437,8 @@ func (w *keyed) step() {
 	}
 }
 
-// recovered brings the model to what the opened store must have, and replays.
+// recovered resets the model to the state that the reopened store must have, and replays the
+// log.
 func (w *keyed) recovered() {
 	w.tb.Helper()
 	last := w.s.Log(0).LastIndex()
@@ -457,14 +460,14 @@ func (w *keyed) recovered() {
 		w.tell(0, id, p)
 		w.s.SetEnd(id, p.next)
 	}
-	// What a later entry has allowed must not have happened yet: it may never
-	// come again if this member does not.
+	// Compaction allowed only by entries above the checkpoint must not have happened yet,
+	// because those entries may be lost with this member.
 	w.check(false)
 	w.apply(int(max(was, w.applied) - w.applied))
 }
 
-// check reads every partition. What is missing must be what may be, and once all
-// is compacted, nothing else may be there.
+// check reads every partition. Only removable records may be missing; with exact, all of them
+// must be missing.
 func (w *keyed) check(exact bool) {
 	w.tb.Helper()
 	for _, id := range slices.Sorted(maps.Keys(w.now.parts)) {
@@ -517,16 +520,16 @@ func (w *keyed) read(id record.PartitionID, p *keyedPart) map[record.Offset]stri
 	return got
 }
 
-// compare holds what is left against the model.
+// compare checks the remaining records against the model.
 func (p *keyedPart) compare(tb testing.TB, id record.PartitionID, got map[record.Offset]string, now record.LogTime, exact bool) {
 	tb.Helper()
-	newest := map[string]record.Offset{} // of each key, below the dirty point
+	newest := map[string]record.Offset{} // last offset per key, in the compactable range
 	for i := range p.recs {
 		if r := &p.recs[i]; r.Offset < p.below && !r.control && !r.aborted {
 			newest[string(r.Key)] = r.Offset
 		}
 	}
-	data := map[int64]bool{} // is left of the producer's transaction
+	data := map[int64]bool{} // whether the producer's transaction has records left
 	for i := range p.recs {
 		r := &p.recs[i]
 		if r.Offset < p.logStart {
@@ -539,7 +542,7 @@ func (p *keyedPart) compare(tb testing.TB, id record.PartitionID, got map[record
 		had := data[r.producer]
 		data[r.producer] = !r.control && (had || there)
 		old := r.Offset < p.below && now >= r.allowed+keyedRetention
-		removed, free := false, false // it must, or may be gone
+		removed, free := false, false // removed: must be gone; free: may be gone
 		switch {
 		case queued(id):
 			free = p.settled[r.Offset] && r.Offset < p.next-1
@@ -593,7 +596,7 @@ func (w *keyed) checkTimes(id record.PartitionID, p *keyedPart, got map[record.O
 	}
 }
 
-// settle compacts all that may be.
+// settle compacts everything that may be compacted.
 func (w *keyed) settle() {
 	w.tb.Helper()
 	w.flush()
@@ -642,8 +645,8 @@ func TestCompactionAgainstModel(t *testing.T) {
 	}
 }
 
-// At every sync, rename and removal of a random history with compaction the
-// machine crashes.
+// The test crashes the store at every sync, rename and removal of a random history with
+// compaction.
 func TestCompactionSurvivesACrashAtEverySyncPoint(t *testing.T) {
 	type point struct {
 		fs             *crashfs.FS

@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Readers see every record whole and in its place while records come, floors
-// rise, checkpoints are made, and files are rewritten and used again.
+// Readers see every record intact and at its offset during concurrent appends, log start
+// changes, checkpoints, rewrites and file reuse.
 func TestReadersBesideEverythingElse(t *testing.T) {
 	const partitions = 3
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 32 << 10, TailBytes: 40 << 10, Rewriting: Rewriting{MinFiles: 2, MaxFiles: 3, OwnFile: 8 << 10}})
@@ -120,7 +120,7 @@ func TestReadersBesideCompaction(t *testing.T) {
 	o.Rewriting = Rewriting{MinFiles: 2, MaxFiles: 3, OwnFile: 8 << 10, CompactChunk: 4 << 10}
 	x := openSimple(t, o)
 	defer x.s.Close()
-	var steps atomic.Int64 // of the rewriter
+	var steps atomic.Int64 // steps taken by the rewriter
 	var lasts [keys]atomic.Int64
 	var stop atomic.Bool
 	var wg sync.WaitGroup
@@ -145,7 +145,7 @@ func TestReadersBesideCompaction(t *testing.T) {
 			}
 			if i%20 == 0 {
 				x.checkpoint()
-				for was := steps.Load(); steps.Load() == was && !t.Failed(); { // however little the rewriter runs
+				for was := steps.Load(); steps.Load() == was && !t.Failed(); { // wait for at least one rewriter step
 					runtime.Gosched()
 				}
 			}
@@ -177,9 +177,9 @@ func TestReadersBesideCompaction(t *testing.T) {
 	}
 }
 
-// readKeys reads partition 1 to its end: what replaces a record may lie behind
-// where that was when the reader began. Of no key may the last record lie below
-// the least offset given.
+// readKeys reads partition 1 to its current end, because a record's replacement may lie beyond
+// the end as of the start of the read. Each key's last record must be at or above its offset in
+// least.
 func readKeys(t *testing.T, s *Store, least []int64) {
 	t.Helper()
 	seen := make([]int64, len(least))

@@ -25,7 +25,7 @@ type crashPoint struct {
 	what string
 }
 
-// remember copies what recovered needs of the model; w.mu is held.
+// remember copies the model state that recovered needs; w.mu is held.
 func (w *world) remember() []*modelLog {
 	var out []*modelLog
 	for _, l := range w.logs {
@@ -44,9 +44,9 @@ func isSync(op errorfs.Op) bool {
 	}, op.Kind)
 }
 
-// At every sync, rename and removal of a random history the machine crashes:
-// once with nothing of what was not synced, once with some of it, once with
-// all. Each time all that was acknowledged must be there, and life go on.
+// The test crashes the store at every sync, rename and removal of a random history, keeping
+// none, some or all of the unsynced data. Each time, all acknowledged data must survive and the
+// store must keep working.
 func TestCrashAtEverySyncPoint(t *testing.T) {
 	seeds, steps := 3, 150
 	if testing.Short() {
@@ -108,7 +108,7 @@ func (p *crashPoint) survive(t *testing.T, w *world, rng *rand.Rand) {
 	}
 }
 
-// failing says where a failure was.
+// failing adds the location to a test's failure messages.
 type failing struct {
 	testing.TB
 	where string
@@ -124,9 +124,8 @@ func (f failing) Fatalf(format string, args ...any) {
 	f.TB.Fatal(f.where + ": " + fmt.Sprintf(format, args...))
 }
 
-// An error of any one operation that changes the disk either is survived or
-// makes the store stop acknowledging; what it had acknowledged is there after
-// a crash.
+// When any single disk write fails, the store either carries on or stops acknowledging.
+// Acknowledged data survives a later crash.
 func TestAnErrorOfAnyWriteLosesNothingAcknowledged(t *testing.T) {
 	rounds := 150
 	if testing.Short() {
@@ -177,8 +176,8 @@ func TestAnErrorOfAnyWriteLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// pebbleWouldPanic tells the files of the checkpoint database at whose errors
-// Pebble ends the process. An error in its log ends only the store.
+// pebbleWouldPanic reports whether an error on this checkpoint database file makes Pebble end
+// the process. An error in Pebble's WAL only fails the store.
 func pebbleWouldPanic(path string) bool {
 	return strings.Contains(path+"/", "/checkpoint/") && !strings.HasSuffix(path, ".log")
 }
@@ -216,9 +215,8 @@ func TestADeadStoreAcknowledgesNothing(t *testing.T) {
 	}
 }
 
-// Apply goes on while a checkpoint writes its indexes, here in the middle of
-// every one of them. What becomes durable of a partition must be without gaps
-// all the same, since replay goes by its highest offset.
+// Entries are applied in the middle of every index write of a checkpoint. A partition's durable
+// runs must still have no gaps, because replay resumes from its highest offset.
 func TestApplyDuringACheckpoint(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {

@@ -28,8 +28,8 @@ type Damage struct {
 	Checkpoint bool
 }
 
-// DamagedRange is the part of one priority level of a partition that lies in one file, if
-// some of its records cannot be read. It is comparable.
+// DamagedRange is the part of one priority of a partition that lies in one file and has
+// unreadable records. It is comparable.
 type DamagedRange struct {
 	Partition   record.PartitionID
 	Priority    uint8
@@ -166,7 +166,8 @@ func (s *Store) noteDamage(id checkpoint.FileID, found Damage) {
 	}
 }
 
-// reinspect has a file inspected again, and reports whether it is listed as damaged.
+// reinspect schedules another inspection of a file, and reports whether the file is listed as
+// damaged.
 func (t *damagedFiles) reinspect(id checkpoint.FileID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -195,9 +196,9 @@ func (s *Store) forgetDamage() {
 	}
 }
 
-// RetireDamaged prepares damaged files for their removal: it seals the active WAL file if
-// that is one. It reports whether a checkpoint would bring a removal closer. It may block on
-// the disk.
+// RetireDamaged prepares damaged files for removal: it seals the active WAL file if that file
+// is damaged. It reports whether a checkpoint would bring a removal closer. It may block on the
+// disk.
 func (s *Store) RetireDamaged() (checkpointDue bool) {
 	for _, d := range s.damaged.list() {
 		if d.Checkpoint {

@@ -30,8 +30,8 @@ func readFile(t testing.TB, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// A flipped byte anywhere in sealed data is either found or does not matter:
-// nothing but what was appended is ever returned.
+// A flipped byte anywhere in sealed data is either detected or harmless: reads never return
+// wrong bytes.
 func TestFlippedByteInSealedDataIsFound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -187,8 +187,7 @@ func overwrite(t *testing.T, fs vfs.FS, path string, b []byte) {
 	}
 }
 
-// A rewrite never copies damage: it leaves the file where it is and goes on
-// with others.
+// A rewrite never copies damage: it skips the damaged file and continues with other files.
 func TestRewriteLeavesADamagedFileAlone(t *testing.T) {
 	fs := vfs.NewMem()
 	o := Options{FS: fs, WALFileSize: 32 << 10, TailBytes: 1, Rewriting: Rewriting{MinFiles: 1, MaxFiles: 1}}
@@ -270,8 +269,8 @@ func removeFirst(fs vfs.FS, dir, suffix string) (string, error) {
 	return "", err
 }
 
-// While the disk is full a checkpoint is refused and nothing dies; the ballast
-// makes room for one, and once there is room all goes on.
+// On a full disk a checkpoint is refused, but the store does not fail. Deleting the ballast
+// makes room for one checkpoint, and work resumes when space is free.
 func TestFullDiskHeals(t *testing.T) {
 	mem := vfs.NewMem()
 	full := false

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 )
 
-// The data directory.
+// Names of the files and folders in the data directory.
 const (
 	lockName    = "LOCK"
 	ballastName = "BALLAST"

@@ -12,14 +12,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// TestFoldersAboveAreLeftAlone: some cannot be synced (autofs, squashfs), and only those
-// that are made need it.
+// Only newly created directories are synced: existing ancestors may not support it (autofs,
+// squashfs).
 func TestFoldersAboveAreLeftAlone(t *testing.T) {
 	disk := crashfs.New()
 	if err := disk.MkdirAll("mnt/old", dirMode); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"mnt", "mnt/old"} { // durable before
+	for _, dir := range []string{"mnt", "mnt/old"} { // make the existing folders durable
 		if err := syncDir(disk, dir); err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func TestFoldersAboveAreLeftAlone(t *testing.T) {
 	}
 }
 
-// TestNewerCheckpointDatabase: what a newer Pebble has opened is not damaged.
+// A database upgraded by a newer Pebble is not reported as damaged.
 func TestNewerCheckpointDatabase(t *testing.T) {
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Dir: "data", WALFileSize: 1 << 20}

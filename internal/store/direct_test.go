@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// counting counts the reads past the page cache.
+// counting counts direct I/O reads.
 type counting struct {
 	crashfs.Direct
 	reads *int
@@ -32,8 +32,8 @@ func (f countingFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestReadPastTheCache: the first two readers of much go past the page cache, the
-// next ones do not, and all read the same.
+// The first two large reads of a range use direct I/O and later reads use the page cache. All
+// return the same data.
 func TestReadPastTheCache(t *testing.T) {
 	reads := 0
 	x := openSimple(t, Options{FS: counting{crashfs.Direct{FS: crashfs.New()}, &reads}, WALFileSize: 1 << 20, TailBytes: 1})
@@ -79,11 +79,11 @@ func TestFirstLook(t *testing.T) {
 	}{
 		{0, 4 * lookBytes, true},
 		{0, 4 * lookBytes, false},
-		{4*lookBytes - 1, 2 * lookBytes, true}, // but for a little
-		{2 * lookBytes, 9 * lookBytes, true},   // five of nine
-		{10 * lookBytes, 3 * lookBytes, true},  // two of three
+		{4*lookBytes - 1, 2 * lookBytes, true}, // mostly read before
+		{2 * lookBytes, 9 * lookBytes, true},   // five of nine blocks read before
+		{10 * lookBytes, 3 * lookBytes, true},  // two of three blocks read before
 		{5 * lookBytes, 2 * lookBytes, false},
-		{maxLooked * lookBytes, 4 * lookBytes, false}, // not remembered
+		{maxLooked * lookBytes, 4 * lookBytes, false}, // beyond the tracked blocks
 		{(maxLooked - 1) * lookBytes, 4 * lookBytes, true},
 	} {
 		for range 2 {

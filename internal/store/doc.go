@@ -1,20 +1,19 @@
-// Package store is the durable log of one node: the Raft logs of all its
-// groups and the records of all its partitions (docs/format).
+// Package store is the durable log of one node: the Raft logs of all its groups and the records
+// of all its partitions (docs/format).
 //
-// Data is written once, to the WAL lane that all groups share (package wal). Applying
-// an entry yields runs, each of which locates consecutive records of one partition. A
-// sealed WAL file whose entries are all applied is already a level 0 segment, read
-// through its run index (package segment). Rewrite turns such files into sorted level 1
-// files when worthwhile; files without live records return to the WAL's pool. A
-// checkpoint (package checkpoint) stores one consistent cut of applied indexes, state
-// pages and the set of files.
+// Data is written once, to the WAL that all groups share (package wal). Applying an entry
+// yields runs, each of which locates consecutive records of one partition. A sealed WAL file
+// whose entries are all applied is already a level 0 segment, read through its run index
+// (package segment). Rewrite turns such files into sorted level 1 files when worthwhile; files
+// without live records return to the WAL's pool. A checkpoint (package checkpoint) stores one
+// consistent cut of applied indexes, state pages and the set of files.
 //
-// The store is passive. Flush, Checkpoint, Rewrite and ReadAhead run on the caller's
-// goroutine, so that a simulator controls every step; Run drives the background work.
+// The store is passive. Flush, Checkpoint, Rewrite and ReadAhead run on the caller's goroutine,
+// so that a simulator controls every step; Run drives the background work.
 //
 // # Compaction
 //
-// Apply calls SetCompaction to say how far a partition may be compacted. These
+// The state machine calls SetCompaction to say how far a partition may be compacted. These
 // invariants hold on every member at all times, including after a crash:
 //
 //   - A record is either unchanged at its offset or absent. Batches keep their offset
@@ -25,17 +24,16 @@
 //     left, that became compactable at least DeleteRetention ago; or if it has no key.
 //   - This holds even without replay: the durable checkpoint covers the record that
 //     supersedes an absent one.
-//   - Compaction changes neither bounds nor replicated state (floors, watermarks,
-//     epochs, aborted transactions). Members compact independently; to compare them,
-//     compare each key's last record below the smallest Below, ignoring tombstones, and
-//     everything above the largest.
+//   - Compaction changes neither bounds nor replicated state (log start offsets,
+//     watermarks, epochs, aborted transactions). Members compact independently; to
+//     compare them, compare each key's last record below the smallest Below, ignoring
+//     tombstones, and everything above the largest.
 //
 // # Settled records
 //
-// SetSettled marks a partition as a queue that need not keep settled records. Rewrites
-// then drop the records that are settled according to the durable checkpoint. The other
-// invariants of compaction apply; a partition's last record and transaction markers are
-// kept.
+// SetSettled marks a partition as a queue that need not keep settled records. Rewrites then
+// drop the records that are settled according to the durable checkpoint. The other invariants
+// of compaction apply; a partition's last record and transaction markers are kept.
 //
 // # Damage
 //
@@ -49,11 +47,11 @@
 //     compacts its logs as far as CompactAtLeast says.
 //
 // Damage in the checkpoint's database, and damage that Open refuses, cannot be repaired here.
-// Locked.SetAside lets a member of a cluster begin again with an empty store.
+// Locked.SetAside lets a member of a cluster start again with an empty store.
 //
 // # Order
 //
-// A file is live while it holds an entry above its group's durable checkpoint or
-// compacted index, a live run, or runs that are not yet indexed durably. The order is
-// always: run index synced, checkpoint synced, Raft log compacted, file freed.
+// A file is live while it holds an entry above its group's durable checkpoint or compacted
+// index, a live run, or runs that are not yet indexed durably. The order is always: run index
+// synced, checkpoint synced, Raft log compacted, file freed.
 package store

@@ -23,8 +23,8 @@ var (
 	ErrCompacted = errors.New("the entry has been compacted away")
 	// ErrUnavailable reports an index above a log's last.
 	ErrUnavailable = errors.New("the entry is not in the log")
-	// ErrOffsetOutOfRange reports an offset below a partition's floor or above
-	// its end.
+	// ErrOffsetOutOfRange reports an offset below a partition's log start offset or above its
+	// end.
 	ErrOffsetOutOfRange = errors.New("the offset is out of range")
 	// ErrOnDisk reports that a memory-only read would need a file.
 	ErrOnDisk = errors.New("the records are not in memory")
@@ -48,9 +48,9 @@ func (e *NewerFormatError) Error() string {
 // Is makes errors.Is(err, ErrNewerFormat) hold.
 func (*NewerFormatError) Is(target error) bool { return target == ErrNewerFormat }
 
-// DamageError reports stored bytes that are not what was written. The member
-// must not vote or lead on what it lost. (Damage within the part of the WAL
-// that recovery reads is a *wal.CorruptionError.)
+// DamageError reports stored bytes that differ from the bytes written. A member that has lost
+// data must not vote or lead as if it still had it. (Damage within the part of the WAL that
+// recovery reads is a *wal.CorruptionError.)
 type DamageError struct {
 	Path   string
 	Offset int64  // where in the file, in bytes

@@ -23,8 +23,8 @@ import (
 type file struct {
 	level uint8
 	num   uint64
-	path  string // of a level 1 file
-	// cached is its name in the cache; zero for a level 1 file whose age is not known.
+	path  string // set for level 1 files only
+	// cached is the file's key in the cache; zero for a level 1 file of unknown age.
 	cached cache.File
 
 	spans atomic.Int64 // number of spans in this file
@@ -45,14 +45,14 @@ type file struct {
 	final atomic.Pointer[segment.Index]
 
 	mu     sync.Mutex
-	chains []chainKey // with spans here whose runs are in memory
+	chains []chainKey // chains with in-memory runs in this file
 	// The file's record in the current or next checkpoint.
 	info    checkpoint.File
 	index   *segment.Index
 	damaged bool // only an evacuation may rewrite it
 }
 
-// chainKey names a level of a partition.
+// chainKey identifies one priority of a partition.
 type chainKey struct {
 	p     *partition
 	level uint8
@@ -68,8 +68,7 @@ func (f *file) compare(o *file) int {
 	return cmp.Or(cmp.Compare(f.level, o.level), cmp.Compare(f.num, o.num))
 }
 
-// attach notes that a level of a partition has a span here whose runs are in
-// memory.
+// attach records that chain k has a span in this file whose runs are in memory.
 func (f *file) attach(k chainKey) {
 	f.spans.Add(1)
 	f.mu.Lock()
@@ -77,7 +76,7 @@ func (f *file) attach(k chainKey) {
 	f.chains = append(f.chains, k)
 }
 
-// attached returns the levels with runs in memory, in the order of an index.
+// attached returns the chains with in-memory runs in this file, in index order.
 func (f *file) attached() []chainKey {
 	f.mu.Lock()
 	ks := slices.Clone(f.chains)
@@ -88,7 +87,7 @@ func (f *file) attached() []chainKey {
 
 func (f *file) isFinal() bool { return f.final.Load() != nil }
 
-// fileTable knows all files that runs point into.
+// fileTable holds all files that runs point into.
 type fileTable struct {
 	mu   sync.RWMutex
 	byID map[checkpoint.FileID]*file

@@ -47,7 +47,7 @@ func (s *Store) findID(p *partition, from, limit record.Offset, id record.EntryI
 		case r == nil || r.Base >= limit:
 			limit = at
 		case r.FirstID.Compare(id) >= 0:
-			limit = min(r.Base, at) // between the two there are no records
+			limit = min(r.Base, at) // no records lie between at and r.Base
 		case r.IDOf(r.Last).Compare(id) < 0:
 			from = max(from, r.Last+1)
 		default:

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestFindID looks for ids that there are, and for those between, before and after them, in
-// memory and in files.
+// TestFindID looks up existing ids, and ids between, before and after them, in memory and in
+// files.
 func TestFindID(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 1 << 20})
 	defer func() {
@@ -46,7 +46,7 @@ func TestFindID(t *testing.T) {
 		find(0, end, record.EntryID{Time: id.Time - 1, Seq: math.MaxUint64}, at-record.Offset(id.Seq))
 	}
 	find(0, end, record.EntryID{}, 0)
-	find(0, end, record.EntryID{Time: -1, Seq: 5}, end) // the latest times are negative numbers
+	find(0, end, record.EntryID{Time: -1, Seq: 5}, end) // times compare as unsigned, so -1 is the latest
 	if _, err := x.s.FindID(2, 0, 1, record.EntryID{}); !errors.Is(err, ErrNoPartition) {
 		t.Errorf("in no partition: %v", err)
 	}

@@ -33,7 +33,7 @@ func (s *Store) FindMaxTime(p record.PartitionID, from, limit record.Offset) (Fo
 	return s.search(p, from, limit, func(q *query) (Found, bool, error) {
 		var best peak
 		for len(q.spans) > 0 {
-			// Level by level, because spans of different levels overlap.
+			// Search each priority separately, because spans of different priorities overlap.
 			f, ok, err := q.maxOfLevel()
 			if err != nil {
 				return Found{}, false, err
@@ -51,10 +51,10 @@ type query struct {
 	s           *Store
 	p           *partition
 	from, limit record.Offset
-	spans       []levelSpan // those that overlap, level by level
+	spans       []levelSpan // spans that overlap the range, grouped by priority
 }
 
-// levelSpan is a span and the level it belongs to.
+// prioritySpan is a span and its priority.
 type levelSpan struct {
 	level uint8
 	span
@@ -187,7 +187,7 @@ func (q *query) after(sp levelSpan, ts int64) (f Found, ok bool, err error) {
 	return f, ok, err
 }
 
-// maxOfLevel takes the spans of one level off the query and searches them.
+// maxOfPriority removes the spans of one priority from the query and searches them.
 func (q *query) maxOfLevel() (Found, bool, error) {
 	var best peak
 	level := q.spans[0].level

@@ -27,8 +27,8 @@ func (p *modelPartition) stamps(tb testing.TB) (all []stamp) {
 	return all
 }
 
-// Searches by time find what a walk over all records finds, wherever those
-// lie. Timestamps are random, so that the first of enough is rarely the last.
+// Searches by time agree with a scan of all records, wherever the records are stored.
+// Timestamps are random, so the first match is rarely the last record.
 func TestFindTimeAgainstAWalk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -38,7 +38,7 @@ func TestFindTimeAgainstAWalk(t *testing.T) {
 		for range 250 {
 			w.step()
 		}
-		for range 2 { // with most of it in files of both levels, then after a restart
+		for range 2 { // first with data in files of both levels, then after a restart
 			w.tb = failing{t, fmt.Sprint("seed ", seed)}
 			for _, l := range w.logs {
 				for id, p := range l.parts {

@@ -61,7 +61,7 @@ func checkFormat(o *Options) (uint32, error) {
 	state := o.FS.PathJoin(o.Dir, stateName)
 	f, err := o.FS.Open(path)
 	if oserror.IsNotExist(err) {
-		// It is written before anything else.
+		// FORMAT is written before any other data.
 		if _, err := o.FS.Stat(state); err == nil {
 			return 0, &DamageError{Path: path, Reason: "it is missing, but there is data", Hint: formatHint}
 		}

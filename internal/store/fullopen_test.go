@@ -9,9 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// TestOpenOnAFullDisk: a store whose disk has filled up while it was closed
-// gives up its spare files to open, since Pebble cannot open without room; with
-// nothing to give up it says that the disk is full.
+// If the disk filled up while the store was closed, Open deletes spare files, because Pebble
+// needs free space to open. With no spare files left, Open reports a full disk.
 func TestOpenOnAFullDisk(t *testing.T) {
 	fs := crashfs.New()
 	o := Options{FS: fs, Dir: "data", WALFileSize: 16 << 20}

@@ -43,7 +43,7 @@ func (s *Store) LookAtDisk() {
 	}
 }
 
-// report tells the operator that the disk has become fuller or emptier.
+// report logs a change of the disk's state.
 func (s *Store) report(now HealthState, u vfs.DiskUsage) {
 	log := s.o.Logger.With("free-bytes", u.AvailBytes, "total-bytes", u.TotalBytes)
 	switch now {

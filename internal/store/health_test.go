@@ -6,8 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestJudge: what the file system's free space means, by share of the disk or
-// by the operator's numbers, and that leaving a state takes more than entering.
+// TestJudge checks how free space maps to health states, with default and configured
+// thresholds, including hysteresis.
 func TestJudge(t *testing.T) {
 	const gib = 1 << 30
 	byShare, own := Options{}, Options{WarnBelow: 3 * gib, FullBelow: 2 * gib}
@@ -37,8 +37,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestTakesEntries: a member that can catch up later leaves the last room to what must be
-// written.
+// A follower, which can catch up later, leaves the last free space for mandatory writes.
 func TestTakesEntries(t *testing.T) {
 	s := newCrowded(t).s
 	s.o.FullBelow = 1000

@@ -17,14 +17,14 @@ import (
 // be restarted.
 var ErrConflict = errors.New("the import overlaps with records that came meanwhile")
 
-// Import installs a snapshot of a group: its pages, and the data that they count on and
-// this node lacks. Both wait in files until Commit. It is not safe for concurrent use.
+// Import installs a snapshot of a group: its pages, and the records that they refer to and this
+// node lacks. Both are staged in files until Commit. It is not safe for concurrent use.
 type Import struct {
 	s     *Store
 	group record.ShardID
-	pages *checkpoint.Staged // nil before the first
+	pages *checkpoint.Staged // nil until first used
 	out   *output
-	runs  []Run // of out
+	runs  []Run // runs written to out
 	done  []*finished
 	next  map[record.PartitionID]record.Offset
 	ended bool
@@ -62,7 +62,7 @@ func (im *Import) DropPages() {
 	}
 }
 
-// stage begins the file of pages unless there is one.
+// stage creates the staging file for pages if there is none.
 func (im *Import) stage() (err error) {
 	if im.ended {
 		return ErrClosed
@@ -73,10 +73,9 @@ func (im *Import) stage() (err error) {
 	return err
 }
 
-// Add writes the records of one run, whose bytes are data[run.Pos:][:run.Len]:
-// whole batches, of which every one is verified. The runs of a partition must
-// come in the order of their offsets; those that are here already are ignored.
-// The bytes are copied.
+// Add writes the records of one run, whose bytes are data[run.Pos:][:run.Len]. The bytes must
+// be whole batches; each is verified and copied. A partition's runs must be added in offset
+// order. Runs that the store already has are ignored.
 func (im *Import) Add(run Run, data []byte) error {
 	if im.ended {
 		return ErrClosed

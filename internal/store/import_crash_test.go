@@ -20,19 +20,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// This file crashes a store at every change of its files while a snapshot is
-// installed and while a node is bootstrapped. Both must have happened whole or
-// not at all.
+// This file crashes a store at every file change while a snapshot is installed or a node is
+// bootstrapped. Both operations must be atomic.
 
-// crashed is what a crash left, and whether what was under way had returned.
+// crashed is the file system after a crash, and whether the operation under test had returned.
 type crashed struct {
 	fs   *crashfs.FS
 	done bool
 	what string
 }
 
-// crashes collects what crashes during fn leave: three before every change of a
-// file that fn makes, three after the last.
+// crashes runs fn and collects crashed file systems: three before each file change, and three
+// after the last.
 func crashes(fs *crashfs.FS, rng *rand.Rand, fn func(fs vfs.FS)) (all []crashed) {
 	var mu sync.Mutex // Pebble has goroutines of its own
 	snap := func(done bool, what string) {
@@ -64,16 +63,14 @@ func openStore(t *testing.T, fs vfs.FS, seed byte) *store.Store {
 	return s
 }
 
-// member is what a test knows of a partition: its batches as a reader must see
-// them.
+// member is the model of a partition: its batches as a reader must see them.
 type member struct {
 	id   record.PartitionID
 	next record.Offset
 	want []byte
 }
 
-// batch makes a batch of n records and the run that names it as the
-// partition's next.
+// batch builds a batch of n records and the run that appends it to the partition.
 func (m *member) batch(t *testing.T, n int, epoch record.Epoch, at int) (store.Run, []byte) {
 	t.Helper()
 	var b record.Builder
@@ -158,7 +155,7 @@ func pages(t *testing.T, s *store.Store, g record.ShardID) string {
 	return b.String()
 }
 
-// staged returns the files in which pages wait.
+// staged returns the files of staged pages.
 func staged(t *testing.T, fs vfs.FS) (files []string) {
 	t.Helper()
 	names, err := fs.List("data/checkpoint")
@@ -198,8 +195,8 @@ func (x *snapshot) install(s *store.Store) error {
 // fallen behind, with entries that were never committed; group 2 goes on.
 type imported struct {
 	behind, other *log
-	ahead         *member // the partition of group 1 as the snapshot has it
-	fresh         *member // one that only the snapshot has
+	ahead         *member // group 1's partition in the snapshot
+	fresh         *member // a partition that only the snapshot has
 	snap          snapshot
 }
 
@@ -233,8 +230,8 @@ func newImported(t *testing.T, s *store.Store) *imported {
 		run, body := x.fresh.batch(t, 4, 4, 200+i)
 		x.snap.runs, x.snap.bodies = append(x.snap.runs, run), append(x.snap.bodies, body)
 	}
-	// What a dead leader had left behind entry 8: indices that the snapshot is
-	// past and one that will be used again.
+	// Entries that a dead leader left after entry 8: indexes that the snapshot covers, and one
+	// that will be reused.
 	stray := &member{id: 99}
 	for i := record.Index(9); i <= 60; i++ {
 		_, body := stray.batch(t, 1, 3, int(i))
@@ -247,8 +244,8 @@ func newImported(t *testing.T, s *store.Store) *imported {
 	return x
 }
 
-// recover holds a reopened store against the history, replays as apply would,
-// and reports whether the snapshot is installed.
+// recover checks a reopened store against the history, replays the log, and reports whether the
+// snapshot is installed.
 func (x *imported) recover(t *testing.T, s *store.Store, what string) bool {
 	t.Helper()
 	applied, term, conf, _ := s.Applied(1)
@@ -318,8 +315,7 @@ func TestCrashWhileASnapshotIsInstalled(t *testing.T) {
 	t.Logf("%d crashes: %d before, %d after", len(all), before, after)
 }
 
-// goOn appends behind the snapshot, at an index that the old log had too, and
-// crashes once more.
+// goOn appends after the snapshot, at an index that the old log also had, and crashes again.
 func (x *imported) goOn(t *testing.T, c crashed, s *store.Store) {
 	t.Helper()
 	if s.Log(1).LastIndex() != 50 {

@@ -42,7 +42,7 @@ func TestImport(t *testing.T) {
 		return nil
 	})), WALFileSize: 64 << 10}
 	follower := openSimple(t, o)
-	// It has the beginning, and a suffix that the others do not share.
+	// The follower has the start of the leader's log, and a suffix that no other member has.
 	for i := range 10 {
 		follower.put(1+i%4, 700, int64(i), record.PartitionID(1+i%3))
 	}
@@ -62,7 +62,7 @@ func TestImport(t *testing.T) {
 	count(false)
 	im.Abort()
 	checkImported(t, follower.s, leader)
-	// The log goes on, and a restart finds all of it.
+	// Appends continue after the import, and survive a restart.
 	follower.last, follower.next = 60, map[record.PartitionID]record.Offset{1: leader.next[1], 2: leader.next[2], 3: leader.next[3]}
 	follower.put(2, 10, 0, 2)
 	follower.checkpoint()
@@ -90,7 +90,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// send hands all that the leader has to an import, in pieces.
+// send copies all of the leader's records into an import, in pieces.
 func send(t *testing.T, leader *simple, im *Import, piece int) {
 	t.Helper()
 	for p := range leader.next {
@@ -154,7 +154,7 @@ func TestImportRefuses(t *testing.T) {
 		return Run{Partition: 1, Base: base, Last: base + 4, Len: uint32(len(batch))}
 	}
 	im := x.s.NewImport(0)
-	if err := im.Add(run(0), batch); err != nil { // is here already
+	if err := im.Add(run(0), batch); err != nil { // a run that the store already has
 		t.Fatal(err)
 	}
 	if err := im.Add(run(3), batch); !errors.Is(err, ErrConflict) {
@@ -176,7 +176,7 @@ func TestImportRefuses(t *testing.T) {
 	if err := im.Add(run(5), batch); err != nil {
 		t.Fatal(err)
 	}
-	x.put(2, 100, 0, 1) // apply was faster
+	x.put(2, 100, 0, 1) // a record is applied during the import
 	if err := im.Commit(GroupCut{Applied: 9, Term: 1, CompactTo: 9}); !errors.Is(err, ErrConflict) {
 		t.Errorf("commit over records that came meanwhile: %v", err)
 	}

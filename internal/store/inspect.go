@@ -87,7 +87,7 @@ func (s *Store) inspect(budget int) bool {
 	return true
 }
 
-// newInspection begins with the first file that needs one, or returns nil.
+// newInspection starts inspecting the first damaged file that needs it, or returns nil.
 func (s *Store) newInspection() *inspection {
 	for _, d := range s.damaged.list() {
 		if f := s.files.get(d.id); f != nil && !d.inspected {

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// located is a run and where its body is.
+// located is a run together with the location of its body.
 type located struct {
 	Run
 	f    *file
@@ -15,9 +15,8 @@ type located struct {
 	chunk *cache.Chunk
 }
 
-// runIter walks over the runs of one level of a partition in the order of
-// offsets. It looks them up piecemeal under the partition's lock and reads
-// indexes without it.
+// runIter iterates over the runs of one priority of a partition in offset order. It looks up a
+// few runs at a time under the partition's lock, and reads indexes without the lock.
 type runIter struct {
 	s     *Store
 	p     *partition
@@ -36,7 +35,7 @@ type runIter struct {
 	end  bool
 }
 
-// reset makes it begin at offset from.
+// reset positions the iterator at offset from.
 func (it *runIter) reset(s *Store, p *partition, level uint8, from record.Offset) {
 	*it = runIter{s: s, p: p, level: level, from: from, buf: it.buf[:0], held: it.held[:0]}
 }
@@ -100,7 +99,7 @@ func (it *runIter) head(want int) (*located, error) {
 	return &it.buf[it.pos], nil
 }
 
-// advance takes the head.
+// advance consumes the run that head returned.
 func (it *runIter) advance() { it.pos++ }
 
 // reach returns the file position up to which one read should extend: the end of the

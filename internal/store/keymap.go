@@ -40,7 +40,7 @@ func (m *keyMap) reset(keys, limit int64) {
 	m.used, m.max = 0, int(keysIn(n*slotBytes))
 }
 
-// keysIn returns how many keys fit into so many bytes.
+// keysIn returns how many keys fit into the given number of bytes.
 func keysIn(bytes int64) int64 {
 	n := max(bytes/slotBytes, 2)
 	return max(n-n/freeSlots-1, 1)

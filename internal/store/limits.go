@@ -21,14 +21,15 @@ const (
 	// copy. A slow reader of a few bytes pins a whole chunk
 	// (ADR 17).
 	maxLent = 32 << 20
-	// Lasting results pin maxKeptChunks chunks at most, and only for batches of keptBytes.
+	// Long-lived results (Result.Lasting) pin at most maxKeptChunks chunks, and only for
+	// batches of at least keptBytes.
 	maxKeptChunks = 4
 	keptBytes     = 64 << 10
 
 	maxHandles = 64      // segment and index files kept open for reading
 	cacheBytes = 4 << 20 // decoded index blocks kept
 
-	// Reading.
+	// Limits of the read path.
 	copyBytes         = 512              // a batch in memory up to this size is copied whole rather than split (docs/adr/0008-run-index.md)
 	arenaBytes        = 4 << 10          // initial size of a Result's arena
 	pieceRuns         = 256              // runs per slice of a runList
@@ -39,9 +40,9 @@ const (
 	directBytes       = 128 << 10        // smaller reads always use the page cache
 	lookBytes         = 64 << 10         // block size of file.seen
 	maxLooked         = 1024             // blocks tracked in file.seen
-	pieceBytes        = 1 << 20          // see pieces
+	pieceBytes        = 1 << 20          // size of a piece; see type pieces
 	maxShared         = 1024             // later pieces of a level 1 file are not cached
-	maxPieces         = 24               // with the size above: 24 MiB
+	maxPieces         = 24               // 24 MiB in total
 	askedPieces       = 64               // uncached pieces whose recent demand is tracked
 	worthShare        = 16               // a piece is loaded only if 1/16 of it is needed
 	longShare         = 2                // runs that average half a piece are cached individually
@@ -58,7 +59,7 @@ const (
 	aheadReads        = 2                // concurrent read-ahead goroutines
 	findBytes         = 1 << 20          // read size of a search by time
 
-	// An import begins another file beyond these.
+	// An import starts a new file when it exceeds either of these.
 	importBytes = 256 << 20
 	importRuns  = 128 << 10
 
@@ -66,16 +67,16 @@ const (
 	// for a consumer that starts a minute after the producer stopped.
 	tailIdleTimeout = 2 * time.Minute
 
-	// Growing the cache may take 1/growthShare of the time, and growthBurst at a stretch.
+	// Growing the cache may take 1/growthShare of the time, in bursts of up to growthBurst.
 	growthShare = 100
 	growthBurst = 40 * time.Millisecond
-	// To reach back n bytes the cache needs n/missedSlack more: frames do not fill chunks.
+	// To cover n bytes of the WAL, the cache needs an extra n/missedSlack, because frames do
+	// not fill chunks completely.
 	missedSlack = 3
 
-	// Rewriting. A step reads no more than a window; an output file of several
-	// partitions ends once it holds rewriteBytes, and a rewrite takes files
-	// with no more than that. Bodies with several targets are remembered up to
-	// maxMoved.
+	// Limits of rewrites. A step reads at most one window (windowBytes, windowRuns).
+	// rewriteBytes bounds both the input of a rewrite and an output file shared by several
+	// partitions. A rewrite tracks up to maxMoved bodies that several partitions share.
 	rewriteBytes = 512 << 20
 	windowBytes  = 16 << 20
 	windowRuns   = 64 << 10

@@ -49,19 +49,19 @@ func (e *entry) landed(at wal.Position, c *cache.Chunk) {
 	e.data.Store(nil)
 }
 
-// Log is the Raft log of one group, in the terms of Raft's storage. It may be
-// read from any goroutine.
+// Log is the Raft log of one group, with the methods that Raft's storage interface needs. It
+// may be read from any goroutine.
 type Log struct {
 	s     *Store
 	group record.ShardID
-	// keepFrom is set by KeepTombstones; nil keeps none beyond its retention.
+	// keepFrom is set by KeepTombstones. If it is nil, no tombstone outlives its retention.
 	keepFrom atomic.Pointer[record.LogTime]
 
 	mu            sync.RWMutex
 	hard          HardState
 	compacted     record.Index // the last compacted index
 	compactedTerm record.Term
-	entries       []*entry // those above compacted
+	entries       []*entry // entries with an index above compacted
 	reset         wal.Position
 
 	// runFile is the file of the last run added; only AddRuns touches it.
@@ -233,7 +233,7 @@ func (l *Log) compact(i record.Index, t record.Term) {
 	}
 	n := min(int(i-l.compacted), len(l.entries))
 	rest := l.entries[n:]
-	// A new slice once half of the old one is dead, so that it can shrink.
+	// Reallocate once half of the backing array is unused, to release its memory.
 	if len(rest) < cap(l.entries)/2 {
 		rest = append([]*entry(nil), rest...)
 	} else {
@@ -250,7 +250,7 @@ func (l *Log) restart(g *checkpoint.Group) {
 	l.hard = l.hard.after(g)
 }
 
-// after returns the hard state once a checkpoint is durable.
+// after returns h with its commit index and term raised to match a durable checkpoint.
 func (h HardState) after(g *checkpoint.Group) HardState {
 	h.Commit = max(h.Commit, g.Applied)
 	if g.Term > h.Term {

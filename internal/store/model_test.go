@@ -16,20 +16,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// world is a store and a model of what must be in it. It plays the parts of
-// Raft (everything that is durable gets committed) and of the state machines:
-// what an entry means is remembered beside it, so that a replay after a crash
-// does the same again.
+// world is a store and a model of its expected contents. It stands in for Raft (every durable
+// entry is committed) and for the state machines: each entry's effects are stored with it, so
+// that a replay after a crash repeats them.
 type world struct {
 	tb   testing.TB
 	fs   *crashfs.FS
-	wrap func(vfs.FS) vfs.FS // what the store sees, if not nil
+	wrap func(vfs.FS) vfs.FS // if set, wraps the store's file system
 	o    Options
 	s    *Store
 	rng  *rand.Rand
 	logs []*modelLog
-	// inside is set while a call of the store may touch files. While it is, mu
-	// guards what may be looked at from other goroutines.
+	// inside is set during store calls that may touch files. Meanwhile mu guards the state that
+	// other goroutines read.
 	mu     sync.Mutex
 	inside bool
 	// hurt says that an error was injected: the store may be dead.
@@ -40,18 +39,18 @@ type world struct {
 type modelLog struct {
 	id      record.ShardID
 	entries []modelEntry // entry i is entries[i-1]
-	// older are what entries was before its end was replaced, while a crash
-	// may still bring that back.
+	// older holds earlier versions of entries, from before a truncation, while a crash may
+	// still restore them.
 	older   [][]modelEntry
-	acked   record.Index // durable, told by done
+	acked   record.Index // last index that Append reported durable
 	applied record.Index
 	term    record.Term
 
 	parts map[record.PartitionID]*modelPartition // as of applied
-	saved record.Index                           // of the last checkpoint
+	saved record.Index                           // applied index of the last checkpoint
 	pages map[string]string                      // as of applied
 	dirty map[string]bool
-	owed  bool // the last checkpoint failed and had it: the next one must, too
+	owed  bool // in a failed checkpoint, so the next must include it
 }
 
 type modelEntry struct {
@@ -116,7 +115,7 @@ func (w *world) tryOpen() (err error) {
 		w.o.FS = w.wrap(w.fs)
 	}
 	w.touch(func() { w.s, err = Open(w.o) })
-	if w.opened++; err == nil { // a cache for some of the records, for none, for all
+	if w.opened++; err == nil { // vary the cache size: all records, some, none
 		w.s.SetCache([]int64{8 << 20, 160 << 10, 0}[w.opened%3])
 	}
 	return err
@@ -160,8 +159,8 @@ func (w *world) batch(n, size int) []byte {
 	return out
 }
 
-// entry makes up an entry of a group: bodies for some of its partitions, some
-// for several at once, now and then a floor or a drop.
+// entry generates an entry of a group: bodies for some partitions, some of them shared, and
+// occasionally a new log start offset or a partition drop.
 func (w *world) entry(l *modelLog) modelEntry {
 	e := modelEntry{term: l.term, data: []byte("prefix")}
 	part := func() record.PartitionID {
@@ -191,8 +190,7 @@ func (w *world) entry(l *modelLog) modelEntry {
 	return e
 }
 
-// append adds n entries to a group's log, behind its end or in place of what
-// is not acknowledged yet.
+// append adds n entries to a group's log, at its end or replacing unapplied entries.
 func (w *world) append(l *modelLog, n int) {
 	if w.rng.IntN(6) == 0 && len(l.entries) > int(l.applied) {
 		// As after a change of leader: nothing applied is ever replaced.
@@ -213,7 +211,7 @@ func (w *world) append(l *modelLog, n int) {
 	a.HardState = &HardState{Term: l.term, Vote: 1, Commit: l.applied}
 	w.s.Append([]Append{a}, func(err error) {
 		if err != nil {
-			return // a crash or an injected error; the test that made it knows
+			return // a crash or injected error, which the caller expects
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -338,7 +336,7 @@ func (w *world) checkpoint() {
 	var err error
 	w.touch(func() { err = w.s.Checkpoint(cuts) })
 	if w.must(err); err != nil {
-		for _, c := range cuts { // the next one must have these pages as well
+		for _, c := range cuts { // the next checkpoint must include these pages
 			for _, p := range c.Pages {
 				w.logs[c.Group].dirty[string(p.Key)] = true
 			}
@@ -351,8 +349,8 @@ func (w *world) checkpoint() {
 	}
 }
 
-// reopen closes the store, or crashes it, and recovers. What was acknowledged
-// must be there; what was not may be.
+// reopen closes or crashes the store, and recovers it. Acknowledged data must survive;
+// unacknowledged data may.
 func (w *world) reopen(crash bool) {
 	fs := w.fs
 	if crash {
@@ -364,7 +362,8 @@ func (w *world) reopen(crash bool) {
 	w.recovered()
 }
 
-// recovered brings the model to what the opened store must have, and replays.
+// recovered resets the model to the state that the reopened store must have, and replays the
+// log.
 func (w *world) recovered() {
 	w.tb.Helper()
 	for _, l := range w.logs {
@@ -381,14 +380,14 @@ func (w *world) recovered() {
 		l.saved, l.acked = applied, log.LastIndex()
 		l.entries, l.older = slices.Clone(l.entries[:l.acked]), nil
 		w.checkPages(l, applied)
-		// The model begins again and passes over what the checkpoint has.
+		// Reset the model and fast-forward it to the checkpoint.
 		l.parts, l.applied = map[record.PartitionID]*modelPartition{}, 0
 		l.pages, l.dirty = map[string]string{}, map[string]bool{}
 		for l.applied < applied {
 			w.applyModel(l)
 		}
-		// What later entries have deleted is there as of the cut: they may never
-		// come again if this member does not.
+		// Records deleted only by entries above the checkpoint must still exist, because those
+		// entries may be lost with this member.
 		w.checkLog(l, false)
 		for l.applied < was {
 			w.applyNext(l)
@@ -396,8 +395,8 @@ func (w *world) recovered() {
 	}
 }
 
-// checkEntries compares the whole log with what was appended, or with what was
-// there before an end was replaced, and makes that the model's.
+// checkEntries compares the whole log with the model's entries, or with a version from before a
+// truncation, and adopts the matching version.
 func (w *world) checkEntries(l *modelLog) {
 	w.tb.Helper()
 	log := w.s.Log(l.id)
@@ -509,7 +508,7 @@ func (w *world) checkPartition(r *Result, id record.PartitionID, p *modelPartiti
 	}
 }
 
-// step does something at random, a restart included.
+// step performs a random operation, which may be a restart.
 func (w *world) step() {
 	w.tb.Helper()
 	if w.rng.IntN(50) == 0 {
@@ -519,7 +518,7 @@ func (w *world) step() {
 	w.steadyStep()
 }
 
-// steadyStep does something at random to the open store.
+// steadyStep performs a random operation other than a restart.
 func (w *world) steadyStep() {
 	w.tb.Helper()
 	for w.s.GrowCache() {

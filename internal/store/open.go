@@ -63,7 +63,7 @@ func (s *Store) recover() error {
 	}
 	s.damaged.open.Store(true)
 	for _, damage := range skipped {
-		_ = s.explain(damage) // lists and logs it
+		_ = s.explain(damage) // lists and logs the damage
 	}
 	giveUp = s.lane.GiveUp
 	s.giveUpSpare.Store(&giveUp)
@@ -89,7 +89,8 @@ func (s *Store) openCheckpoint(used bool) (err error) {
 	return s.explain(err)
 }
 
-// plantLoss is where the planted bugs are that lose entries at a restart.
+// plantLoss holds the deliberately planted bugs that lose entries at a restart; see package
+// fault.
 func (s *Store) plantLoss() {
 	for _, l := range s.groups {
 		switch n := len(l.entries); {
@@ -274,9 +275,9 @@ func newSpan(f *file, in *segment.Span) span {
 	return span{file: f, first: in.First, last: in.Last, maxTime: in.MaxTimestamp, bytes: uint32(in.Bytes), records: uint32(in.Records), block: in.Block}
 }
 
-// arrange sorts a loaded partition's spans and drops those below its floors. Indexes
-// list such spans as long as their file exists, even if an earlier compaction has
-// replaced them.
+// arrange sorts a loaded partition's spans and drops those below its log start offsets. Indexes
+// list such spans as long as their file exists, even if an earlier compaction has replaced
+// them.
 func (p *partition) arrange() error {
 	for _, c := range p.chains {
 		low := max(p.logStart.durable, c.logStart.durable)
@@ -350,8 +351,8 @@ func (s *Store) checkLogs(st *checkpoint.State) error {
 	return nil
 }
 
-// checkFiles checks that every WAL file listed in the checkpoint exists. The lane
-// checks those that recovery reads.
+// checkFiles checks that every WAL file listed in the checkpoint exists. Package wal checks the
+// files that recovery reads.
 func (s *Store) checkFiles(st *checkpoint.State, have []wal.FileNum) error {
 	for i := range st.Files {
 		n := wal.FileNum(st.Files[i].Num)

@@ -103,9 +103,8 @@ func (d *finished) discard(s *Store) {
 	_ = s.o.FS.Remove(d.file.path)
 }
 
-// install attaches the spans of finished files to their partitions, replacing the given
-// levels' spans in the files old. s.cutting is held, so checkpoints see the change
-// atomically.
+// install attaches the spans of finished files to their partitions, replacing the given chains'
+// spans in the files old. s.cutting is held, so checkpoints see the change atomically.
 func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]bool) {
 	added := map[chainKey][]span{}
 	for _, k := range replaced {
@@ -124,7 +123,7 @@ func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]boo
 	}
 }
 
-// replace swaps the spans that lie in the files old for others.
+// replace replaces the spans that lie in the files old with the given spans.
 func (p *partition) replace(level uint8, spans []span, old map[*file]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,31 +17,30 @@ type partition struct {
 	id record.PartitionID
 
 	mu sync.RWMutex
-	// group is the one whose entries raise the floors.
+	// group is the Raft group whose entries raise the log start offsets.
 	group record.ShardID
 	// next is one above the last offset ever added.
 	next record.Offset
-	// chains has one element per priority level, in order; nearly always one.
+	// chains has one element per priority, in order; nearly always one.
 	chains []*chain
-	// logStart holds for all levels.
+	// logStart applies to all priorities.
 	logStart logStart
 	drop     drop
 	// unsaved is set while the partition is in partitionTable.unsaved.
 	unsaved bool
-	// dead is the size of the spans below the floors at the last call of passed.
+	// dead is the size of the spans below the log start offsets at the last call of passed.
 	dead int64
 
 	compaction compaction
-	// settled is non-nil if settled records may be dropped. hasSettled is set if the
-	// last survey found any above the floor.
+	// settled is non-nil if settled records may be dropped. hasSettled is set if the last
+	// survey found any above the log start offset.
 	settled    Settled
 	hasSettled atomic.Bool
 
 	resumes resumes
 }
 
-// chain is one level of a partition: its spans in the order of offsets, which
-// do not overlap.
+// chain holds the spans of one priority of a partition, in offset order. They do not overlap.
 type chain struct {
 	level    uint8
 	logStart logStart
@@ -54,20 +53,20 @@ type span struct {
 	file        *file
 	first, last record.Offset
 	maxTime     int64  // the largest timestamp
-	bytes       uint32 // of bodies
+	bytes       uint32 // total size of the runs' bodies
 	records     uint32 // live records when the index became final
-	// block is where the file's final index lists the runs. Until there is
-	// one, and as long as their records are in memory, mem has them.
+	// block is where the file's final index lists the runs. mem holds the runs until that index
+	// exists, and for as long as their records are in memory.
 	block uint32
 	mem   *runList
 }
 
 func compareSpans(a, b span) int { return cmp.Compare(a.first, b.first) }
 
-// logStart is an offset below which records are dead. It tracks both the applied and the
-// checkpointed value: a cut at index i may only use a value set at or before i. The
-// first value after the last cut is also kept, so that a constantly moving floor lags
-// by at most one checkpoint.
+// logStart is a log start offset: records below it are deleted. It tracks both the applied and
+// the checkpointed value: a cut at index i may only use a value set at or before i. The first
+// value after the last cut is also kept, so that a constantly moving offset lags by at most one
+// checkpoint.
 type logStart struct {
 	now, old     record.Offset
 	nowAt, oldAt record.Index
@@ -89,8 +88,8 @@ func (f *logStart) raise(i record.Index, o record.Offset) bool {
 	return true
 }
 
-// cut makes the newest value that a cut at index i covers the durable one and
-// reports whether all is durable.
+// cut marks the newest value set at or before index i as durable, and reports whether that is
+// the current value.
 func (f *logStart) cut(i record.Index) bool {
 	switch {
 	case f.nowAt <= i:
@@ -109,7 +108,7 @@ type drop struct {
 	durable bool
 }
 
-// chain returns a level, nil if it has no runs.
+// chain returns the chain of a priority, nil if it has no runs.
 func (p *partition) chain(level uint8) *chain {
 	for _, c := range p.chains {
 		if c.level == level {
@@ -175,7 +174,7 @@ func (c *chain) find(o record.Offset) int {
 	return sort.Search(len(c.spans), func(i int) bool { return c.spans[i].last >= o })
 }
 
-// prune drops the spans below the durable floor, or all; p.mu is held.
+// prune drops the spans below the durable log start offset, or all spans; p.mu is held.
 func (p *partition) prune(all bool) {
 	for _, c := range p.chains {
 		low := max(p.logStart.durable, c.logStart.durable)
@@ -243,16 +242,16 @@ func (p *partition) settle(applied func(record.ShardID) record.Index) (rec check
 	return rec, p.unsaved
 }
 
-// partitionTable knows all partitions that have, or had, records here.
+// partitionTable holds all partitions that have, or had, records on this node.
 type partitionTable struct {
 	mu   sync.RWMutex
 	byID map[record.PartitionID]*partition
-	// unsaved are those with a floor, a drop or a compaction that no checkpoint
-	// has yet.
+	// unsaved lists the partitions with a log start offset, drop or compaction that is not
+	// checkpointed yet.
 	unsaved []*partition
-	// compacted are those with compaction enabled.
+	// compacted holds the partitions with compaction enabled.
 	compacted map[record.PartitionID]*partition
-	// settling are those whose settled records are not kept.
+	// settling holds the partitions whose settled records may be dropped.
 	settling map[record.PartitionID]*partition
 }
 
@@ -276,7 +275,7 @@ func (t *partitionTable) make(id record.PartitionID) *partition {
 	return p
 }
 
-// toSave notes a partition for the next checkpoint.
+// toSave queues a partition for the next checkpoint.
 func (t *partitionTable) toSave(p *partition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

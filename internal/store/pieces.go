@@ -28,7 +28,7 @@ import (
 // requested, and yield is the moving average. While it is low, readers bypass the
 // cache.
 type pieces struct {
-	size int64        // of a piece, in bytes; a multiple of pages
+	size int64        // piece size in bytes; a multiple of the page size
 	max  int          // maximum number of pieces
 	kept atomic.Int32 // pieces pinned by lasting results; see keep
 
@@ -60,7 +60,7 @@ type pieceKey struct {
 	at int64
 }
 
-// extent is what a piece holds: n bytes, or fewer where the file ends.
+// extent is the file range that a piece holds: n bytes, or fewer at the end of the file.
 type extent struct {
 	pieceKey
 	n   int64

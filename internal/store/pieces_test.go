@@ -11,8 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// readAll reads a partition from the beginning, by so many bytes at a time, and
-// returns what there was.
+// readAll reads a partition from the start, maxBytes at a time, and returns its bytes.
 func (x *simple) readAll(tb testing.TB, p record.PartitionID, maxBytes int) []byte {
 	tb.Helper()
 	var got []byte
@@ -35,8 +34,8 @@ func (x *simple) readAll(tb testing.TB, p record.PartitionID, maxBytes int) []by
 	return got
 }
 
-// behind opens a store with several files of large batches of n partitions,
-// which have left memory, and returns what each is to be read as.
+// behind opens a store with several files of large, uncached batches of n partitions, and
+// returns each partition's expected bytes.
 func behind(tb testing.TB, o Options, n int) (*simple, [][]byte) {
 	tb.Helper()
 	o.WALFileSize, o.TailBytes = 1<<20, 1
@@ -53,8 +52,8 @@ func behind(tb testing.TB, o Options, n int) (*simple, [][]byte) {
 	return x, want
 }
 
-// TestReadersShare: ten readers of each of six partitions that catch up side by
-// side get what was written, and the disk is read once, or twice where some fall behind.
+// Ten readers for each of six partitions catch up concurrently. They get the written data, and
+// the disk is read once, or twice where some readers fall behind.
 func TestReadersShare(t *testing.T) {
 	x, want := behind(t, Options{FS: crashfs.Direct{FS: crashfs.New()}}, 6)
 	defer x.s.Close()
@@ -73,8 +72,8 @@ func TestReadersShare(t *testing.T) {
 		}
 	}
 	step.Wait()
-	// A piece is read a second time for who comes when it has been given up, and
-	// not a third time; files hold a little more than batches.
+	// An evicted piece is read a second time for a late reader, but never a third time. Files
+	// are slightly larger than their batches.
 	if read := x.s.stats.PiecesRead.Load(); read < uint64(all)/2 || read > 2*uint64(all)+uint64(all)/10 {
 		t.Errorf("read %d bytes of files for readers of %d", read, all)
 	}
@@ -85,7 +84,7 @@ func TestReadersShare(t *testing.T) {
 	}
 }
 
-// TestReadAhead: who reads on and on finds the next pieces read.
+// A sequential reader finds the next pieces already loaded.
 func TestReadAhead(t *testing.T) {
 	x, want := behind(t, Options{FS: crashfs.New()}, 1)
 	defer x.s.Close()
@@ -113,8 +112,8 @@ func TestReadAhead(t *testing.T) {
 	}
 }
 
-// TestLastingResults: however many are kept, they leave the others most of the
-// pieces. Batches that are split are whole for those who walk them.
+// Any number of long-lived results leaves most pieces to other readers. Iterating over a result
+// yields split batches whole.
 func TestLastingResults(t *testing.T) {
 	x, want := behind(t, Options{FS: crashfs.New()}, 20)
 	defer x.s.Close()
@@ -157,7 +156,7 @@ func TestLastingResults(t *testing.T) {
 	}
 }
 
-// TestReadBehindAllocatesNothing is a gate on the path of those who catch up.
+// TestReadBehindAllocatesNothing guards against allocations on the catch-up read path.
 func TestReadBehindAllocatesNothing(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector allocates")
@@ -180,8 +179,7 @@ func TestReadBehindAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestPieceDamaged: a batch that no longer is what was written is not given to
-// anybody, though others of its piece were verified.
+// A corrupt batch is never returned, even if other batches of its piece were verified.
 func TestPieceDamaged(t *testing.T) {
 	x, _ := behind(t, Options{FS: crashfs.New()}, 1)
 	defer x.s.Close()
@@ -263,8 +261,8 @@ func TestPieces(t *testing.T) {
 	}
 }
 
-// TestPiecesYield: where readers want little of what is read it is not read for
-// long; and is again when more want the same.
+// The cache soon stops loading pieces of which readers need little, and resumes when more
+// readers need them.
 func TestPiecesYield(t *testing.T) {
 	c := newPieces(8 * 64 << 10)
 	read := func(readers, pieces int) (whole int) {
@@ -296,8 +294,7 @@ func TestPiecesYield(t *testing.T) {
 	}
 }
 
-// TestUnsettled: what is read of the file being written does not hide what is
-// written behind it.
+// Reading the active file does not hide data that is appended to it later.
 func TestUnsettled(t *testing.T) {
 	x := openSimple(t, Options{FS: crashfs.New(), WALFileSize: 1 << 20, TailBytes: 1})
 	defer x.s.Close()
@@ -308,16 +305,15 @@ func TestUnsettled(t *testing.T) {
 		record.SetEpoch(data, 5)
 		want = append(want, data...)
 		x.put(3, 5_000, int64(i), 1)
-		x.put(1, 100, 0, 2) // the tail keeps the last one
+		x.put(1, 100, 0, 2) // evicts the previous batch from the tail cache
 		if got := x.readAll(t, 1, 1<<20); !bytes.Equal(got, want) {
 			t.Fatalf("after %d batches: read %d bytes that are not the %d written", i+1, len(got), len(want))
 		}
 	}
 }
 
-// TestLongRuns: a reader who asks for several partitions at a time whose runs are
-// long reads what he wants and nothing else, once, though he is far ahead with one
-// of them; and finds the next ones read.
+// When a reader fetches several partitions with long runs, only the requested runs are read,
+// each once, even if one partition is far ahead. The next runs are read ahead.
 func TestLongRuns(t *testing.T) {
 	x := openSimple(t, Options{FS: crashfs.Direct{FS: crashfs.New()}, WALFileSize: 1 << 20, TailBytes: 1})
 	defer x.s.Close()
@@ -333,7 +329,7 @@ func TestLongRuns(t *testing.T) {
 		x.put(batches, size, int64(i), p)
 		all += len(data)
 	}
-	x.put(1, 100, 0, 3) // the tail keeps the last one
+	x.put(1, 100, 0, 3) // evicts the previous batch from the tail cache
 	var got [3][]byte
 	var r Result
 	ahead := 0
@@ -379,8 +375,7 @@ func TestLongRuns(t *testing.T) {
 	}
 }
 
-// TestReadFurtherAhead: who wants more than the next run says how much, and finds
-// it read.
+// Result.Ahead extends read-ahead beyond the next run.
 func TestReadFurtherAhead(t *testing.T) {
 	x := openSimple(t, Options{FS: crashfs.Direct{FS: crashfs.New()}, WALFileSize: 1 << 20, TailBytes: 1})
 	defer x.s.Close()
@@ -388,7 +383,7 @@ func TestReadFurtherAhead(t *testing.T) {
 	for i := range 40 {
 		x.put(batches, size, int64(i), 1)
 	}
-	x.put(1, 100, 0, 2) // the tail keeps the last one
+	x.put(1, 100, 0, 2) // evicts the previous batch from the tail cache
 	from := record.Offset(0)
 	for _, c := range [...]struct{ ahead, runs int }{{0, 1}, {5 * batches * size, 5}} {
 		r := Result{Ahead: c.ahead}

@@ -14,8 +14,8 @@ type Rewriting struct {
 	// MaxDebt is the bytes of files worth rewriting at which Health.Debt is 1.
 	// Default 1 GiB.
 	MaxDebt int64
-	// OwnFile is the bytes from which a partition's part of a rewrite gets a
-	// file of its own. Default 8 MiB.
+	// OwnFile is the size in bytes from which a partition's records get their own output file
+	// in a rewrite. Default 8 MiB.
 	OwnFile int64
 	// CompactChunk is the bytes of records that compaction replaces at a time, and thus
 	// roughly the free space that it needs. Default 256 MiB.
@@ -40,7 +40,7 @@ func (r *Rewriting) defaults() {
 	}
 }
 
-// candidate is a file as the plan sees it. Sizes are in bytes.
+// candidate describes a file for rewrite planning. Sizes are in bytes.
 type candidate struct {
 	level   uint8
 	size    int64 // on disk

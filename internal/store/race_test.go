@@ -2,5 +2,6 @@
 
 package store
 
-// raceDetector: it makes pools forget, so allocations mean nothing.
+// raceDetector is true under -race, where sync.Pool drops items and allocation counts are
+// meaningless.
 const raceDetector = true

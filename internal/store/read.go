@@ -11,16 +11,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// Read adds whole batches of a partition to dst, in the order of offsets over
-// all levels: from the batch that holds offset from, or the first one after
-// it, while they end before limit and fit into maxBytes. With minOne the first
-// batch is taken whatever its size. Batches have their base offsets and epochs
-// set. Records that are in memory are neither copied (but small ones) nor
-// read; sealed data is verified.
+// Read adds whole batches of a partition to dst, in offset order across all priorities. It
+// starts with the batch that holds offset from, or the next batch, and continues while batches
+// end before limit and fit into maxBytes. With minOne the first batch is taken whatever its
+// size. Batches have their base offsets and epochs set. Batches in memory are not copied unless
+// they are small; sealed data is verified.
 //
-// dst.Next is the offset for the next read: after the last batch, or from if there was
-// none. Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrDamaged; nothing is then added
-// to dst.
+// dst.Next is the offset for the next read: after the last batch, or from if there was none.
+// Errors: ErrNoPartition, ErrOffsetOutOfRange, ErrDamaged; nothing is then added to dst.
 func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error {
 	part := s.partitions.get(p)
 	if part == nil {
@@ -90,8 +88,8 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 	if dst.Next = w.next; w.full && !dst.own {
 		w.ahead(max(dst.Ahead, min(maxBytes, aheadBytes)))
 	}
-	// The floor may have passed from during the read. Records at or above it never
-	// disappear.
+	// The log start offset may have risen above from during the read. Records at or above it
+	// never disappear.
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.readable(from)
@@ -108,7 +106,7 @@ func (p *partition) readable(from record.Offset) error {
 	return nil
 }
 
-// begin checks the bounds of a read and sets up an iterator per level.
+// begin checks the bounds of a read and sets up an iterator per priority.
 func (r *Result) begin(s *Store, p *partition, from record.Offset, limit *record.Offset) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -168,11 +166,11 @@ type walker struct {
 	chunk   []byte
 	chunkAt int64
 	chunkOf *file
-	piece   *piece // nil: the result's own
+	piece   *piece // nil if the window is a private buffer
 	pinned  bool   // the result pins the piece
 	copies  bool   // too little of the piece is needed to pin it
-	untold  int64  // bytes taken of the piece less those announced
-	joined  int64  // where in the file the last batch taken ended, if it is the last buffer
+	untold  int64  // bytes taken from the piece minus bytes announced
+	joined  int64  // file position where the last buffer's batch ends
 
 	// The file and position up to which the cache has declined this read.
 	told   int64
@@ -463,8 +461,8 @@ func (w *walker) enter(it *runIter, pos int64) bool {
 	return w.has(f, pos, 1)
 }
 
-// resumes remembers where in long runs recent reads have stopped, so that the
-// next one need not walk there again.
+// resumes remembers where recent reads stopped inside long runs, so that the next read need not
+// scan the run from its start.
 type resumes struct {
 	mu   sync.Mutex
 	at   [4]resumePoint

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
-// A result that points into the tail stays as it is while the tail moves on, and
-// its memory is given back when it is released.
+// A result that points into the tail cache stays valid after eviction, and releasing it frees
+// the memory.
 func TestResultsOutliveTheTail(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 256 << 10, TailBytes: 128 << 10})
 	defer x.s.Close()
@@ -52,7 +52,7 @@ func TestResultsOutliveTheTail(t *testing.T) {
 	}
 }
 
-// What is given back is read from the files, and what follows is in memory again.
+// After GiveBack, old records are read from files, and new records are cached again.
 func TestGiveBack(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
@@ -83,7 +83,7 @@ func TestGiveBack(t *testing.T) {
 	}
 }
 
-// A store that nobody writes to keeps no tail.
+// An idle store frees its tail cache.
 func TestTailRests(t *testing.T) {
 	c := clock.NewVirtual(time.Unix(0, 0))
 	x := openSimple(t, Options{FS: vfs.NewMem(), Clock: c})
@@ -101,8 +101,7 @@ func TestTailRests(t *testing.T) {
 	}
 }
 
-// The memory that an entry was appended from is its owner's again once it is
-// written: what the log keeps of the entry does not hold it.
+// Once an entry is written, the log keeps no reference to the caller's buffer.
 func TestAppendLetsGoOfTheData(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
@@ -115,7 +114,7 @@ func TestAppendLetsGoOfTheData(t *testing.T) {
 	})
 	for x.s.Flush() {
 	}
-	// Whatever is used again from one append to the next forgets it with the next.
+	// Reused buffers may refer to the data until the next append.
 	x.last = 1
 	x.put(1, 10, 0, 1)
 	runtime.GC()
@@ -124,7 +123,7 @@ func TestAppendLetsGoOfTheData(t *testing.T) {
 	}
 }
 
-// When results hold much of what has left the tail, others copy.
+// When results pin too much evicted memory, further reads copy.
 func TestResultsCopyWhenMuchIsLent(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 64 << 20, TailBytes: 1 << 20})
 	defer x.s.Close()

@@ -59,9 +59,9 @@ func (r *Repair) Widen() {
 	r.begin(0, next)
 }
 
-// CompactionEpoch returns 0 for a partition that is not compacted. Otherwise the result
-// changes whenever tombstones or commit markers may have been removed: reads made within one
-// epoch fit together. It may wait for a checkpoint.
+// CompactionEpoch returns 0 for a partition that is not compacted. Otherwise the result changes
+// whenever tombstones or commit markers may have been removed, so reads within one epoch are
+// consistent with each other. It may wait for a checkpoint.
 func (s *Store) CompactionEpoch(id record.PartitionID) uint64 {
 	p := s.partitions.get(id)
 	if p == nil {
@@ -81,7 +81,7 @@ func (s *Store) compactionEpoch(p *partition) uint64 {
 	return 1<<63 | (s.opened + p.compaction.purges)
 }
 
-// Add is Import.Add for a run within the range. Runs of other priority levels are ignored.
+// Add is Import.Add for a run within the range. Runs of other priorities are ignored.
 func (r *Repair) Add(run Run, data []byte) error {
 	if run.Priority != r.bad.Priority {
 		return nil
@@ -144,8 +144,8 @@ func (r *Repair) straddled() bool {
 	return crosses(r.from) || crosses(r.next)
 }
 
-// compactAgain has a repaired partition compacted from its start, since the source of the
-// copy may have compacted less; s.cutting is held.
+// compactAgain schedules a repaired partition for compaction from its start, since the source
+// of the copy may have compacted less; s.cutting is held.
 func (s *Store) compactAgain(p *partition) {
 	p.mu.Lock()
 	c := &p.compaction

@@ -102,7 +102,7 @@ func copyInto(t *testing.T, r *Repair, from *Store) {
 	}
 }
 
-// heal does what a host does about damage, with the records of peer, which may be nil.
+// heal repairs damage as replica.Host does, using the records of peer, which may be nil.
 func (x *simple) heal(t *testing.T, peer *Store) {
 	t.Helper()
 	for range 4 {
@@ -152,8 +152,8 @@ func flipAt(t *testing.T, fs vfs.FS, path string, at func(used int) int) {
 	overwrite(t, fs, path, b)
 }
 
-// Whatever happens to whichever file: the scrubber finds it, it is logged once, and after the
-// repair the store is whole, also after a restart.
+// For any damage to any file: the scrubber finds it, it is logged once, and the repaired store
+// is intact, also after a restart.
 func TestScrubAndRepair(t *testing.T) {
 	peer := mixedStore(t, smallFiles(vfs.NewMem()))
 	defer peer.s.Close()
@@ -161,7 +161,7 @@ func TestScrubAndRepair(t *testing.T) {
 		t.Fatalf("an intact store: %+v", peer.s.Damage())
 	}
 	want, paths := contents(t, peer), dataFiles(t, peer.s.o.FS)
-	end := peer.s.lane.End() // what follows is left from the file's earlier use
+	end := peer.s.lane.End() // later bytes are left from the file's previous use
 	flip := func(at func(int) int) func(*testing.T, vfs.FS, string) {
 		return func(t *testing.T, fs vfs.FS, path string) {
 			flipAt(t, fs, path, func(used int) int {
@@ -222,7 +222,7 @@ func TestDamageWithoutACopy(t *testing.T) {
 	defer func() { x.s.Close() }()
 	x.put(1, 100, 0, 1)
 	x.put(1, 2000, 0, 2)
-	x.put(1, 4000, 0, 3) // the lane writes its last page again from memory
+	x.put(1, 4000, 0, 3) // the WAL rewrites its last page from memory
 	x.s.GiveBack()
 	flipAt(t, o.FS, "data/wal/0000000000000001.wal", func(n int) int { return 1500 })
 	for range 2 {
@@ -289,7 +289,7 @@ func TestRepairBesideARewrite(t *testing.T) {
 		}
 	}
 	r := x.s.NewRepair(x.s.Damage()[0].Ranges[0])
-	r.begin(0, x.next[r.p.id]) // as wide as can be
+	r.begin(0, x.next[r.p.id]) // the widest possible range
 	copyInto(t, r, peer.s)
 	if err := r.Commit(); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ type resting struct {
 	read uint64
 
 	mu     sync.Mutex
-	timers [2]clock.Timer // of evictIdleTail and evictIdlePieces
+	timers [2]clock.Timer // timers for evictIdleTail and evictIdlePieces
 	closed bool
 }
 

@@ -9,14 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// Result gathers what Read returns. The zero value is ready to use, and a
-// Result is best reused: it keeps its memory. Reads add to a Result until
-// Release.
+// Result collects the batches that Read returns. The zero value is ready to use. Reuse a Result
+// where possible, since it keeps its memory. Reads add to a Result until Release.
 type Result struct {
 	// Lasting is set by a caller that may keep the result for long. Only large batches
 	// are then left in the caches' memory, and only up to a quota; the rest is copied.
 	Lasting bool
-	// OnePriority, set by the caller, restricts reads to priority level Level.
+	// OnePriority, set by the caller, restricts reads to records with the given Priority.
 	OnePriority bool
 	Priority    uint8
 	// InMemory, set by the caller, forbids file reads: a read stops before the first
@@ -34,7 +33,7 @@ type Result struct {
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
-	// Size is the sum of their lengths.
+	// Size is the total length of Buffers.
 	Size int
 	// Next is the offset at which to continue after the latest read.
 	Next record.Offset
@@ -54,13 +53,13 @@ type Result struct {
 	open   bool   // the last buffer is arena[start:] and can grow
 	start  int
 	reads  []*[]byte      // pooled memory
-	pieces []*piece       // of files, kept until Release
-	chunks []*cache.Chunk // of the log, likewise
-	quota  *atomic.Int32  // that chunks count against, in a lasting result
+	pieces []*piece       // read cache pieces pinned until Release
+	chunks []*cache.Chunk // WAL cache chunks pinned until Release
+	quota  *atomic.Int32  // counts pinned chunks, if Lasting is set
 	iters  []runIter
 }
 
-// mark is a state of a result to return to.
+// mark is a position in a result to which it can be rolled back.
 type mark struct{ buffers, runs, size int }
 
 func (r *Result) mark() mark { return mark{len(r.Buffers), len(r.Runs), r.Size} }

@@ -11,26 +11,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// job is a rewrite in progress. It copies the live runs of some files to new level 1
-// files, sorted by partition, level and offset.
+// job is a rewrite in progress. It copies the live runs of some files to new level 1 files,
+// sorted by partition, priority and offset.
 type job struct {
 	s    *Store
 	old  map[*file]bool
-	all  []chainKey        // with runs in the old files
-	many map[chainKey]bool // those with bodies shared between partitions
-	keys []chainKey        // those still to come; the first is being worked on
-	// age is that of the newest old file (cache.File.WAL), and so of the new ones. cached
-	// says that some of the old ones are in the cache, where the new ones take their place.
+	all  []chainKey        // chains with runs in the old files
+	many map[chainKey]bool // chains with bodies shared between partitions
+	keys []chainKey        // remaining chains; the first is in progress
+	// age is the age (cache.File.WAL) of the newest old file, which the new files inherit.
+	// cached is set if some old files are in the cache; the new files then replace them there.
 	age    uint64
 	cached bool
 
-	// The level being worked on.
+	// State of the chain in progress.
 	spans []span // its remaining spans in the old files
 	cuts  []bool // spans[i] does not follow the one before it directly
-	cut   bool   // the same for the next run
+	cut   bool   // likewise for the next run
 	cur   *segment.Cursor
 	in    span
-	low   record.Offset // its floor
+	low   record.Offset // its log start offset
 	own   bool          // its records go to a file of their own
 	// settled reads its settled offsets; see SetSettled.
 	settled settledPages
@@ -48,7 +48,7 @@ type job struct {
 	purges       bool // it removes a tombstone or commit marker
 	lo, stop, hi record.Offset
 	mem          [][]memRun // the span's remaining runs, if its index is not final
-	bytes, taken int64      // of the spans, and of the runs taken from them
+	bytes, taken int64      // size of the spans, and of the runs taken so far
 
 	shared, single *output
 	done           []*finished
@@ -155,7 +155,7 @@ func (s *Store) candidates() ([]*file, []candidate) {
 	return fs, cs
 }
 
-// newJob begins a rewrite, or returns nil if none pays.
+// newJob starts a rewrite, or returns nil if none is worthwhile.
 func (s *Store) newJob() (*job, error) {
 	if err := s.survey(); err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (s *Store) newJob() (*job, error) {
 		live += cs[i].wanted()
 	}
 	if uint64(live) > s.roomLeft(s.segmentDir())/2 {
-		return nil, nil // until there is room, files are freed only whole
+		return nil, nil // wait for space; only fully dead files are freed
 	}
 	for _, i := range chosen {
 		f := fs[i]
@@ -181,7 +181,7 @@ func (s *Store) newJob() (*job, error) {
 		}
 		j.age = max(j.age, f.cached.WAL)
 		if onDisk > 0 {
-			s.prefetch(f, 0, onDisk) // it will be read in the order of partitions
+			s.prefetch(f, 0, onDisk) // the job reads it in partition order, not sequentially
 		}
 		_, spans, err := s.reader.Open(f.index.Path, f.index.Digest)
 		if err != nil {
@@ -224,7 +224,7 @@ func (j *job) indexFailed(err error) error {
 	return j.markDamaged(f, j.s.indexError(f, f.final.Load(), err))
 }
 
-// begin starts on the level keys[0].
+// begin starts on the chain keys[0].
 func (j *job) begin() error {
 	k := j.keys[0]
 	j.take(k)
@@ -233,7 +233,7 @@ func (j *job) begin() error {
 	return err
 }
 
-// take collects a level's spans in the old files.
+// take collects a chain's spans in the old files.
 func (j *job) take(k chainKey) {
 	j.spans, j.cuts, j.cut, j.cur = j.spans[:0], j.cuts[:0], false, nil
 	j.settled = settledPages{}
@@ -258,8 +258,8 @@ func (j *job) take(k chainKey) {
 	}
 }
 
-// next returns the next run to move. ok is false at the end of the level or when
-// skipsLeft runs out.
+// next returns the next run to move. ok is false at the end of the chain or when skipsLeft runs
+// out.
 func (j *job) next() (it item, ok bool, err error) {
 	for ; j.skipsLeft > 0; j.skipsLeft-- {
 		if j.cur == nil && len(j.mem) == 0 {

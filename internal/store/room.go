@@ -52,7 +52,7 @@ func (s *Store) clearNoRoom() {
 	s.stuck.Store(false)
 }
 
-// dropSpare deletes a spare WAL file before the lane is open.
+// dropSpare deletes a spare WAL file before the WAL is open.
 func (s *Store) dropSpare() bool {
 	dropped, err := wal.DropSpare(s.o.FS, s.walDir())
 	return dropped && err == nil
@@ -79,7 +79,7 @@ func (s *Store) roomFor(c *checkpoint.Cut) error {
 	need := uint64(checkpointRoom)
 	for i := range c.Groups {
 		for _, p := range c.Groups[i].Pages {
-			need += 2 * uint64(len(p.Key)+len(p.Value)) // the log and the table
+			need += 2 * uint64(len(p.Key)+len(p.Value)) // written to Pebble's WAL and to a table
 		}
 	}
 	s.LookAtDisk()

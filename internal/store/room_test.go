@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// crowded is a store on a disk that does not say how full it is.
+// crowded is a store on a disk with a quota that statfs does not report.
 type crowded struct {
 	t    *testing.T
 	fs   *crashfs.FS
@@ -41,7 +41,7 @@ func (c *crowded) open() {
 	c.t.Cleanup(func() { _ = c.s.Close() })
 }
 
-// refill does what Run does from time to time.
+// refill does Run's periodic background work.
 func (c *crowded) refill() {
 	c.t.Helper()
 	for c.s.Fill() {
@@ -51,7 +51,7 @@ func (c *crowded) refill() {
 	}
 }
 
-// leave makes the disk full when so many bytes more are written.
+// leave sets the quota so that the disk is full after the given number of bytes.
 func (c *crowded) leave(bytes int64) {
 	c.t.Helper()
 	c.fs.SetHiddenQuota(0)
@@ -62,7 +62,7 @@ func (c *crowded) leave(bytes int64) {
 	c.fs.SetHiddenQuota(int64(u.UsedBytes) + bytes)
 }
 
-// put appends an entry of so many bytes and waits until it is durable.
+// put appends an entry of the given size and waits until it is durable.
 func (c *crowded) put(size int) error {
 	c.last++
 	err := errors.New("there is no answer")
@@ -76,9 +76,9 @@ func (c *crowded) checkpoint() error {
 	return c.s.Checkpoint([]GroupCut{{Group: 1, Applied: c.last, Term: 1, CompactTo: c.last, Pages: []Page{{[]byte("k"), make([]byte, 1<<20)}}}})
 }
 
-// Under a quota that statfs does not show, and where nothing is written in place,
-// records are refused in time, what was accepted is written, checkpoints are, the
-// store opens again, and all is well once there is room.
+// The disk is copy-on-write and has a quota that statfs does not report. New records are
+// refused in time, accepted entries and checkpoints are still written, the store reopens, and
+// it recovers once space is free.
 func TestADiskThatIsFullerThanItSays(t *testing.T) {
 	c := newCrowded(t)
 	c.leave(100 << 10)
@@ -90,7 +90,7 @@ func TestADiskThatIsFullerThanItSays(t *testing.T) {
 	if h := c.s.Health(); h.State != DiskFull || h.Free < 1<<30 {
 		t.Fatalf("health %+v", h)
 	}
-	for range 5 { // what was accepted before, settles, and deletes
+	for range 5 { // entries accepted earlier, settles and deletes
 		if err := c.put(100 << 10); err != nil {
 			t.Fatal(err)
 		}
@@ -129,7 +129,7 @@ func (fs manyDisks) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: free, TotalBytes: 100 << 30}, nil
 }
 
-// TestEveryDiskCounts: that of the log, of the segments, and of the checkpoint.
+// The disks of the WAL, the segments and the checkpoint all affect health.
 func TestEveryDiskCounts(t *testing.T) {
 	fs := manyDisks{crashfs.New(), map[string]uint64{}}
 	s, err := Open(Options{FS: fs, Dir: "data", WALFileSize: 1 << 20})
@@ -151,8 +151,8 @@ func TestEveryDiskCounts(t *testing.T) {
 	}
 }
 
-// TestOpenUnderAQuota gives up all that holds room to open, and says what is wrong if
-// there is none.
+// Under a quota, Open deletes reserve files to make room, and reports the cause if none are
+// left.
 func TestOpenUnderAQuota(t *testing.T) {
 	c := newCrowded(t)
 	if err := c.put(1000); err != nil {
@@ -177,8 +177,8 @@ func TestOpenUnderAQuota(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForRoom: when nothing is left to be given up, what must be written waits
-// until others have made room, or until the store is to end.
+// With no reserve files left, a mandatory write waits until space is freed externally or the
+// store stops.
 func TestWritesWaitForRoom(t *testing.T) {
 	for _, heals := range []bool{true, false} {
 		c := newCrowded(t)

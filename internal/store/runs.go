@@ -50,8 +50,9 @@ func shared(runs []Run, n int) bool {
 	return same > 1
 }
 
-// SetLogStart discards the records of a partition's level below o, as of entry i of group
-// g. Floors only rise. They become durable with the next checkpoint that covers i.
+// SetLogStart discards the records of one priority of a partition below o, as of entry i of
+// group g. Log start offsets only rise. They become durable with the next checkpoint that
+// covers i.
 func (s *Store) SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset) {
 	part := s.partitions.make(p)
 	part.mu.Lock()
@@ -62,7 +63,7 @@ func (s *Store) SetLogStart(g record.ShardID, i record.Index, p record.Partition
 	part.group = g
 	raised := f.raise(i, o) && !part.unsaved && !part.drop.dropped
 	part.unsaved = part.unsaved || raised
-	// Floors also hold where no record was ever seen.
+	// The log start offset applies even beyond the last record seen.
 	part.next = max(part.next, part.logStart.now)
 	s.since.dead.Add(part.passed())
 	part.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 // This file lets a repair read the intact batches on both sides of a damaged one; see
 // Result.Salvage.
 
-// DamagedBatch is what the header of a batch that fails its checksum says. Base is reliable;
-// the other fields may be the damaged ones.
+// DamagedBatch holds the header fields of a batch that fails its checksum. Base is reliable;
+// the other fields may be damaged.
 type DamagedBatch struct {
 	Base, Last record.Offset
 	Size       int // in bytes

@@ -22,7 +22,7 @@ import (
 type scrubber struct {
 	mu    sync.Mutex
 	queue []checkpoint.FileID // still to verify
-	// For queue[0], once its index is verified:
+	// Progress within queue[0], once its index is verified.
 	f    *file
 	data verifier
 	off  int64
@@ -163,8 +163,8 @@ func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
 	return bytes, nil
 }
 
-// checkLength checks what an open handle does not show, but the next start would refuse:
-// that a data file still has its name and its length.
+// checkLength checks that a data file still exists under its name with the right length. An
+// open handle would not reveal either problem, but the next start would fail.
 func (s *Store) checkLength(f *file, size int64) error {
 	st, err := s.o.FS.Stat(s.pathOf(f))
 	switch {

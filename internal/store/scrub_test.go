@@ -36,7 +36,7 @@ func (f cachedReadFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestScrubberBypassesThePageCache, and still finds a flipped bit in a level 1 file.
+// The scrubber bypasses the page cache, and still finds a flipped bit in a level 1 file.
 func TestScrubberBypassesThePageCache(t *testing.T) {
 	mem, refuse := vfs.NewMem(), false
 	x := mixedStore(t, smallFiles(cachedReadFS{crashfs.Direct{FS: mem}, t, &refuse}))

@@ -11,10 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/segment"
 )
 
-// Settled identifies queue records that are settled but still above the floor. It
-// decodes the pages of a group's checkpoint, so it needs no memory, and a rewrite never
-// drops a record that a restart would consider unsettled. It must be safe for
-// concurrent use.
+// Settled identifies queue records that are settled but still above the log start offset. It
+// decodes the pages of a group's checkpoint, so it needs no memory, and a rewrite never drops a
+// record that a restart would consider unsettled. It must be safe for concurrent use.
 type Settled interface {
 	// PageAt returns the key of the page that covers offset o of a partition. Keys sort
 	// by partition, then offset.
@@ -35,7 +34,7 @@ func (s *Store) SetSettled(g record.ShardID, p record.PartitionID, by Settled) {
 	s.partitions.settle(part, by != nil)
 }
 
-// NoteSettled adds the approximate bytes of records settled above a floor. Enough of
+// NoteSettled adds the approximate bytes of records settled above a log start offset. Enough of
 // them trigger a checkpoint.
 func (s *Store) NoteSettled(bytes int64) { s.since.dead.Add(bytes) }
 
@@ -69,10 +68,10 @@ func (t *partitionTable) settlers() (by map[record.ShardID]Settled, ps []*partit
 	return by, ps
 }
 
-// stretch is an inclusive offset range.
+// offsetRange is an inclusive offset range.
 type stretch struct{ first, last record.Offset }
 
-// overlap returns how many offsets two stretches share.
+// overlap returns how many offsets x shares with [first, last].
 func (x stretch) overlap(first, last record.Offset) int64 {
 	return max(int64(min(x.last, last)-max(x.first, first))+1, 0)
 }
@@ -82,8 +81,8 @@ type settledPages struct {
 	s     *Store
 	p     record.PartitionID
 	group record.ShardID
-	by    Settled // nil if there are none
-	// low is the floor; end is the offset of the last record, which is always kept.
+	by    Settled // nil if no records are settled
+	// low is the log start offset; end is the offset of the last record, which is always kept.
 	low, end record.Offset
 
 	// list caches the settled ranges in [at, upto).
@@ -153,8 +152,8 @@ func (x *settledPages) within(first, last record.Offset) ([]stretch, error) {
 	return x.list[from:to], nil
 }
 
-// count returns how many offsets from first to last are in some of the
-// stretches, which do not overlap.
+// count returns how many offsets in [first, last] are in the listed ranges, which must not
+// overlap.
 func count(list []stretch, first, last record.Offset) (n int64) {
 	for _, y := range list {
 		n += y.overlap(first, last)
@@ -183,7 +182,7 @@ func (t *tally) take(s *Store, p *partition) {
 			t.spans = append(t.spans, x)
 		}
 	}
-	// Several levels have spans over the same offsets.
+	// Spans of different priorities can cover the same offsets.
 	slices.SortFunc(t.spans, func(a, b talliedSpan) int { return compareSpans(a.span, b.span) })
 }
 
@@ -200,7 +199,7 @@ func (t *tally) add(first, last record.Offset, from int) (next int) {
 	return from
 }
 
-// dead estimates a span's dead bytes. Live offsets of interleaved levels count as the
+// dead estimates a span's dead bytes. Live offsets of interleaved priorities count as the
 // span's own, so the estimate is never too high, and is zero right after a rewrite.
 func (x *talliedSpan) dead() int64 {
 	wanted := int64(x.last-x.first) + 1 - x.settled
@@ -210,8 +209,8 @@ func (x *talliedSpan) dead() int64 {
 	return int64(float64(x.bytes) * (1 - float64(wanted)/float64(x.records)))
 }
 
-// survey computes each file's settled bytes, once per checkpoint. Only partitions with
-// settled records above their floor have pages to read.
+// survey computes each file's settled bytes, once per checkpoint. Only partitions with settled
+// records above their log start offset have pages to read.
 func (s *Store) survey() error {
 	if s.surveyed.Swap(true) {
 		return nil

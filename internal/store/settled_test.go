@@ -9,9 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// queueOp does something to a queue: it appends to it, and perhaps the same body
-// to the other one, settles records, or raises the floor as far as all are
-// settled.
+// queueOp adds a random queue operation: an append (possibly of the same body to both queues),
+// settling records, or raising the log start offset to the first unsettled record.
 func (w *keyed) queueOp(e *keyedEntry, id record.PartitionID, now record.LogTime) {
 	taken := func(id record.PartitionID) bool {
 		return slices.ContainsFunc(e.ops, func(o keyedOp) bool { return o.p == id })
@@ -54,7 +53,7 @@ func (w *keyed) queueOp(e *keyedEntry, id record.PartitionID, now record.LogTime
 // keyedPages reads the pages of the model's queues.
 type keyedPages struct{}
 
-// pageOffsets is how many offsets a page tells of.
+// pageOffsets is the number of offsets that a page covers.
 const pageOffsets = 32
 
 // PageAt implements Settled.
@@ -76,7 +75,7 @@ func (keyedPages) ReadPage(key, value []byte, yield func(p record.PartitionID, f
 	return nil
 }
 
-// pages returns what a checkpoint has of the queues: nothing below the floors.
+// pages returns the queues' checkpoint pages, which omit offsets below the log start offsets.
 func (st *keyedState) pages() (pages []Page) {
 	for _, id := range slices.Sorted(maps.Keys(st.parts)) {
 		p := st.parts[id]

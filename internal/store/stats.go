@@ -5,8 +5,8 @@ import "sync/atomic"
 // Stats counts what the store has done since Open. The counters only grow and
 // may be read at any time.
 type Stats struct {
-	// Appends is the calls of Append, Appended the bytes that they put into the
-	// WAL, Flushes the steps in which those were written, with one sync each.
+	// Appends counts calls of Append, Appended the bytes that they wrote to the WAL, and
+	// Flushes the group commits, each with one sync.
 	Appends, Appended, Flushes atomic.Uint64
 	// TailReads and FileReads are the bytes that Read served from memory and
 	// from files.
@@ -16,7 +16,8 @@ type Stats struct {
 	// IndexWritten, RewriteRead, RewriteWritten and CheckpointWritten are the bytes of
 	// I/O in addition to the WAL's writes.
 	IndexWritten, RewriteRead, RewriteWritten, CheckpointWritten atomic.Uint64
-	// Checkpoints and Rewrites count completed ones; FilesFreed counts freed files.
+	// Checkpoints and Rewrites count completed checkpoints and rewrites; FilesFreed counts
+	// freed files.
 	Checkpoints, Rewrites, FilesFreed atomic.Uint64
 	// Compactions counts completed compactions, Compacted the record bytes that they
 	// removed.
@@ -28,9 +29,9 @@ type Stats struct {
 	DamageFound, RepairFetched, Scrubbed atomic.Uint64
 	// LastScrub is when the scrubber last completed a pass, in ms since the Unix epoch; 0: not yet.
 	LastScrub atomic.Int64
-	// LastCompaction is when the last one was finished, in ms since the Unix
-	// epoch; 0: none yet. DirtyPermille is the largest share of uncompacted bytes
-	// that any compacted partition had, in thousandths, as of the last look.
+	// LastCompaction is when the last compaction finished, in ms since the Unix epoch; 0 if
+	// none has. DirtyPermille is the largest share of uncompacted bytes in any compacted
+	// partition at the last check, in thousandths.
 	LastCompaction, DirtyPermille atomic.Int64
 }
 
@@ -72,7 +73,7 @@ func (s *Store) Usage() Usage {
 	u.WALFiles = s.lane.Space().Files
 	u.WALBytes = int64(u.WALFiles) * s.o.WALFileSize
 	for _, f := range s.lane.Sealed() {
-		u.WALBytes += max(0, f.Length-s.o.WALFileSize) // made for one large entry
+		u.WALBytes += max(0, f.Length-s.o.WALFileSize) // oversized file for one large entry
 	}
 	u.Tail = s.cache.Usage().Chunks
 	s.partitions.mu.RLock()

@@ -28,10 +28,10 @@ type Options struct {
 	// WALFileSize is the size of new WAL files; default wal.DefaultFileSize. An
 	// entry that needs more, up to wal.MaxBody, gets a larger one.
 	WALFileSize int64
-	// TailBytes is how many bytes of recent entries are always kept in memory, with
-	// what is known of each; default DefaultTailBytes. SetCache allows more.
+	// TailBytes is how many bytes of recent entries are always kept in memory, along with their
+	// metadata; default DefaultTailBytes. SetCache allows more.
 	TailBytes int64
-	// OffHeap keeps them outside the Go heap; see cache.Options.
+	// OffHeap keeps the cached entries outside the Go heap; see cache.Options.
 	OffHeap bool
 	// CheckpointBytes is how much WAL may follow a checkpoint before
 	// NeedsCheckpoint says so, and so bounds recovery; default
@@ -52,7 +52,8 @@ type Options struct {
 	ScrubRate     int64
 	ScrubInterval time.Duration
 	// Replicated reports whether a group with the given GroupCut.Conf has other members. Open
-	// then survives damage in entries that the checkpoint covers. Default: no group has.
+	// then survives damage in entries that the checkpoint covers. If it is nil, no group counts
+	// as replicated.
 	Replicated func(conf []byte) bool
 	// Salt yields random bytes for file salts; default crypto/rand. A
 	// simulator injects its own.
@@ -101,7 +102,7 @@ type Store struct {
 	reader *segment.Reader
 
 	pieces     pieces
-	keptChunks atomic.Int32 // pinned by lasting results
+	keptChunks atomic.Int32 // chunks pinned by long-lived results
 	resting    resting
 	partitions partitionTable
 	files      fileTable
@@ -115,9 +116,9 @@ type Store struct {
 	groupsMu sync.RWMutex
 	groups   map[record.ShardID]*Log
 
-	// since counts what has happened since the last checkpoint: bytes and
-	// entries in the WAL, runs in memory, bytes of records that floors have passed. compact says
-	// that compaction waits for one.
+	// since counts the activity since the last checkpoint: bytes and entries in the WAL, runs
+	// in memory, and bytes of records that fell below log start offsets. compact is set if
+	// compaction is waiting for a checkpoint.
 	since struct {
 		bytes, entries, runs, dead atomic.Int64
 		compact                    atomic.Bool
@@ -128,8 +129,8 @@ type Store struct {
 	pending pending
 	ballast ballast
 
-	// For makeRoom: the function that deletes a spare WAL file (nil while the lane is
-	// being opened), and the context that bounds waiting for space.
+	// For makeRoom: the function that deletes a spare WAL file (nil while the WAL is being
+	// opened), and the context that bounds waiting for space.
 	giveUpSpare atomic.Pointer[func() bool]
 	running     atomic.Pointer[context.Context]
 	// short is set once a write has failed for lack of space, stuck once one has waited.
@@ -231,7 +232,7 @@ func (s *Store) Log(g record.ShardID) *Log {
 	return l
 }
 
-// Meta returns what Bootstrap wrote; false before.
+// Meta returns the identity that Bootstrap wrote, or false if the store is not bootstrapped.
 func (s *Store) Meta() (Meta, bool) {
 	if m := s.meta.Load(); m != nil {
 		return *m, true

@@ -64,7 +64,7 @@ func (w *world) settle() {
 	}
 }
 
-// cuts returns cuts of all groups that compact all they can.
+// cuts returns a cut for each group that compacts its log as far as possible.
 func (w *world) cuts() (cs []GroupCut) {
 	for _, l := range w.logs {
 		c := w.cut(l)
@@ -82,8 +82,8 @@ type simple struct {
 	next map[record.PartitionID]record.Offset
 }
 
-// openSimple opens a store whose files are small unless the options say otherwise:
-// files in memory that are written whole take their time.
+// openSimple opens a store with small files by default, because filling large in-memory files
+// is slow.
 func openSimple(tb testing.TB, o Options) *simple {
 	tb.Helper()
 	if o.Dir == "" {
@@ -99,8 +99,8 @@ func openSimple(tb testing.TB, o Options) *simple {
 	return &simple{tb: tb, s: s, next: map[record.PartitionID]record.Offset{}}
 }
 
-// put appends one entry with a batch of n records of size bytes for each of
-// the partitions, which all share the bytes. Records tell their number.
+// put appends one entry with a batch of n records of size bytes, which all the given partitions
+// share. Each record's value starts with its number.
 func (x *simple) put(n, size int, ts int64, partitions ...record.PartitionID) {
 	x.tb.Helper()
 	data := testBatch(x.tb, n, size, ts)
@@ -226,8 +226,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// TestCheckChangesNothing: a data directory that could be opened is as it was before,
-// and one that could be made is not there.
+// Check leaves an existing data directory unchanged, and does not create a missing one.
 func TestCheckChangesNothing(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := Open(Options{FS: fs, Dir: "data", WALFileSize: 1 << 20})
@@ -385,7 +384,8 @@ func TestReadBounds(t *testing.T) {
 	}
 }
 
-// A fanout writes its bytes once, at append and at the rewrite.
+// A body shared by several partitions is written only once by the append, and once by the
+// rewrite.
 func TestSharedBodiesAreWrittenOnce(t *testing.T) {
 	fs := vfs.NewMem()
 	x := openSimple(t, Options{FS: fs, WALFileSize: 64 << 10, TailBytes: 1, Rewriting: Rewriting{MinFiles: 1}})
@@ -440,7 +440,7 @@ func TestDrainedFilesAreFreedUnwritten(t *testing.T) {
 	}
 }
 
-// Checkpoints of any number of retained files cost what changed.
+// The cost of a checkpoint depends on what has changed, not on the number of retained files.
 func TestRecoveryReadsNoSealedFile(t *testing.T) {
 	fs := vfs.NewMem()
 	o := Options{FS: fs, WALFileSize: 32 << 10, TailBytes: 1, Rewriting: Rewriting{MinFiles: 1 << 20}}

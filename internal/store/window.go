@@ -12,16 +12,16 @@ type item struct {
 	run Run // Pos as in the old file
 	f   *file
 	cut bool
-	buf int // where in the window its body goes, if that is still to be moved
+	buf int // offset of its body in the window, if not yet moved
 	// records is the number of live records; gone lists the offsets to drop.
 	records int64
 	gone    []stretch
 }
 
-// window is what one step moves.
+// window holds the runs that one rewrite step moves.
 type window struct {
 	items []item
-	own   bool // to a file that has one partition only
+	own   bool // the output is a single-partition file
 	ends  bool // this window completes that file
 	bytes int
 	buf   []byte

@@ -26,7 +26,7 @@ func (c *Cache) Want(bytes int64) {
 	}
 }
 
-// Crowded receives a value when Grow has something to do.
+// Crowded returns a channel that receives a value when Grow should be called.
 func (c *Cache) Crowded() <-chan struct{} { return c.crowded }
 
 // Grow raises the budget by one chunk if it is nearly used up and the limit allows, and

@@ -34,9 +34,9 @@ type Cache struct {
 	limit  int64
 	budget int64
 	open   *Chunk   // being written; nil if evicted
-	filled []*Chunk // completed since the last Trim, and safe from eviction until the next
+	filled []*Chunk // completed since the last Trim; not evictable until the next
 	chunks []*Chunk // the other complete ones, by file and offset
-	size   int64    // bytes of memory of chunks
+	size   int64    // total memory of chunks, in bytes
 	spare  [][]byte // free buffers of chunkSize
 	closed bool
 }

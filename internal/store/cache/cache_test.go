@@ -38,8 +38,8 @@ func has(t *testing.T, c *Cache, f File, i int) bool {
 
 func total(c *Cache) int64 { return c.Usage().Chunks + c.Usage().Spare }
 
-// The cache grows by Grow alone, ahead of its writer and up to its limit. A lower limit
-// frees the oldest chunks at once, and Clear everything.
+// Only Grow enlarges the cache, ahead of the writer and up to the limit. Lowering the limit
+// frees the oldest chunks at once, and Clear frees all chunks.
 func TestBudget(t *testing.T) {
 	for _, offHeap := range []bool{false, true} {
 		c := New(Options{Least: least, OffHeap: offHeap})
@@ -97,7 +97,7 @@ func TestDrop(t *testing.T) {
 	}
 }
 
-// A copy is as old as the WAL file that it was made from, whenever it was made.
+// A Copy has the age of its source WAL file, regardless of when it was created.
 func TestCopyAge(t *testing.T) {
 	c := New(Options{Least: least})
 	c.SetLimit(100 * chunk)
@@ -124,7 +124,8 @@ func TestCopyAge(t *testing.T) {
 	}
 }
 
-// The writer's chunks stay until it has reported its frames, whatever others do meanwhile.
+// The writer's chunks are not evicted before it calls Trim, whatever other goroutines do
+// meanwhile.
 func TestUntrimmedChunksStay(t *testing.T) {
 	c := New(Options{Least: least})
 	large := c.Begin(1, 0, 2*least)

@@ -28,7 +28,7 @@ type Chunk struct {
 	file  File
 	base  int64 // the file offset of mem[0]
 	mem   []byte
-	n     int // used bytes of mem; the writer's while the chunk is open
+	n     int // used bytes of mem; owned by the writer while open
 
 	// state is the reference count, plus evicted after eviction.
 	state atomic.Int64
@@ -49,14 +49,14 @@ func (c *Chunk) Hold() bool {
 	}
 }
 
-// Share adds a hold to one that the caller has.
+// Share adds a reference to a chunk that the caller already holds.
 func (c *Chunk) Share() {
 	if int32(c.state.Add(1)) <= 1 {
 		panic("cache: Share of a chunk that is not held")
 	}
 }
 
-// Release ends a hold. Nothing of the chunk may be used afterwards.
+// Release drops a reference. The caller must not use the chunk's bytes afterwards.
 func (c *Chunk) Release() {
 	switch s := c.state.Add(-1); {
 	case int32(s) < 0:

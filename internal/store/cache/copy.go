@@ -8,8 +8,8 @@ type Copy struct {
 	chunk *Chunk // being filled, and not in the cache yet
 }
 
-// NewCopy begins to cache a level 1 file. The caller must call Flush in the end, and then
-// Drop if the file is abandoned.
+// NewCopy starts caching a level 1 file. The caller must finish with Flush, and then call Drop
+// if the file is abandoned.
 func (c *Cache) NewCopy(f File) *Copy { return &Copy{cache: c, file: f} }
 
 // Append copies the body at offset off of the file, which is where the previous one ends.

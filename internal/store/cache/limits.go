@@ -10,7 +10,7 @@ const (
 	leastChunk    = 16 << 10
 	greatestChunk = 4 << 20
 
-	// spareChunks are kept for reuse beyond the budget.
+	// spareChunks is how many free chunks are kept for reuse beyond the budget.
 	spareChunks = 4
 	// headroomChunks is how far Grow keeps the budget ahead of what is in use: enough for
 	// the writer while Grow's goroutine waits for a processor.

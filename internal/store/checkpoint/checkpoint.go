@@ -21,8 +21,8 @@ type Group struct {
 	// Compacted is the last index removed from the log, CompactedTerm its term.
 	Compacted     record.Index
 	CompactedTerm record.Term
-	// ResetFile and ResetOffset are the WAL position before which frames of
-	// the group do not count, since its log was replaced by a snapshot.
+	// ResetFile and ResetOffset are the WAL position before which the group's frames are
+	// ignored, because a snapshot replaced its log.
 	ResetFile   uint64
 	ResetOffset int64
 }
@@ -30,10 +30,10 @@ type Group struct {
 // Page is a page of a group's state; a nil value deletes it.
 type Page struct{ Key, Value []byte }
 
-// GroupCut is a group's part of a cut.
+// GroupCut is one group's part of a checkpoint.
 type GroupCut struct {
 	Group
-	// Pages are those that have changed. A cut that has any must have nothing Staged.
+	// Pages are the changed pages. They must be empty if Staged is set.
 	Pages []Page
 	// Staged, if not nil, is finished and replaces all of the group's pages.
 	Staged *Staged
@@ -59,7 +59,7 @@ type File struct {
 	Moved []Moved
 }
 
-// Moved invalidates a file's runs of one partition and level in [From, Below).
+// Moved invalidates a file's runs of one partition and priority in [From, Below).
 type Moved struct {
 	Partition   record.PartitionID
 	Priority    uint8
@@ -76,14 +76,14 @@ func (f *File) MovedBelow(p record.PartitionID, level uint8, first record.Offset
 	return first
 }
 
-// LogStart is the first live offset of a partition's level.
+// LogStart is the log start offset of one priority of a partition.
 type LogStart struct {
 	Priority uint8 // AllPriorities for the whole partition
 	Offset   record.Offset
 }
 
-// Partition is what a checkpoint says of a partition: its floors, below which
-// offset it was compacted here, and whether it was dropped.
+// Partition is a partition's checkpoint record: its log start offsets, the offset below which
+// this node has compacted it, and whether it was dropped.
 type Partition struct {
 	ID        record.PartitionID
 	Dropped   bool
@@ -111,14 +111,14 @@ type End struct {
 	Offset int64
 }
 
-// Cut is what one batch changes.
+// Cut holds the changes that one checkpoint commits atomically.
 type Cut struct {
 	Meta        *Meta
 	Groups      []GroupCut
 	Files       []File
 	Removed     []FileID
 	Partitions  []Partition
-	Forgotten   []record.PartitionID // tombstones that nothing needs any more
+	Forgotten   []record.PartitionID // dropped partitions whose record can be deleted
 	WALFrom     uint64
 	NextSegment uint64
 	End         End

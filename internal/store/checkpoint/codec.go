@@ -23,7 +23,7 @@ const (
 	keyPage      = 's' // group, key → page
 )
 
-// valueVersion begins every value of ours but pages.
+// valueVersion is the first byte of every value except pages.
 const valueVersion = 1
 
 var errValue = errors.New("a value that this version cannot read")
@@ -43,7 +43,7 @@ func partitionKey(p record.PartitionID) []byte {
 // pagePrefixLen is the length of a pagePrefix.
 const pagePrefixLen = 5
 
-// pagePrefix begins the keys of a group's pages, and pageEnd is above them.
+// pagePrefix returns the key prefix of a group's pages; pageEnd returns their upper bound.
 func pagePrefix(g record.ShardID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{keyPage}, uint32(g))
 }
@@ -67,8 +67,7 @@ func appendBounds(walFrom, nextSegment uint64) []byte {
 	return binary.AppendUvarint(b, nextSegment)
 }
 
-// cutKey is the key of cut n, which each cut puts in the place of its
-// predecessor's.
+// cutKey returns the key of cut n. Each cut writes its own key and deletes the previous cut's.
 func cutKey(n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyCut}, n) }
 
 func appendEnd(e End) []byte {
@@ -118,7 +117,7 @@ func appendPartition(p *Partition) []byte {
 	return b
 }
 
-// value reads our values; after the first fault it yields zeros.
+// value decodes a stored value; after the first error it yields zeros.
 type value struct {
 	b   []byte
 	bad bool
@@ -210,7 +209,7 @@ func parsePartition(key, b []byte) (Partition, error) {
 	for n := v.uvarint(); n > 0 && !v.bad; n-- {
 		p.LogStarts = append(p.LogStarts, LogStart{Priority: v.byte(), Offset: record.Offset(v.uvarint())})
 	}
-	if len(v.b) > 0 { // one that was never compacted ends here
+	if len(v.b) > 0 { // absent if the partition was never compacted
 		p.Cleaned = record.Offset(v.uvarint())
 	}
 	return p, v.err("a partition")

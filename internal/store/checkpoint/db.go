@@ -35,15 +35,15 @@ var ErrMixed = errors.New("cuts are missing between those that are there")
 // errUnreadable wraps Pebble's errors on open, other than operating system errors.
 var errUnreadable = errors.New("its files do not fit together")
 
-// IsDamage reports whether an error of Open, Load or Pages says that stored bytes
-// are missing or not what was written, and not that the disk fails or is full.
+// IsDamage reports whether an error from Open, Load or Pages means missing or corrupt data, as
+// opposed to a failing or full disk.
 func IsDamage(err error) bool {
 	return errors.Is(err, errUnreadable) || errors.Is(err, ErrMissing) || errors.Is(err, ErrMixed) || errors.Is(err, errValue) || errors.Is(err, errChanged) ||
 		pebble.IsCorruptionError(err) || oserror.IsNotExist(err) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
-// DB is the database of checkpoints. Commit is for one goroutine at a time;
-// Pages may run beside it and sees one checkpoint.
+// DB is the checkpoint database. Commit must not be called concurrently with itself. Pages may
+// run concurrently with Commit, and sees a single checkpoint.
 type DB struct {
 	db  *pebble.DB
 	log *logger
@@ -55,8 +55,8 @@ type DB struct {
 	written writtenFiles
 }
 
-// Open opens the database in dir, or creates it if it may. Errors: ErrMissing,
-// ErrMixed, those of Pebble.
+// Open opens the database in dir, creating it if it is missing and create is set. Errors:
+// ErrMissing, ErrMixed, Pebble's errors.
 func Open(fs vfs.FS, dir string, l *slog.Logger, create bool) (*DB, error) {
 	return openDB(fs, dir, l, func(o *pebble.Options) { o.ErrorIfNotExists = !create })
 }
@@ -83,7 +83,7 @@ func openDB(fs vfs.FS, dir string, l *slog.Logger, more func(*pebble.Options)) (
 	defer o.Cache.Unref()
 	o.Experimental.CompactionScheduler = newScheduler(d.log)
 	o.CompactionConcurrencyRange = func() (int, int) { return 1, 1 }
-	// An ingested cut is then durable by the manifest alone, not by way of Pebble's log.
+	// This makes an ingested cut durable through the manifest alone, without Pebble's WAL.
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	o.EnsureDefaults()
 	d.options = o
@@ -227,7 +227,7 @@ func putGroup(b *pebble.Batch, g *GroupCut) {
 	}
 }
 
-// Load returns the state but the pages.
+// Load returns the checkpoint's state without the pages.
 func (d *DB) Load() (*State, error) {
 	s := &State{}
 	if err := d.scan([]byte{0}, []byte{keyPage}, s.add); err != nil {
@@ -255,7 +255,7 @@ func (s *State) add(k, v []byte) (err error) {
 		g := open(v)
 		s.WALFrom, s.NextSegment = g.uvarint(), g.uvarint()
 		err = g.err("the bounds")
-	case keyCut: // findCut has it
+	case keyCut: // already read by findCut
 	case keyEnd:
 		g := open(v)
 		s.End = End{g.uvarint(), int64(g.uvarint())}
@@ -310,9 +310,9 @@ func (d *DB) scan(from, to []byte, yield func(key, value []byte) error) error {
 	return err
 }
 
-// guard runs fn in a goroutine of its own, which Pebble's fatal errors may
-// end, and returns its error or the fatal one. When a fatal error has ended a
-// goroutine of Pebble's that fn waits for, fn never returns and is left behind.
+// guard runs fn in its own goroutine, which a fatal Pebble error may terminate, and returns
+// fn's error or the fatal error. If fn is waiting for a Pebble goroutine that was terminated,
+// fn never returns and its goroutine leaks.
 func (d *DB) guard(fn func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -331,9 +331,8 @@ func (d *DB) guard(fn func() error) error {
 	return err
 }
 
-// logger passes on what Pebble has to say. Pebble expects Fatalf not to
-// return; ending the goroutine instead of the process leaves it to the store
-// to stop acknowledging.
+// logger forwards Pebble's log messages. Pebble expects Fatalf not to return, so Fatalf exits
+// the goroutine instead of the process; the store then stops acknowledging writes.
 type logger struct {
 	l      *slog.Logger
 	failed chan struct{} // closed with the first fatal error
@@ -390,7 +389,7 @@ func (l *logger) exit() {
 	runtime.Goexit()
 }
 
-// fail notes why the database can no longer be trusted; the first reason counts.
+// fail records why the database can no longer be trusted. Only the first error is kept.
 func (l *logger) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

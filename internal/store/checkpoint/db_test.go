@@ -129,8 +129,8 @@ func TestRemovedAndForgotten(t *testing.T) {
 	}
 }
 
-// A crash between two commits shows the first one whole, the second one whole,
-// or nothing in between.
+// After a crash between two commits, the database holds exactly the first cut or exactly the
+// second.
 func TestACutIsAllOrNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -271,8 +271,8 @@ func TestAFatalErrorInTheBackgroundEndsTheWait(t *testing.T) {
 	}
 }
 
-// TestBackgroundWorkEndsWithTheDatabase: Pebble goes on for ever to collect
-// statistics of a table that it cannot read.
+// A failure must stop background work: Pebble would retry forever to collect statistics of an
+// unreadable table.
 func TestBackgroundWorkEndsWithTheDatabase(t *testing.T) {
 	d := mustOpen(t, vfs.NewMem())
 	d.log.background(errors.New("once"))
@@ -288,8 +288,8 @@ func TestBackgroundWorkEndsWithTheDatabase(t *testing.T) {
 	}
 }
 
-// TestAPartOfAnotherMoment: with the manifest of an earlier moment Pebble takes
-// old tables and new logs for a whole, though cuts between them are missing.
+// With an older manifest, Pebble accepts old tables and new logs as consistent although cuts
+// between them are missing. Open must detect that.
 func TestAPartOfAnotherMoment(t *testing.T) {
 	fs := crashfs.New()
 	var moments []*crashfs.FS
@@ -329,7 +329,7 @@ func TestAPartOfAnotherMoment(t *testing.T) {
 	}
 }
 
-// TestNothingIsMadeInThePlaceOfALostDatabase but where it may be.
+// Open creates a missing database only if asked to.
 func TestNothingIsMadeInThePlaceOfALostDatabase(t *testing.T) {
 	fs := vfs.NewMem()
 	if _, err := Open(fs, "db", quiet, false); !errors.Is(err, ErrMissing) || !IsDamage(err) {
@@ -351,8 +351,8 @@ func TestNothingIsMadeInThePlaceOfALostDatabase(t *testing.T) {
 	}
 }
 
-// A database keeps the format that it was written in until a release raises it on
-// purpose, whatever Pebble can do.
+// The database keeps its format until a release raises it deliberately, even if Pebble supports
+// a newer one.
 func TestFormatOfTheDatabase(t *testing.T) {
 	fs := vfs.NewMem()
 	if found, _, err := Format(fs, "db"); found != 0 || err != nil {

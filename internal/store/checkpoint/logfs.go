@@ -17,8 +17,8 @@ type logFS struct {
 	written *writtenFiles
 }
 
-// check returns err while the database opens. Later, an error blocks the calling goroutine
-// for good: neither returning nor ending it is safe.
+// check returns err while the database is opening. Later, an error blocks the calling goroutine
+// permanently, because neither returning nor exiting the goroutine is safe.
 func (l *logger) check(err error) error {
 	if err == nil || l.opening.Load() {
 		return err
@@ -38,7 +38,7 @@ func (fs logFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) 
 	return fs.watch(name, f, err)
 }
 
-// Rename follows the options file, which is written under a temporary name.
+// Rename tracks the renaming of the options file, which is written under a temporary name.
 func (fs logFS) Rename(old, name string) error {
 	err := fs.FS.Rename(old, name)
 	if err == nil {

@@ -11,11 +11,11 @@ import (
 // one acts only on requests and completions.
 type scheduler struct {
 	log *logger
-	db  pebble.DBForCompaction // whose locks come before mu
+	db  pebble.DBForCompaction // lock order: db's locks, then mu
 
 	mu      sync.Mutex
-	running bool // a compaction, or Done asks for the next one
-	refused bool // the database wants to compact and waits to be asked
+	running bool // a compaction is running, or Done is starting one
+	refused bool // a request was refused and must be retried
 	closed  bool
 	asking  int // calls of db under way
 	idle    *sync.Cond
@@ -52,10 +52,10 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return true, s
 }
 
-// over reports whether nothing is to be compacted any more. s.mu is held.
+// over reports whether compactions have stopped permanently. s.mu is held.
 func (s *scheduler) over() bool { return s.closed || s.log.hasFailed() }
 
-// UpdateGetAllowedWithoutPermission does nothing: how many may run never changes.
+// UpdateGetAllowedWithoutPermission does nothing: the concurrency limit never changes.
 func (s *scheduler) UpdateGetAllowedWithoutPermission() {}
 
 // Done ends a compaction and begins the next, if the database has one.
@@ -85,11 +85,11 @@ func (s *scheduler) begin() bool {
 	return begun
 }
 
-// Started, MeasureCPU and CumulativeStats are for schedulers that ration the processor.
+// Started does nothing; only schedulers that ration CPU time need it.
 func (s *scheduler) Started() {}
 
-// MeasureCPU is like Started.
+// MeasureCPU does nothing, like Started.
 func (s *scheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
 
-// CumulativeStats is like Started.
+// CumulativeStats does nothing, like Started.
 func (s *scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}

@@ -19,16 +19,16 @@ import (
 // stagedPrefix begins the names of the tables that are not part of the database yet.
 const stagedPrefix = "STAGED-"
 
-// Staged is all pages of a group in a table file beside the database. A cut that names it
-// replaces the group's pages with them, without holding them in memory. It is not safe
-// for concurrent use.
+// Staged holds all pages of a group in a table file outside the database. Committing a cut that
+// refers to it replaces the group's pages without loading them into memory. It is not safe for
+// concurrent use.
 type Staged struct {
 	d    *DB
 	fs   vfs.FS
 	path string
 	key  []byte          // a buffer that begins with the group's prefix
 	w    *sstable.Writer // nil once the table is complete
-	err  error           // of completing it
+	err  error           // error from completing the table
 }
 
 // Stage begins an empty set of pages. fs is the database's file system, and may fail on a
@@ -66,7 +66,7 @@ func (s *Staged) Add(key, value []byte) error {
 	return nil
 }
 
-// Finish completes the table and syncs it. A second call returns what the first did.
+// Finish completes the table and syncs it. Later calls return the same result.
 func (s *Staged) Finish() error {
 	if s.w != nil {
 		if err := s.w.Close(); err != nil {

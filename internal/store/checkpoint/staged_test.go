@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// mustStage stages keys and values, given in turn, and finishes the table.
+// mustStage stages alternating keys and values, and finishes the table.
 func mustStage(t *testing.T, d *DB, g record.ShardID, pairs ...string) *Staged {
 	t.Helper()
 	s, err := d.Stage(d.options.FS, g)
@@ -55,8 +55,8 @@ func TestStagedKeysMustAscend(t *testing.T) {
 	}
 }
 
-// TestIngestedCutEqualsBatch: the rest of a cut means the same with staged pages as
-// without, also where it sets and deletes one key.
+// A cut's other changes have the same effect with and without staged pages, even if the cut
+// sets and deletes the same key.
 func TestIngestedCutEqualsBatch(t *testing.T) {
 	load := func(staged bool) *State {
 		fs := vfs.NewMem()
@@ -88,7 +88,7 @@ func TestIngestedCutEqualsBatch(t *testing.T) {
 	}
 }
 
-// TestIngestDoesNotWaitForAFailingFlush: Pebble would retry it for ever.
+// Ingest must not wait for a failing flush, which Pebble would retry forever.
 func TestIngestDoesNotWaitForAFailingFlush(t *testing.T) {
 	var failing atomic.Bool
 	d := mustOpen(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -105,8 +105,8 @@ func TestIngestDoesNotWaitForAFailingFlush(t *testing.T) {
 	}
 }
 
-// TestCommitDoesNotWaitForAFailingDisk lets Pebble's log work and its flushes fail, until
-// commits would have to wait for one.
+// TestCommitDoesNotWaitForAFailingDisk makes Pebble's flushes fail while its WAL works, and
+// commits until a commit would have to wait for a flush.
 func TestCommitDoesNotWaitForAFailingDisk(t *testing.T) {
 	d := mustOpen(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".sst") {

@@ -44,7 +44,8 @@ type writtenFile struct {
 	crc  uint32
 }
 
-// track returns f, wrapped so that its writes are noted if it is of one of the kinds.
+// track wraps f to record the length and checksum of its writes, if path is one of the tracked
+// kinds.
 func (w *writtenFiles) track(path string, f vfs.File) vfs.File {
 	var kind fileKind
 	switch name := filepath.Base(path); {
@@ -100,12 +101,12 @@ func (f trackedFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Verify reads the files that the next Open would need, and checks them. After each file it calls
-// pace with the bytes that it has read, and stops if that returns false. It may run beside
-// Commit and Pages, but not beside Close. For damage, IsDamage holds of the error.
+// Verify reads and checks the files that the next Open would need. After each file it calls
+// pace with the bytes read, and stops if pace returns false. It may run concurrently with
+// Commit and Pages, but not with Close. Use IsDamage to classify the error.
 //
-// A damaged write-ahead log is no error, because its contents are still in memory: Verify has
-// them flushed to a table, and returns the path of the log that this replaces.
+// A damaged write-ahead log is not an error, because its contents are still in memory: Verify
+// flushes them to a table, and returns the path of the replaced log.
 func (d *DB) Verify(pace func(bytes int64) bool) (replaced string, err error) {
 	if err := d.log.failure(); err != nil {
 		return "", err

@@ -17,7 +17,8 @@ func putPage(t *testing.T, d *DB, n int) {
 
 func unpaced(int64) bool { return true }
 
-// TestVerifyFindsAFlippedBit in each kind of file, and replaces a damaged log without losing it.
+// Verify finds a flipped bit in each kind of file, and replaces a damaged log without losing
+// data.
 func TestVerifyFindsAFlippedBit(t *testing.T) {
 	for _, pattern := range []string{"*.sst", "MANIFEST-*", "OPTIONS-*", "*.log"} {
 		dir := t.TempDir()
@@ -95,7 +96,7 @@ func TestEveryByteOfATableIsVerified(t *testing.T) {
 	}
 }
 
-// TestVerifyBesideCommits finds nothing while logs are recycled and tables compacted.
+// Verify reports no damage while concurrent commits recycle logs and compact tables.
 func TestVerifyBesideCommits(t *testing.T) {
 	d := mustOpen(t, vfs.NewMem())
 	defer d.Close()

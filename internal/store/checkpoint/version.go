@@ -23,6 +23,6 @@ func Format(fs vfs.FS, dir string) (found, known int, err error) {
 	if err != nil && !oserror.IsNotExist(err) {
 		return 0, 0, fmt.Errorf("reading the format of the checkpoint database: %w", err)
 	}
-	found, _ = strconv.Atoi(text) // 0 if it is none
+	found, _ = strconv.Atoi(text) // 0 if the marker is missing or invalid
 	return found, int(pebble.FormatNewest), nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// category names our writes to file systems that account for them.
+// category labels this package's writes for the file system's statistics.
 const category vfs.DiskWriteCategory = "polylog-segment"
 
 // DataWriter writes a level 1 data file in large sequential writes.
@@ -16,7 +16,7 @@ type DataWriter struct {
 	path string
 	f    vfs.File
 	buf  []byte
-	off  int64 // of the end of buf
+	off  int64 // file offset of the end of buf
 	crc  uint32
 	err  error
 }
@@ -24,7 +24,7 @@ type DataWriter struct {
 // writeBuffers recycles the buffers of finished writers: many files are much smaller than one.
 var writeBuffers = sync.Pool{New: func() any { return new([writeBuffer]byte) }}
 
-// CreateData begins level 1 data file num at path, which must not be in use.
+// CreateData creates level 1 data file num at path, which must not be in use.
 func CreateData(fs vfs.FS, path string, num uint64) (*DataWriter, error) {
 	f, err := fs.Create(path, category)
 	if err != nil {
@@ -63,8 +63,8 @@ func (w *DataWriter) flush() {
 // Size returns the length of the file so far, in bytes.
 func (w *DataWriter) Size() int64 { return w.off }
 
-// Finish writes what is left and syncs the file; the directory is left to the
-// caller. It returns the file's length and the checksum of its bodies.
+// Finish writes the buffered bytes and syncs the file; the caller must sync the directory. It
+// returns the file's length and the checksum of its bodies.
 func (w *DataWriter) Finish() (size int64, crc uint32, err error) {
 	w.flush()
 	writeBuffers.Put((*[writeBuffer]byte)(w.buf[:writeBuffer]))

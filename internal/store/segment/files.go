@@ -15,8 +15,8 @@ import (
 // again.
 var ErrGone = errors.New("the file was removed")
 
-// files reads files at random and keeps a bounded number of them open. All
-// methods may be called from any goroutine.
+// files provides random access to files, and keeps a bounded number of them open. It is safe
+// for concurrent use.
 type files struct {
 	fs  vfs.FS
 	max int
@@ -40,7 +40,7 @@ func newFiles(fs vfs.FS, limit int) *files {
 	return &files{fs: fs, max: limit, byKey: map[string]*handle{}}
 }
 
-// readAt fills p from offset off. A file that ends before is damaged.
+// readAt fills p from offset off. A file that is too short is reported as damaged.
 func (c *files) readAt(path string, p []byte, off int64) error {
 	h, err := c.acquire(path)
 	if err != nil {

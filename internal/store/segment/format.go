@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Version is the version of both file formats. A file with a higher one was
-// written by a newer Polylog. In version 1 spans do not tell their records.
+// Version is the version of both file formats. A file with a higher version was written by a
+// newer Polylog. In version 1, spans have no record count.
 const Version = 2
 
 const (
@@ -24,7 +24,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// header identifies a file: a run index by the data file it belongs to.
+// header identifies a data file by level and number. A run index carries the identity of its
+// data file.
 type header struct {
 	level uint8
 	num   uint64
@@ -69,8 +70,8 @@ type footer struct {
 	header
 	table, spans section
 	runs         uint64
-	dataLen      uint64 // what the data file holds, header and all
-	dataCRC      uint32 // of a level 1 data file behind its header
+	dataLen      uint64 // length of the data file, including its header
+	dataCRC      uint32 // checksum of a level 1 data file after its header
 	version      uint8
 }
 
@@ -91,7 +92,8 @@ func (f *footer) appendTo(dst []byte) []byte {
 	return le.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// digest is the footer's checksum, by which a checkpoint knows the file.
+// parseFooter decodes a footer. digest is the footer's checksum, which identifies the file in a
+// checkpoint.
 func parseFooter(b []byte, path string, at int64) (f footer, digest uint32, err error) {
 	le := binary.LittleEndian
 	digest = le.Uint32(b[footerSize-4:])
@@ -113,8 +115,8 @@ func parseFooter(b []byte, path string, at int64) (f footer, digest uint32, err 
 	return f, digest, nil
 }
 
-// blockCRC seeds a block's checksum with its place, so that no block passes
-// for another.
+// blockCRC seeds a block's checksum with its file and block number, so that a misplaced block
+// is detected.
 func blockCRC(num uint64, block int, b []byte) uint32 {
 	var seed [12]byte
 	binary.LittleEndian.PutUint64(seed[:], num)
@@ -142,7 +144,7 @@ func appendRun(dst []byte, prev, r *Run) []byte {
 	return binary.AppendUvarint(dst, uint64(r.Len))
 }
 
-// decoder reads varints; after the first fault it yields zeros.
+// decoder reads varints; after the first error it yields zeros.
 type decoder struct {
 	b   []byte
 	bad bool

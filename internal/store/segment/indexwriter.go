@@ -35,8 +35,8 @@ type IndexWriter struct {
 	runs  uint64
 }
 
-// CreateIndex begins the run index of data file num of the given level at
-// path, which must not be in use.
+// CreateIndex creates the run index for data file num of the given level at path, which must
+// not be in use.
 func CreateIndex(fs vfs.FS, path string, level uint8, num uint64) (*IndexWriter, error) {
 	f, err := fs.Create(path, category)
 	if err != nil {
@@ -53,8 +53,8 @@ func (w *IndexWriter) write(b []byte) {
 	w.off += uint64(n)
 }
 
-// Add appends a run whose records are all live. Runs must be sorted by partition, level
-// and offset.
+// Add appends a run whose records are all live. Runs must be sorted by partition, priority and
+// offset.
 func (w *IndexWriter) Add(r *Run) { w.AddOf(r, int64(r.Last-r.Base)+1) }
 
 // AddOf is Add with an explicit number of live records.
@@ -102,9 +102,8 @@ func (w *IndexWriter) endBlock() {
 	w.block, w.inRuns = w.block[:0], 0
 }
 
-// Finish writes what is left and syncs the file; the directory is left to the
-// caller. dataLen and dataCRC describe the data file; the checksum is that of
-// a level 1 file and 0 for a WAL file.
+// Finish writes the rest of the index and syncs the file; the caller must sync the directory.
+// dataLen and dataCRC describe the data file; dataCRC is 0 for a WAL file.
 func (w *IndexWriter) Finish(dataLen int64, dataCRC uint32) (IndexInfo, error) {
 	if w.inRuns > 0 {
 		w.endBlock()

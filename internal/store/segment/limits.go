@@ -11,6 +11,6 @@ const (
 	blockBytes   = 4 << 10 // a block is closed once its encoding holds this much
 	writeBuffer  = 1 << 20 // data files are written in pieces of this size
 	indexBuffer  = 64 << 10
-	bytesPerSync = 4 << 20 // write-back of a data file is asked for at this pace
+	bytesPerSync = 4 << 20 // start write-back after this many bytes
 	maxSection   = 1 << 30 // a section that claims more is damaged
 )

@@ -38,8 +38,8 @@ type Index struct {
 	Digest uint32
 	Runs   uint64
 
-	DataLen int64  // of the data file
-	DataCRC uint32 // of a level 1 data file's bodies
+	DataLen int64  // length of the data file
+	DataCRC uint32 // checksum of a level 1 data file's bodies
 
 	table section
 }
@@ -98,17 +98,17 @@ func openIndex(fs vfs.FS, path string) (*Index, []Span, error) {
 	}, spans, nil
 }
 
-// Forget drops what is kept of an index before its file is removed.
+// Forget drops an index's file handle and cached blocks. Call it before removing the file.
 func (r *Reader) Forget(x *Index) {
 	r.files.forget(x.Path)
 	r.cache.forget(x)
 }
 
-// ForgetData drops what is kept of a data file before it is removed.
+// ForgetData drops a data file's handle. Call it before removing the file.
 func (r *Reader) ForgetData(path string) { r.files.forget(path) }
 
-// ReadData fills p from a data file at offset off. Errors: *DamageError when
-// the file ends before, ErrGone.
+// ReadData fills p from a data file at offset off. Errors: *DamageError if the file is too
+// short, ErrGone.
 func (r *Reader) ReadData(path string, p []byte, off int64) error {
 	return r.files.readAt(path, p, off)
 }
@@ -135,7 +135,7 @@ func (r *Reader) blockTable(x *Index) ([]blockRef, error) {
 	return refs, nil
 }
 
-// readTable decodes the block table, past the cache.
+// readTable decodes the block table, bypassing the cache.
 func (r *Reader) readTable(x *Index) ([]blockRef, error) {
 	b := make([]byte, x.table.len)
 	if err := r.files.readAt(x.Path, b, int64(x.table.off)); err != nil {
@@ -166,7 +166,7 @@ func (r *Reader) Block(x *Index, block int) ([]Run, error) {
 	return runs, nil
 }
 
-// readBlock decodes a block into dst, past the cache.
+// readBlock decodes a block into dst, bypassing the cache.
 func (r *Reader) readBlock(x *Index, refs []blockRef, block int, dst []Run) ([]Run, error) {
 	ref := &refs[block]
 	if uint64(ref.len) > uint64(x.Size) {
@@ -195,7 +195,7 @@ type Cursor struct {
 	x      *Index
 	s      Span
 	block  int
-	runs   []Run // of the block, from the next run on
+	runs   []Run // the current block's remaining runs
 	cached bool
 }
 
@@ -206,7 +206,7 @@ func (r *Reader) Seek(x *Index, s *Span, from record.Offset) (*Cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The last block whose first run begins at or before from holds it.
+	// The wanted run is in the last block whose first run starts at or before from.
 	first := int(s.Block)
 	if first >= len(refs) {
 		return nil, damaged(x.Path, int64(x.table.off), "a span names block %d of %d", first, len(refs))

@@ -27,8 +27,8 @@ const (
 // ignored.
 type Run struct {
 	Partition record.PartitionID
-	// Priority is the priority level. The levels of a partition share its
-	// offsets.
+	// Priority is the records' priority. All priorities of a partition share one offset
+	// sequence.
 	Priority uint8
 	Flags    RunFlags
 	Epoch    record.Epoch
@@ -38,8 +38,7 @@ type Run struct {
 	// of its batches, both in milliseconds since the Unix epoch.
 	LogTime      record.LogTime
 	MaxTimestamp int64
-	// FirstID is the entry id of the first record; those after it count up
-	// Seq.
+	// FirstID is the entry id of the first record; each following record increments Seq.
 	FirstID record.EntryID
 	// Pos and Len locate the body, in bytes: within the data of its entry when
 	// given to the store, within its file afterwards.

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// someRuns returns sorted runs with gaps, levels and extreme values.
+// someRuns returns sorted runs with gaps, several priorities and extreme values.
 func someRuns(rng *rand.Rand, partitions, perPartition int) []Run {
 	var runs []Run
 	for p := range partitions {
@@ -168,8 +168,8 @@ func TestCutSplitsASpan(t *testing.T) {
 	}
 }
 
-// Every flipped byte of an index shows: in Open, or at the latest when the
-// runs are read. The header only tells people what the file is.
+// Every flipped byte of an index is detected, in Open or when the runs are read. The header is
+// exempt: it is only informational.
 func TestFlippedByteInAnIndexIsFound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")

@@ -6,16 +6,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Span is an element of an index's sparse top level: an offset range of one partition
-// and level with no runs of other files in between, and the block where its runs start.
+// Span is an element of an index's sparse top level: an offset range of one partition and
+// priority with no runs of other files in between, and the block where its runs start.
 type Span struct {
 	Partition    record.PartitionID
 	Priority     uint8
 	First, Last  record.Offset
 	MaxTimestamp int64
 	Runs         uint64
-	Bytes        uint64 // of bodies
-	Shared       uint64 // of bodies that other partitions' runs point to as well
+	Bytes        uint64 // total size of the runs' bodies
+	Shared       uint64 // bytes of bodies shared with other partitions
 	Records      uint64 // live records when the index was written
 	Block        uint32 // the block that holds the first run
 }

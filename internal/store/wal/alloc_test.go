@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// sink is a file system whose files forget what is written to them, so that
-// only the lane's own allocations count.
+// sink is a file system that discards writes, so that only the WAL's own allocations are
+// counted.
 type sink struct{ *vfs.MemFS }
 
 func (fs sink) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -21,7 +21,7 @@ type sinkFile struct{ vfs.File }
 
 func (sinkFile) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
 
-// TestFlushAllocatesNothing is a gate on the steady path.
+// TestFlushAllocatesNothing guards against allocations in a steady-state flush.
 func TestFlushAllocatesNothing(t *testing.T) {
 	l, _ := open(t, Options{FS: sink{vfs.NewMem()}, Dir: "/wal", Cache: cache.New(cache.Options{Least: 64 << 20})})
 	defer l.Close()

@@ -10,9 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// benchmarkLog runs a lane on the real file system, its pool filled, whose
-// sealed files are freed as they come, and returns when every writer has
-// waited for each of its batches in turn.
+// benchmarkLog runs a WAL on the real file system, with a filled pool, and frees files as they
+// are sealed. It returns when all writers' batches are done.
 func benchmarkLog(b *testing.B, fs vfs.FS, dir string, writers, size, ahead int) {
 	b.Helper()
 	l, err := Open(Options{FS: fs, Dir: dir, PoolTarget: 4}, func(Position, Frame) error { return nil })
@@ -83,7 +82,7 @@ func BenchmarkLog(b *testing.B) {
 	}
 }
 
-// BenchmarkCPU is what a flush costs beside the disk.
+// BenchmarkCPU measures the CPU cost of a flush, without disk I/O.
 func BenchmarkCPU(b *testing.B) {
 	for _, size := range []int{200, 64 << 10, 1 << 20} {
 		b.Run(sizeName(size), func(b *testing.B) {

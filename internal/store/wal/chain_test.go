@@ -6,7 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestChainIsTheChecksumOfBodies: whether the sum was taken ahead or not.
+// The chain equals the checksum of all bodies, whether or not their checksums were precomputed.
 func TestChainIsTheChecksumOfBodies(t *testing.T) {
 	l, _ := open(t, testOptions(vfs.NewMem(), 1))
 	defer l.Close()

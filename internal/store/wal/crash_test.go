@@ -21,7 +21,7 @@ var (
 	crashSeed  = flag.Uint64("wal-seed", 0, "the one seed that the crash tests run, 0 for all")
 )
 
-// world is a lane, its file system, and what a correct lane must remember.
+// world is a WAL, its file system, and a model of the frames that the WAL must keep.
 type world struct {
 	t    *testing.T
 	seed uint64
@@ -29,11 +29,11 @@ type world struct {
 	fs   crashFS
 
 	l    *Log
-	from FileNum // the durable checkpoint's
+	from FileNum // Options.From of the durable checkpoint
 
 	log    []wrote // every frame that was written or may have been, in order
-	acked  int     // so many of the first are durable
-	lost   []Frame // what the last crash took, to be written once more
+	acked  int     // log[:acked] is durable
+	lost   []Frame // frames lost in the last crash, to be written again
 	serial int
 }
 
@@ -60,7 +60,7 @@ func (d tornDisk) crash(rng *rand.Rand) crashFS {
 	return tornDisk{next}
 }
 
-// directDisk is tornDisk with files that are written past the page cache.
+// directDisk is tornDisk with direct I/O.
 type directDisk struct{ tornDisk }
 
 func (d directDisk) vfs() vfs.FS { return crashfs.Direct{FS: d.fs} }
@@ -76,7 +76,7 @@ func (d memDisk) crash(rng *rand.Rand) crashFS {
 	return memDisk{d.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})}
 }
 
-// frame makes up a frame; most are small, some large.
+// frame generates a frame; most are small, some large.
 func (w *world) frame() Frame {
 	w.serial++
 	f := Frame{Kind: KindEntry, Group: record.ShardID(w.rng.IntN(4)), Index: record.Index(w.serial), Term: record.Term(w.serial)}
@@ -85,7 +85,7 @@ func (w *world) frame() Frame {
 	case 0:
 		n = w.rng.IntN(testSize)
 		if w.rng.IntN(4) == 0 {
-			n *= 3 // it needs a file of its own size
+			n *= 3 // needs an oversized file
 		}
 	case 1, 2:
 		n = w.rng.IntN(9000)
@@ -95,13 +95,13 @@ func (w *world) frame() Frame {
 	f.Body = make([]byte, n)
 	rngReader{w.rng}.Read(f.Body)
 	if w.rng.IntN(3) == 0 {
-		clear(f.Body) // zeros are what torn files are full of
+		clear(f.Body) // zeros look like the unwritten part of a torn file
 	}
 	return f
 }
 
-// batch appends a batch. What the last crash took is sometimes written again,
-// byte for byte, as a leader would send it.
+// batch appends a batch. It sometimes repeats the frames lost in the last crash, byte for byte,
+// as a leader would resend them.
 func (w *world) batch() {
 	b := &Batch{Sync: w.rng.IntN(4) > 0}
 	for range 1 + w.rng.IntN(4) {
@@ -130,7 +130,7 @@ func (w *world) batch() {
 	w.l.Append(b)
 }
 
-// cut leaves the body of some entries in pieces.
+// cut splits the body of some entries into splices.
 func (w *world) cut(f *Frame) {
 	if f.Kind != KindEntry || w.rng.IntN(3) > 0 {
 		return
@@ -184,8 +184,7 @@ func (w *world) fatal(format string, args ...any) {
 	w.t.Fatalf("seed %d: %s", w.seed, fmt.Sprintf(format, args...))
 }
 
-// crash returns the world after a crash now, with a lane that was recovered
-// and found to be right.
+// crash simulates a crash, recovers and checks the WAL, and returns the resulting world.
 func (w *world) crash(rng *rand.Rand) *world {
 	w.t.Helper()
 	c := &world{t: w.t, seed: w.seed, rng: rng, fs: w.fs.crash(rng), from: w.from, serial: w.serial, acked: w.acked}
@@ -194,7 +193,7 @@ func (w *world) crash(rng *rand.Rand) *world {
 	return c
 }
 
-// reopen recovers the lane and holds it against the log.
+// reopen recovers the WAL and checks it against the model.
 func (w *world) reopen() {
 	w.t.Helper()
 	o := testOptions(w.fs.vfs(), w.rng.Uint64())
@@ -241,8 +240,8 @@ func (w *world) reopen() {
 	w.log, w.acked, w.l = w.log[:at], at, l
 }
 
-// first is the first frame of the log that lies in file w.from or later. What
-// has no position yet comes after all that has.
+// first returns the index in w.log of the first frame in file w.from or later. Frames without a
+// position yet come last.
 func (w *world) first() int {
 	i := slices.IndexFunc(w.log, func(x wrote) bool { return x.pos.File >= w.from || x.pos.File == 0 })
 	if i < 0 {
@@ -272,7 +271,7 @@ func (w *world) heads(n FileNum) int {
 	return int(h.heads)
 }
 
-// checkHeads: the head of a file has one hard state of each group.
+// checkHeads checks that the head of a file has one hard state per group.
 func (w *world) checkHeads(at int, n FileNum, heads int) {
 	groups := map[record.ShardID]bool{}
 	for i := range w.log[:at] {
@@ -285,7 +284,7 @@ func (w *world) checkHeads(at int, n FileNum, heads int) {
 	}
 }
 
-// checkHead: a hard state repeated at the head of a file is the group's last.
+// checkHead checks that a hard state repeated at the head of a file is the group's latest.
 func (w *world) checkHead(at int, s seen) {
 	for i := at - 1; i >= 0; i-- {
 		if f := &w.log[i].f; f.Kind == KindHardState && f.Group == s.f.Group {
@@ -302,9 +301,8 @@ func same(a, b *Frame) bool {
 	return a.Kind == b.Kind && a.Group == b.Group && a.Index == b.Index && a.Term == b.Term && bytes.Equal(a.Body, b.Body)
 }
 
-// TestCrash lets a lane live through a few crashes in a row, each just before
-// a random operation on its files, and beside that crashes copies of it before
-// many other operations.
+// TestCrash crashes a WAL several times in a row, each time just before a random file
+// operation. It also crashes copies of the WAL before many other operations.
 func TestCrash(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and all in one goroutine")
@@ -338,7 +336,7 @@ func lives(t *testing.T, seed uint64, disk crashFS) (cases int) {
 	w.reopen()
 	for range 6 {
 		inner := w.fs
-		last := 1 + rng.IntN(400) // operations that this life may do
+		last := 1 + rng.IntN(400) // file operations until the next crash
 		var next *world
 		inHook := false
 		w.l.Close()
@@ -369,7 +367,7 @@ func lives(t *testing.T, seed uint64, disk crashFS) (cases int) {
 	return cases
 }
 
-// below is what a disk's own view of it is made of.
+// below returns the file system beneath a test disk's direct I/O layer.
 func below(d crashFS) vfs.FS {
 	if d, ok := d.(directDisk); ok {
 		return d.fs
@@ -385,7 +383,7 @@ type hooked struct {
 
 func (h hooked) vfs() vfs.FS {
 	if _, ok := h.crashFS.(directDisk); ok {
-		return crashfs.Direct{FS: h.wrapped} // outside, so that each of its steps is seen
+		return crashfs.Direct{FS: h.wrapped} // outermost, so that the hook sees each of its steps
 	}
 	return h.wrapped
 }

@@ -17,9 +17,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// small is a lane of three files with everything a lane can hold: hard states, a
-// large frame, recycled bytes. With a mark, all of it is known to be durable;
-// without, all but the last batch.
+// small builds a WAL of three files with hard states, a large frame and recycled bytes. With
+// mark, all of it is known to be durable; without, all but the last batch.
 func small(t *testing.T, mark bool) (fs *crashfs.FS, frames []seen, last int) {
 	t.Helper()
 	fs = crashfs.New()
@@ -75,14 +74,13 @@ func data(t *testing.T, fs vfs.FS, name string) []byte {
 	return b
 }
 
-// flip turns one bit of a file.
+// flip flips one bit of a file.
 func flip(fs *crashfs.FS, name string, at int) {
 	fs.Damage(name, func(b []byte) []byte { b[at] ^= 1 << (at % 8); return b })
 }
 
-// TestBitFlips turns one bit of every byte of a lane, one at a time. What was
-// known to be durable is found, or its loss is reported; it is never taken for
-// a torn tail.
+// TestBitFlips flips one bit in every byte of a WAL, one at a time. Data known to be durable is
+// recovered, or its loss is reported; it is never mistaken for a torn tail.
 func TestBitFlips(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and all in one goroutine")
@@ -98,13 +96,13 @@ func TestBitFlips(t *testing.T) {
 			end := frames[len(frames)-1].pos
 			newest, tail := end.File, int(end.Offset+FrameSize(len(frames[len(frames)-1].f.Body)))+1<<10
 			begin := from
-			if !mark { // the files before are the same, and so is what follows from them
+			if !mark { // earlier files behave as in the case with a mark
 				begin = newest - 1
 			}
 			for num := begin; num <= newest; num++ {
 				for at := range data(t, master, path(num)) {
 					if num == newest && at > tail && at%7 != 0 {
-						continue // what a file of the pool held before, far behind the last frame
+						continue // stale bytes from the pool, far past the last frame
 					}
 					o.FS = fs
 					flip(fs, path(num), at)
@@ -142,7 +140,7 @@ func TestBitFlips(t *testing.T) {
 	}
 }
 
-// TestDamage is about what a flipped bit is not.
+// TestDamage covers kinds of damage other than flipped bits.
 func TestDamage(t *testing.T) {
 	master, frames, _ := small(t, true)
 	first, newest := frames[0].pos.File, frames[len(frames)-1].pos.File
@@ -195,9 +193,8 @@ func TestDamage(t *testing.T) {
 	})
 }
 
-// TestErrors fails every operation on the file system, one at a time. The lane
-// dies, acknowledges nothing from then on, and a restart finds all that it had
-// acknowledged.
+// TestErrors fails every file system operation, one at a time. The WAL fails and acknowledges
+// nothing more, and a restart finds all acknowledged frames.
 func TestErrors(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		for n := 0; ; n++ {
@@ -231,7 +228,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// erring runs a lane until it fails, and returns the bodies it acknowledged.
+// erring runs a WAL until it fails, and returns the bodies it acknowledged.
 func erring(t *testing.T, o Options, n int) (acked []string) {
 	t.Helper()
 	o.From = 0
@@ -268,8 +265,8 @@ func erring(t *testing.T, o Options, n int) (acked []string) {
 	return acked
 }
 
-// TestErrorsOfRecovery fails every operation of opening a lane, one at a time.
-// An error is not taken for damage, and nothing is lost by it.
+// TestErrorsOfRecovery fails every operation of Open, one at a time. An I/O error is not
+// mistaken for damage, and loses no data.
 func TestErrorsOfRecovery(t *testing.T) {
 	master, frames, _ := small(t, false)
 	for n := 1; ; n++ {
@@ -302,9 +299,8 @@ func TestErrorsOfRecovery(t *testing.T) {
 	}
 }
 
-// TestSyncThatFailedIsNotTrusted: after a failed sync the kernel takes the
-// pages for clean. What the next process reads of them is not on disk, and
-// another sync does not help; recovery has to write it again.
+// After a failed sync the kernel marks the pages clean. The next process can read data that is
+// not on disk, and another sync does not help, so recovery must rewrite it.
 func TestSyncThatFailedIsNotTrusted(t *testing.T) {
 	fs := crashfs.New()
 	l, _ := open(t, testOptions(fs, 1))
@@ -332,14 +328,14 @@ func TestSyncThatFailedIsNotTrusted(t *testing.T) {
 	}
 }
 
-// TestTornFramesDoNotComeBack: of an unfinished write the later frames may
-// survive without the first. When the first is then written again, just as it
-// was, they fit behind it; but nobody wrote them again.
+// The later frames of a torn write may survive without the first. If the first is then
+// rewritten identically, the stale frames would continue it validly, but they must not
+// reappear.
 func TestTornFramesDoNotComeBack(t *testing.T) {
 	fs := crashfs.New()
 	l, _ := open(t, testOptions(fs, 1))
 	page := strings.Repeat("p", pageSize-headerSize)
-	write(t, l, entry(1, 1, page[:len(page)-2*headerSize])) // the mark behind it ends the page
+	write(t, l, entry(1, 1, page[:len(page)-2*headerSize])) // the mark after it ends the page
 	frames := []Frame{entry(1, 2, page), entry(1, 3, page), entry(1, 4, page), entry(1, 5, page)}
 	if pos := write(t, l, frames...); pos[0].Offset != pageSize+headerSize {
 		t.Fatalf("frames do not begin on pages: %v", pos)
@@ -361,8 +357,8 @@ func TestTornFramesDoNotComeBack(t *testing.T) {
 	}
 }
 
-// TestNamesThatADeadProcessLeft: the next file has its name, but not durably,
-// when the process dies; the next process writes to it and acknowledges.
+// A process dies after renaming the next file but before syncing the directory. The next
+// process writes to that file and acknowledges, so it must make the name durable.
 func TestNamesThatADeadProcessLeft(t *testing.T) {
 	fs := crashfs.New()
 	var left *crashfs.FS

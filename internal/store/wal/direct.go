@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// DirectFS is a file system with direct I/O. The lane uses it if Options.FS implements
-// it and a test write succeeds.
+// DirectFS is a file system with direct I/O. The WAL uses it if Options.FS implements it and a
+// test write succeeds.
 type DirectFS interface {
 	// OpenDirect opens or creates a file. Each WriteAt is durable on return, including
 	// the metadata needed to read it, and visible through other handles. Offset, length
@@ -25,12 +25,12 @@ type DirectFS interface {
 // PageSize is what direct reads are aligned to, in the file and in memory.
 const PageSize = pageSize
 
-// Aligned reports whether ReadDirect takes p.
+// Aligned reports whether p's address and length are page-aligned, as direct I/O requires.
 func Aligned(p []byte) bool {
 	return uintptr(unsafe.Pointer(unsafe.SliceData(p)))%pageSize == 0 && len(p)%pageSize == 0
 }
 
-// Direct reports whether ReadDirect is any different from ReadAt.
+// Direct reports whether ReadDirect uses direct I/O.
 func (l *Log) Direct() bool { return l.direct != nil }
 
 // ReadDirect is ReadAt with direct I/O, which is cheaper for large one-time reads. It
@@ -57,7 +57,7 @@ func (l *Log) ReadDirect(n FileNum, p []byte, off int64) (int, error) {
 // probeName is the temporary file that tests direct I/O.
 const probeName = "direct-probe"
 
-// probe finds out whether files can be written directly.
+// probe tests whether the directory supports direct I/O.
 func (l *Log) probe() {
 	fs, ok := l.o.FS.(DirectFS)
 	if !ok {

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Dump lists one file to w, a line per frame. It reports bad ranges and continues at
-// the next frame. It does not distinguish a torn tail from damage, since that depends
-// on the lane's other files.
+// Dump lists one file to w, a line per frame. It reports bad ranges and continues at the next
+// frame. It does not distinguish a torn tail from damage, since that depends on the WAL's other
+// files.
 func Dump(fs vfs.FS, path string, w io.Writer) error {
 	f, err := fs.Open(path)
 	if err != nil {
@@ -64,7 +64,7 @@ func printFrame(w io.Writer, off int64, h *header) {
 		off, h.sequence, h.durable, h.kind, h.group, h.index, h.term, h.entryKind, h.length)
 }
 
-// errFound ends a look ahead.
+// errFound stops scan.ahead at the first match.
 var errFound = errors.New("found")
 
 // skip advances past a bad range and reports whether a frame follows. That frame's body

@@ -50,9 +50,8 @@ func TestDump(t *testing.T) {
 	}
 }
 
-// FuzzScan feeds recovery and the dump arbitrary bytes behind a good file
-// header: no panic, nothing shown that lacks a good frame, and no memory beyond
-// the file's size.
+// FuzzScan feeds recovery and Dump arbitrary bytes after a valid file header. They must not
+// panic, report an invalid frame, or allocate more than the file's size.
 func FuzzScan(f *testing.F) {
 	h := fileHeader{version: formatVersion, num: 1, size: MinFileSize, first: 1}
 	var head [headerSize]byte
@@ -96,7 +95,7 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-// FuzzHeader: what decodes encodes to the same bytes.
+// FuzzHeader checks that a decoded header encodes to the same bytes.
 func FuzzHeader(f *testing.F) {
 	var b [headerSize]byte
 	(&header{kind: KindEntry, length: 3, sequence: 9}).encode(&b, 5)

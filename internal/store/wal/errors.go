@@ -6,20 +6,19 @@ import (
 )
 
 var (
-	// ErrLogDead reports that a write or sync of this lane has failed. What
-	// the disk holds is unknown from then on, so nothing is acknowledged any
-	// more and no sync is tried again; the error wraps the cause.
+	// ErrLogDead reports that a write or sync of the WAL has failed. The disk's contents are
+	// unknown from then on, so nothing more is acknowledged and no sync is retried. The error
+	// wraps the cause.
 	ErrLogDead = errors.New("wal lane is dead")
 	// ErrClosed reports a call after Close.
 	ErrClosed = errors.New("wal lane is closed")
-	// ErrNoSpace reports that the disk has no space for the next file and the pooled
-	// ones are held for batches with Reserve. Nothing was written, and the lane remains
-	// usable.
+	// ErrNoSpace reports that the disk has no space for the next file and the pooled ones are
+	// held for batches with Reserve. Nothing was written, and the WAL remains usable.
 	ErrNoSpace = errors.New("no space for another wal file")
 	// ErrTooLarge reports a body larger than MaxBody or a hard state above its
 	// limit. Nothing of the batch was written.
 	ErrTooLarge = errors.New("frame too large for a wal file")
-	// ErrNoFile reports a file that the lane does not have, or has freed.
+	// ErrNoFile reports a file that the WAL does not have, or has freed.
 	ErrNoFile = errors.New("no such wal file")
 )
 

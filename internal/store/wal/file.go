@@ -71,7 +71,7 @@ func decodeFileHeader(b []byte) (h fileHeader, reason string) {
 
 func validSize(n int64) bool { return n >= MinFileSize && n <= maxFileSize && n%pageSize == 0 }
 
-// check compares the header with the expected lane and file number.
+// check compares the header with the expected log id and file number.
 func (h *fileHeader) check(log uint16, num FileNum) (reason string) {
 	switch {
 	case h.log != log:

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// file is a named file of the lane.
+// file is an active or sealed WAL file, as opposed to a spare file in the pool.
 type file struct {
 	info FileInfo
 	path string
@@ -21,8 +21,7 @@ type file struct {
 	gone func()   // set once freed; runs after the last read
 }
 
-// files are the named files of a lane and the bounded set of handles to read
-// them through.
+// files holds the WAL's active and sealed files, and a bounded set of read handles.
 type files struct {
 	fs  vfs.FS
 	log uint16
@@ -146,7 +145,7 @@ func (t *files) count() int {
 	return len(t.byNum)
 }
 
-// before returns what is known of the files below n, in order.
+// before returns the FileInfo of the files below n, in order.
 func (t *files) before(n FileNum) []FileInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -173,8 +172,7 @@ func (t *files) close() {
 	clear(t.byNum)
 }
 
-// openChecked opens a file for reading and makes sure that it is the one its
-// name says.
+// openChecked opens a file for reading and checks that its header matches its name.
 func openChecked(fs vfs.FS, path string, log uint16, n FileNum) (vfs.File, error) {
 	h, err := fs.Open(path)
 	if err != nil {

@@ -32,7 +32,7 @@ func (l *Log) Flush() bool {
 
 // gather appends the queue to l.work and reports whether there is work.
 func (l *Log) gather() bool {
-	if l.done > 0 { // what one step left over moves to the front
+	if l.done > 0 { // move the previous step's leftovers to the front
 		n := copy(l.work, l.work[l.done:])
 		clear(l.work[n:])
 		l.work, l.done = l.work[:n], 0
@@ -80,8 +80,8 @@ func (l *Log) flushStep() {
 	l.o.Cache.Trim()
 }
 
-// write buffers a batch's frames, rotating files as they fill. After an error either
-// nothing was written or the lane is dead.
+// write buffers a batch's frames, rotating files as they fill. After an error either nothing
+// was written or the WAL has failed.
 func (l *Log) write(b *Batch) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -205,8 +205,8 @@ func (l *Log) commit(sync bool) error {
 	return nil
 }
 
-// mark writes, unsynced, that everything so far is durable. Without it, damage
-// to the last acknowledged frame would look like a torn tail.
+// mark writes an unsynced frame that records that all earlier frames are durable. Without it,
+// damage to the last acknowledged frame would look like a torn tail.
 func (l *Log) mark() {
 	if l.marked == l.durable || l.w.offset()+endRoom > l.w.size || l.Err() != nil {
 		return
@@ -215,7 +215,7 @@ func (l *Log) mark() {
 		_ = l.die(err)
 		return
 	}
-	_ = l.commit(false) // the lane remembers the error
+	_ = l.commit(false) // the error is kept for Err
 }
 
 // rotate seals the active file and continues in a new one of at least the given size.
@@ -298,7 +298,7 @@ func (l *Log) writeHead(n FileNum, size int64) error {
 	return nil
 }
 
-// raise notes an entry's index in the sorted list of a file's largest ones.
+// raise records an entry's index in a file's sorted list of largest indexes per group.
 func raise(all []GroupIndex, f *Frame) []GroupIndex {
 	i, ok := slices.BinarySearchFunc(all, f.Group, func(g GroupIndex, id record.ShardID) int { return cmp.Compare(g.Group, id) })
 	if !ok {

@@ -70,8 +70,7 @@ func TestOneSyncForAllThatIsQueued(t *testing.T) {
 	}
 }
 
-// TestIdleMark: falling idle writes that the last frames are durable, once,
-// and without a sync.
+// When the WAL becomes idle, it writes one durability mark, without a sync.
 func TestIdleMark(t *testing.T) {
 	var syncs, writes int
 	o := testOptions(counted(vfs.NewMem(), &syncs, &writes), 1)
@@ -118,7 +117,7 @@ func TestMarkFitsAtTheEnd(t *testing.T) {
 	}
 }
 
-// TestSteadyStateAllocatesNothing on the way of a frame.
+// Appending and flushing frames does not allocate.
 func TestSteadyStateAllocatesNothing(t *testing.T) {
 	l, _ := open(t, Options{FS: vfs.NewMem(), Dir: "/wal", FileSize: 64 << 20})
 	defer l.Close()
@@ -195,7 +194,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestBatchOverManyFiles: a batch is split between files, a frame never.
+// A batch may be split across files, but a frame may not.
 func TestBatchOverManyFiles(t *testing.T) {
 	fs := vfs.NewMem()
 	l, _ := open(t, testOptions(fs, 1))
@@ -216,7 +215,7 @@ func TestBatchOverManyFiles(t *testing.T) {
 	}
 }
 
-// TestRunFillsThePool, but not for a lane that is hardly used.
+// Run fills the pool, but not while the WAL is barely used.
 func TestRunFillsThePool(t *testing.T) {
 	o := testOptions(crashfs.New(), 1)
 	l, _ := open(t, o)

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// FileNum numbers the files of a lane upwards without gaps, from 1. A number
-// is never reused, though the bytes beneath it are.
+// FileNum numbers the WAL's files consecutively from 1. A number is never reused, although a
+// file's disk blocks are.
 type FileNum uint64
 
 // Position locates the first byte of a frame's body.
@@ -21,9 +21,8 @@ type Position struct {
 	Seed uint32
 }
 
-// Body returns the body of a frame that was read back whole, from FrameSize(0)
-// bytes before the position on. It reports whether the body is the one that
-// was written there.
+// Body returns the body of a whole frame, read from FrameSize(0) bytes before p. It reports
+// whether the body's checksum matches.
 func (p Position) Body(frame []byte) ([]byte, bool) {
 	if len(frame) < headerSize {
 		return nil, false
@@ -39,15 +38,13 @@ const (
 	// KindEntry is a Raft log entry. It discards every earlier entry of its
 	// group with an index at or above its own.
 	KindEntry Kind = 1
-	// KindHardState is a group's vote and term, opaque here; Index is the
-	// first index of the group's log and is not interpreted. The lane repeats
-	// the last one of each group at the head of every file. An empty body
-	// makes it forget the group.
+	// KindHardState is a group's vote and term, opaque here; Index is the first index of the
+	// group's log and is not interpreted. The WAL repeats each group's last hard state at the
+	// head of every file. An empty body makes it forget the group.
 	KindHardState Kind = 2
-	// KindMark only records the durable sequence. It is internal to the lane.
+	// KindMark only records the durable sequence. It is internal to the WAL.
 	KindMark Kind = 3
-	// KindSeal ends a file and proves that the next one existed. It is internal to the
-	// lane.
+	// KindSeal ends a file and proves that the next one existed. It is internal to the WAL.
 	KindSeal Kind = 4
 )
 
@@ -78,11 +75,11 @@ type Frame struct {
 	// change between Append and Done either. Only entries may have splices.
 	Splices []Splice
 
-	// Chunk is set by the lane for Done. It contains the body at its Position; Hold it
-	// to use it afterwards.
+	// Chunk is set by the WAL before it calls Done. It contains the body at its Position; Hold
+	// it to use it afterwards.
 	Chunk *cache.Chunk
 
-	sum uint32 // the checksum of Body alone, if that has sumAhead bytes and no splices
+	sum uint32 // checksum of Body, if it has at least sumAhead bytes and no splices
 }
 
 // Splice is a part of a body, to be inserted before byte At of Frame.Body.
@@ -112,7 +109,7 @@ func Join(dst, body []byte, splices []Splice) []byte {
 	return append(dst, body[at:]...)
 }
 
-// size is that of the body, with its splices.
+// size returns the size of the body, including its splices.
 func (f *Frame) size() int { return Spliced(f.Body, f.Splices) }
 
 // FrameSize returns the bytes that a body of n bytes takes in a file.
@@ -138,7 +135,7 @@ type header struct {
 	entryKind uint8
 	length    uint32 // of the body
 	file      FileNum
-	sequence  uint64 // of this frame in the lane, from 1
+	sequence  uint64 // the frame's number in the WAL, from 1
 	durable   uint64 // the largest sequence known to be durable when this was written
 	index     record.Index
 	term      record.Term

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// heads are the last hard state of each group, as far as written, sorted by
-// group: what the next file begins with.
+// heads holds the last written hard state of each group, sorted by group. The next file starts
+// with them.
 type heads []head
 
 type head struct {
@@ -45,12 +45,12 @@ func (hs heads) get(i int) Frame {
 	return f
 }
 
-// headSize bounds what the head of a file takes when it repeats the hard
-// states of so many groups.
+// headSize returns the maximum size of a file's head with hard states for the given number of
+// groups.
 func headSize(groups int) int64 { return headerSize + int64(groups)*FrameSize(MaxHardState) }
 
-// maxGroups is how many groups the head of a file has room for: it takes less than
-// half of it.
+// maxGroups returns how many groups fit into a file's head, which must take less than half of
+// the file.
 func maxGroups(fileSize int64) int {
 	room := fileSize/2 - 2*headerSize - endRoom
 	return min(MaxGroups, int(room/FrameSize(MaxHardState)))

@@ -11,11 +11,11 @@ const (
 	// MaxHardState bounds the body of a hard state frame, since every file
 	// repeats one per group.
 	MaxHardState = 64
-	// MaxBody is the largest frame body, in bytes. One that has no room in a file
-	// of the usual size begins a file that is as large as it needs.
+	// MaxBody is the largest frame body, in bytes. A body that does not fit into a normal file
+	// gets an oversized file.
 	MaxBody = 256 << 20
-	// MaxGroups bounds the groups of a lane, so that the hard states at the
-	// head of a file leave room for frames.
+	// MaxGroups bounds the groups of a WAL, so that the hard states at the head of a file leave
+	// room for frames.
 	MaxGroups = 1024
 
 	stepBytes = 4 << 20 // a flush takes no more batches once it holds this much
@@ -26,12 +26,12 @@ const (
 	// sumAhead is the body size from which Append computes the checksum. Combining two
 	// checksums costs as much as checksumming 5 KB.
 	sumAhead  = 8 << 10
-	fillChunk = 1 << 20 // what one call of Fill, or of erasing a torn tail, writes
+	fillChunk = 1 << 20 // bytes per write when filling a file or erasing a torn tail
 	// Fill requires 1/fillHeadroom more free space than it allocates. For a whole file
 	// that leaves enough for a checkpoint.
 	fillHeadroom = 8
 	maxHandles   = 64             // sealed files kept open for reading
-	readAhead    = 1 << 20        // what recovery reads at once
+	readAhead    = 1 << 20        // read size during recovery
 	endRoom      = 2 * headerSize // at the end of a file, for a mark and the seal
 	pageSize     = cache.PageSize // writes end on a page boundary, so that no page is read back first
 	maxFileSize  = 1 << 30        // offsets within an entry are 32 bits wide

@@ -18,12 +18,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// Options configure a lane.
+// Options configure a WAL.
 type Options struct {
 	// FS may be a DirectFS.
 	FS    vfs.FS
-	Dir   string // holds nothing but this lane; created when absent
-	LogID uint16 // written to every frame, so that a file cannot pass for another lane's
+	Dir   string // holds only this WAL; created if absent
+	LogID uint16 // written to every frame, to detect files of another WAL
 
 	// FileSize is the size of new files in bytes, a multiple of 4 KiB; default
 	// DefaultFileSize. Files of another size that exist already keep theirs.
@@ -31,8 +31,8 @@ type Options struct {
 	// From is the first file that recovery reads; 0 means the first there is.
 	// Earlier files are left alone until freed.
 	From FileNum
-	// End is a position known to have been durable, from Lane.End. A lane that ends
-	// earlier is damaged. The zero value disables the check.
+	// End is a position known to have been durable, from Log.End. A WAL that ends earlier is
+	// damaged. The zero value disables the check.
 	End Position
 	// Accept, if set, is called after recovery has read everything and before it
 	// modifies anything. Its error fails Open.
@@ -46,9 +46,8 @@ type Options struct {
 	// beyond PoolMax (default 8) are deleted. A negative value means 0.
 	PoolTarget, PoolReserve, PoolMax int
 
-	// Cache provides the buffers that frames are assembled in, and keeps them afterwards
-	// (see Frame.Chunk). The lane is its only writer and closes it. The default keeps
-	// nothing.
+	// Cache provides the buffers that frames are assembled in, and keeps them afterwards (see
+	// Frame.Chunk). The WAL is its only writer and closes it. The default keeps nothing.
 	Cache *cache.Cache
 
 	// MakeRoom is called when a mandatory write finds the disk full and the pool has no
@@ -102,21 +101,21 @@ type Log struct {
 	pool   pool
 	files  files
 
-	// The queue.
+	// mu guards the queue and the fields of this block.
 	mu     sync.Mutex
 	queue  []*Batch
-	left   bool // a flush left some of what it took for the next one
+	left   bool // the last flush left batches in work
 	active FileNum
 	end    Position // the durable end
 	room   int64    // bytes left in the active file
-	cause  error    // why the lane is dead or closed
+	cause  error    // why the WAL has failed or is closed
 	ready  chan struct{}
 	refill chan struct{} // tells Run's filler that the pool may lack files
 
 	freeMu sync.Mutex // one Free at a time
 	steps  atomic.Uint64
 
-	// What a flush works on.
+	// flushMu serializes flushes and guards the fields below.
 	flushMu  sync.Mutex
 	work     []*Batch // taken from the queue; those before done are finished
 	done     int
@@ -124,28 +123,28 @@ type Log struct {
 	pos      []Position
 	w        writer
 	heads    heads
-	max      []GroupIndex // of the active file
+	max      []GroupIndex // largest index per group in the active file
 	spares   []spare      // taken from the pool for the current batch
-	sequence uint64       // of the last frame written
-	durable  uint64       // of the last frame synced
+	sequence uint64       // number of the last frame written
+	durable  uint64       // number of the last frame synced
 	marked   uint64       // the largest durable sequence recorded in a frame
 }
 
-// outcome is what became of a batch in the current step.
+// outcome is the result of one batch in the current flush step.
 type outcome struct {
 	batch *Batch
-	first int // its positions begin here in Lane.pos
+	first int // index of its first position in Log.pos
 	err   error
 }
 
-// Batch is a unit of Append. It belongs to the lane until Done was called.
+// Batch is the unit of Append. The WAL owns it until Done is called.
 type Batch struct {
 	Frames []Frame
 	// Sync asks that Done wait for the sync; otherwise it only waits for the
 	// write, which a later sync makes durable.
 	Sync bool
-	// Reserve lets the batch use the files that the pool holds back: settles,
-	// hard states, and what a checkpoint needs on a full disk.
+	// Reserve lets the batch use the pool's reserve files. It is meant for writes that must
+	// succeed on a full disk: settles, hard states and writes needed by a checkpoint.
 	Reserve bool
 	// Done is called once, from Flush or Close, in the order of Append. pos
 	// has one position per frame, is valid only during the call, and is nil on
@@ -179,9 +178,9 @@ func (l *Log) Pending() bool {
 // Ready receives a value after batches were queued.
 func (l *Log) Ready() <-chan struct{} { return l.ready }
 
-// Run drives Flush and Fill until ctx ends and returns the lane's error, if any. A dead
-// lane keeps failing batches. A new lane fills its pool only once its first file is
-// half used, so that startup is fast and a barely used node stays small.
+// Run drives Flush and Fill until ctx ends and returns the WAL's error, if any. A failed WAL
+// keeps failing batches. A new WAL fills its pool only once its first file is half used, so
+// that startup is fast and a barely used node stays small.
 func (l *Log) Run(ctx context.Context) error {
 	var filler sync.WaitGroup
 	filler.Go(func() { l.RunFill(ctx, func() {}) })
@@ -212,9 +211,9 @@ func (l *Log) RunFill(ctx context.Context, rested func()) {
 	}
 }
 
-// Fill does one bounded step of preparing files for the pool and reports
-// whether there was any to do. It may run beside Flush. On a full disk it does
-// nothing, says so in Space, and may be tried again.
+// Fill does one bounded step of preparing files for the pool and reports whether there was
+// work. It may run concurrently with Flush. On a full disk it only sets Space.Full, and may be
+// called again.
 func (l *Log) Fill() bool {
 	if l.Err() != nil {
 		return false
@@ -241,7 +240,7 @@ func (l *Log) End() Position {
 	return l.end
 }
 
-// GroupIndex is the largest index that a file holds of a group.
+// GroupIndex is a group's largest entry index in a file.
 type GroupIndex struct {
 	Group record.ShardID
 	Index record.Index
@@ -298,9 +297,9 @@ func (l *Log) ClearCache() {
 	l.o.Cache.Clear()
 }
 
-// Free gives sealed files back to the pool. On return they are gone from the
-// lane, durably. Freeing a file that the lane does not have is no error. The
-// caller's durable Options.From must be above every file freed.
+// Free returns sealed files to the pool. On return they are durably removed from the WAL.
+// Freeing an unknown file is not an error. The caller's durable Options.From must be above
+// every file freed.
 func (l *Log) Free(nums ...FileNum) error {
 	l.freeMu.Lock()
 	defer l.freeMu.Unlock()
@@ -325,7 +324,7 @@ func (l *Log) Free(nums ...FileNum) error {
 			continue
 		}
 		next.written = roundUp(f.info.Length)
-		// Released, and with that reused, only when the new name is durable.
+		// Release the file, which allows its reuse, only after the new name is durable.
 		defer l.files.release(f)
 		err := osfs.Insist(l.o.FS, l.makeRoom).Rename(f.path, l.pool.path(next.id))
 		if missing = oserror.IsNotExist(err); err != nil && !missing {
@@ -359,12 +358,12 @@ func (l *Log) Trim() error { return l.pool.trim() }
 // makeRoom frees disk space for a write that cannot be refused.
 func (l *Log) makeRoom() bool { return l.pool.giveUp() || l.o.MakeRoom() }
 
-// Space says what room the lane has without asking the file system.
+// Space describes the WAL's preallocated space. Computing it needs no file system call.
 type Space struct {
 	Active  int64 // bytes left in the file being written
 	Pool    int64 // bytes of ready files that any batch may use
 	Reserve int64 // bytes of ready files kept for batches with Reserve
-	Files   int   // all files of the lane: active, sealed and pooled
+	Files   int   // all WAL files: active, sealed and pooled
 	Full    bool  // the last attempt to create a file found the disk full
 }
 
@@ -378,15 +377,15 @@ func (l *Log) Space() Space {
 	return s
 }
 
-// Err returns nil while the lane lives, ErrLogDead wrapping the cause once it
-// is dead, and ErrClosed after Close.
+// Err returns nil while the WAL works, ErrLogDead wrapping the cause after a failure, and
+// ErrClosed after Close.
 func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cause
 }
 
-// die marks the lane as failed, keeping the first cause.
+// die marks the WAL as failed, keeping the first cause.
 func (l *Log) die(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -397,8 +396,8 @@ func (l *Log) die(err error) error {
 	return l.cause
 }
 
-// Close fails what is queued with ErrClosed and closes the files. It syncs
-// nothing that was not asked for.
+// Close fails the queued batches with ErrClosed and closes the files. It does not sync writes
+// that did not ask for it.
 func (l *Log) Close() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -416,7 +415,7 @@ func (l *Log) Close() error {
 	l.files.close()
 	l.o.Cache.Close()
 	l.w.chunk.Release()
-	if l.w.f == nil { // it died while changing files
+	if l.w.f == nil { // the WAL failed during a file rotation
 		return nil
 	}
 	if err := l.w.f.Close(); err != nil {

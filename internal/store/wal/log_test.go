@@ -31,7 +31,7 @@ func testOptions(fs vfs.FS, seed uint64) Options {
 	return Options{FS: fs, Dir: "/wal", FileSize: testSize, Salt: rngReader{newRNG(seed)}}
 }
 
-// seen is a frame that recovery showed.
+// seen is a frame that recovery visited.
 type seen struct {
 	pos Position
 	f   Frame
@@ -78,7 +78,7 @@ func write(tb testing.TB, l *Log, frames ...Frame) []Position {
 	return at
 }
 
-// lines shows frames one a line.
+// lines formats frames, one per line.
 func lines(got []seen) string {
 	var b strings.Builder
 	for _, s := range got {

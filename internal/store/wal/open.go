@@ -11,14 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// Open reads the lane from file Options.From on and calls visit for every
-// entry and hard state in order, those repeated at the head of a file
-// included. The body that visit sees is valid only during the call.
+// Open reads the WAL from file Options.From on and calls visit for every entry and hard state
+// in order, including the hard states repeated at the head of a file. The body passed to visit
+// is valid only during the call.
 //
-// A torn tail, the remains of a write that was never acknowledged, is erased.
-// Damage to what was durable yields a *CorruptionError and changes nothing, and
-// so does an error of visit or Options.Accept.
-// When Open returns, all that was visited is durable.
+// A torn tail, the remains of a write that was never acknowledged, is erased. Damage to durable
+// data yields a *CorruptionError. After that, or an error from visit or Options.Accept, no file
+// has been changed. When Open returns, all visited frames are durable.
 func Open(o Options, visit func(pos Position, f Frame) error) (*Log, error) {
 	if err := o.defaults(); err != nil {
 		return nil, err
@@ -41,7 +40,7 @@ func Open(o Options, visit func(pos Position, f Frame) error) (*Log, error) {
 	return l, nil
 }
 
-// recover brings the lane to the state in which it was left.
+// recover restores the WAL's state from its files.
 func (l *Log) recover(visit func(pos Position, f Frame) error) error {
 	named, err := l.list()
 	if err != nil {
@@ -90,8 +89,7 @@ func (l *Log) recover(visit func(pos Position, f Frame) error) error {
 	return nil
 }
 
-// reaches checks that the log does not end before what is known to have been
-// durable.
+// reaches checks that the log does not end before Options.End.
 func (l *Log) reaches(newest *scan) error {
 	end := l.o.End
 	switch num := newest.h.num; {
@@ -113,7 +111,7 @@ func (l *Log) accepted() error {
 	return l.o.Accept()
 }
 
-// list returns the lane's files in order and fills the pool with the others.
+// list returns the numbers of the WAL's files in order, and adds spare files to the pool.
 func (l *Log) list() ([]FileNum, error) {
 	fs := l.o.FS
 	if err := fs.MkdirAll(l.o.Dir, 0o755); err != nil {
@@ -149,7 +147,7 @@ func cut(named []FileNum, n FileNum) (before, from []FileNum) {
 	return named[:i], named[i:]
 }
 
-// create begins a new lane.
+// create starts a new, empty WAL.
 func (l *Log) create() error {
 	first, err := l.pool.take(l.o.FileSize, true)
 	if err != nil {
@@ -239,7 +237,7 @@ func (l *Log) scan(h fileHeader, next uint64, visit func(pos Position, f Frame) 
 		}
 		return visit(pos, *f)
 	})
-	info := FileInfo{Num: h.num} // of the newest the rest is known when it is sealed
+	info := FileInfo{Num: h.num} // for the newest file, the rest is set when it is sealed
 	if next > 0 {
 		info.Length, info.MaxIndex = s.off, s.max
 	}

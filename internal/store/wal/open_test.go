@@ -8,8 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// TestEnd: a lane that ends before what Options.End says is damaged, one that
-// ends there or later is not.
+// A WAL is damaged if it ends before Options.End, and intact if it ends there or later.
 func TestEnd(t *testing.T) {
 	fs := crashfs.New()
 	o := testOptions(fs, 1)
@@ -25,7 +24,7 @@ func TestEnd(t *testing.T) {
 	}{
 		{early, ""},
 		{end, ""},
-		{Position{File: end.File, Offset: end.Offset + 65}, "it was durable up to"}, // the mark takes 64
+		{Position{File: end.File, Offset: end.Offset + 65}, "it was durable up to"}, // the mark takes 64 bytes
 		{Position{File: end.File + 1}, "the file is missing"},
 	} {
 		o := testOptions(fs.Kill(), 2)
@@ -46,7 +45,7 @@ func TestEnd(t *testing.T) {
 	}
 }
 
-// TestAccept: when the caller does not accept what was read, nothing changes.
+// If Options.Accept returns an error, no file is changed.
 func TestAccept(t *testing.T) {
 	fs := crashfs.New()
 	l, _ := open(t, testOptions(fs, 1))

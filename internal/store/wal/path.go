@@ -8,10 +8,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// FilePath returns the path of file n in a lane's directory.
+// FilePath returns the path of file n in a WAL directory.
 func FilePath(fs vfs.FS, dir string, n FileNum) string { return fs.PathJoin(dir, fileName(n)) }
 
-// Files returns the numbers of the files in a lane's directory, in order.
+// Files returns the numbers of the files in a WAL directory, in order.
 func Files(fs vfs.FS, dir string) ([]FileNum, error) {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -27,8 +27,8 @@ func Files(fs vfs.FS, dir string) ([]FileNum, error) {
 	return nums, nil
 }
 
-// DropSpare deletes one spare file of a lane that is not open, to make room on
-// a full disk; false if there is none.
+// DropSpare deletes one spare file of a WAL that is not open, to make room on a full disk. It
+// returns false if there is none.
 func DropSpare(fs vfs.FS, dir string) (bool, error) {
 	names, err := fs.List(dir)
 	if err != nil {

@@ -12,11 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 )
 
-// category labels the lane's writes for the file system's statistics.
+// category labels the WAL's writes for the file system's statistics.
 const category = vfs.DiskWriteCategory("polylog-wal")
 
-// pool holds preallocated files for the lane. Only their blocks matter: writing to them
-// cannot hit a full disk, and on copy-on-write file systems deleting them frees space.
+// pool holds preallocated files for the WAL. Only their blocks matter: writing to them cannot
+// hit a full disk, and on copy-on-write file systems deleting them frees space.
 type pool struct {
 	fs      vfs.FS
 	dir     string
@@ -26,15 +26,15 @@ type pool struct {
 	max     int
 
 	mu    sync.Mutex
-	ready []spare // whole, first in, first out
-	short []spare // to be filled up
+	ready []spare // fully allocated files, in FIFO order
+	short []spare // partly allocated files
 	next  uint64  // the next id
 	full  bool    // the disk was full at the last attempt
 
 	fillMu sync.Mutex // guards what follows
 	file   spare      // being filled
 	h      vfs.File   // its handle, or nil
-	noise  []byte     // what it is filled with
+	noise  []byte     // incompressible filler bytes
 	closed bool
 }
 
@@ -50,8 +50,8 @@ type spare struct {
 
 func (p *pool) path(id uint64) string { return p.fs.PathJoin(p.dir, spareName(id)) }
 
-// adopt takes a spare file found or freed: whole, short, or too large (by a
-// former setting). What the pool has no use for is deleted.
+// adopt adds a spare file that was found at startup or freed. It may be complete, short, or too
+// large because of an earlier FileSize. A file that the pool cannot use is deleted.
 func (p *pool) adopt(s spare) error {
 	info, err := p.fs.Stat(p.path(s.id))
 	if err != nil {
@@ -83,7 +83,7 @@ func (p *pool) keep(s spare, size int64) bool {
 	return true
 }
 
-// newID names a spare file to come.
+// newID returns the id for a new spare file.
 func (p *pool) newID() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -119,7 +119,7 @@ func (p *pool) take(size int64, reserve bool) (spare, error) {
 	return spare{}, fmt.Errorf("%w: %w", ErrNoSpace, err)
 }
 
-// extra makes a file that is larger than the pool's.
+// extra creates an oversized file.
 func (p *pool) extra(size int64) (spare, error) {
 	s := spare{id: p.newID(), size: size}
 	err := p.allocate(&s)
@@ -220,7 +220,7 @@ func takeBlocks(h vfs.File, size int64) (written int64, err error) {
 func reserveBlocks(h vfs.File, size int64) (able bool, err error) {
 	for {
 		err = h.Preallocate(0, size)
-		if !errors.Is(err, syscall.EINTR) { // a signal, such as the scheduler's own
+		if !errors.Is(err, syscall.EINTR) { // EINTR: a signal, e.g. from the Go scheduler
 			break
 		}
 	}
@@ -269,8 +269,7 @@ func (p *pool) fill() (more bool, err error) {
 	if _, err := p.h.WriteAt(p.noise[:n], p.file.written); err != nil {
 		return false, p.ignoreFull(p.abandon(err))
 	}
-	// Synced piece by piece, so that the lane's own syncs never wait for a
-	// whole file.
+	// Sync after each chunk, so that the WAL's own syncs never wait for a whole file.
 	if err := p.h.SyncData(); err != nil {
 		return false, p.ignoreFull(p.abandon(err))
 	}
@@ -281,9 +280,9 @@ func (p *pool) fill() (more bool, err error) {
 	return err == nil, p.ignoreFull(err)
 }
 
-// beginFill opens the file to fill next, if the pool lacks one, and reports
-// whether it did something. Where the file system can give a file its blocks
-// unwritten, that is all there is to do.
+// beginFill opens the next file to fill, if the pool is below its target, and reports whether
+// it did any work. If the file system can preallocate blocks without writing them, no further
+// filling is needed.
 func (p *pool) beginFill() (bool, error) {
 	p.mu.Lock()
 	if len(p.ready) >= p.target {
@@ -312,7 +311,7 @@ func (p *pool) beginFill() (bool, error) {
 	if !able {
 		return true, nil
 	}
-	// The size says that all blocks are there, also after a restart.
+	// Set the full length, which shows that all blocks are allocated, even after a restart.
 	if p.file.written < p.size {
 		if _, err := h.WriteAt(make([]byte, pageSize), p.size-pageSize); err != nil {
 			return false, p.abandon(err)

@@ -18,10 +18,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// half is a body of which a file takes one.
+// half is a body so large that only one fits into a file.
 var half = strings.Repeat("h", testSize/2)
 
-// files lists how many named and spare files there are.
+// count returns the number of WAL files in use and of spare files.
 func count(t *testing.T, fs vfs.FS) (named, spare int) {
 	t.Helper()
 	names, err := fs.List("/wal")
@@ -73,7 +73,7 @@ func TestPoolReusesFiles(t *testing.T) {
 	if named, spare := count(t, fs); named+spare > 4 || removed > 0 {
 		t.Errorf("a lane that frees as it goes has %d files and %d spare ones, and removed %d", named, spare, removed)
 	}
-	for i := range 12 { // without frees, then all at once: the excess is deleted
+	for i := range 12 { // free nothing, then all at once: the excess is deleted
 		write(t, l, entry(1, record.Index(i+1), half))
 	}
 	for _, info := range l.Sealed() {
@@ -109,8 +109,8 @@ func TestPoolReusesFiles(t *testing.T) {
 	}
 }
 
-// TestFullDisk: the lane never finds out in the middle of a write. Batches
-// without Reserve are refused whole, those with it go on, and freeing heals.
+// A full disk never interrupts a write. Batches without Reserve are refused whole, batches with
+// it succeed, and freeing files restores normal operation.
 func TestFullDisk(t *testing.T) {
 	fs := crashfs.New()
 	fs.SetQuota(5*testSize + testSize/2)
@@ -128,7 +128,7 @@ func TestFullDisk(t *testing.T) {
 	for try(false, entry(1, record.Index(n+1), half)) == nil {
 		n++
 	}
-	if n != 3 { // of five files two are reserve, and a file takes one such body
+	if n != 3 { // five files, two in reserve, one body per file
 		t.Fatalf("%d batches were taken, want 3", n)
 	}
 	if s := l.Space(); !s.Full || s.Pool != 0 || s.Reserve != 2*testSize {
@@ -181,8 +181,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestNothingInPlace: where a write into a file's own blocks finds no room, the pool
-// gives up its files, then others are asked for room, and the lane lives on.
+// On a copy-on-write disk even an overwrite can run out of space. The pool then deletes its
+// files, MakeRoom is called next, and the WAL keeps working.
 func TestNothingInPlace(t *testing.T) {
 	fs := crashfs.New()
 	o := testOptions(fs, 1)
@@ -231,8 +231,8 @@ type unallocatedFile struct{ vfs.File }
 
 func (unallocatedFile) Preallocate(int64, int64) error { return syscall.EOPNOTSUPP }
 
-// TestFillReserves: where files can be given their blocks unwritten, a step is
-// a file, and what a crash leaves of it has them too.
+// If the file system can preallocate, each Fill step completes a file, and its blocks survive a
+// crash.
 func TestFillReserves(t *testing.T) {
 	fs := crashfs.New()
 	l, _ := open(t, testOptions(fs, 1))
@@ -245,7 +245,7 @@ func TestFillReserves(t *testing.T) {
 	}
 	l.Close()
 	disk := fs.Crash(nil)
-	disk.SetQuota(1) // nothing more is to be had
+	disk.SetQuota(1) // no further blocks can be allocated
 	l, _ = open(t, testOptions(disk, 1))
 	if s := l.Space(); s.Pool+s.Reserve != 2*testSize {
 		t.Errorf("reopened with %+v", s)
@@ -262,7 +262,7 @@ func TestFillReserves(t *testing.T) {
 	l.Close()
 }
 
-// TestFillResumes: a spare file that was not filled to its end is filled up.
+// Fill completes a partly filled spare file.
 func TestFillResumes(t *testing.T) {
 	fs := unallocated{crashfs.New()}
 	o := testOptions(fs, 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// kept is a body that the lane said lies in a chunk.
+// kept is a body and the chunk in which the WAL cached it.
 type kept struct {
 	pos   Position
 	chunk *cache.Chunk
@@ -25,8 +25,8 @@ func (k *kept) check(t *testing.T) {
 	}
 }
 
-// What the lane keeps is what was written, up to the budget; what somebody holds stays
-// beyond that, and what nobody holds is given back and cannot be held.
+// The WAL caches the written bytes up to the budget. Held chunks stay valid beyond it; other
+// chunks are freed and can no longer be held.
 func TestRecent(t *testing.T) {
 	c := cache.New(cache.Options{Least: 512 << 10})
 	l, _ := open(t, Options{FS: vfs.NewMem(), Dir: "/wal", FileSize: 1 << 20, Cache: c})

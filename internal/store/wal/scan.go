@@ -27,8 +27,8 @@ func (r *reader) bytes(off int64, n int) ([]byte, error) {
 	return r.buf[from:min(from+int64(n), int64(len(r.buf)))], nil
 }
 
-// window returns what follows offset off: a header's worth at least, less only
-// at the end of the file.
+// window returns the buffered bytes from offset off: at least headerSize, except at the end of
+// the file.
 func (r *reader) window(off int64) ([]byte, error) {
 	if off < r.base || off+headerSize > r.base+int64(len(r.buf)) {
 		if err := r.fill(off, r.size); err != nil {
@@ -50,7 +50,7 @@ func (r *reader) fill(off int64, n int) error {
 	return err
 }
 
-// scan reads one file frame by frame and decides what a bad one means.
+// scan reads one file frame by frame and classifies a bad frame as damage or a torn tail.
 type scan struct {
 	r    reader
 	path string
@@ -59,8 +59,8 @@ type scan struct {
 	// survives, if set, reports whether the scan may go on after a frame with a damaged body.
 	survives func(h *header, damage *CorruptionError) bool
 
-	off      int64  // where the next frame begins; at the end, where the log does
-	sequence uint64 // of that frame
+	off      int64  // offset of the next frame; finally, the end of the log
+	sequence uint64 // sequence number of the next frame
 	chain    uint32
 	proof    uint64 // the largest durable sequence recorded in a frame
 	tail     int64  // offset of the first frame that recorded it; the rest may not be durable
@@ -82,7 +82,7 @@ const badBody = "the body's checksum is wrong"
 
 func (e errBad) Error() string { return string(e) }
 
-// run visits the file's frames to the end of the log in it.
+// run visits all frames of the file.
 func (s *scan) run(visit func(pos Position, f *Frame) error) error {
 	for s.next == 0 || s.sequence < s.next {
 		h, body, err := s.frame()

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// TestSplices: what is put together in the log is what its parts say, at every
-// size, and its chain of checksums is that of the whole.
+// A spliced body is written as the concatenation of its parts, at every size, and has the
+// checksum chain of the whole body.
 func TestSplices(t *testing.T) {
 	fs, rng := vfs.NewMem(), rand.New(rand.NewPCG(7, 7))
 	l, _ := open(t, Options{FS: fs, Dir: "/wal", FileSize: 1 << 20, Cache: cache.New(cache.Options{Least: 1 << 20})})

@@ -7,11 +7,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/cache"
 )
 
-// writer appends frames to one file through chunks of whole pages: every write
-// begins and ends on a page boundary, padded with zeros, so that the kernel never
-// has to read a page back before it changes it. The page that the next frame
-// begins in is written again with it; the next chunk begins with a copy of it. A
-// frame lies in one chunk.
+// writer appends frames to one file through chunks of whole pages. Every write is page-aligned
+// and padded with zeros, so that the kernel never has to read a page before changing it. A
+// partly filled last page is rewritten with the next frame, and a new chunk starts with a copy
+// of that page. A frame never spans chunks.
 type writer struct {
 	f vfs.File
 	// direct is set if f uses direct I/O, where every write is durable.
@@ -27,8 +26,8 @@ type writer struct {
 
 	cache *cache.Cache
 	chunk *cache.Chunk // being filled
-	from  int          // where in it the next write begins, a page boundary
-	dirty bool         // it holds bytes that were not written
+	from  int          // page-aligned offset in chunk of the next write
+	dirty bool         // chunk has unwritten bytes
 
 	head [headerSize]byte // scratch
 }
