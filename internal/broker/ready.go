@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// incarnationStep is a pseudo-group that readiness waits for: it counts as led once
-// the node has begun its incarnation.
+// incarnationStep is a pseudo-group that readiness waits for: it counts as having a leader once
+// the node has registered its incarnation.
 const incarnationStep = record.ShardID(math.MaxUint32)
 
 // readiness counts the groups that have no leader yet.

@@ -22,15 +22,15 @@ type dispatcher struct {
 	part  *shard.Partition
 	queue *Queue
 
-	// by session number
+	// holders is keyed by session number.
 	holders map[uint64]*holder
 	// requests are to be answered at once. waiting holds the Receives (*request) that wait
 	// for their first record.
 	requests   []*request
 	waiting    list.List
 	attempts   receiveAttempts // nil until first needed
-	reads      []readBuffer    // by level
-	readAhead  readAhead       // for one of reads
+	reads      []readBuffer    // by priority
+	readAhead  readAhead       // serves one element of reads
 	redelivery readBuffer      // for records that were requeued
 	deadRead   readBuffer      // for dead letters
 	// transferring is set during a dead-letter transfer. deadRouter routes the
@@ -40,7 +40,7 @@ type dispatcher struct {
 	deadWaiters  []deadWaiter
 	// refusalLogged is set while the oldest dead letter is refused by a target.
 	refusalLogged bool
-	// withOutput are the consumers that have deliveries to be handed over.
+	// withOutput are the consumers that have deliveries waiting to be flushed.
 	withOutput []*Consumer
 	memory     deliveryMemory
 
@@ -54,8 +54,8 @@ type dispatcher struct {
 	pacedAt time.Duration
 	paced   int64
 	rate    tokenBucket
-	// drainState is the last known state of the drain; leaving is set while
-	// records marked to be moved await their commit.
+	// drainState is the last known state of the drain; drainPending is set while records marked
+	// to be moved await their commit.
 	drainState   Draining
 	drainPending bool
 	drainRate    tokenBucket
@@ -64,13 +64,12 @@ type dispatcher struct {
 	confirmedAt time.Duration
 	timeouts    timeoutSampler
 
-	// heads are the deadlines of the first record of each level, as far as they
-	// were looked up.
+	// heads caches the expiry deadline of the first record of each priority.
 	heads []headExpiry
 
-	deadline.Place // among the expiries
+	deadline.Place // position in the shard's expiries
 
-	dueAt record.LogTime // when its first record expires, if it is queued
+	dueAt record.LogTime // when its first record expires; valid while in expiries
 
 	buffered      bool // its read buffers are kept
 	touched       bool
@@ -96,7 +95,7 @@ type request struct {
 	receive    *ReceiveSpec // nil: it is a Get
 	deliveries []Delivery
 	size       int
-	waits      bool          // for its first record
+	waits      bool          // still waiting for its first record
 	element    *list.Element // in dispatcher.waiting
 	timeout    clock.Timer   // nil if it has none
 	// cancelled is set once the caller no longer wants the answer.
@@ -150,7 +149,7 @@ func (d *dispatcher) endSession(h *holder, number uint64) {
 	delete(d.holders, number)
 }
 
-// endRequests answers the gets of a session that has ended.
+// endRequests fails the requests of a session that has ended, and returns the others.
 func endRequests(gets []*request, h *holder) []*request {
 	kept := gets[:0]
 	for _, g := range gets {
@@ -163,7 +162,7 @@ func endRequests(gets []*request, h *holder) []*request {
 	return kept
 }
 
-// close ends the dispatcher: its queue is deleted, or another node leads.
+// close stops the dispatcher because its queue is deleted or another node leads.
 func (d *dispatcher) close(reason error) {
 	d.closed = true
 	d.q.due.Remove(d)
@@ -210,7 +209,7 @@ func (d *dispatcher) work() {
 		return
 	}
 	if d.q.failover != nil {
-		d.q.report(d) // verdicts on loans, which are in the log, need not wait
+		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
 	}
 	more := !d.q.paused && d.pump() // first, so that a waiting consumer gets records with a TTL of 0
@@ -267,8 +266,8 @@ func (d *dispatcher) behind() bool {
 	return ready >= behindBytes && ready < 2*behindBytes && d.q.clock.Mono()-d.deliveredAt < activeWithin
 }
 
-// deliver delivers a record. It returns false if the delivery window, the part of the queue
-// that the log lets this leader deliver, has to grow first.
+// deliver delivers a record. It returns false if the delivery window (the range that the log
+// has recorded as possibly delivered) has to grow first.
 func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
 	var get *request
 	var to *lease.Consumer
@@ -312,14 +311,14 @@ func (d *dispatcher) answerGet(get *request, x Delivery, f *bufferedRecord) {
 		d.pending.add(&pendingDelivery{get: get, deliveries: []Delivery{x}})
 		return
 	}
-	if d.Set().Expires() { // what has expired behind it is not counted
+	if d.Set().Expires() { // exclude expired records from the remaining count
 		x.Record = f.record.Clone()
 		d.expireBy(d.q.logTime())
 	}
 	get.done(&x, d.Ready(), true, nil)
 }
 
-// delivery describes a record that was given, and counts it.
+// delivery returns the Delivery for a leased record, and updates the statistics.
 func (d *dispatcher) delivery(w lease.Want, f *bufferedRecord, g *lease.Grant) Delivery {
 	s := &d.queue.stats
 	s.delivered.Add(1)
@@ -364,8 +363,8 @@ func (d *dispatcher) flushDeliveries() {
 	d.releaseHandedOver()
 }
 
-// resizeWindow sets how far ahead the delivery window grows: by as many records as are delivered
-// in windowTime at the present rate, since each time costs a commit.
+// resizeWindow sets the step by which the delivery window grows to the number of records
+// delivered in windowTime at the current rate, since each step costs a commit.
 func (d *dispatcher) resizeWindow() {
 	took := d.deliveredAt - d.pacedAt
 	if took < windowTime/2 {
@@ -391,7 +390,7 @@ func (d *dispatcher) deadline(f *bufferedRecord) record.LogTime {
 	return f.time + record.LogTime(ttl)
 }
 
-// expired removes a record whose deadline has passed: it is marked dead, or
+// expired removes a record whose deadline has passed: it is marked for dead-lettering, or
 // dropped if it has reached the queue's maximum age.
 func (d *dispatcher) expired(w lease.Want, f *bufferedRecord, deadline record.LogTime) {
 	if age := d.Set().Settings().Age; age > 0 && deadline == f.time+record.LogTime(age) {
@@ -410,8 +409,8 @@ func (d *dispatcher) overReceiveLimit(f *bufferedRecord) bool {
 		d.q.all.node.Topics.ByName(d.queue.Tenant(), s.DeadLetterKey) != nil
 }
 
-// expire removes the expired records at the head of each level and schedules
-// the next expiry.
+// expire removes the expired records at the head of each priority and schedules the next
+// expiry.
 func (d *dispatcher) expire() { d.expireBy(d.q.now) }
 
 // expireBy is expire at a time that may be later than the last entry's.
@@ -426,8 +425,8 @@ func (d *dispatcher) expireBy(now record.LogTime) {
 	d.q.due.set(d, next)
 }
 
-// justAppended reports whether a record with a time to live of 0 came with the entry that is
-// being settled: a consumer that waits for it gets it.
+// justAppended reports whether a record with a TTL of 0 came with the entry that is being
+// applied. Such a record still goes to a waiting consumer.
 func (d *dispatcher) justAppended(f *bufferedRecord, deadline record.LogTime) bool {
 	return deadline == f.time && f.time == d.q.now && len(d.requests) == 0
 }
@@ -473,7 +472,7 @@ func (d *dispatcher) AddInFlight(records, bytes int64) {
 	d.inFlightBytes += bytes
 }
 
-// overflow marks the oldest records of the highest level dead while the queue
+// overflow marks the oldest records of the highest priority for dead-lettering while the queue
 // exceeds its limits.
 func (d *dispatcher) overflow() {
 	s := d.Set().Settings()

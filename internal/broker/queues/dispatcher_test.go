@@ -16,8 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// fakeShard is a shard whose loop, log and records the test has in its hands: there is
-// no Raft group, no store and no goroutine. Only the state machine is the real one.
+// fakeShard is a shard whose loop, log and records the test controls: there is no Raft group,
+// no store and no goroutine. Only the state machine is real.
 type fakeShard struct {
 	*shard.Shard
 
@@ -66,7 +66,7 @@ func (f *fakeShard) ProposeOwn(kind shard.Kind, body []byte, done func(any, erro
 	proposer{f, f.ID()}.ProposeOwn(kind, body, done)
 }
 
-// proposer is the way to a shard, of which the test decides what becomes of its commands.
+// proposer collects the commands for a shard, so that the test decides their outcome.
 type proposer struct {
 	f  *fakeShard
 	to record.ShardID
@@ -80,9 +80,9 @@ func (s proposer) ProposeOwn(kind shard.Kind, body []byte, done func(any, error)
 	s.f.sent = append(s.f.sent, sent{s.to, kind, body, done})
 }
 
-// fakeStore notes what the state machine stores.
+// fakeStore records the runs that the state machine stores.
 type fakeStore struct {
-	shard.Storage // nil: what is not wanted here panics
+	shard.Storage // nil, so unexpected calls panic
 	f             *fakeShard
 }
 
@@ -112,13 +112,14 @@ func (f *fakeShard) Read(dst *store.Result, p *shard.Partition, from, limit reco
 	return nil
 }
 
-// The partitions of a fake: the queue under test, and a dead-letter queue elsewhere.
+// The partitions of a fakeShard: the queue under test, and a dead-letter queue in another
+// shard.
 const (
 	underTest = record.PartitionID(1)
 	elsewhere = record.PartitionID(2)
 )
 
-// lead returns a shard that has begun to lead, with a queue of these settings.
+// lead returns a shard that has just become leader, with a queue of the given settings.
 func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 	tb.Helper()
 	f := &fakeShard{tb: tb, clock: clock.NewVirtual(time.Unix(1000, 0)), alone: true}
@@ -156,7 +157,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 	return f, f.queues.of(f.Partition(underTest))
 }
 
-// apply puts a command from elsewhere through an entry.
+// apply applies a command as if another node had proposed it.
 func (f *fakeShard) apply(kind shard.Kind, command []byte) { f.entry(bodyOf(kind, command), nil) }
 
 // bodyOf returns the body of an entry with one command.
@@ -173,7 +174,7 @@ func (f *fakeShard) entry(body []byte, batch []replica.Proposal) {
 	f.Apply(replica.Entry{Index: f.index, Term: 3, Now: record.LogTime(f.clock.Now().UnixMilli()), Data: body}, batch)
 }
 
-// run runs what was posted.
+// run runs the posted functions.
 func (f *fakeShard) run() {
 	for len(f.posted) > 0 {
 		fn := f.posted[0]
@@ -182,7 +183,7 @@ func (f *fakeShard) run() {
 	}
 }
 
-// commit has the log take what was proposed, and goes on until nothing more is.
+// commit applies pending proposals until there are no more.
 func (f *fakeShard) commit() {
 	f.run()
 	for len(f.proposed) > 0 {
@@ -196,7 +197,7 @@ func (f *fakeShard) commit() {
 	}
 }
 
-// put appends records to the queue, as dead letters from somewhere else come.
+// put appends records to the queue, using the command for dead letters from another queue.
 func (f *fakeShard) put(values ...string) {
 	f.tb.Helper()
 	for _, v := range values {
@@ -213,7 +214,7 @@ func (f *fakeShard) put(values ...string) {
 	}
 }
 
-// testConsumer is a consumer that writes down what it gets.
+// testConsumer is a consumer that records its deliveries.
 type testConsumer struct {
 	*Consumer
 	session *Session
@@ -247,7 +248,7 @@ func (t *testConsumer) want(tb testing.TB, when, values string) {
 	}
 }
 
-// TestCreditBoundsDeliveries: a consumer gets as much as it has credit for, in order.
+// A consumer receives as many records as it has credit for, in order.
 func TestCreditBoundsDeliveries(t *testing.T) {
 	f, q := lead(t, func(*QueueSettings) {})
 	c := f.consume(q, 2)
@@ -266,8 +267,8 @@ func TestCreditBoundsDeliveries(t *testing.T) {
 	other.want(t, "after the session's end", "a b c d")
 }
 
-// TestSettlesThatTheLogRefused: a verdict counts only once a report of it is applied. One
-// that the log did not take is reported again.
+// An outcome takes effect only once its report is applied. If the log refuses the report, the
+// outcome is reported again.
 func TestSettlesThatTheLogRefused(t *testing.T) {
 	f, q := lead(t, func(*QueueSettings) {})
 	c := f.consume(q, -1)
@@ -281,7 +282,7 @@ func TestSettlesThatTheLogRefused(t *testing.T) {
 	}
 	refused := f.proposed
 	f.proposed = nil
-	f.clock.Advance(reportDelay) // no other timer will report the verdict
+	f.clock.Advance(reportDelay) // no other timer will report the outcome
 	f.run()
 	f.Encode(nil, 0, refused)
 	refused[0].Done(replica.ErrBusy)
@@ -297,8 +298,8 @@ func TestSettlesThatTheLogRefused(t *testing.T) {
 	}
 }
 
-// TestStrictQueueAsksWhetherItLeads: a queue with a single active consumer hands over
-// only when no other node can lead, even if the answer takes long.
+// A queue with a single active consumer delivers only after confirming its leadership, even if
+// the confirmation is slow.
 func TestStrictQueueAsksWhetherItLeads(t *testing.T) {
 	f, q := lead(t, func(s *QueueSettings) { s.SingleActive = true })
 	f.alone = false
@@ -329,8 +330,8 @@ func (f *fakeShard) defineElsewhere() {
 	f.queues.node.Shard(2).Apply(replica.Entry{Index: 1, Term: 3, Data: bodyOf(shard.KindTopic, define.AppendTo(nil))}, nil)
 }
 
-// TestDeadLettersAreSentAgain: a record that has died stays in its queue until the shard
-// of its dead-letter queue has it, whatever happens on the way.
+// A dead-lettered record stays in its queue until the dead-letter queue's shard has it, despite
+// failures.
 func TestDeadLettersAreSentAgain(t *testing.T) {
 	f, q := lead(t, func(s *QueueSettings) { s.DeadLetter, s.DeadLetterKey = true, "dead" })
 	c := f.consume(q, -1)

@@ -14,7 +14,7 @@ const (
 	// Drained: no drain is configured, or no record is left to move.
 	Drained Draining = iota
 	DrainRuns
-	// DrainStuck: the queue that the next record is to go to does not exist, or refuses it.
+	// DrainStuck: the next record's target queue does not exist, or refuses it.
 	DrainStuck
 )
 
@@ -26,9 +26,9 @@ func initialDrainState(s *lease.Settings) Draining {
 	return Drained
 }
 
-// drain moves records out of the queue if its settings say so. They are marked dead and
-// use the dead-letter transfer, which moves them once and in order. It works in
-// batches, so that other work gets a turn.
+// drain moves records out of the queue if its settings say so. They are marked as dead letters,
+// so the dead-letter transfer moves them exactly once and in order. It works in batches, so
+// that other work gets a turn.
 func (d *dispatcher) drain() {
 	s := d.Set().Settings().Drain
 	if s.Below == 0 || d.drainPending || !d.q.shard.Leads() {
@@ -53,7 +53,7 @@ func (d *dispatcher) drain() {
 	})
 }
 
-// markForDrain marks the next records to move as dead and returns their number.
+// markForDrain marks the next records to move as dead letters and returns their number.
 func (d *dispatcher) markForDrain(s *lease.Drain) (n int) {
 	for n < maxDeadLetters && !d.limited(&d.drainRate, float64(s.Rate)) {
 		w, ok := d.Next()
@@ -93,7 +93,7 @@ func (d *dispatcher) drainScanned(n int) {
 	}
 }
 
-// drainTarget returns the queue that a record is to leave for, nil if it does not exist.
+// drainTarget returns the queue to which a record is to be moved, nil if it does not exist.
 func (d *dispatcher) drainTarget(r *record.Record) *Queue {
 	name := d.Set().Settings().Drain.To
 	if name == "" {
@@ -110,7 +110,8 @@ func (d *dispatcher) drainTarget(r *record.Record) *Queue {
 	return d.q.all.ofTopic(t, r.Key)
 }
 
-// drainLetter returns a record as it is moved, nil if its target does not exist or refuses it.
+// drainLetter returns the dead letter that moves a record, nil if its target does not exist or
+// refuses it.
 func (d *dispatcher) drainLetter(r *record.Record) *checkedLetter {
 	to := d.drainTarget(r)
 	if to == nil {
@@ -121,7 +122,7 @@ func (d *dispatcher) drainLetter(r *record.Record) *checkedLetter {
 	return letter
 }
 
-// drainedRecord returns the letter for a record that was marked to be moved. If its target
+// drainedRecord returns the dead letter for a record that was marked to be moved. If its target
 // has been deleted or changed since, the record goes to the end of its own queue.
 func (d *dispatcher) drainedRecord(r *record.Record) (*checkedLetter, error) {
 	if letter := d.drainLetter(r); letter != nil {

@@ -27,7 +27,7 @@ func (x *expiries) popDue(now record.LogTime) (due []*dispatcher) {
 	return due
 }
 
-// set notes when a dispatcher is due.
+// set schedules a dispatcher's next expiry check.
 func (x *expiries) set(d *dispatcher, at record.LogTime) {
 	if at == never {
 		x.Remove(d)

@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Consumers keep their unacknowledged messages when a shard changes its leader. Leases
-// are not in the log, so each node tells the new leader what its clients hold, and the
-// leader decides nothing about any record until it has their lists.
+// Consumers keep their unacknowledged messages when a shard changes its leader. Session leases
+// are not in the log, so each node sends the new leader the leases that its clients hold, and
+// the leader neither delivers nor settles them until it has these lists.
 
 // failoverTimeout bounds how long a new leader waits for the nodes it is connected to.
 const failoverTimeout = 1250 * time.Millisecond
@@ -73,7 +73,7 @@ func (q *shardQueues) finishFailover() {
 	for _, o := range all {
 		if d := q.dispatcherOf(o.Partition); d != nil && !fault.On(fault.ForgetLeases) {
 			d.Adopt(&d.holder(o.session).Holder, o.Held)
-			if !o.session.join(q, d.part.Shard()) { // it has ended, but its verdicts still count
+			if !o.session.join(q, d.part.Shard()) { // the session has ended, but its outcomes still apply
 				q.afterFailover(func() { q.endSession(o.session) })
 			}
 		}
@@ -109,7 +109,8 @@ func (q *shardQueues) afterFailover(fn func()) {
 	fn()
 }
 
-// notHeld returns the leases that their sessions do not have under this leader.
+// notHeld returns the ids of the given leases that their sessions do not hold under this
+// leader.
 func (q *shardQueues) notHeld(leases []sessionLease) (ids []LeaseID) {
 	for _, o := range leases {
 		if _, ok := q.describeLease(o.session, o.ID); !ok {
@@ -146,8 +147,8 @@ func (d *dispatcher) keepActive() {
 	}
 }
 
-// saveLeases notes, for the next leader, what this node's own sessions hold. Deliveries
-// that were never handed over go back, and so does their credit.
+// saveLeases records the leases of this node's own sessions for the next leader. Deliveries
+// that were never passed to their consumers are requeued, and their credit is returned.
 func (d *dispatcher) saveLeases() {
 	for _, x := range d.pending.list {
 		for i := range x.deliveries {
@@ -169,8 +170,8 @@ func (d *dispatcher) saveLeases() {
 	}
 }
 
-// Pause implements shard.PeerHandler. Deliveries stop and the log learns how far they
-// went, so that the next leader does not flag undelivered records as redelivered.
+// Pause implements shard.PeerHandler. Deliveries stop and the exact delivery position is
+// logged, so that the next leader does not flag undelivered records as redelivered.
 func (q *shardQueues) Pause(done func()) {
 	q.paused = true
 	q.eachDispatcher(func(d *dispatcher) {

@@ -28,10 +28,11 @@ type forwarder struct {
 	round      uint64
 	lastNumber uint64 // of the latest call or consumer
 	calls      map[uint64]*call
-	// consumers are those of this node, wherever they consume.
+	// consumers are this node's consumers, whichever node leads.
 	consumers map[uint64]*Consumer
 	sessions  map[*Session][]*Consumer // the same consumers, by session
-	// held are the leases that another leader gave, or whose verdict is not committed yet.
+	// held are the leases granted by another leader, and leases whose outcome is not committed
+	// yet.
 	held map[*Session]map[LeaseID]heldLease
 	// echoed is the latest reading of this node's clock that the leader has
 	// echoed.
@@ -51,13 +52,14 @@ type call struct {
 	// once is set if the call must not run twice, sent if it may already have
 	// run.
 	once, sent bool
-	// patient is set if no client waits for the call, which then outlasts a lost majority.
+	// patient is set if no client waits for the call. Such a call does not fail when the
+	// majority is lost.
 	patient bool
 	since   time.Duration
 }
 
-// harmsWhenLate reports whether the call must not run after its client has given up. The
-// others are limited to one session's leases, or wait by design.
+// harmsWhenLate reports whether the call must not run after its client has given up. The exempt
+// calls affect only one session's leases, or wait by design.
 func (c *call) harmsWhenLate() bool {
 	return c.typ != reqSettle && c.typ != reqCancel && c.typ != reqCloseSession && c.typ != reqReceive
 }
@@ -172,7 +174,7 @@ func (f *forwarder) register(c *Consumer) {
 	f.sessions[c.spec.Session] = append(f.sessions[c.spec.Session], c)
 }
 
-// unregister takes out a consumer that has ended.
+// unregister removes a consumer that has ended.
 func (f *forwarder) unregister(c *Consumer) {
 	if f.consumers[c.number] != c {
 		return
@@ -302,7 +304,7 @@ func (f *forwarder) handleLeaderMessage(typ msgType, number uint64, r *codec.Rea
 	}
 }
 
-// delivered hands deliveries to a consumer.
+// delivered passes deliveries from the leader to a consumer.
 func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Delivery) {
 	c := f.consumers[number]
 	if len(ds) == 0 {
@@ -333,7 +335,7 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 	f.send(reqDelivered, number, codec.AppendUvarint(codec.AppendUvarint(nil, uint(len(ds))), uint(bytes)))
 }
 
-// errLeaseRevoked cancels consumers whose records are given to others.
+// errLeaseRevoked cancels a consumer whose records are reassigned to other consumers.
 var errLeaseRevoked = fmt.Errorf("%w: another node does", replica.ErrNotLeader)
 
 // timedOut tells a session that it has held a record for too long.

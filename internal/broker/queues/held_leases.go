@@ -16,7 +16,7 @@ import (
 // heldLease is a lease that one of this node's sessions holds.
 type heldLease struct {
 	lease.Held
-	// hasVerdict is set while the session's verdict is not known to be committed.
+	// hasOutcome is set while the session's outcome is not known to be committed.
 	hasVerdict bool
 }
 
@@ -26,7 +26,7 @@ func heldOf(d *Delivery, q *Queue) lease.Held {
 	return lease.Held{ID: d.Lease, Size: f.Size, Group: f.Group, Priority: d.Priority, Attempts: d.Attempts}
 }
 
-// hold notes that a session has a record.
+// hold records a lease of a session.
 func (f *forwarder) hold(s *Session, x lease.Held) {
 	if f.held[s] == nil {
 		f.held[s] = map[LeaseID]heldLease{}
@@ -56,8 +56,8 @@ func (f *forwarder) heldLeases() (all []sessionLease) {
 	return all
 }
 
-// settle carries out the verdicts of a session. The leases count as held until the
-// verdicts are committed, so that these can be repeated to the next leader.
+// settle applies a session's outcome to leases. The leases count as held until the outcome is
+// committed, so that it can be repeated to the next leader.
 func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error)) {
 	q := f.q
 	if !q.shard.Shared() && len(f.held) == 0 {
@@ -116,8 +116,8 @@ func (f *forwarder) revoke(ids []LeaseID) {
 	}
 }
 
-// revokeStrict cancels the consumers that work on records of strict queues: the leader
-// has been silent for so long that it is about to give them to others.
+// revokeStrict cancels the consumers that hold records of strict queues: the leader has been
+// silent for so long that it is about to reassign those records.
 func (f *forwarder) revokeStrict() {
 	var ids []LeaseID
 	for _, o := range f.heldLeases() {
@@ -137,14 +137,14 @@ func (f *forwarder) evict(c *Consumer) {
 	c.cancel(func() { f.attached(c, errLeaseRevoked) })
 }
 
-// endSession ends a session's consumers and leases at the shard's leader, after
-// its pending verdicts.
+// endSession ends a session's consumers and leases at the shard's leader, after its pending
+// outcomes.
 func (f *forwarder) endSession(s *Session, done func()) {
 	for _, c := range f.sessions[s] {
 		delete(f.consumers, c.number)
 	}
 	delete(f.sessions, s)
-	// Leases with a verdict stay until that is committed, also under another leader.
+	// Leases with an outcome stay until it is committed, even under another leader.
 	maps.DeleteFunc(f.held[s], func(_ LeaseID, x heldLease) bool { return !x.hasVerdict })
 	f.drop(s, nil)
 	local := func() {

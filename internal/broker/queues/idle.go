@@ -14,7 +14,7 @@ import (
 // queue, but the shard's leader decides: it sees every use, and counts from
 // when it began to lead. Only a committed command deletes the queue.
 type idleExpiry struct {
-	// after is for how many ms the queue may be unused, 0 for ever.
+	// after is how many ms the queue may stay unused; 0 means no limit.
 	after atomic.Int64
 	// used is when it was last used, on the monotonic clock.
 	used atomic.Int64
@@ -22,7 +22,7 @@ type idleExpiry struct {
 	watched atomic.Bool
 }
 
-// Use notes that the queue is used, so that it does not expire. Any goroutine.
+// Use marks the queue as used, which postpones its expiry. Any goroutine may call it.
 func (q *Queue) Use() {
 	q.idle.used.Store(int64(q.owner.clock.Mono()))
 	if q.idle.after.Load() > 0 && q.owner.shard.Shared() && !q.owner.shard.Leads() {
@@ -108,11 +108,12 @@ func (q *Queue) decidesExpiry() bool {
 	return q.owner.shard.Leads() || fault.On(fault.ExpireByOwnCount)
 }
 
-// orphanTimeout is how long an auto-delete queue waits under a new leader for the consumers
-// that it had: their node may be cut off for a while, or gone.
+// orphanTimeout is how long an auto-delete queue waits under a new leader for its previous
+// consumers: their node may be temporarily cut off, or gone.
 const orphanTimeout = 30 * time.Second
 
-// awaitConsumers is called on the shard's loop when this node begins to lead.
+// awaitConsumers starts the orphanTimeout of an auto-delete queue. It is called on the shard's
+// loop when this node becomes leader.
 func (q *Queue) awaitConsumers() {
 	if d := q.Definition(); q.stats.consumers.Swap(0) > 0 && d != nil && d.AutoDelete {
 		q.owner.clock.AfterFunc(orphanTimeout, func() { q.owner.all.deleteUnused(q) })

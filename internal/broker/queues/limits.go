@@ -8,23 +8,21 @@ import (
 
 // Limits.
 const (
-	// pumpRecords is how many records a queue delivers before others of its shard
-	// have their turn.
+	// pumpRecords is how many records a queue delivers before it yields to the other queues of
+	// its shard.
 	pumpRecords = 1024
-	// A queue is behind when behindBytes wait in it, and no longer when twice
-	// as many do, as long as its consumers took something within activeWithin.
-	// The read cache for all queues together is four times as large;
-	// recordOverhead is a record's approximate size in the log without its
-	// body.
+	// A queue is behind (see Queue.Behind) while its backlog is between behindBytes and twice
+	// that, and its consumers received a record within activeWithin. The read cache for all
+	// queues together is four times behindBytes. recordOverhead is a record's approximate size
+	// in the log without its body.
 	behindBytes    = 16 << 20
 	activeWithin   = 10 * time.Millisecond
 	recordOverhead = 96
-	// windowTime is for about how long a delivery window lasts.
+	// windowTime is roughly how long consumers take to use up one step of the delivery window.
 	windowTime = 10 * time.Millisecond
-	// minReadBytes and maxReadBytes bound how much of a queue is read at a time,
-	// maxBufferedQueues is how many queues of a shard keep what they have read, and
-	// arenaBytes how much memory is taken at a time for records that were
-	// compressed.
+	// minReadBytes and maxReadBytes bound one read of a queue, maxBufferedQueues bounds the
+	// queues of a shard that keep their read buffers, and arenaBytes is the allocation size for
+	// decompressed records.
 	minReadBytes = 2 << 10
 	maxReadBytes = 32 << 10
 	// diskReadBytes bounds one read of a queue from disk. While one buffer is delivered,
@@ -58,10 +56,9 @@ const (
 	// limit it assigns no more records.
 	maxPending      = 1 << 12
 	maxPendingBytes = 4 << 20
-	// leaderLease is the maximum age of the proof that this node leads when
-	// it hands over a record of a queue with message groups or a single active
-	// consumer. A new leader waits newLeaderGrace, which is longer, so that the
-	// old one has handed over its last record by then, or never will.
+	// leaderLease is the maximum age of this node's leadership confirmation when it delivers a
+	// record of a queue with message groups or a single active consumer. A new leader waits
+	// newLeaderGrace, which is longer, so that the old leader can no longer deliver by then.
 	leaderLease    = 500 * time.Millisecond
 	newLeaderGrace = 750 * time.Millisecond
 	// reportItems bounds the items of one report; reportSize is the size
@@ -71,18 +68,18 @@ const (
 	reportSize  = 1 << 12
 	reportDelay = 5 * time.Millisecond
 
-	// floorLag is roughly how many records can be settled above the floor of a
+	// floorLag is roughly how many records can be settled above the first unsettled offset of a
 	// queue that is consumed in order.
 	floorLag = 1 << 13
 
-	// maxCachedRoutes and maxCachedTargets bound what a router remembers: keys, and
-	// the queues that they lead to.
+	// maxCachedRoutes and maxCachedTargets bound a router's cache: the routing keys, and the
+	// total of their target queues.
 	maxCachedRoutes  = 1024
 	maxCachedTargets = 1 << 16
 
-	// streamReadBytes is how many bytes of a stream are read at a time for a reader, and
-	// lastRecordScan how far from the end its last record is looked for: markers of
-	// transactions may follow it.
+	// streamReadBytes is the size of one read for a stream's reader. lastRecordScan is how many
+	// offsets before the end are searched for the last record, since transaction markers may
+	// follow it.
 	streamReadBytes = 64 << 10
 	lastRecordScan  = 16
 

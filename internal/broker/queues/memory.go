@@ -31,8 +31,8 @@ func (d *dispatcher) answers() *budget.Account {
 	return &m.client.Answers
 }
 
-// meanSize returns about the mean bytes of the queue's records. Scheduled records count, since
-// the ready bytes include theirs.
+// meanSize estimates the mean size of the queue's records, in bytes. Scheduled records are
+// included, since ReadyBytes includes them.
 func (d *dispatcher) meanSize() int {
 	return int(max(d.ReadyBytes(), 0)/max(d.Ready()+d.Set().Held()-d.Set().TimedLeaseCount(), 1)) + recordOverhead
 }
@@ -79,7 +79,7 @@ func (d *dispatcher) awaitMemory(r budget.Reservation, size int) {
 }
 
 // deferPoll removes the first request, a long poll that lacks memory, so that it does not hold
-// up those behind it. It reports false if there is no request.
+// up later requests. It reports false if there is no request.
 func (d *dispatcher) deferPoll() bool {
 	if len(d.requests) == 0 {
 		return false

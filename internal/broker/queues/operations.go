@@ -14,8 +14,8 @@ import (
 // leads the shard or no other node can; otherwise they are forwarded to the
 // leader.
 
-// Consume begins to deliver. done is called before the first delivery, with
-// ErrUnknownQueue, ErrExclusive, ErrNotLeader or ErrClosed if it fails.
+// Consume starts a consumer. done is called before the first delivery, with ErrUnknownQueue,
+// ErrExclusive, ErrNotLeader or ErrClosed if it fails.
 func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
 	f, c := &q.owner.forwarder, &Consumer{queue: q, spec: *spec, credit: max(int64(spec.Credit), -1)}
 	if !q.owner.shard.Shared() {
@@ -44,8 +44,8 @@ func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
 	})
 }
 
-// Grant lets n more records be delivered, or fewer if n is negative. A consumer that has
-// once had unlimited credit keeps it.
+// Grant adds n, which may be negative, to the consumer's credit. Unlimited credit stays
+// unlimited.
 func (c *Consumer) Grant(n int32) {
 	c.queue.owner.shard.Post(func() {
 		if c.credit >= 0 {
@@ -62,8 +62,8 @@ func (c *Consumer) Grant(n int32) {
 	})
 }
 
-// Limit replaces the credit: from now on at most n records are delivered,
-// negative for any number, besides what Grant adds.
+// Limit sets the consumer's credit to n records; negative means unlimited. Later Grant calls
+// add to it.
 func (c *Consumer) Limit(n int32) {
 	c.queue.owner.shard.Post(func() {
 		c.credit = max(int64(n), -1)
@@ -91,8 +91,7 @@ func (c *Consumer) Cancel(done func()) {
 			leave()
 			return
 		}
-		// Deliveries on their way are still handed over: without acknowledgements they are
-		// settled already.
+		// Deliveries in flight still reach the consumer: with NoAck they are already settled.
 		f.run(&call{
 			typ: reqCancel, body: codec.AppendUvarint(nil, c.number), local: leave,
 			done: func(*codec.Reader, error) { leave() },
@@ -101,8 +100,8 @@ func (c *Consumer) Cancel(done func()) {
 	})
 }
 
-// Get takes one record, if one is ready, which ok reports. remaining is how many are
-// ready after it. The delivery's bytes are gone when done returns. Errors as for
+// Get fetches one record; ok reports whether one was ready. remaining is the number of ready
+// records after it. The delivery's bytes are valid only until done returns. Errors as for
 // Consume.
 func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
 	if !q.owner.shard.Shared() {
@@ -148,8 +147,8 @@ func (q *Queue) forward(c *call) {
 	q.owner.forwarder.post(c)
 }
 
-// retryIfNotLeader returns done, except that a call which found this node no longer leading is
-// made again.
+// retryIfNotLeader wraps done so that again is called instead if this node turned out to no
+// longer lead.
 func retryIfNotLeader[T any](done func(T, error), again func()) func(T, error) {
 	return func(result T, err error) {
 		if isNotLeader(err) {
@@ -174,9 +173,9 @@ func (q *Queue) Purge(done func(n int64, err error)) {
 	q.forward(&call{typ: reqPurge, local: func() { q.purge(retryIfNotLeader(done, func() { q.Purge(done) })) }, done: countReply(done)})
 }
 
-// Discard settles the records at these offsets that are ready, and answers how
-// many it settled; leased records stay. sizes are those of their bodies, in
-// bytes. Neither slice is kept. ErrNotLeader, ErrUnknownQueue.
+// Discard settles the ready records among the given offsets, and answers how many it settled;
+// leased records stay. sizes holds their body sizes, in bytes. Neither slice is retained.
+// Errors: ErrNotLeader, ErrUnknownQueue.
 func (q *Queue) Discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	if !q.owner.shard.Shared() {
 		q.discard(offsets, sizes, done)
@@ -223,10 +222,9 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 	})
 }
 
-// CatchUp calls done once everything that this node has published to the queue
-// before is in it or has failed; then Stats includes it, whichever node leads.
-// Without CatchUp, Stats includes a publish once it is committed. done must not
-// block.
+// CatchUp calls done once all earlier publishes from this node to the queue have committed or
+// failed; Stats then includes them, whichever node leads. Without CatchUp, Stats includes a
+// publish once it is committed. done must not block.
 func (q *Queue) CatchUp(done func()) { q.owner.shard.CatchUp(func() { q.Count(done) }) }
 
 // Receive leases records for a time, without a session. From the call of Done
@@ -282,13 +280,12 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	}
 }
 
-// SettleTimedLease applies a verdict to records that were received or claimed. Any
-// caller that knows the leases may do so, also if they were given under another
-// leader. An expired lease is honoured, unless strict is set, the verdict is a
-// release, or the record was given to another receiver since. done, on the
-// shard's loop, gets for each lease nil, ErrSettled, ErrLeaseOver or
-// ErrLeaseLost; err says why the verdicts are not known to be committed:
-// ErrNotLeader, ErrUnknownQueue, ErrUnknownFate. The slice is not kept.
+// SettleTimedLease applies an outcome to records with timed leases. Any caller that knows the
+// leases may do so, even if another leader granted them. An expired lease is honored, unless
+// strict is set, the outcome is a release, or the record was leased to another receiver since.
+// done runs on the shard's loop and receives, for each lease, nil, ErrSettled, ErrLeaseOver or
+// ErrLeaseLost. err says why the outcomes are not known to be committed: ErrNotLeader,
+// ErrUnknownQueue, ErrUnknownFate. The slice is not retained.
 func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.settleTimedLease(v, strict, leases, done)

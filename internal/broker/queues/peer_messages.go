@@ -17,8 +17,8 @@ import (
 // concerns, its round (see forwarder) and a number.
 type msgType byte
 
-// From a node whose clients use a queue to the one that leads it. The number is that of
-// the call, whose answer bears it too, or of the consumer.
+// Requests from a client's node to the queue's leader. The header's number identifies the
+// consumer or the call; a reply repeats it.
 const (
 	reqConsume msgType = iota + 1
 	reqGrant
@@ -27,7 +27,7 @@ const (
 	reqDelivered // acknowledges deliveries that reached the consumer
 	reqGet
 	reqSettle
-	reqCloseSession // a session
+	reqCloseSession // closes a session
 	reqPurge
 	reqReceive
 	reqCancelReceive
@@ -38,13 +38,13 @@ const (
 	reqWaiting
 	reqStats
 	reqUse
-	reqReturn   // leases of a consumer that is gone
+	reqReturn   // releases deliveries that did not reach their consumer
 	reqClock    // a reading of the node's clock; see clock_stamp.go
-	reqAttach   // begins a round: which consumers there are, and what the sessions hold
-	reqAttached // all consumers of the round have been named
+	reqAttach   // starts a round: lists the consumers and the sessions' leases
+	reqAttached // all consumers of the round have been sent
 )
 
-// From the leader to the clients' node.
+// Responses from the leader to the client's node.
 const (
 	respReply msgType = iota + 64
 	respDelivery
@@ -157,7 +157,7 @@ func appendDeliveries(dst []byte, ds []Delivery) []byte {
 		b.Reset(record.Template(record.None))
 		b.Add(d.Record)
 		batch, err := b.AppendTo(nil)
-		if err != nil { // it was a record in the log, and none is compressed here
+		if err != nil { // impossible: the record came from the log, and is not compressed here
 			panic(fmt.Sprintf("encoding record %d: %v", d.Record.Offset, err))
 		}
 		record.SetBaseOffset(batch, d.Record.Offset)

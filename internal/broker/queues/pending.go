@@ -17,11 +17,11 @@ import (
 type pendingDelivery struct {
 	consumer   *Consumer // nil: it is for a Get or a Receive
 	get        *request
-	done       func([]Delivery, error) // instead of both
+	done       func([]Delivery, error) // used instead of consumer and get
 	deliveries []Delivery              // own their bytes
 	size       int
 
-	report    uint64 // the number of the report that records them, 0: not yet
+	report    uint64 // number of the report that logs them; 0 if none yet
 	confirmed bool
 	ledAt     time.Duration // the monotonic time at which this node is known to have led
 }
@@ -96,7 +96,7 @@ func (h *pendingDeliveries) close(reason error) {
 	*h = pendingDeliveries{}
 }
 
-// cloned returns deliveries with bytes of their own.
+// cloned returns deep copies of deliveries.
 func cloned(ds []Delivery) []Delivery {
 	own := make([]Delivery, len(ds))
 	for i := range ds {
@@ -132,7 +132,7 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	brief := x.get != nil && x.get.receive != nil && x.get.receive.For == 0 // such a lease has already expired
 	for _, y := range x.deliveries {
 		if l := d.Set().TimedLease(y.Lease.Offset); l != nil && l.ID == y.Lease {
-			y.First = l.First // the log has given it a time by now
+			y.First = l.First // set by now, since the lease is logged
 		}
 		if brief || d.Holds(holder, y.Lease) {
 			kept = append(kept, y)
@@ -162,7 +162,7 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	}
 }
 
-// holder returns the holder of the leases, nil if they are loans.
+// holder returns the holder of the leases, nil if they are timed leases.
 func (x *pendingDelivery) holder() *lease.Holder {
 	switch {
 	case x.consumer != nil:
@@ -182,9 +182,9 @@ func (d *dispatcher) autoAck(h *lease.Holder, noAck bool, ds []Delivery) {
 	}
 }
 
-// leadershipConfirmed reports whether it is sure that no other node has led since the deliveries were
-// given, and that an earlier leader hands over nothing more. If not, it asks the majority
-// or sets a timer, and the dispatcher works again then.
+// leadershipConfirmed reports whether it is certain that no other node has led since the
+// deliveries were assigned, and that no earlier leader is still delivering. If not, it asks the
+// majority or sets a timer, which later resumes the dispatcher.
 func (d *dispatcher) leadershipConfirmed(x *pendingDelivery) bool {
 	if d.q.shard.LeadsAlone() {
 		return true

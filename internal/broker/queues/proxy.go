@@ -36,8 +36,9 @@ type proxy struct {
 // cannot fill the connection.
 type remoteConsumer struct {
 	c *Consumer
-	// credit is the part that the dispatcher does not have yet, negative for unlimited.
-	// inFlight is how many records it was granted that the other node has not acknowledged.
+	// credit is the credit not yet passed to the dispatcher, negative for unlimited. inFlight
+	// is the credit passed to the dispatcher whose deliveries the other node has not
+	// acknowledged.
 	credit, inFlight int64
 	size             int64 // estimated bytes per record
 }
@@ -95,8 +96,8 @@ func (q *shardQueues) attach(from record.NodeID, incarnation, round uint64, r *c
 	q.eachDispatcher(q.scheduleCounts)
 }
 
-// retain cancels the proxy's Receives, ends its consumers and leases except the given
-// ones, begins the round, and tells it which of the given leases it has lost.
+// retain cancels the proxy's Receives, ends all its consumers and leases except the given ones,
+// starts the round, and tells the other node which of the given leases are lost.
 func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []sessionLease) {
 	q := p.q
 	for _, n := range shard.SortedKeys(p.receives) {
@@ -116,7 +117,8 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 	for _, n := range shard.SortedKeys(p.sessions) {
 		q.retainLeases(p.sessions[n], held[p.sessions[n]])
 	}
-	// Not earlier: the node must drop what was delivered above, since those leases have ended.
+	// Start the round only now: the node must drop the deliveries sent above, since their
+	// leases have ended.
 	p.round = round
 	if q.failover != nil {
 		q.failover.leases[p.from] = leases
@@ -222,7 +224,7 @@ func (p *proxy) queue(r *codec.Reader) *Queue {
 	return nil
 }
 
-// serve carries out a message.
+// serve handles a request from the proxy's node.
 func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 	switch typ {
 	case reqReturn:
@@ -242,7 +244,7 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 		p.closeSession(number, r.Uvarint(math.MaxUint64))
 		return
 	case reqAttached:
-		p.q.shard.Post(func() { // after its consumers, which were posted
+		p.q.shard.Post(func() { // runs after its consumers have attached
 			if p.q.proxies[p.from] == p {
 				p.q.markAttached(p.from)
 			}
@@ -266,7 +268,7 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 	p.serveQueue(q, typ, number, r)
 }
 
-// closeSession ends a session after its pending verdicts.
+// closeSession ends a session after its pending outcomes.
 func (p *proxy) closeSession(number, session uint64) {
 	p.q.afterFailover(func() {
 		s := p.session(session)
@@ -330,7 +332,7 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	}
 }
 
-// consume begins a consumer.
+// consume starts a consumer for the other node.
 func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
 	if x := p.consumers[number]; x != nil { // an existing consumer reattaches
 		_, _, _, _ = r.Uvarint(math.MaxUint64), r.Bool(), r.Bool(), r.Varint(math.MinInt32, math.MaxInt32)
@@ -435,7 +437,7 @@ func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 	x.c.grant(x.nextGrant())
 }
 
-// settle carries out verdicts.
+// settle applies the outcomes that the other node sent.
 func (p *proxy) settle(number uint64, r *codec.Reader) {
 	s, v, urgent, ids := p.session(r.Uvarint(math.MaxUint64)), Outcome(r.Byte()), r.Bool(), readLeases(r)
 	p.q.commitOutcomes(s, v, ids, urgent, func(err error) { p.reply(number, err, nil) })
@@ -448,7 +450,7 @@ func (p *proxy) receive(q *Queue, number uint64, r *codec.Reader) {
 	}
 	round := p.round
 	spec.Done = func(ds []Delivery, err error) {
-		if p.round != round { // it was cancelled, and asked again under the same number
+		if p.round != round { // the call was canceled and resent under the same number
 			return
 		}
 		delete(p.receives, number)

@@ -12,18 +12,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// BatchInfo is what the broker must know of published records without reading them. It
-// applies to all records of a batch.
+// BatchInfo describes published records, so that the broker need not parse them. It applies to
+// all records of a batch.
 type BatchInfo struct {
 	// Priority is the priority, clamped to each queue's MaxPriority.
 	Priority uint8
-	// Expires means that the records live TTL ms at most.
+	// If Expires is set, the records expire after TTL ms.
 	Expires bool
 	TTL     int64
 	// Delay is the delivery delay in ms: 0 for the queue's default, negative for none.
 	Delay int64
-	// Bytes is the size of the bodies of all records together, which the limits
-	// of queues count.
+	// Bytes is the total body size of the records, which counts toward a queue's size limit.
 	Bytes int64
 }
 
@@ -36,30 +35,31 @@ func (f *BatchInfo) logged() shard.BatchInfo {
 	return l
 }
 
-// Publish is one batch on its way into queues (and topics of one partition). The
-// caller fills the first fields, and may pool and reuse the whole after Done.
+// Publish is a request to append one batch to queues (or single-partition topics). The caller
+// fills the fields up to Done, and may reuse the struct after Done is called.
 type Publish struct {
 	// Batch is one record batch with a valid checksum. The broker references it until
 	// Done and never modifies it. A large batch is spliced into the log.
 	Batch []byte
-	// Targets are the queues, each once. A queue that was deleted meanwhile
-	// counts as having taken the batch.
+	// Targets are the queues, without duplicates. A queue that was deleted meanwhile counts as
+	// a success.
 	Targets []*Queue
 	Info    BatchInfo
-	// Conditions are evaluated per queue. Conditions.Once deduplicates the batch as a whole.
+	// Conditions are evaluated per queue. Their deduplication key applies to the batch as a
+	// whole.
 	Conditions shard.Conditions
-	// Client is nil if the batch is wanted even after its publisher has disconnected.
+	// Client is nil if the batch should be written even after its publisher has disconnected.
 	Client shard.Client
 	// Done is called once, on a shard's loop or in Publish, when every queue has
 	// answered. It must not block.
 	Done func(*Publish)
 
-	// Err is nil when the batch is committed in every queue; otherwise what one
-	// of them answered: ErrRejected (the queue is full), ErrNotLeader,
-	// ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed, ErrTooLarge.
-	// Other queues may have the batch. It is ErrUnknownFate if one answered that:
-	// then the batch may yet be written, and its memory must not be changed. If a
-	// target's settings refuse the batch (shard.Partition.CheckWrite), no queue has it.
+	// Err is nil when the batch is committed in every queue. Otherwise it is one queue's error,
+	// and other queues may have the batch: ErrRejected (the queue is full), ErrNotLeader,
+	// ErrUnknownFate, ErrBusy, ErrDiskFull, ErrStorage, ErrClosed, ErrTooLarge. ErrUnknownFate
+	// takes precedence: the batch may then still be written, and its memory must not be
+	// changed. If a target's settings refuse the batch (shard.Partition.CheckWrite), no queue
+	// has it.
 	Err error
 	// Answer is the first target's result, if Err is nil and that queue still exists.
 	shard.Answer
@@ -67,15 +67,15 @@ type Publish struct {
 	publishState
 }
 
-// publishState is the part of a Publish that the broker works on.
+// publishState is the internal state of a Publish.
 type publishState struct {
 	left atomic.Int32
 	mu   sync.Mutex        // guards Err while several shards answer
-	one  shard.Publication // of the first target's shard
+	one  shard.Publication // for the first target's shard
 }
 
-// Publish appends a batch to queues. It never blocks. What one goroutine
-// publishes keeps its order in every queue. The bytes are stored once per shard.
+// Publish appends a batch to queues. It never blocks. Publishes from one goroutine keep their
+// order in every queue. The bytes are stored once per shard.
 func (x *Queues) Publish(p *Publish) { x.publish(p, false) }
 
 // PublishQuietly is Publish without waking the shard loops. The caller must call Help
@@ -84,7 +84,7 @@ func (x *Queues) PublishQuietly(p *Publish) { x.publish(p, true) }
 
 func (x *Queues) publish(p *Publish, quiet bool) {
 	p.Err = nil
-	p.left.Store(1) // for this function
+	p.left.Store(1) // released at the end of this function
 	some, others, err := p.addTargets()
 	if err == nil && some {
 		p.submit(&p.one, quiet)
@@ -97,8 +97,8 @@ func (x *Queues) publish(p *Publish, quiet bool) {
 	(*publisher)(p).Finish(err)
 }
 
-// addTargets checks the batch against all targets before any of them gets it. It adds those
-// in the first one's shard to p.one, and returns a publication for each other shard.
+// addTargets checks the batch against all targets before any of them gets it. It adds the
+// targets in the first target's shard to p.one, and returns a publication for each other shard.
 func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publication, err error) {
 	p.one.Reset(p.Batch)
 	var first *shardQueues
@@ -125,7 +125,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 	return first != nil, others, nil
 }
 
-// level returns the priority that a record has in this queue if it asks for the given one.
+// clampPriority limits a requested priority to the queue's maximum.
 func (q *Queue) level(asked uint8) uint8 {
 	if s := q.Settings(); s != nil {
 		return min(asked, s.MaxPriority)
@@ -142,7 +142,7 @@ func (p *Publish) submit(a *shard.Publication, quiet bool) {
 	}
 }
 
-// publisher is a Publish as the shards see it. It implements shard.Publisher.
+// publisher adapts a Publish to shard.Publisher.
 type publisher Publish
 
 // Fail keeps the first error, except that ErrUnknown takes precedence.
@@ -157,7 +157,7 @@ func (p *publisher) Fail(err error) {
 	}
 }
 
-// Finish counts the answer of a shard.
+// Finish records one shard's result, and calls Done after the last.
 func (p *publisher) Finish(err error) {
 	p.Fail(err)
 	if p.left.Add(-1) == 0 {

@@ -10,24 +10,24 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// The vocabulary of queues is that of package lease.
+// The types for queues come from package lease.
 type (
 	// QueueSettings configure a queue. Begin with DefaultQueueSettings: the
 	// zero value is not the default.
 	QueueSettings = lease.Settings
-	// QueueRetry is their policy of exponential backoff.
+	// QueueRetry is a queue's exponential backoff policy.
 	QueueRetry = lease.Retry
 	// Drain is the setting that moves records out of a queue.
 	Drain = lease.Drain
 	// LeaseID names one delivery of one record.
 	LeaseID = lease.ID
-	// QueueDefinition is what a queue was declared as. It never changes.
+	// QueueDefinition is a queue's declaration. It never changes.
 	QueueDefinition = route.Queue
-	// Outcome is what becomes of a leased record.
+	// Outcome is the way in which a leased record is settled.
 	Outcome = lease.Outcome
 )
 
-// The verdicts.
+// The outcomes.
 const (
 	Accept         = lease.Accept
 	Release        = lease.Release
@@ -35,7 +35,7 @@ const (
 	Reject         = lease.Reject
 )
 
-// The policies of overflow.
+// The overflow behaviors.
 const (
 	DropHead                = lease.DropHead
 	RejectPublish           = lease.RejectPublish
@@ -46,10 +46,9 @@ const (
 // options.
 func DefaultQueueSettings() QueueSettings { return lease.DefaultSettings() }
 
-// Queue is the handle of one queue: a partition whose records are given to
-// consumers one by one. It stays valid, and the same, for as long as the queue
-// exists; when that was deleted its operations answer ErrUnknownQueue. All
-// methods may be called from any goroutine.
+// Queue is the handle of one queue: a partition whose records are delivered to consumers one by
+// one. A queue has the same handle for as long as it exists; after its deletion, operations
+// fail with ErrUnknownQueue. All methods may be called from any goroutine.
 type Queue struct {
 	part     *shard.Partition
 	owner    *shardQueues
@@ -59,11 +58,11 @@ type Queue struct {
 	announcedSettings atomic.Pointer[QueueSettings]
 
 	stats queueStats
-	// behind is what Behind returns.
+	// behind is the result of Behind.
 	behind atomic.Bool
-	// unusedCredit is what UnusedCredit returns, and creditChanged tells when it changes.
+	// unusedCredit is the result of UnusedCredit; creditChanged signals its changes.
 	unusedCredit  atomic.Bool
-	drainState    atomic.Uint32 // what Draining returns
+	drainState    atomic.Uint32 // the result of Draining
 	creditChanged shard.Signal
 	// singleActive is the single active consumer, nil if all consumers may get
 	// records.
@@ -81,7 +80,7 @@ type Queue struct {
 // Name returns the queue's name within its tenant.
 func (q *Queue) Name() string { return q.Topic().Name }
 
-// Topic returns the queue as the topic that it is too. The view is immutable.
+// Topic returns the queue's underlying topic. The view is immutable.
 func (q *Queue) Topic() *shard.Topic { return q.part.Topic() }
 
 // Partition returns the log of the queue, from which it can be replayed.
@@ -90,8 +89,8 @@ func (q *Queue) Partition() *shard.Partition { return q.part }
 // ID returns the id of the queue's partition, which is never reused.
 func (q *Queue) ID() record.PartitionID { return q.part.ID() }
 
-// Settings returns the queue's settings. They never change; a later call may
-// return others.
+// Settings returns the queue's current settings. The result is immutable; a later call may
+// return a new value.
 func (q *Queue) Settings() *QueueSettings {
 	announced := q.announcedSettings.Load() // first: it is cleared after settings is set
 	return cmp.Or(q.settings.Load(), announced)
@@ -111,8 +110,8 @@ func (q *Queue) OwnSettings() QueueSettings {
 	return DefaultQueueSettings()
 }
 
-// Refuses reports whether the queue refuses records when it is full: all of a batch,
-// or none.
+// Refuses reports whether the queue rejects publishes when it is full. A batch is accepted or
+// rejected as a whole.
 func (q *Queue) Refuses() bool {
 	s := q.Settings()
 	return s != nil && s.Refuses()
@@ -126,8 +125,8 @@ func (q *Queue) Deleted() bool { return q.part.Deleted() }
 // used as a queue, all retained records count as ready and all records ever
 // written as published.
 type QueueStats struct {
-	// Ready records can be delivered, Unacked are leased, Scheduled wait for
-	// their time, Dying for their dead-letter target.
+	// Ready records can be delivered, Unacked are leased, Scheduled are delayed, and
+	// DeadLettering wait to be moved to their dead-letter target.
 	Ready, Unacked, Scheduled, DeadLettering int64
 	// Bytes is the size of the bodies of all records that are not settled, as reported by
 	// the publishers (BatchInfo.Bytes).
@@ -183,7 +182,7 @@ func (q *Queue) Stats() QueueStats {
 	}
 }
 
-// Draining returns how far the queue is drained.
+// Draining returns the state of the queue's drain.
 func (q *Queue) Draining() Draining { return Draining(q.drainState.Load()) }
 
 // Tenant returns the tenant that the queue is in.
@@ -194,9 +193,9 @@ func (q *Queue) Tenant() string {
 	return ""
 }
 
-// Definition returns what the queue was declared as, nil for a topic that is
-// used as a queue without having been declared one. Where a shard is led before the node
-// has heard of the topic, it is nil for a moment too.
+// Definition returns the queue's declaration, or nil for a topic that is used as a queue
+// without being declared as one. It is also briefly nil if this node leads the shard before it
+// has learned of the topic.
 func (q *Queue) Definition() *QueueDefinition {
 	if t := q.Topic(); t != nil {
 		return t.Definition
@@ -204,8 +203,8 @@ func (q *Queue) Definition() *QueueDefinition {
 	return nil
 }
 
-// IsStream reports whether the queue is a log that is only read: it was declared
-// as a stream.
+// IsStream reports whether the queue was declared as a stream, whose records are read without
+// being consumed.
 func (q *Queue) IsStream() bool {
 	d := q.Definition()
 	return d != nil && d.IsStream()

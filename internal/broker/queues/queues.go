@@ -15,16 +15,16 @@ type Queues struct {
 	node        *shard.Node
 	definitions Definitions
 	shards      map[record.ShardID]*shardQueues // fixed once the node is open
-	// consumerTimeout is that of queues that have none of their own, 0 for ever.
+	// consumerTimeout is the default for queues without their own; 0 means no limit.
 	consumerTimeout time.Duration
 	budget          *budget.Budget // nil: deliveries reserve no memory
 	// opened counts the sessions that were opened.
 	opened atomic.Uint64
 }
 
-// New returns the queues of a node without shards, and their hooks for other
-// packages. consumerTimeout is how long a session may hold a record of a queue
-// without its own timeout, 0 for ever. Deliveries reserve memory from b, which may be nil.
+// New returns a node's Queues, which has no shards yet, and its hooks for other packages.
+// consumerTimeout is how long a session may hold a record of a queue without its own timeout; 0
+// means no limit. Deliveries reserve memory from b, which may be nil.
 func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.Budget) (*Queues, Hooks) {
 	x := &Queues{node: n, definitions: d, shards: map[record.ShardID]*shardQueues{}, consumerTimeout: consumerTimeout, budget: b}
 	return x, Hooks{x}
@@ -41,8 +41,8 @@ func (h Hooks) Component(s *shard.Shard) shard.Component {
 	return q
 }
 
-// Shown is called on the loop of the metadata group when a queue, or its new settings,
-// which are encoded, become visible. It sets a timer if the queue expires.
+// Shown is called on the metadata group's loop when a queue or its new settings become visible.
+// settings is in encoded form. Shown sets a timer if the queue expires.
 func (h Hooks) Shown(t *shard.Topic, settings []byte) {
 	h.x.watchExpiry(h.x.of(t.Partitions[0]), settings)
 }
@@ -70,7 +70,7 @@ func (x *Queues) of(p *shard.Partition) *Queue { return queueOf(p, x.shards[p.Sh
 func (x *Queues) ofTopic(t *shard.Topic, key []byte) *Queue {
 	p := t.Partitions[0]
 	if n := len(t.Partitions); n > 1 {
-		if i := int(topic.SlotOf("", string(key))) % n; !t.Resting(int32(i)) { // partition 0 never rests
+		if i := int(topic.SlotOf("", string(key))) % n; !t.Resting(int32(i)) { // partition 0 always has an open Kinesis shard
 			p = t.Partitions[i]
 		}
 	}

@@ -13,20 +13,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// readBuffer holds the records of a range of one level of a queue's log.
+// readBuffer holds the records of one priority from a range of a queue's log.
 type readBuffer struct {
 	res store.Result
-	// [from, next) is what it covers; empty if nothing was read.
+	// The buffer covers the offsets [from, next), which is empty if nothing was read.
 	from, next record.Offset
 	records    []bufferedRecord
-	size       int    // how much the next read takes
-	arena      []byte // of records that were compressed
+	size       int    // size of the next read, in bytes
+	arena      []byte // memory for decompressed records
 }
 
 // bufferedRecord is a record in a readBuffer.
 type bufferedRecord struct {
 	record record.Record
-	time   record.LogTime // of its append
+	time   record.LogTime // when it was appended
 	level  uint8
 }
 
@@ -97,7 +97,7 @@ func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
 	}
 }
 
-// bufferFor returns where the record of a Want is read.
+// bufferFor returns the read buffer that serves a Want.
 func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	if w.Exact {
 		return &d.redelivery
@@ -153,7 +153,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 		return errReadPending
 	}
 	d.flushDeliveries()
-	// Sequential reads, even across other levels' records, double in size.
+	// Sequential reads double in size, even if they skip records of other priorities.
 	size := min(max(2*r.size, minReadBytes), maxReadBytes)
 	if skipped := w.From - r.next; skipped < 0 || skipped > r.next-r.from {
 		size = minReadBytes
@@ -214,7 +214,7 @@ func (r *readBuffer) parse(p *shard.Partition) error {
 	return nil
 }
 
-// copyRecord copies a record whose bytes are only lent.
+// copyRecord copies a record's temporary bytes into the buffer's arena.
 func (r *readBuffer) copyRecord(rec *record.Record) {
 	rec.Key, rec.Value = r.copied(rec.Key), r.copied(rec.Value)
 	headers := record.Headers{}
@@ -229,7 +229,7 @@ func (r *readBuffer) copied(b []byte) []byte {
 		return nil
 	}
 	at := len(r.arena)
-	if cap(r.arena)-at < len(b) || r.arena == nil { // an empty slice of nil would be null
+	if cap(r.arena)-at < len(b) || r.arena == nil { // slicing a nil arena would turn an empty value into null
 		r.arena, at = make([]byte, 0, max(arenaBytes, len(b))), 0
 	}
 	r.arena = append(r.arena, b...)

@@ -18,8 +18,8 @@ type readAhead struct {
 	loaded  lease.Want // the Want that it serves
 
 	level   uint8
-	ready   []*readBuffer // prefetched buffers of the level, in order
-	waiting atomic.Int32  // how many are ready, or on their way to the loop; any goroutine
+	ready   []*readBuffer // prefetched buffers of that priority, in order
+	waiting atomic.Int32  // buffers ready or posted to the loop; read by any goroutine
 }
 
 // has reports whether a prefetched buffer covers w, and discards earlier buffers.
@@ -47,7 +47,7 @@ func (a *readAhead) release() {
 	}
 }
 
-// loadingFor reports whether the record of a Want may be among what is being read.
+// loadingFor reports whether the running read may contain the record of a Want.
 func (a *readAhead) loadingFor(w lease.Want) bool {
 	return a.loading && a.loaded.Exact == w.Exact && a.loaded.Priority == w.Priority
 }
@@ -83,18 +83,18 @@ func (d *dispatcher) startRead(w lease.Want, l readRequest, ahead bool) {
 	})
 }
 
-// errTooLargeAhead ends reading ahead at a batch that is read only when its turn comes.
+// errTooLargeAhead stops prefetching at a large batch, which is read only when it is needed.
 var errTooLargeAhead = errors.New("the batch is too large to read ahead")
 
-// load reads one buffer and hands it to the loop. It reports whether the next one is to
-// be read, too. Any goroutine.
+// load reads one buffer and passes it to the loop. It reports whether to read the next one too.
+// Any goroutine may call it.
 func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) {
 	r := &readBuffer{size: l.size}
 	if ahead {
 		r.res.MaxBatch = largeReadBytes
 	}
 	err := l.readInto(r, d.queue)
-	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other levels
+	if ahead && errors.Is(err, topic.ErrOffsetOutOfRange) { // the range starts with trimmed records of other priorities
 		l.from = d.part.LogStartOffset()
 		err = l.readInto(r, d.queue)
 	}
@@ -142,12 +142,12 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 type readRequest struct {
 	from, limit record.Offset
 	size        int
-	oneLevel    bool // of one level
+	oneLevel    bool // read only records of one priority
 	level       uint8
 	inMemory    bool
 }
 
-// readInto reads what is wanted of a queue's partition.
+// readInto performs the read on a queue's partition.
 func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 	r.res.Ahead = 0
 	if l.size == diskReadBytes { // a backlog is being drained sequentially
@@ -159,7 +159,7 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 	}
 	r.from, r.next = l.from, max(r.res.Next, l.from)
 	if r.next == l.from {
-		r.next = max(l.limit, l.from+1) // there is nothing
+		r.next = max(l.limit, l.from+1) // no records in the range
 		return nil
 	}
 	return r.parse(q.part)

@@ -27,7 +27,7 @@ type Reader struct {
 	browsing bool
 }
 
-// Read returns a reader that starts at an offset, or at the floor if that is higher.
+// Read returns a reader that starts at an offset, or at the log start offset if that is higher.
 // The reader counts as a consumer of the queue until Leave or Close.
 func (q *Queue) Read(from record.Offset) *Reader {
 	q.readers.Add(1)
@@ -69,7 +69,7 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 		l := readRequest{from: r.next, limit: r.seen, size: size}
 		err := l.readInto(&r.buffer, r.q)
 		switch {
-		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the floor
+		case errors.Is(err, topic.ErrOffsetOutOfRange): // retention moved the log start offset
 			continue
 		case errors.Is(err, topic.ErrUnknownPartition):
 			return false, 0, route.ErrUnknownQueue
@@ -100,7 +100,7 @@ func (r *Reader) Buffered() int {
 	return r.buffer.res.Size + decompressed
 }
 
-// DropBuffer releases the records of the latest Fill. The next Fill reads again those that
+// DropBuffer releases the records of the latest Fill. The next Fill rereads the records that
 // Take has not returned.
 func (r *Reader) DropBuffer() {
 	if r.at < len(r.buffer.records) {
@@ -109,8 +109,8 @@ func (r *Reader) DropBuffer() {
 	r.release()
 }
 
-// Take returns the next record that Fill has read, nil if there is none. It lends
-// the bytes until the next Fill, and never reads the disk.
+// Take returns the next record that Fill has read, nil if there is none. The bytes are valid
+// until the next Fill. Take never reads the disk.
 func (r *Reader) Take() *record.Record {
 	if r.at == len(r.buffer.records) {
 		return nil
@@ -123,11 +123,11 @@ func (r *Reader) Take() *record.Record {
 	return rec
 }
 
-// Appended returns when the record that Take has returned last was appended, in ms since
-// the Unix epoch.
+// Appended returns the append time of the record last returned by Take, in ms since the Unix
+// epoch.
 func (r *Reader) Appended() int64 { return int64(r.buffer.records[r.at-1].time) }
 
-// Interest returns what to wait for when Fill has found nothing.
+// Interest returns the condition to wait for after Fill has found nothing.
 func (r *Reader) Interest() shard.Interest {
 	return shard.Interest{Partition: r.q.part, Seen: r.seen, Stable: true}
 }
@@ -155,7 +155,8 @@ func (r *Reader) Leave() {
 	}
 }
 
-// Close gives up the reader's memory. Nothing of it may be used afterwards.
+// Close releases the reader's memory. Neither the reader nor its records may be used
+// afterwards.
 func (r *Reader) Close() {
 	r.Leave()
 	r.release()

@@ -18,17 +18,17 @@ type ReceiveSpec struct {
 	// records and leases, with their time restarted, unless one of them has changed or
 	// ended.
 	Again bool
-	// Max is how many records it takes, from 1 to 4,096; it takes fewer if they
-	// are large.
+	// Max is the maximum number of records, from 1 to 4,096. Fewer are returned if they are
+	// large.
 	Max int
 	// For is the lease duration in ms, at most ten years; negative means until settled
 	// or claimed.
 	For int64
-	// Wait is how long it waits for the first record if there is none.
+	// Wait is how long to wait for the first record.
 	Wait time.Duration
-	// Done is called once, on the shard's loop, with the records, none if there
-	// were none or it was cancelled, or with an error: ErrUnknownQueue, ErrNotLeader,
-	// ErrClosed, ErrInvalidArgument. The bytes belong to it. It must not block.
+	// Done is called once, on the shard's loop, with the records (none if none were available
+	// or the Receive was canceled) or an error: ErrUnknownQueue, ErrNotLeader, ErrClosed,
+	// ErrInvalidArgument. It owns the records' bytes, and must not block.
 	Done func([]Delivery, error)
 }
 
@@ -87,7 +87,7 @@ func (g *request) answer(got []Delivery, err error) {
 	g.receive.Done(got, err)
 }
 
-// lend gives a record to a Receive.
+// leaseTo leases a record to a Receive.
 func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
 	switch {
 	case len(get.deliveries) == 0:
@@ -110,7 +110,8 @@ func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
 	}
 }
 
-// timedLeaseTo reports whether the current Receive, which has records, has the one at o.
+// timedLeaseTo reports whether the record at o is leased to the current Receive, which must
+// have at least one record.
 func (d *dispatcher) timedLeaseTo(get *request, o record.Offset) bool {
 	l := d.Set().TimedLease(o)
 	return l != nil && l.ID.Compare(get.deliveries[0].Lease) >= 0

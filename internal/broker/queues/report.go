@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// report is the proposal of a lease.Report. It is filled when it is encoded, so that it
-// includes what the dispatchers decide while the commit before it runs.
+// report is the proposal of a lease.Report. It is filled only when it is encoded, so that it
+// includes the decisions that dispatchers make during the previous commit.
 type report struct {
 	shard.Position
 	q *shardQueues
@@ -19,16 +19,16 @@ type report struct {
 	dispatchers []*dispatcher
 	waiters     []func(error)
 	filled      bool
-	// number and filledAt say which one it is, and when it was filled by the
-	// monotonic clock.
+	// number is the report's sequence number, and filledAt the monotonic time at which it was
+	// filled.
 	number   uint64
 	filledAt time.Duration
-	// ended means that it was answered before it was applied.
+	// ended is set if the proposal was answered before it was applied.
 	ended bool
 }
 
-// Size implements replica.Proposal. What a report will hold is not known yet; it
-// is bounded by reportItems.
+// Size implements replica.Proposal. It is an estimate, since the report is filled later;
+// reportItems bounds the real size.
 func (r *report) Size() int { return reportSize }
 
 // report makes sure that a dispatcher's decisions are reported. A Receive that went on reading
@@ -137,7 +137,7 @@ func (r *report) fill() {
 		}
 		r.changes = append(r.changes, c)
 		r.dispatchers = append(r.dispatchers, d)
-		q.report(d) // if it has more
+		q.report(d) // in case it has more to report
 	}
 	q.dirty = append(q.dirty[:0], q.dirty[n:]...)
 	q.proposed = nil

@@ -8,17 +8,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Routes is what Route found. It may be kept.
+// Routes is the result of Route. The caller may retain it.
 type Routes struct {
 	// Queues are the targets, each once. The slice is shared: read only.
 	Queues []*Queue
-	// Delayed means that an x-delayed-message exchange was passed: the x-delay header counts.
+	// Delayed is set if the message passed an x-delayed-message exchange, so that its x-delay
+	// header applies.
 	Delayed bool
 }
 
-// Router routes the messages of one connection (or another single goroutine),
-// and remembers where they went. It is not safe for concurrent use; its memory
-// is bounded.
+// Router routes the messages of one connection (or another single goroutine), and caches the
+// results. It is not safe for concurrent use; its memory is bounded.
 type Router struct {
 	queues *Queues
 	tenant string
@@ -26,15 +26,16 @@ type Router struct {
 	found  route.Found
 	key    []byte
 	random *rand.ChaCha8 // nil until it is needed
-	// known caches routes for version; kept is the total number of their targets.
+	// cache holds the routes found at version; cachedTargets is the total number of their
+	// targets.
 	version       uint64
 	cache         map[string]Routes
 	cachedTargets int
 }
 
-// Properties lets exchanges that hash a property of the message ask for it: fn is
-// called in Route and RouteAll, with AMQP's name of the property, and returns nil
-// if the message has none.
+// Properties sets the function that supplies message properties to exchanges that hash one.
+// Route and RouteAll call fn with the property's AMQP name; it returns nil if the message has
+// no such property.
 func (r *Router) Properties(fn func(name string) []byte) { r.found.Property = fn }
 
 // Inside marks the messages as the broker's own, such as dead letters, which may use
@@ -124,8 +125,7 @@ func (r *Router) lookup(exchange, key []byte, more [][]byte, headers route.Table
 	return routes, f.Varies, nil
 }
 
-// addByName adds what the default exchange leads to: the queue that the key
-// names.
+// addByName routes through the default exchange: it adds the queue that the key names.
 func (routes *Routes) addByName(x *Queues, tenant string, key []byte) {
 	t := x.node.Topics.ByName(tenant, string(key))
 	if t == nil {
@@ -136,10 +136,9 @@ func (routes *Routes) addByName(x *Queues, tenant string, key []byte) {
 	}
 }
 
-// RouteAll is Route for a message with several keys (AMQP's CC and BCC headers;
-// the first is its own): the queues of all, each once. An exchange's alternate
-// gets the message if none of the keys leads anywhere. What is found for more
-// than one key is not remembered.
+// RouteAll is Route for a message with several keys: its own, then those of AMQP's CC and BCC
+// headers. It returns the union of their queues. An exchange's alternate gets the message if no
+// key matches. Results for more than one key are not cached.
 func (r *Router) RouteAll(exchange []byte, keys [][]byte, headers route.Table) (Routes, error) {
 	if len(keys) == 1 {
 		return r.Route(exchange, keys[0], headers)

@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/schedule"
 )
 
-// Scheduled is a record of a queue that waits for its time: it was published with
-// a delay, or given back under a retry policy.
+// Scheduled is a delayed record of a queue: it was published with a delay, or released under a
+// retry policy.
 type Scheduled struct {
 	// At is the log time at which it can be delivered, in ms since the Unix
 	// epoch.

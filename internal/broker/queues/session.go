@@ -12,29 +12,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Session is the owner of leases: a channel of AMQP, a connection of another
-// protocol. When it ends, the records that it has not settled go back to their
-// places in the order. Its methods may be called from any goroutine.
+// Session owns leases. It is an AMQP channel, or a connection of another protocol. When it
+// ends, its unsettled records are requeued at their original positions. Its methods may be
+// called from any goroutine.
 type Session struct {
 	number uint64
 	ended  atomic.Bool
 	// remote is set if it is a proxy for a session of another node.
 	remote bool
-	// timedOut is what OnTimeout has set.
+	// timedOut is the function set by OnTimeout.
 	timedOut atomic.Pointer[func(*Queue)]
 
 	mu sync.Mutex
-	// shards are those that know of the session.
+	// shards are the shards that have state for the session.
 	shards map[record.ShardID]*shardQueues
 }
 
-// OpenSession begins a session. It costs nothing until it consumes.
+// OpenSession creates a session. It costs nothing until it consumes.
 func (x *Queues) OpenSession() *Session {
 	return &Session{number: x.opened.Add(1), shards: map[record.ShardID]*shardQueues{}}
 }
 
-// Number returns the session's number, which no other has until the node restarts; 0 for
-// nil.
+// Number returns the session's number, which is unique until the node restarts; 0 for a nil
+// session.
 func (s *Session) Number() uint64 {
 	if s == nil {
 		return 0
@@ -48,10 +48,9 @@ func (s *Session) Number() uint64 {
 // other queues are unaffected. fn runs on the shard's loop and must not block.
 func (s *Session) OnTimeout(fn func(*Queue)) { s.timedOut.Store(&fn) }
 
-// Close ends the session: its consumers are cancelled, without being told, and
-// its leases given back. done may be nil; it is called, possibly before Close
-// returns, when other consumers can have the records. After Close no delivery
-// of the session begins.
+// Close ends the session: its consumers are canceled without a Cancelled callback, and its
+// leases are released. done may be nil; it is called, possibly before Close returns, when other
+// consumers can have the records. After Close no delivery to the session starts.
 func (s *Session) Close(done func()) {
 	s.mu.Lock()
 	s.ended.Store(true)
@@ -76,7 +75,7 @@ func (s *Session) Close(done func()) {
 	}
 }
 
-// join notes that a shard knows the session; false if it has ended.
+// join registers a shard with the session, and returns false if the session has ended.
 func (s *Session) join(q *shardQueues, id record.ShardID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,40 +86,40 @@ func (s *Session) join(q *shardQueues, id record.ShardID) bool {
 	return true
 }
 
-// Delivery is one record on its way to a consumer.
+// Delivery is one record delivered to a consumer.
 type Delivery struct {
-	// Lease settles the record. It means nothing if the consumer asked for no
-	// acknowledgements: the record is then settled already.
+	// Lease identifies the delivery for settling. It is meaningless with NoAck, where the
+	// record is already settled.
 	Lease LeaseID
-	// Record is the record with its offset. The bytes are only lent: they are
-	// gone when the function that was given the delivery returns.
+	// Record is the record with its offset. Its bytes are valid only until the function that
+	// received the delivery returns.
 	Record record.Record
 	// Redelivered means that the record may have been delivered before.
 	Redelivered bool
-	// Attempts is how often it was given back, as far as returns are counted.
+	// Attempts is how often the record was returned to the queue, not counting plain releases.
 	Attempts int32
-	// Priority is its priority.
+	// Priority is the record's priority in the queue.
 	Priority uint8
-	// First is when the record was received first, 0 if that is
-	// unknown. Consumers do not count.
+	// First is when a Receive first returned the record, 0 if unknown. Deliveries to consumers
+	// do not set it.
 	First record.LogTime
 }
 
 // ConsumerSpec describes a consumer.
 type ConsumerSpec struct {
 	Session *Session
-	// Exclusive refuses, and is refused by, any other consumer: ErrExclusive.
+	// Exclusive makes this the queue's only consumer; a conflict fails with ErrExclusive.
 	Exclusive bool
 	// NoAck settles every record as it is delivered.
 	NoAck bool
-	// Priority: consumers of a lower one get records only while none of a
-	// higher one has credit.
+	// Priority is the consumer's priority. A consumer gets records only while no consumer with
+	// a higher priority has credit.
 	Priority int32
-	// Credit is how many records may be delivered, besides what Grant adds;
-	// negative for any number.
+	// Credit is the initial number of records that may be delivered; negative means unlimited.
+	// Grant adds to it.
 	Credit int32
-	// Deliver takes deliveries, at least one. It is called on the shard's loop:
-	// it must not block, and copies what it keeps of the bytes.
+	// Deliver receives one or more deliveries. It is called on the shard's loop, must not
+	// block, and must copy any bytes that it retains.
 	Deliver func([]Delivery)
 	// Cancelled is called once, on the shard's loop, if the consumer ends
 	// otherwise than by Cancel or by the end of its session: ErrUnknownQueue
@@ -142,16 +141,16 @@ type Consumer struct {
 	number   uint64
 	credit   int64
 	onAttach func(*Consumer, error)
-	// latest is a lease of its latest delivery, if its queue is strict.
+	// latest is a lease from the consumer's latest delivery, if its queue is strict.
 	latest LeaseID
 
 	lease      lease.Consumer
 	dispatcher *dispatcher // nil before it consumes and after it has ended
 	out        []Delivery
-	cancelled  bool // it was cancelled
+	cancelled  bool
 }
 
-// consume begins to deliver from this node to a consumer, with the credit that it has.
+// consume attaches a consumer, with its current credit, to this node's dispatcher.
 func (q *Queue) consume(c *Consumer, done func(error)) {
 	spec := &c.spec
 	q.owner.withDispatcher(q, spec.Session, done, func(d *dispatcher) {
@@ -205,7 +204,7 @@ func (c *Consumer) grant(n int64) {
 	if d := c.dispatcher; d != nil {
 		d.Grant(&c.lease, n)
 		d.workNow()
-	} else if c.number == 0 { // a proxy's, about to be added
+	} else if c.number == 0 { // a proxy's consumer that is not attached yet
 		c.credit += n
 	}
 }
@@ -248,11 +247,10 @@ func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int
 	})
 }
 
-// Settle applies a verdict to leased records, of any queues. Leases that are
-// not, or no longer, the session's are ignored. The slice is not kept. done, if
-// not nil, is called when the verdict is committed everywhere; without it the
-// verdicts still reach the log, in their order, with the next commit. Errors:
-// ErrNotLeader and ErrUnknownFate (the record may come again).
+// Settle applies an outcome to leased records of any queues. Leases that the session does not
+// hold are ignored. The slice is not retained. done, if not nil, is called when the outcome is
+// committed in all shards; without it the outcomes still reach the log, in order, with the next
+// commit. Errors: ErrNotLeader and ErrUnknownFate (the record may be redelivered).
 func (x *Queues) Settle(s *Session, v Outcome, leases []LeaseID, done func(error)) {
 	byShard := map[*shardQueues][]LeaseID{}
 	var shards []*shardQueues
@@ -289,8 +287,8 @@ func (x *Queues) shardOf(id record.PartitionID) *shardQueues {
 	return nil
 }
 
-// applyOutcomes carries out the verdicts of a session on the shard's loop. It reports whether the
-// session had lost one of the leases by a change of leaders or a broken connection.
+// applyOutcomes applies a session's outcome to leases, on the shard's loop. It reports whether
+// the session had lost one of the leases through a leader change or a broken connection.
 func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost bool) {
 	var d *dispatcher
 	var h *holder
@@ -312,9 +310,8 @@ func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost 
 	return lost
 }
 
-// commitOutcomes is applyOutcomes, and calls done when the verdicts are committed;
-// urgent sends the report at once. ErrNotLeader asks for them to be repeated to the next
-// leader.
+// commitOutcomes is applyOutcomes, and calls done when the outcomes are committed; urgent sends
+// the report at once. After ErrNotLeader the caller must repeat them to the next leader.
 func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, urgent bool, done func(error)) {
 	q.afterFailover(func() {
 		lost := q.applyOutcomes(s, v, ids)
@@ -374,7 +371,7 @@ func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64,
 	})
 }
 
-// Span is offsets [First, Last].
+// Span is the offset range [First, Last].
 type Span = lease.Range
 
 // unsettled is Waiting at the leader.

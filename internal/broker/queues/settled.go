@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// settledPages reads for the store, from the checkpoint's pages of lease sets,
-// which records of queues are settled. It implements store.Settled.
+// settledPages implements store.Settled: it tells the store which records of queues are
+// settled, from the lease set pages of the checkpoint.
 type settledPages struct{}
 
 // PageAt implements store.Settled.
@@ -36,8 +36,8 @@ func (q *shardQueues) registerSettled(x *Queue) {
 	q.shard.KeepSettled(x.part.ID(), settledPages{})
 }
 
-// noteSettledAboveFloor reports settled bytes to the store when the floor is stuck far below
-// them. Otherwise the store learns of them from the rising floor.
+// noteSettledAboveFloor reports settled bytes to the store when the first unsettled offset is
+// stuck far below them. Otherwise the store learns of them as the log start offset advances.
 func (q *shardQueues) noteSettledAboveFloor(r *lease.Report) {
 	for i := range r.Changes {
 		c := &r.Changes[i]

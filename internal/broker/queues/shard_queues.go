@@ -16,9 +16,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/schedule"
 )
 
-// shardQueues is the part of a shard that holds lease sets: their state, and on the
-// leader the dispatchers that give their records to consumers. It implements
-// shard.PartitionComponent; all of it belongs to the shard's loop.
+// shardQueues is the shard component for queues. It holds their lease sets and, on the leader,
+// the dispatchers that deliver their records. It implements shard.PartitionComponent; the
+// shard's loop owns it.
 type shardQueues struct {
 	all   *Queues
 	shard Shard
@@ -33,9 +33,9 @@ type shardQueues struct {
 	schedule *schedule.State
 	fired    []schedule.Entry
 
-	// touched are the dispatchers that work when the entry is settled.
+	// touched are the dispatchers to run after the current entry is applied.
 	touched []*dispatcher
-	// sessions are those that have leases or consumers here.
+	// sessions are the sessions with leases or consumers in this shard.
 	sessions map[uint64]*shardSession
 	// forwarder tracks this node's clients of a remote leader; proxies serve other nodes'
 	// clients here.
@@ -57,8 +57,8 @@ type shardQueues struct {
 	ledSince time.Duration
 	// reports counts the reports that were filled.
 	reports uint64
-	// proposed is the report that is proposed and not encoded yet, inLog are
-	// those that are in the log and not applied, in order.
+	// proposed is the report that is proposed but not encoded yet. inLog are the reports that
+	// are in the log but not applied, in order.
 	proposed *report
 	inLog    []*report
 	// dirty are the dispatchers that have something to report.
@@ -131,7 +131,7 @@ func (q *shardQueues) applyLease(e *replica.Entry, payload []byte, local *shard.
 	return nil
 }
 
-// notifyDispatchers tells the dispatchers which records can be given again, and which are gone.
+// notifyDispatchers tells the dispatchers which records were requeued, and which are gone.
 func (q *shardQueues) notifyDispatchers(e *replica.Entry) {
 	for _, r := range q.fx.Requeued {
 		if d := q.dispatcherOf(r.Set.ID()); d != nil {
@@ -171,8 +171,8 @@ func (q *shardQueues) updateSet(e *replica.Entry, set *lease.Set) {
 	q.touch(x.dispatcher)
 }
 
-// declared reports whether the partition was declared as a queue: otherwise it is a
-// topic's that is consumed as one.
+// declared reports whether the partition was declared as a queue, as opposed to a topic's
+// partition that is consumed as one.
 func (q *Queue) declared() bool { return q.part.State().Settings().Lease != "" }
 
 // updateRetention tells the partition which records retention may remove.
@@ -274,7 +274,8 @@ func (q *shardQueues) Named(p *shard.Partition) {
 	}
 }
 
-// opened makes a lease set's settings visible, and on the leader its dispatcher.
+// opened publishes a lease set's settings and, on the leader, opens or reconfigures its
+// dispatcher.
 func (q *shardQueues) opened(x *Queue) {
 	x.settings.Store(x.set.Settings())
 	x.announcedSettings.Store(nil)
@@ -344,7 +345,7 @@ func (q *shardQueues) dispatcherOf(id record.PartitionID) *dispatcher {
 	return nil
 }
 
-// touch makes sure that a dispatcher works when the entry is settled.
+// touch schedules a dispatcher to run after the current entry is applied.
 func (q *shardQueues) touch(d *dispatcher) {
 	if d != nil && !d.touched {
 		d.touched = true
@@ -374,9 +375,9 @@ func (q *shardQueues) EntryApplied() error {
 	return q.schedule.Err()
 }
 
-// runTouched lets the touched dispatchers work.
+// runTouched runs the touched dispatchers.
 func (q *shardQueues) runTouched() {
-	for i := 0; i < len(q.touched); i++ { // one may be touched meanwhile
+	for i := 0; i < len(q.touched); i++ { // the list may grow meanwhile
 		d := q.touched[i]
 		d.touched = false
 		if d.closed {
@@ -436,7 +437,7 @@ func (q *shardQueues) LeaderChanged(self bool, leader record.NodeID, term record
 	}
 }
 
-// closeDispatchers ends everything that only a leader does.
+// closeDispatchers closes all dispatchers and discards the leader-only state.
 func (q *shardQueues) closeDispatchers(err error) {
 	for _, set := range q.state.All() {
 		if x := q.queues[set.ID()]; x != nil && x.dispatcher != nil {
@@ -445,7 +446,7 @@ func (q *shardQueues) closeDispatchers(err error) {
 			x.setGate()
 		}
 	}
-	q.paused, q.lazyWaiters = false, nil // their calls are repeated
+	q.paused, q.lazyWaiters = false, nil // their callers retry at the next leader
 	q.touched, q.dirty, q.proposed, q.inLog, q.buffered = nil, nil, nil, nil, nil
 	q.sessions = map[uint64]*shardSession{}
 	q.due = expiries{}
@@ -487,7 +488,7 @@ func (q *shardQueues) Durable() {
 	q.schedule.Durable()
 }
 
-// scheduleRecord holds a record for so many ms.
+// scheduleRecord delays a record by the given number of ms.
 func (q *shardQueues) scheduleRecord(e *replica.Entry, id record.PartitionID, o record.Offset, level uint8, delay int64) {
 	if fault.On(fault.FireEarly) {
 		delay /= 2

@@ -7,11 +7,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// The dead letters of share groups are routed and moved as those of queues are.
+// The dead letters of share groups are routed and moved in the same way as those of queues.
 
-// RouteLetter returns the dead letter for a record that has died in a
-// partition, addressed by the dead-letter exchange of the settings. It shares
-// the bytes of rec.
+// RouteLetter builds the dead letter for a partition's record and routes it through the
+// dead-letter exchange in s. The result shares the bytes of rec.
 func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record.Record, dead lease.Dead) (shard.Letter, error) {
 	queue := h.x.of(from)
 	router := h.x.NewRouter(queue.Tenant())
@@ -38,9 +37,9 @@ func (h Hooks) checkLetter(l *shard.Letter) (*checkedLetter, error) {
 	return checkLetter(&l.Record, targets)
 }
 
-// SendLetters appends up to shard.MaxLetters dead letters of one source to
-// their partitions. After an error they are to be sent again, before any later
-// ones: each arrives once. None is sent if CheckLetter fails for one.
+// SendLetters appends up to shard.MaxLetters dead letters of one source to their target
+// partitions. After an error the caller must resend them before any later ones; each then
+// arrives exactly once. None is sent if CheckLetter fails for one.
 func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, done func(error)) {
 	moves := map[record.ShardID]*move{}
 	for _, l := range letters {

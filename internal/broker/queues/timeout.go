@@ -39,7 +39,7 @@ type leaseSample struct {
 // samplesPerTimeout is the number of samples per timeout. A lease may overrun by one interval.
 const samplesPerTimeout = 8
 
-// watchConsumers sets the timer while there are leases and the queue limits their time.
+// watchConsumers arms the consumer timeout timer, if the queue has a timeout and leases.
 func (d *dispatcher) watchConsumers() {
 	timeout := d.queue.ConsumerTimeout()
 	if timeout == 0 || d.timeouts.armed || d.closed || d.Leased() == 0 {
