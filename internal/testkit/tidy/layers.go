@@ -48,7 +48,7 @@ var layers = []layer{
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
 	{folder: "internal/bridge", order: []string{"link", "*"}},
 	{folder: "internal/ops", order: []string{"*", "."}},
-	{folder: "internal/web", order: []string{"*", "."}},
+	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"*", "."}},
 	{folder: "internal/testkit", order: []string{"compat crashfs script testlog", "brokertest", "*"}},

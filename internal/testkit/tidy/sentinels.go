@@ -59,6 +59,8 @@ var answered = []struct {
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
 	}},
 	{"internal/web/api", []exception{
+		{"internal/broker", "ErrAbandoned", "503 is right, and the default"},
+		{"internal/broker/shard", "ErrUnavailable", "503 is right, and the default"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis' clients write to stretches"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
 		{"internal/broker/shard", "ErrIDOrder ErrNoMoreIDs", "only Redis' clients choose entry ids"},
