@@ -12,7 +12,8 @@ import (
 // protocolName is the name of this protocol in logs.
 const protocolName = "aws"
 
-// Authorizer returns nil if who may do a to r. It may be called from any goroutine.
+// Authorizer returns nil if the principal may perform action a on resource r. It is safe for
+// concurrent use.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
@@ -23,8 +24,9 @@ type question struct {
 	resource access.Resource
 }
 
-// Authorize returns nil if the caller may do a to r. Services ask through it, so that the
-// audit log can name what was denied or changed. It is for the request's own goroutine.
+// Authorize returns nil if the caller may perform action a on resource r. Services check
+// permissions through it, so that the audit log can name what was denied or changed. Only the
+// request's own goroutine may call it.
 func (c *Call) Authorize(by Authorizer, a access.Action, r access.Resource) error {
 	var err error
 	if !c.Find(func() bool { err = by.Authorize(c.Caller, a, r); return err == nil }) {
@@ -45,8 +47,8 @@ func (c *Call) AuthorizeListing(by Authorizer) error {
 	return ErrAccessDenied.Say("Access to the list is denied.")
 }
 
-// audit records an operation that has ended with err, if it was denied or changes definitions.
-// A listing that leaves out what the caller may not see is no refusal.
+// audit records an operation that ended with err, if it was denied or changes definitions.
+// Filtering a listing by the caller's permissions is not a denial.
 func (x *exchange) audit(err error) {
 	c, log := &x.call, x.s.opts.Audit
 	entry := func(q question, failure string) audit.Entry {
@@ -73,8 +75,8 @@ func (x *exchange) audit(err error) {
 	}
 }
 
-// failLogin audits a request whose signature is missing or wrong, and returns err when it may
-// be answered. An unknown key id is not named: it may be a secret in the wrong place.
+// failLogin audits a request whose signature is missing or wrong, and returns err after the
+// login delay. An unknown key id is not logged: it may be a misplaced secret.
 func (x *exchange) failLogin(err error) error {
 	e := audit.Entry{Protocol: protocolName, Who: listen.Caller(x.r), Operation: "signature", Error: AsError(err).Type}
 	if keys := x.s.opts.Keys; keys != nil {

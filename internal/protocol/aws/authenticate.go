@@ -13,7 +13,7 @@ import (
 // Key is an access key.
 type Key struct {
 	Secret []byte
-	// User is whose it is, Tenant the one that its account stands for.
+	// User owns the key. Tenant is the tenant of the key's account.
 	User, Tenant string
 }
 
@@ -21,13 +21,12 @@ type Key struct {
 type Keys interface {
 	// Key returns the key of an id; ok is false if there is none.
 	Key(id string) (k Key, ok bool)
-	// Any reports whether there is a key at all. Then every request must be signed
-	// with one.
+	// Any reports whether any access key exists. If so, every request must be signed with one.
 	Any() bool
 }
 
-// authenticate finds out who asks. Without any access keys nobody is asked to prove
-// it, and the access policy decides what those may do who come from elsewhere.
+// authenticate identifies the caller. If no access keys exist, signatures are not verified, and
+// the access policy decides what remote clients may do.
 func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature, error) {
 	sig, err := signatureOf(r)
 	if err != nil {
@@ -61,7 +60,8 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	return sig, nil
 }
 
-// explain adds to the refusal of a client without an access key why it is not trusted.
+// explain extends an access-denied error with the reason why a client without an access key is
+// not trusted.
 func (c *Call) explain(e *Error) *Error {
 	if c.Caller.Name != "" || c.Caller.Loopback || !e.Is(ErrAccessDenied) {
 		return e
@@ -70,15 +70,14 @@ func (c *Call) explain(e *Error) *Error {
 	return e.Say("%s. Without an access key ('polylog access-key create') only local clients are trusted, and %s.", strings.TrimSuffix(e.Message, "."), why)
 }
 
-// isAccount reports whether the id of an access key is the number of an account: who
-// needs no key chooses an account so.
+// isAccount reports whether an access key id is an account number, which is how a client that
+// needs no key selects an account.
 func isAccount(key string) bool {
 	return len(key) == len(DefaultAccount) && strings.Trim(key, "0123456789") == ""
 }
 
-// ofAnotherSite reports whether a page in a browser has sent the request that was not
-// loaded from here. Any page may send one to this machine; it only cannot read the
-// answer.
+// ofAnotherSite reports whether a browser sent the request cross-origin. Any web page can send
+// requests to this machine, even though it cannot read the responses.
 func ofAnotherSite(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "none", "same-origin":

@@ -34,7 +34,7 @@ func (m *buffers) get(a *budget.Account) *buffer {
 	return x
 }
 
-// put takes a buffer back.
+// put returns a buffer to the pool.
 func (m *buffers) put(x *buffer) {
 	m.empty(x)
 	m.small.Put(x)
@@ -130,9 +130,9 @@ func (w *Writer) Reserve(n int) bool {
 	return false
 }
 
-// ReserveRead reserves memory for reading from least to most bytes of a log and encoding
-// them, and returns how many. If not even least can be spared, it returns 0, or with wait
-// blocks until it can.
+// ReserveRead reserves memory for reading and encoding between least and most bytes of a log,
+// and returns the bytes granted. If least is not available, it returns 0, or blocks if wait is
+// set.
 func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 	out := w.out
 	if size := len(out.b) + readCopies*least; !out.reserved.Try(size) {
@@ -149,15 +149,16 @@ func (w *Writer) ReserveRead(least, most int, wait bool) (int, error) {
 	return out.reading, nil
 }
 
-// ReserveMessages reserves memory for an answer with from 1 to most messages of size bytes,
-// and returns how many. It waits for the first.
+// ReserveMessages reserves memory for a response with between 1 and most messages of size
+// bytes, and returns their number. It blocks until there is memory for one.
 func (c *Call) ReserveMessages(most, size int) (int, error) {
 	room, err := c.exchange.writer().ReserveRead(size, most*size, true)
 	return room / size, err
 }
 
-// HoldMessages accounts for an answer with messages of the given bytes, which are in memory
-// already. It does not block. Another goroutine may call it while the call's own waits.
+// HoldMessages accounts for a response with messages of the given size in bytes, which are
+// already in memory. It does not block. Another goroutine may call it while the call's
+// goroutine waits.
 func (c *Call) HoldMessages(bytes int) {
 	r := &c.exchange.out.reserved
 	r.Resize(max(r.Size(), readCopies*bytes))
@@ -174,7 +175,7 @@ func (x *exchange) send() error {
 	return err
 }
 
-// transferTimeout returns how long so many bytes may take on their way.
+// transferTimeout returns the time allowed for transferring n bytes.
 func transferTimeout(n int64) time.Duration {
 	return bodyTime + time.Duration(max(0, n)/bodyRate)*time.Second
 }

@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// The major types of CBOR (RFC 8949, section 3.1), in the bits where they stand.
+// The major types of CBOR (RFC 8949, section 3.1), shifted to their position in the initial
+// byte.
 const (
 	cborUnsigned = iota << 5
 	cborNegative
@@ -22,7 +23,7 @@ const (
 	cborIndefinite = 31 // in place of a length
 )
 
-// Whole first bytes.
+// Complete initial bytes.
 const (
 	cborEpoch   = cborTag | 1
 	cborFalse   = cborSimple | 20
@@ -40,7 +41,7 @@ type cborReader struct {
 	err *Error
 }
 
-// readCBOR fills the struct that v is. It writes into b.
+// readCBOR decodes b into the struct v. It modifies b.
 func (s *Shape) readCBOR(b []byte, v reflect.Value) error {
 	if len(b) == 0 { // no parameters
 		return nil
@@ -126,7 +127,7 @@ func (r *cborReader) each(major byte, most int, visit func(i int)) {
 	}
 }
 
-// str reads a string of bytes or of text. One in chunks is joined where it lies.
+// str reads a byte or text string. A chunked string is joined in place.
 func (r *cborReader) str(major byte) []byte {
 	if !r.take(major | cborIndefinite) {
 		return r.next(r.head(major))
@@ -158,8 +159,8 @@ func (r *cborReader) integer() int64 {
 	return int64(n) ^ sign
 }
 
-// timestamp reads milliseconds if the number is whole, as Amazon's clients send it against
-// the RFC, and else seconds.
+// timestamp reads an integer as milliseconds, as Amazon's clients send it contrary to the RFC,
+// and a float as seconds.
 func (r *cborReader) timestamp() int64 {
 	r.take(cborEpoch)
 	var seconds float64
@@ -222,7 +223,7 @@ func (r *cborReader) value(t *valueType, v reflect.Value, depth int) {
 	}
 }
 
-// skip reads over a value that no shape has.
+// skip skips the value of an unknown member.
 func (r *cborReader) skip(depth int) {
 	if depth > maxDepth {
 		r.fail("it is nested more than %d deep", maxDepth)

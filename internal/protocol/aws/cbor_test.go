@@ -57,7 +57,7 @@ func TestWriteCBOR(t *testing.T) {
 	}
 }
 
-// TestWriter: what is written piece by piece is what the shape would write.
+// Writer produces the same bytes as encoding by shape.
 func TestWriter(t *testing.T) {
 	type item struct {
 		value
@@ -89,7 +89,7 @@ func TestWriter(t *testing.T) {
 	}
 }
 
-// FuzzCBOR: whatever is read is written in a form that reads as the same.
+// Any accepted input survives a round trip through the encoder.
 func FuzzCBOR(f *testing.F) {
 	shape := ShapeOf[timed]()
 	f.Add(string(shape.appendCBOR(nil, reflect.ValueOf(timed{decodedEverything, new(Timestamp(5)), new(value)}))))

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// appendCBOR appends the struct that v is as a map. Maps and arrays have indefinite
-// length, as Amazon's do.
+// appendCBOR appends the struct v as a map. Maps and arrays have indefinite length, as Amazon's
+// do.
 func (s *Shape) appendCBOR(dst []byte, v reflect.Value) []byte {
 	dst = append(dst, cborMap|cborIndefinite)
 	for i := range s.fields {

@@ -5,16 +5,15 @@ import (
 	"time"
 )
 
-// Deadlines are those of sockets, so they go by the machine's own clock. Where a
-// connection has none, as in tests, nobody needs them.
+// Socket deadlines use the system clock. Errors are ignored: a connection that does not support
+// deadlines, as in tests, does not need them.
 
-// setReadDeadline lets the client have so long from now to send the request; 0 is for
-// ever.
+// setReadDeadline gives the client d from now to send the request; 0 means no deadline.
 func setReadDeadline(w http.ResponseWriter, d time.Duration) {
 	_ = http.NewResponseController(w).SetReadDeadline(after(d))
 }
 
-// setWriteDeadline lets the client have so long from now to take the answer.
+// setWriteDeadline gives the client d from now to read the response.
 func setWriteDeadline(w http.ResponseWriter, d time.Duration) {
 	_ = http.NewResponseController(w).SetWriteDeadline(after(d))
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Definitions keeps a node of a cluster from answering by outdated definitions.
-// *broker.Broker implements it and documents the methods.
+// Definitions keeps a cluster node from answering with stale definitions. *broker.Broker
+// implements it and documents the methods.
 type Definitions interface {
 	AdmitRequest(gone func() bool) error
 	AdmitChange(id record.ShardID, gone func() bool) error
@@ -42,10 +42,9 @@ func (c *Call) AdmitChange(id record.ShardID) error {
 	return nil
 }
 
-// Find reports whether find finds a queue, stream, access key or permission, if need be
-// after the node has caught up with its cluster. If that fails, the client is told that the
-// service is unavailable, whichever error the operation returns. It is for the request's own
-// goroutine.
+// Find looks up a queue, stream, access key or permission with find, and retries after the node
+// has caught up with its cluster. If catching up fails, the client receives ServiceUnavailable,
+// whichever error the operation returns. Only the request's own goroutine may call it.
 func (c *Call) Find(find func() bool) bool {
 	if c.definitions == nil {
 		return find()

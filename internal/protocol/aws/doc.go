@@ -1,19 +1,19 @@
-// Package aws is what Amazon's services have in common on the wire: requests over
-// HTTP in one of several encodings, signed with Signature Version 4. The packages of
-// the services (sqs, kinesis, dynamodb) give it a table of operations; it finds out what a
-// request asks for and who asks, decodes it, and encodes the answer or the error.
+// Package aws implements the wire protocol that Amazon's services share: HTTP requests in one
+// of several encodings, signed with Signature Version 4. Each service package (sqs, kinesis,
+// dynamodb) provides a table of operations. This package identifies the operation and the
+// caller, decodes the request, and encodes the response or the error.
 //
-// # The way of a request
+// # The path of a request
 //
-// The path does not matter. The header X-Amz-Target names the operation of a request
-// in JSON (json.go) or CBOR (cbor.go); any other is in the older Query encoding, answered with XML
-// (query.go, xml.go), and has a parameter Action. All encodings are driven by the
-// same description of a structure, which is its Go type (shape.go). Signatures are
-// verified by signature.go, and authenticate.go decides whose the request is.
+// The URL path is not used for routing. The header X-Amz-Target names the operation of a JSON
+// (json.go) or CBOR (cbor.go) request. Any other request uses the older Query encoding, names
+// its operation in the parameter Action, and is answered in XML (query.go, xml.go). All
+// encodings are driven by the structure's Go type (shape.go). signature.go verifies signatures,
+// and authenticate.go identifies the caller.
 //
-// An operation with a long answer writes it piece by piece (writer.go), or as a stream of
-// events (eventstream.go).
+// An operation with a large response writes it incrementally (writer.go), or as an event stream
+// (eventstream.go).
 //
-// A request is served on its own goroutine, as net/http has it: an operation may
-// block, as long as it ends when the context of its Call does.
+// As usual with net/http, each request has its own goroutine. An operation may block, but must
+// return when the context of its Call is done.
 package aws

@@ -6,22 +6,22 @@ import (
 	"net/http"
 )
 
-// Error is an answer that says why a request was refused. A service keeps its errors in
-// one table and adds what is to be said with Say.
+// Error is an error response. A service declares its errors in one table and adds a message
+// with Say.
 type Error struct {
 	// Type is the name of the error in JSON.
 	Type string
-	// Code is the one in Query, Type if it is empty.
+	// Code is the error code in the Query protocol; default Type.
 	Code string
-	// Status is that of HTTP, 400 if it is 0.
+	// Status is the HTTP status; default 400.
 	Status int
-	// Receiver says that the request is not at fault: clients then try again.
+	// Receiver marks a server-side fault, which clients retry.
 	Receiver bool
 	Message  string
-	// InQuery, if there is one, stands in place of the message in Query.
+	// InQuery, if not empty, replaces Message in the Query protocol.
 	InQuery string
-	// Item, if not nil, is a member of that name in JSON, encoded: DynamoDB tells with it
-	// what a condition has failed on.
+	// Item, if not nil, is the encoded JSON member "Item", in which DynamoDB returns the item
+	// that failed a condition.
 	Item []byte
 }
 
@@ -34,7 +34,7 @@ func (e *Error) Say(format string, args ...any) *Error {
 	return &x
 }
 
-// Is reports whether target is an error of the same type, whatever it says.
+// Is reports whether target is an error of the same type, ignoring the message.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Type == e.Type
@@ -88,8 +88,8 @@ var (
 	ErrRequestTooOld = &Error{Type: "InvalidSignatureException", Code: "RequestExpired", Status: http.StatusForbidden}
 )
 
-// AsError returns what is told of an error to the client. What is no *Error is the
-// server's own trouble, and is told without its details.
+// AsError converts err to the error that the client receives. Anything but an *Error becomes
+// ErrInternal, without details.
 func AsError(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e

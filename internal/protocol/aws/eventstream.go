@@ -6,12 +6,12 @@ import (
 	"net/http"
 )
 
-// An event stream is an answer that goes on: a sequence of messages, each
+// An event stream is a streaming response: a sequence of messages, each
 //
 //	total length (4) | length of the headers (4) | CRC-32 of both (4) | headers | payload | CRC-32 of all (4)
 //
-// A header is the length of its name (1), the name, a type (1), the length of its value
-// (2) and the value. Numbers are big endian.
+// A header is the length of its name (1), the name, a type (1), the length of its value (2) and
+// the value. Numbers are big endian.
 const (
 	preludeLen   = 12
 	stringHeader = 7

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// exchange is a request with what answers it.
+// exchange is the state of one HTTP request and its response.
 type exchange struct {
 	s       *Server
 	w       http.ResponseWriter
@@ -28,7 +28,7 @@ type exchange struct {
 	parameters []parameter // of a request in Query
 	version    string      // of JSON: "1.0" or "1.1"
 	cbor       bool        // it is in CBOR instead
-	queryJSON  bool        // it is in Query, and asks for an answer in JSON
+	queryJSON  bool        // Query request that asks for a JSON response
 	streaming  bool        // the answer is an event stream, and has begun
 }
 
@@ -75,11 +75,11 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 		x.version = "1.1"
 	}
 	setReadDeadline(x.w, transferTimeout(x.r.ContentLength))
-	setWriteDeadline(x.w, transferTimeout(x.r.ContentLength)) // for "100 Continue"; that of the last answer has passed
+	setWriteDeadline(x.w, transferTimeout(x.r.ContentLength)) // for "100 Continue"; the previous deadline has passed
 	if err := x.readBody(); err != nil {
 		return result, err
 	}
-	setReadDeadline(x.w, 0) // or a long poll would end with it
+	setReadDeadline(x.w, 0) // the deadline would cut off a long poll
 	if err := x.admit(); err != nil {
 		return result, err
 	}
@@ -104,7 +104,7 @@ func (x *exchange) serve() (result reflect.Value, err error) {
 	return x.operation.run(&x.call, x.read)
 }
 
-// read decodes the request into the struct that v is.
+// read decodes the request into the struct v.
 func (x *exchange) read(shape *Shape, v reflect.Value) error {
 	switch {
 	case x.call.Query:
@@ -132,8 +132,8 @@ func (x *exchange) byTarget(target string) error {
 	return nil
 }
 
-// byAction finds the operation that the parameter Action names: of the service that the
-// request was signed for, or of the first one that has it.
+// byAction finds the operation named by the parameter Action, in the service that the request
+// was signed for, or else in the first service that has it.
 func (x *exchange) byAction(sig *signature) error {
 	all, err := parseForm(nil, []byte(x.r.URL.RawQuery))
 	if err == nil && hasFormBody(x.r) {
@@ -181,7 +181,7 @@ func (x *exchange) answer(v reflect.Value) {
 			x.out.b = op.appendQueryJSONAnswer(b, v, x.call.RequestID)
 		case x.streaming:
 			return
-		case op.direct != nil: // it is written
+		case op.direct != nil: // the operation wrote the response
 		case x.cbor:
 			x.out.b = op.Output.appendCBOR(b, v)
 		default:
@@ -212,7 +212,7 @@ func (x *exchange) refuse(err error) {
 		x.writer().sendException(e)
 		return
 	}
-	if x.service == nil || x.service.XMLNamespace != "" { // clients prefer it to the type
+	if x.service == nil || x.service.XMLNamespace != "" { // clients prefer this header to __type
 		x.w.Header().Set("X-Amzn-Query-Error", e.QueryCode()+";"+e.Fault())
 	}
 	if x.queryJSON {
@@ -253,12 +253,12 @@ func (x *exchange) write(status int) {
 	h.Set("Content-Length", strconv.Itoa(len(x.out.b)))
 	h.Set("Content-Type", x.contentType())
 	x.w.WriteHeader(status)
-	_ = x.send() // whoever is gone cannot be told
+	_ = x.send() // an error means that the client is gone
 }
 
 const contentCBOR = "application/x-amz-cbor-1.1"
 
-// contentType returns that of the answer.
+// contentType returns the response's content type.
 func (x *exchange) contentType() string {
 	switch {
 	case x.queryJSON:

@@ -9,15 +9,15 @@ import (
 	"unicode/utf8"
 )
 
-// jsonReader reads a request in JSON. It unescapes strings where they lie, so that
-// Text aliases the request.
+// jsonReader reads a JSON request. It unescapes strings in place, so that Text aliases the
+// request.
 type jsonReader struct {
 	b   []byte
 	at  int
 	err *Error
 }
 
-// readJSON fills the struct that v is. It writes into b.
+// readJSON decodes b into the struct v. It modifies b.
 func (s *Shape) readJSON(b []byte, v reflect.Value) error {
 	r := &jsonReader{b: b}
 	if r.space(); r.at == len(b) { // no parameters
@@ -147,8 +147,7 @@ func (r *jsonReader) value(t *valueType, v reflect.Value, depth int) {
 	}
 }
 
-// dictionary reads an object into a list of entries. Of two with the same key the
-// later one counts.
+// dictionary reads an object into a list of entries. For duplicate keys the last value wins.
 func (r *jsonReader) dictionary(entry *Shape, v reflect.Value, depth int) {
 	r.each('{', '}', func(i int) {
 		if i == maxEntries {
@@ -175,7 +174,8 @@ func entryOf(v reflect.Value, key string) reflect.Value {
 	return e
 }
 
-// addItem makes item i the last one of a list that has at least i, and returns it, empty.
+// addItem sets the list's length to i+1 and returns the zeroed item i. The list must have at
+// least i items.
 func addItem(list reflect.Value, i int) reflect.Value {
 	list.Grow(1)
 	list.SetLen(i + 1)
@@ -184,7 +184,7 @@ func addItem(list reflect.Value, i int) reflect.Value {
 	return item
 }
 
-// text reads a string and returns it unescaped, not nil, in the place where it lies.
+// text reads a string and unescapes it in place. The result is not nil.
 func (r *jsonReader) text() []byte {
 	if !r.expectKind('"', "String") {
 		return nil
@@ -238,8 +238,8 @@ func (r *jsonReader) escaped(start int) []byte {
 	return nil
 }
 
-// escape appends what the escape behind a backslash stands for to dst, whose room is
-// that of the escape, and returns how many bytes that are.
+// escape decodes the escape sequence after a backslash into dst, which overlays the sequence,
+// and returns the number of bytes written.
 func (r *jsonReader) escape(dst []byte) int {
 	if r.at == len(r.b) {
 		return 0
@@ -280,8 +280,7 @@ func (r *jsonReader) hex() rune {
 	return rune(n)
 }
 
-// unescaped takes a string if it has no escapes, without a look at each byte: the caller
-// has to check them.
+// unescaped consumes a string if it has no escapes. The caller must validate its bytes.
 func (r *jsonReader) unescaped() (b []byte, ok bool) {
 	if r.peek() != '"' {
 		return nil, false
@@ -300,7 +299,7 @@ func (r *jsonReader) blob() []byte {
 	if !ok {
 		b = r.text()
 	}
-	n, err := base64.StdEncoding.Decode(b, b) // it is shorter
+	n, err := base64.StdEncoding.Decode(b, b) // in place: the output is shorter
 	if err != nil {
 		r.fail("a blob is not in base64")
 		return nil
@@ -337,7 +336,7 @@ func (r *jsonReader) boolean() bool {
 	return false
 }
 
-// word takes letters, digits and what else numbers have.
+// word consumes a literal or a number.
 func (r *jsonReader) word() string {
 	start := r.at
 	for r.at < len(r.b) {
@@ -359,7 +358,7 @@ func (r *jsonReader) expectKind(c byte, name string) bool {
 	return false
 }
 
-// mismatch says that the next value is none of the kind that is wanted.
+// mismatch fails because the next value is not of the wanted type.
 func (r *jsonReader) mismatch(wanted string) {
 	found := "a value that is none"
 	switch c := r.peek(); {
@@ -379,7 +378,7 @@ func (r *jsonReader) mismatch(wanted string) {
 	r.fail("%s can not be converted to %s", found, wanted)
 }
 
-// skip reads over a value that nobody knows.
+// skip skips the value of an unknown member.
 func (r *jsonReader) skip(depth int) {
 	if depth > maxDepth {
 		r.fail("it is nested more than %d deep", maxDepth)

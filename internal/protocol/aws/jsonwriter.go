@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// appendJSON appends the struct that v is as an object.
+// appendJSON appends the struct v as an object.
 func (s *Shape) appendJSON(dst []byte, v reflect.Value) []byte {
 	dst = append(dst, '{')
 	first := true
@@ -83,7 +83,7 @@ func (t *valueType) appendJSON(dst []byte, v reflect.Value) []byte {
 	return dst
 }
 
-// appendQuoted appends a string. What is not UTF-8 in it becomes U+FFFD.
+// appendQuoted appends a JSON string. Invalid UTF-8 becomes U+FFFD.
 func appendQuoted[T string | []byte](dst []byte, s T) []byte {
 	dst = append(dst, '"')
 	done := 0

@@ -16,8 +16,8 @@ const (
 	// readCopies is the multiple of their size that records reserve on their way into an
 	// answer: they are read, and then encoded in base64.
 	readCopies = 3
-	// keptBuffer is the largest buffer, in bytes, that is kept for any next request. Larger
-	// ones are kept for requests and answers that reserve as much.
+	// keptBuffer is the largest pooled buffer, in bytes, that any request may reuse. A larger
+	// one is reused only by a request or response that can reserve its size.
 	keptBuffer = 32 << 10
 
 	// maxDepth bounds the nesting of a request, maxItems the items of a list and
@@ -32,8 +32,8 @@ const (
 
 	// maxSigned bounds the headers that a signature covers.
 	maxSigned = 64
-	// skew is how far the date of a signature may lie from this machine's, and
-	// maxExpires how long a presigned URL may be good.
+	// skew is how far a signature's date may differ from this machine's clock, and maxExpires
+	// how long a presigned URL may be valid.
 	skew       = 15 * time.Minute
 	maxExpires = 7 * 24 * time.Hour
 
@@ -46,6 +46,6 @@ const (
 	idleTime   = 5 * time.Minute
 	// headerBytes bounds the headers of a request.
 	headerBytes = 32 << 10
-	// streams is how many requests a connection of HTTP/2 may have under way.
+	// streams is the most concurrent requests on one HTTP/2 connection.
 	streams = 250
 )

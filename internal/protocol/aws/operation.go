@@ -9,23 +9,23 @@ import (
 
 // Service is one of Amazon's services.
 type Service struct {
-	// Name is that in signatures and ARNs: sqs.
+	// Name is the service's name in signatures and ARNs: sqs.
 	Name string
-	// Target stands before the operation in X-Amz-Target: AmazonSQS.
+	// Target is the operation prefix in X-Amz-Target: AmazonSQS.
 	Target string
-	// Namespace stands before the types of errors in JSON 1.0: com.amazonaws.sqs.
+	// Namespace is the prefix of error types in JSON 1.0: com.amazonaws.sqs.
 	Namespace string
-	// XMLNamespace is that of answers in XML; "" if the service does not speak Query.
+	// XMLNamespace is the namespace of XML responses; "" if the service does not support Query.
 	XMLNamespace string
-	// Subset is a sentence for clients that says which part of the service there is, "" if
-	// it is whole.
+	// Subset is a sentence that tells clients which part of the service is implemented; "" if
+	// all of it is.
 	Subset string
-	// CBOR says that it speaks that beside JSON.
+	// CBOR is set if the service supports CBOR as well as JSON.
 	CBOR       bool
 	Operations []Operation
 }
 
-// Operation is one of a service. On, Direct or OnJSON makes it.
+// Operation is an operation of a service, created by On, Direct or OnJSON.
 type Operation struct {
 	Name string
 	// Input and Output describe the request and the answer; nil with OnJSON.
@@ -35,10 +35,9 @@ type Operation struct {
 	direct func(*exchange) error
 }
 
-// On returns the operation of a name that do carries out. It may be called from any
-// number of goroutines. What it is given is its own until it returns; what it returns
-// is encoded before the next request is. An error that is no *Error is the server's
-// own trouble.
+// On returns the named operation with the handler do, which may be called concurrently. The
+// handler owns its input until it returns, and its output is encoded before the next request's.
+// Any error but an *Error is reported as an internal failure.
 func On[In, Out any](name string, do func(*Call, *In) (*Out, error)) Operation {
 	op := Operation{Name: name, Input: ShapeOf[In](), Output: ShapeOf[Out]()}
 	op.run = func(c *Call, read func(*Shape, reflect.Value) error) (reflect.Value, error) {
@@ -57,10 +56,10 @@ func On[In, Out any](name string, do func(*Call, *In) (*Out, error)) Operation {
 
 // Call is a request that is being carried out.
 type Call struct {
-	// Context is done when nobody waits for the answer any more, or the server stops:
-	// an operation that waits for something to happen then answers.
+	// Context is done when the client has gone or the server stops. An operation that is
+	// waiting must then respond.
 	Context context.Context //nolint:containedctx // it lives as long as the request
-	// Caller is who asks, in the tenant of the account.
+	// Caller is the requesting principal, in the account's tenant.
 	Caller access.Principal
 	// Account is the number of the caller's account, and Key the id of the access key
 	// that was used, "" for none.
@@ -74,7 +73,7 @@ type Call struct {
 	RequestID string
 	// TraceID is the header X-Amzn-Trace-Id, "" if there is none.
 	TraceID string
-	// Query says that the request is in Query, whose clients know other errors.
+	// Query is set for a request in the Query protocol, whose clients expect different errors.
 	Query bool
 
 	// The latest permission that was denied, and the latest granted one that changes
@@ -93,7 +92,7 @@ const DefaultAccount = "000000000000"
 // defaultRegion is that of requests without a signature.
 const defaultRegion = "us-east-1"
 
-// TenantOf returns the tenant of an account. An account is a tenant of its name.
+// TenantOf returns an account's tenant, which has the same name except for the default account.
 func TenantOf(account string) string {
 	if account == DefaultAccount {
 		return ""

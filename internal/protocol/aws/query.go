@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// parameter is one of a request in Query. Its value aliases the request.
+// parameter is a parameter of a Query request. Its value aliases the request.
 type parameter struct {
 	name  string
 	value []byte
@@ -74,8 +74,7 @@ func valueIn(all []parameter, name string) string {
 	return ""
 }
 
-// readQuery fills the struct that v is. What it does not know is left out, as the
-// services do.
+// readQuery fills the struct v. Unknown parameters are ignored, as in AWS.
 func (s *Shape) readQuery(all []parameter, v reflect.Value) error {
 	for i := range all {
 		if err := s.set(v, all[i].name, all[i].value); err != nil {
@@ -111,7 +110,7 @@ func (t *valueType) set(v reflect.Value, path string, value []byte) error {
 	default:
 	}
 	if path != "" {
-		return nil // a member of something that has none
+		return nil // a scalar has no members
 	}
 	if t.optional {
 		v.Set(reflect.New(v.Type().Elem()))
@@ -142,13 +141,13 @@ func itemOf(v reflect.Value, path string) (item reflect.Value, rest string, err 
 	return v.Index(n - 1), rest, nil
 }
 
-// parse reads a value that has no parts.
+// parse reads a scalar value.
 func (t *valueType) parse(v reflect.Value, value []byte) error {
 	switch t.kind {
 	case aText:
 		v.SetBytes(value)
 	case aBlob:
-		n, err := base64.StdEncoding.Decode(value, value) // it is shorter
+		n, err := base64.StdEncoding.Decode(value, value) // in place: the output is shorter
 		if err != nil {
 			return ErrSerialization.Say("A blob is not in base64.")
 		}

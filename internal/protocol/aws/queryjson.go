@@ -49,7 +49,7 @@ func (e *Error) appendQueryJSON(dst []byte, requestID string) []byte {
 	return append(appendQuoted(append(dst, `},"RequestId":`...), requestID), '}')
 }
 
-// appendQueryJSON appends the struct that v is as an object.
+// appendQueryJSON appends the struct v as an object.
 func (s *Shape) appendQueryJSON(dst []byte, v reflect.Value) []byte {
 	dst = append(dst, '{')
 	for i := range s.fields {

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
-// Options says what a server offers.
+// Options configures a server.
 type Options struct {
 	Services []Service
 	// Budget bounds the memory of requests and answers; default: one of this server's own.
@@ -24,7 +24,7 @@ type Options struct {
 	LocalHosts []string
 	// Definitions, if not nil, brings the node up to date with its cluster.
 	Definitions Definitions
-	// Clock is the time that signatures are judged by.
+	// Clock is used to check the dates of signatures.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
 	Audit *audit.Log
@@ -40,11 +40,11 @@ type Server struct {
 	services []*Service
 	buffers  buffers
 	http     *http.Server
-	halt     context.CancelFunc // has operations that wait answer
+	halt     context.CancelFunc // makes waiting operations respond
 }
 
-// New returns a server that does not listen yet. Beside the services given it offers
-// what every client may ask: who it is (STS GetCallerIdentity).
+// New returns a server that does not listen yet. Besides the given services it offers STS
+// GetCallerIdentity.
 func New(opts Options) *Server {
 	if opts.Logger == nil {
 		opts.Logger = slog.Default()
@@ -87,8 +87,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return err
 }
 
-// Shutdown has operations that wait answer, lets the requests under way end until ctx is
-// done, and closes the connections. The listeners are the caller's to close, before.
+// Shutdown makes waiting operations respond, lets requests in flight finish until ctx is done,
+// and closes the connections. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {
 	s.halt()
 	if s.http.Shutdown(ctx) != nil {

@@ -140,7 +140,7 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestHTTP2 speaks it without TLS, with prior knowledge as the SDKs do.
+// TestHTTP2 uses HTTP/2 without TLS, with prior knowledge as the SDKs do.
 func TestHTTP2(t *testing.T) {
 	_, address := serve(t, Options{}, nil)
 	transport := &http.Transport{Protocols: new(http.Protocols)}
@@ -181,7 +181,7 @@ func TestLargeRequests(t *testing.T) {
 	}
 }
 
-// TestPromisedBytes: a request is given memory as it comes.
+// A request reserves memory as its body arrives, not for its announced length.
 func TestPromisedBytes(t *testing.T) {
 	s, address := serve(t, Options{}, nil)
 	var d net.Dialer
@@ -229,7 +229,7 @@ func TestShutdownEndsWaiting(t *testing.T) {
 	}
 }
 
-// stopped is a clock that shows when the requests of signature_test.go were signed.
+// stopped is a clock fixed at the time when the requests of signature_test.go were signed.
 type stopped struct{ clock.Clock }
 
 func (stopped) Now() time.Time { return signedAt }

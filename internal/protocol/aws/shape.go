@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Text is a string of the wire that is held as bytes, to spare a copy. In a request
-// it is good until the operation returns; in an answer it must not change any more.
-// nil is none, which is not the same as empty.
+// Text is a protocol string held as bytes, to avoid a copy. In a request it is valid until the
+// operation returns; in a response it must not be modified. nil means absent, which differs
+// from empty.
 type Text []byte
 
 // Shape describes a structure of a request or an answer, for every encoding. It is
@@ -65,8 +65,8 @@ type valueType struct {
 	item     *valueType // of a list
 }
 
-// ShapeOf describes the struct T. It panics if that is none or has a field of a type
-// that no encoding knows: the types are part of the program.
+// ShapeOf describes the struct T. It panics if T is not a struct or has a field of an
+// unsupported type, which is a programming error.
 func ShapeOf[T any]() *Shape { return shapeOf(reflect.TypeFor[T]()) }
 
 func shapeOf(t reflect.Type) *Shape {

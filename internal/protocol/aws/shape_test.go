@@ -46,7 +46,7 @@ type everything struct {
 	Entries []entry  `aws:"Entries,BatchEntry,always"`
 }
 
-// decoded is the same request in both encodings.
+// decodedEverything is the decoded form of the test request in both encodings.
 var decodedEverything = everything{
 	embedded: embedded{"http://x/1/q"}, Text: Text("a\"b\\ü😀\n+&="), Number: -7, Maybe: new(int64), Flag: true,
 	Names: []string{"All", "x y"}, Map: []pair{{"A", "1"}, {"B", ""}},
@@ -184,14 +184,14 @@ func FuzzJSON(f *testing.F) {
 		if err := shape.readJSON(out, reflect.ValueOf(&again).Elem()); err != nil || string(again.Text) != string(got.Text) || again.URL != got.URL {
 			t.Errorf("%q becomes %q, %v", got.Text, again.Text, err)
 		}
-		// Names are compared without regard to case there, and the last one counts.
+		// encoding/json matches names case-insensitively, and the last one wins.
 		if known && strings.Count(strings.ToLower(string(b)), `body"`) == 1 && !strings.Contains(string(b), `\u`) && got.Text != nil && string(got.Text) != theirs.Body {
 			t.Errorf("the body is %q, and %q for encoding/json", got.Text, theirs.Body)
 		}
 	})
 }
 
-// FuzzQuery: whatever a form holds is read or refused.
+// Any form is either parsed or refused.
 func FuzzQuery(f *testing.F) {
 	f.Add([]byte("Action=X&Body=a%20b+c&Attribute.1.Name=A&BatchEntry.3.MessageAttribute.2.Value.BinaryValue=AP8%3D"))
 	f.Add([]byte("AttributeName.999=1&AttributeName=2&..=3&BatchEntry..=1"))

@@ -21,8 +21,8 @@ const (
 	shortDate  = "20060102"
 )
 
-// signature is what a request says of its signature (Signature Version 4), in the
-// header Authorization or, presigned, in its URL.
+// signature is a request's Signature Version 4 data, from the Authorization header or from a
+// presigned URL.
 type signature struct {
 	key                   string // the id of the access key
 	date, region, service string // the scope
@@ -91,8 +91,7 @@ func (s *signature) parse(credential, headers string) error {
 	return nil
 }
 
-// verify holds a signature against the request, whose body is given as a hash, and the
-// secret of its key.
+// verify checks the signature against the request, the hash of its body, and the key's secret.
 func (s *signature) verify(r *http.Request, body [sha256.Size]byte, secret []byte, now time.Time) error {
 	at, err := time.Parse(longDate, s.at)
 	if err != nil {
@@ -184,7 +183,7 @@ func (s *signature) canonical(r *http.Request, body [sha256.Size]byte) []byte {
 // and repeated slashes.
 func normalPath(r *http.Request) string {
 	sent, _, _ := strings.Cut(r.RequestURI, "?")
-	if r.URL.Scheme != "" || sent == "" { // asked for as a proxy is
+	if r.URL.Scheme != "" || sent == "" { // a proxy-style absolute URL
 		sent = r.URL.EscapedPath()
 	}
 	clean := path.Clean("/" + sent)
@@ -212,8 +211,8 @@ func appendPath(dst []byte, normal string) []byte {
 	return dst
 }
 
-// appendCanonicalQuery appends the parameters of a URL in their order, but for the
-// signature itself.
+// appendCanonicalQuery appends a URL's parameters in sorted order, except for the signature
+// itself.
 func appendCanonicalQuery(dst []byte, raw string) []byte {
 	var all [][]byte
 	for one := range strings.SplitSeq(raw, "&") {

@@ -49,7 +49,7 @@ Host: localhost:4566
 `,
 }
 
-// verified holds the signature of a request against a secret.
+// verified checks a request's signature against a secret.
 func verified(t *testing.T, raw, secret string, now time.Time) error {
 	t.Helper()
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(raw)))

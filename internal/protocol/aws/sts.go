@@ -8,7 +8,7 @@ type callerIdentityOutput struct {
 	Account string `aws:"Account"`
 }
 
-// tokenService is as much of the Security Token Service as tools ask before they begin.
+// tokenService implements the part of the Security Token Service that tools call at startup.
 func tokenService() *Service {
 	return &Service{
 		Name: "sts", Namespace: "com.amazonaws.sts", XMLNamespace: "https://sts.amazonaws.com/doc/2011-06-15/",

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// Timestamp is a time in milliseconds since the Unix epoch. JSON has it as seconds with a
-// fraction, CBOR as it is; no service here has one in Query.
+// Timestamp is a time in milliseconds since the Unix epoch. JSON encodes it as fractional
+// seconds, CBOR as milliseconds. No Query service here uses timestamps.
 type Timestamp int64
 
 // millisOf converts seconds; ok is false if they are out of range or not a number.

@@ -8,9 +8,9 @@ import (
 	"reflect"
 )
 
-// Direct is On for an operation that writes its answer itself: one with so many records
-// that a structure for each would cost too much, or a stream of events. Out only describes
-// the answer. If do returns an error, what it has written and not sent is dropped.
+// Direct is like On, for an operation that writes its own response: an event stream, or too
+// many records to build a struct for each. Out only describes the response. If do returns an
+// error, its unsent output is dropped.
 func Direct[In, Out any](name string, do func(*Call, *In, *Writer) error) Operation {
 	op := Operation{Name: name, Input: ShapeOf[In](), Output: ShapeOf[Out]()}
 	op.direct = func(x *exchange) error {
@@ -23,9 +23,8 @@ func Direct[In, Out any](name string, do func(*Call, *In, *Writer) error) Operat
 	return op
 }
 
-// OnJSON is On for a service that speaks JSON alone and whose values nest to any depth,
-// which no Shape describes: In and Out are types for package encoding/json. A member that
-// In does not have is refused.
+// OnJSON is like On, for a JSON-only service whose values nest to any depth, which a Shape
+// cannot describe. In and Out are types for package encoding/json. Unknown members are refused.
 func OnJSON[In, Out any](name string, do func(*Call, *In) (*Out, error)) Operation {
 	return Operation{Name: name, direct: func(x *exchange) error {
 		if len(x.in.b) > maxDocument {
@@ -56,13 +55,13 @@ type Writer struct {
 	x    *exchange
 	out  *buffer
 	cbor bool
-	// follows says that a value stands before the next one in its object or list.
+	// follows is set if the current object or list already has a value.
 	follows bool
 }
 
 func (x *exchange) writer() *Writer { return &Writer{x: x, out: x.out, cbor: x.cbor} }
 
-// member returns the answer so far with the name of a member behind it.
+// member returns the response so far, with a member's name appended.
 func (w *Writer) member(name string) []byte {
 	b := w.out.b
 	if w.cbor {
@@ -94,8 +93,8 @@ func (w *Writer) Begin() {
 // End ends a structure.
 func (w *Writer) End() { w.mark(w.out.b, '}', cborBreak) }
 
-// EndWith ends a structure that has members already with those of the struct that rest
-// points to, of shape s. At least one of them must be present.
+// EndWith appends the members of *rest, of shape s, to a non-empty structure and ends it. At
+// least one member of rest must be present.
 func (w *Writer) EndWith(s *Shape, rest any) {
 	v, at := reflect.ValueOf(rest).Elem(), len(w.out.b)
 	if w.follows = true; w.cbor {

@@ -8,8 +8,8 @@ import (
 
 const xmlHeader = `<?xml version="1.0"?>`
 
-// appendXML appends the members of the struct that v is, each as an element. Lists and
-// maps repeat theirs.
+// appendXML appends each member of the struct v as an element. Lists and maps repeat the
+// element.
 func (s *Shape) appendXML(dst []byte, v reflect.Value) []byte {
 	for i := range s.fields {
 		f := &s.fields[i]
@@ -76,7 +76,7 @@ func appendEscaped[T string | []byte](dst []byte, s T) []byte {
 			escape = "&gt;"
 		case '"':
 			escape = "&quot;"
-		case '\r': // a reader would make a line feed of it
+		case '\r': // XML parsers would turn it into a line feed
 			escape = "&#13;"
 		default:
 			continue
