@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// condition reports whether a row, nil if there is none, fulfils it.
+// condition reports whether a row satisfies a condition. A missing row is nil.
 type condition func(row) bool
 
 // conditionOf compiles a condition, a filter or the condition on a key. An empty one holds
@@ -74,7 +74,7 @@ func beginsWith(v, prefix *value) bool {
 	return kind == prefix.kind() && (kind == "S" && strings.HasPrefix(*v.S, *prefix.S) || kind == "B" && bytes.HasPrefix(v.B, prefix.B))
 }
 
-// comparators are the comparisons by their signs.
+// comparators maps comparison operators to their functions.
 var comparators = map[string]func(a, b *value) bool{
 	"=": equal, "<>": func(a, b *value) bool { return !equal(a, b) },
 	"<": ordered(-1), "<=": ordered(-1, 0), ">": ordered(1), ">=": ordered(0, 1),

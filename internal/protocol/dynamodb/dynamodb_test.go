@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
-// client asks a service that has the table "leases", and is its authorizer.
+// client calls a service that has the table "leases", and also acts as its authorizer.
 type client struct {
 	t      *testing.T
 	server *aws.Server
@@ -60,7 +60,7 @@ func (c *client) want(operation, members, part string) {
 	}
 }
 
-// TestLeases does what KCL does: each line stands on those before.
+// TestLeases replays KCL's calls. Each step depends on the previous ones.
 func TestLeases(t *testing.T) {
 	c := newClient(t)
 	const byOwner = `,"IndexName":"owners","KeyConditionExpression":"o = :o","ExpressionAttributeValues":{":o":{"S":"w"}}`
@@ -100,7 +100,7 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-// Of workers that race for a lease one gets it, and no addition is lost.
+// Exactly one of the workers that race for a lease gets it, and no increment is lost.
 func TestRaces(t *testing.T) {
 	c := newClient(t)
 	var won atomic.Int64
@@ -165,7 +165,7 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// FuzzExpression: what is compiled can be evaluated, and an update leaves a valid row.
+// Any expression that compiles can be evaluated, and an update leaves a valid row.
 func FuzzExpression(f *testing.F) {
 	f.Add("NOT (#n >= :9 OR begins_with(s, :ab)) AND attribute_exists(x)", "1e3")
 	f.Add("SET n = if_not_exists(x, :9) + n REMOVE s ADD y :9", "-.5")

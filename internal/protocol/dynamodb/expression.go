@@ -12,8 +12,8 @@ type placeholders struct {
 	ExpressionAttributeValues row
 }
 
-// parser reads one expression. The first error sticks and ends the input, so a rule reads
-// straight through; what it returns then is never called.
+// parser reads one expression. The first error is kept and ends the input, so grammar rules
+// need no error checks; after an error their results are never called.
 type parser struct {
 	*placeholders
 	tokens []string

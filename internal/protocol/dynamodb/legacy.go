@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Conditions in the form from before expressions, in which KCL 1 and 2 state theirs:
-// Expected, ScanFilter, QueryFilter and KeyConditions.
+// The legacy condition parameters, which KCL 1 and 2 use instead of expressions: Expected,
+// ScanFilter, QueryFilter and KeyConditions.
 
 // operator is a ComparisonOperator.
 type operator struct {

@@ -30,7 +30,7 @@ const (
 	maxRecoveryDays = 35
 )
 
-// Our own.
+// Polylog's own limits.
 const (
 	// maxAttempts is how often a write is tried while others change the same item.
 	maxAttempts = 100

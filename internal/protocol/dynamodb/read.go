@@ -2,7 +2,7 @@ package dynamodb
 
 import "hash/crc32"
 
-// readInput is what all reads have.
+// readInput holds the parameters common to all reads.
 type readInput struct {
 	tableRef
 	ConsistentRead, ReturnConsumedCapacity ignored
@@ -64,8 +64,8 @@ func (r *request) beginPage(in *pageInput, filter comparisons) (p *page, t *tabl
 	return p, t, err
 }
 
-// add takes a row of a size, and reports whether there is room for another. Limits count
-// rows before the filter. keys are the attributes by which the next page begins.
+// add adds a row of the given size, and reports whether another fits. Limits apply before the
+// filter. keys are the attributes of LastEvaluatedKey.
 func (p *page) add(r row, size int, keys []string) bool {
 	if p.filter(r) {
 		p.Items, p.Count = append(p.Items, r), p.Count+1

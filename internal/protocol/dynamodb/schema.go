@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// ignored is a parameter that is accepted because it changes nothing here, such as the
-// wish for a consistent read.
+// ignored is a parameter that is accepted because it makes no difference here, such as
+// ConsistentRead.
 type ignored = json.RawMessage
 
 // The states of tables and indexes.
@@ -28,7 +28,7 @@ type schema struct {
 // table is the definition of a table, as it is stored.
 type table struct {
 	schema
-	// TableID is new for every creation, so that no row outlives its table into the next.
+	// TableID is unique per creation, so that a recreated table never sees the old rows.
 	TableID          string `json:"TableId"`
 	TableStatus      string
 	CreationDateTime int64    // s since the Unix epoch
@@ -67,7 +67,7 @@ type indexCapacity struct {
 	WarmThroughput        *warmThroughput `json:",omitempty"`
 }
 
-// indexUpdate has one of its members.
+// indexUpdate is one change of an index; only one of its members is set.
 type indexUpdate struct {
 	Create *index
 	Delete *struct{ IndexName string }
@@ -114,7 +114,7 @@ func (s *schema) dropUnusedAttributes() {
 	})
 }
 
-// project returns what the index has of a row.
+// project returns the attributes of a row that the index projects.
 func (x *index) project(r row, keys []string) row {
 	if t := x.Projection.ProjectionType; t != "KEYS_ONLY" && t != "INCLUDE" {
 		return r
@@ -122,7 +122,7 @@ func (x *index) project(r row, keys []string) row {
 	return r.only(slices.Concat(keys, x.Projection.NonKeyAttributes))
 }
 
-// index returns the index of a name; that of "" is the table itself.
+// index returns the named index; "" means the table itself.
 func (s *schema) index(name string) (*index, error) {
 	if name == "" {
 		return &index{KeySchema: s.KeySchema}, nil

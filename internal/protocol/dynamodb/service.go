@@ -11,16 +11,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// Options says what the service stands on.
+// Options configures the service.
 type Options struct {
 	Broker *broker.Broker
 	Access aws.Authorizer
-	// Clock dates tables; default the machine's.
+	// Clock provides table creation times; default: the system clock.
 	Clock clock.Clock
 }
 
-// New returns the service. A lease table is to KCL what a consumer group is to Kafka, so
-// the permissions are those for the group of the table's name.
+// New returns the service. A KCL lease table corresponds to a Kafka consumer group, so a table
+// uses the permissions of the group with the same name.
 func New(opts Options) aws.Service {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
@@ -36,7 +36,7 @@ func New(opts Options) aws.Service {
 			on(o, "DescribeTable", access.Describe, (*request).describeTable),
 			on(o, "DescribeTimeToLive", access.Describe, (*request).describeTimeToLive),
 			on(o, "GetItem", access.Consume, (*request).getItem),
-			aws.OnJSON("ListTables", o.listTables), // asks for each table
+			aws.OnJSON("ListTables", o.listTables), // authorizes each table itself
 			on(o, "ListTagsOfResource", access.Describe, (*request).listTagsOfResource),
 			on(o, "PutItem", access.Consume, (*request).putItem),
 			on(o, "Query", access.Consume, (*request).query),

@@ -107,7 +107,8 @@ func (s *settings) describe() settingsOutput {
 	return out
 }
 
-// described returns what is reported of w, which may be nil: Terraform waits for the status.
+// described returns w, which may be nil, for DescribeTable. Terraform waits for its status to
+// be active.
 func (w *warmThroughput) described() (out warmThroughput) {
 	if w != nil {
 		out = *w
@@ -116,7 +117,7 @@ func (w *warmThroughput) described() (out warmThroughput) {
 	return out
 }
 
-// changeSettings stores what change makes of the table's settings.
+// changeSettings applies change to the table's settings and stores them.
 func (r *request) changeSettings(change func(*settings) error) (*table, error) {
 	return modify(r, definitions, r.name, func(t *table) (*table, error) {
 		if t == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// definitions is the table of items that has the definition of each table, by its name. The
-// rows of each are in a table of their own (docs/format/kinesis.md).
+// definitions is the item table that holds the table definitions by name. Each table's rows are
+// in a separate item table (docs/format/kinesis.md).
 const definitions = "dynamodb"
 
 func (t *table) rows() string { return definitions + "/" + t.TableID }
@@ -45,8 +45,8 @@ func load[T *table | row](r *request, table, name string) (T, error) {
 	return decode[T](r.Broker.Items.Item(r.key(table, name), false))
 }
 
-// modify replaces the value of an item with what change makes of it; nil is no item. If
-// somebody else writes it in between, change is called again. The result is durable.
+// modify replaces an item's value with the result of change; nil means no item. After a
+// concurrent write, change is called again. The result is durable.
 func modify[T *table | row](r *request, table, name string, change func(old T) (T, error)) (T, error) {
 	if err := r.fresh(table); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func modify[T *table | row](r *request, table, name string, change func(old T) (
 		}
 		write := r.Broker.Items.PutItem
 		if isBeingDeleted(v) {
-			write = r.Broker.Items.ForceItem // the mark is a little longer, and deleting must work at the limit
+			write = r.Broker.Items.ForceItem // DELETING adds bytes, and must work at the size limit
 		}
 		_, err = broker.AwaitValue(func(done func(*item.Item, error)) { write(put, false, done) })
 		if !errors.Is(err, item.ErrChanged) {

@@ -52,7 +52,8 @@ func (r *request) describeTable(*tableRef) (*describeTableOutput, error) {
 
 type changeOutput struct{ TableDescription description }
 
-// define stores what change makes of the table's definition, and describes that.
+// define applies change to the table's definition, stores the result and returns its
+// description.
 func (r *request) define(change func(*table) (*table, error)) (*changeOutput, error) {
 	t, err := modify(r, definitions, r.name, change)
 	if err != nil {

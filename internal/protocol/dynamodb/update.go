@@ -34,7 +34,7 @@ func (p *parser) update() update {
 	return u
 }
 
-// clause reads a list of attributes, and after each of them what rest reads.
+// clause reads a comma-separated list of attributes, calling rest to parse the text after each.
 func (p *parser) clause(u update, rest func(name string) assignment) {
 	for more := true; more; more = p.take(",") {
 		name := p.attribute()
@@ -72,7 +72,7 @@ func (p *parser) source() operand {
 	return func(old row) *value { return cmp.Or(old[name], otherwise(old)) }
 }
 
-// attributeUpdates are an update in the form from before expressions.
+// attributeUpdates is the legacy form of an update expression.
 type attributeUpdates map[string]struct {
 	Value  *value
 	Action string

@@ -36,7 +36,7 @@ func (r row) normalize(depth int) error {
 	return nil
 }
 
-// only returns those of some attributes that the row has.
+// only returns the row restricted to the named attributes.
 func (r row) only(names []string) row {
 	part := row{}
 	for _, name := range names {
@@ -105,7 +105,7 @@ func normalizeNumber(text *string) error {
 }
 
 func formatNumber(text *string, n *big.Rat) error {
-	decimals, _ := n.FloatPrec() // exact: it was made of decimals
+	decimals, _ := n.FloatPrec() // exact: the operands were decimals
 	*text = n.FloatString(decimals)
 	if len(strings.Trim(strings.Replace(*text, ".", "", 1), "-0")) > maxDigits || !validNumber.MatchString(*text) {
 		return errValidation.Say("A number is out of range, or has more than %d significant digits", maxDigits)

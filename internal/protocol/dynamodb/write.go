@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// writeInput is what all writes have.
+// writeInput holds the parameters common to all writes.
 type writeInput struct {
 	tableRef
 	placeholders
@@ -21,7 +21,7 @@ type writeOutput struct {
 	Attributes row `json:",omitempty"`
 }
 
-// What a write may return.
+// Values of ReturnValues.
 const (
 	allOld = "ALL_OLD"
 	allNew = "ALL_NEW"
@@ -49,7 +49,7 @@ func (in *writeInput) failed(old row) (err error) {
 	return e
 }
 
-// write replaces the row of a key with what change makes of it, if the condition holds.
+// write replaces a key's row with the result of change, if the condition holds.
 func (r *request) write(t *table, in *writeInput, key row, change func(old row) (row, error)) (*writeOutput, error) {
 	name, err := t.nameOf(key)
 	if err != nil {
