@@ -34,10 +34,10 @@ func (g *guard) Authorize(_ access.Principal, a access.Action, r access.Resource
 	return nil
 }
 
-// stand makes g the server's authorizer.
+// stand installs g as the server's authorizer.
 func (g *guard) stand(s *Server) { s.opts.Access = g }
 
-// take returns what was asked since the last time.
+// take returns the permissions checked since the last call.
 func (g *guard) take() []permission {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -92,8 +92,8 @@ func exampleField(name string, v reflect.Value, id [16]byte, batch []byte) {
 	}
 }
 
-// variants are what an example does not bring up: other branches of an
-// operation, which ask for other permissions.
+// variants edit an example to reach other branches of an operation, which check other
+// permissions.
 var variants = map[int16][]func(kmsg.Request, [16]byte){
 	3: {func(r kmsg.Request, _ [16]byte) {
 		m := r.(*kmsg.MetadataRequest)
@@ -139,8 +139,7 @@ var variants = map[int16][]func(kmsg.Request, [16]byte){
 	}},
 }
 
-// examples calls fn with requests of a row that reach all that it needs
-// permission for.
+// examples calls fn with requests that together exercise all permissions of a row.
 func examples(t *testing.T, row *api, id [16]byte, fn func(req kmsg.Request)) {
 	t.Helper()
 	edits := append([]func(kmsg.Request, [16]byte){func(kmsg.Request, [16]byte) {}}, variants[row.key]...)
@@ -158,8 +157,7 @@ func examples(t *testing.T, row *api, id [16]byte, fn func(req kmsg.Request)) {
 	}
 }
 
-// TestEveryHandlerAsks walks the table: each handler asks for all that its row
-// says, and for nothing else.
+// Each handler checks exactly the permissions that its row in the table lists.
 func TestEveryHandlerAsks(t *testing.T) {
 	g := &guard{}
 	r := newRig(t, g.stand)
@@ -187,7 +185,7 @@ func TestEveryHandlerAsks(t *testing.T) {
 				}
 			}
 			for _, p := range asked {
-				telling := row.key == 75 && p.on == access.Topic // what the caller may do is part of the answer
+				telling := row.key == 75 && p.on == access.Topic // the response lists the authorized operations
 				if !slices.Contains(row.needs, p) && !telling {
 					t.Errorf("asks for %s on a %s, which its row does not list", p.action, p.on)
 				}
@@ -206,8 +204,7 @@ func (r *rig) drop(names ...string) {
 	dial(r.t, r.address).ask(req)
 }
 
-// TestNothingIsDoneForTheDenied walks the table with a guard that lets nobody
-// do anything: every answer is a refusal, and nothing has changed.
+// With an authorizer that denies everything, every operation is refused and nothing changes.
 func TestNothingIsDoneForTheDenied(t *testing.T) {
 	g := &guard{}
 	r := newRig(t, g.stand)
@@ -230,16 +227,16 @@ func TestNothingIsDoneForTheDenied(t *testing.T) {
 				}
 				resp := dial(t, r.address).ask(req)
 				if l, ok := resp.(*kmsg.ListGroupsResponse); ok && len(l.Groups) == 0 {
-					return // what may not be seen is not there
+					return // unauthorized groups are omitted
 				}
 				if d, ok := resp.(*kmsg.DescribeLogDirsResponse); ok && d.Version < 3 && len(d.Dirs) == 0 {
-					return // its early versions have no code: clients take no folder for a refusal
+					return // no error code before version 3: empty means refused
 				}
 				if l, ok := resp.(*kmsg.ListTransactionsResponse); ok && len(l.TransactionStates) == 0 {
 					return
 				}
 				if _, ok := resp.(*kmsg.DescribeClusterResponse); ok {
-					return // the nodes are told to everybody, as in Metadata
+					return // any client may list the nodes, as in Metadata
 				}
 				if refusals(reflect.ValueOf(resp)) == 0 {
 					t.Errorf("v%d: no refusal in %+v", req.GetVersion(), resp)
@@ -266,7 +263,7 @@ func (r *rig) transact(id, topic string) {
 	init()
 	err := <-done
 	for deadline := time.Now().Add(5 * time.Second); errors.Is(err, txn.ErrConcurrent) && time.Now().Before(deadline); err = <-done {
-		init() // the one before is being aborted
+		init() // the previous transaction is being aborted
 	}
 	if err != nil {
 		r.t.Fatal(err)
@@ -280,7 +277,7 @@ func (r *rig) transact(id, topic string) {
 	}
 }
 
-// commit makes a group.
+// commit creates a group by committing an offset.
 func (r *rig) commit(id string) {
 	r.t.Helper()
 	done := make(chan error, 1)
@@ -306,8 +303,7 @@ func (r *rig) snapshot() (out string) {
 	return out
 }
 
-// refusals counts the error codes in a response that say so, and the ids that
-// are said to be unknown.
+// refusals counts the authorization and unknown-id error codes in a response.
 func refusals(v reflect.Value) (n int) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -335,7 +331,7 @@ func refusals(v reflect.Value) (n int) {
 	return n
 }
 
-// TestLoopbackAloneIsTrusted: today's only rule.
+// Without authentication, only loopback clients are trusted.
 func TestLoopbackAloneIsTrusted(t *testing.T) {
 	r := newRig(t, func(s *Server) { s.opts.Access = access.Policy{} })
 	if resp := r.ask(metadataRequest(8, "t")).(*kmsg.MetadataResponse); resp.Topics[0].ErrorCode != errUnknownTopicOrPartition {

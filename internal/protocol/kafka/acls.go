@@ -99,7 +99,7 @@ func ruleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
 	return r, r.Check()
 }
 
-// aclBatch is ACLs that are stored together, with the results that they are answered in.
+// aclBatch holds ACLs that are stored together, and their results in the response.
 type aclBatch struct {
 	rules   []access.Rule
 	results []*kmsg.CreateACLsResponseResult
@@ -144,8 +144,8 @@ func (c *call) putACLs(b *aclBatch, done func()) {
 	})
 }
 
-// findACLs returns the rules that a filter lets through, in order. A filter with a principal or
-// a resource name is answered from an index.
+// findACLs returns the rules that match a filter, in order. A filter with a principal or a
+// resource name is answered from an index.
 func (c *call) findACLs(f *kmsg.DeleteACLsRequestFilter) []access.Rule {
 	q := access.RuleQuery{Name: orEmpty(f.ResourceName), Covering: f.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch}
 	q.PrincipalType, q.Principal, _ = parsePrincipal(orEmpty(f.Principal))
@@ -158,7 +158,7 @@ func (c *call) findACLs(f *kmsg.DeleteACLsRequestFilter) []access.Rule {
 	return slices.DeleteFunc(list, func(r access.Rule) bool { return !matches(f, r) })
 }
 
-// matches reports whether a filter lets a rule through.
+// matches reports whether a rule matches a filter.
 func matches(f *kmsg.DeleteACLsRequestFilter, r access.Rule) bool {
 	is := resourceOf(r)
 	if f.ResourceType != kmsg.ACLResourceTypeAny && f.ResourceType != is.kind ||

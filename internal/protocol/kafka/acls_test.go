@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// creation asks for ann to be allowed to read a topic.
+// creation returns an ACL that allows ann to read a topic.
 func creation(name string, change ...func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsRequestCreation {
 	x := kmsg.NewCreateACLsRequestCreation()
 	x.ResourceType, x.ResourcePatternType, x.ResourceName = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, name
@@ -33,7 +33,7 @@ func (r *rig) createACLs(version int16, list ...kmsg.CreateACLsRequestCreation) 
 	return codes
 }
 
-// everything lets every rule through.
+// everything returns a filter that matches every rule.
 func everything(version int16) *kmsg.DescribeACLsRequest {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.Version, req.ResourceType, req.ResourcePatternType = version, kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
@@ -112,7 +112,7 @@ func TestACLs(t *testing.T) {
 	}
 }
 
-// Each ACL that Kafka stores is found and deleted by the words that created it.
+// Each ACL that Kafka stores can be found and deleted with the values that created it.
 func TestImportedACLs(t *testing.T) {
 	r := newRig(t)
 	type acl = kmsg.CreateACLsRequestCreation
@@ -179,7 +179,7 @@ func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 	}
 }
 
-// deleteACLs deletes those of a topic, "" for all, and says how many there must be.
+// deleteACLs deletes a topic's ACLs, "" for all, and checks their number.
 func (r *rig) deleteACLs(version int16, name string, want int) {
 	r.t.Helper()
 	req, f := kmsg.NewPtrDeleteACLsRequest(), kmsg.NewDeleteACLsRequestFilter()
@@ -205,7 +205,7 @@ func TestScramCredentials(t *testing.T) {
 		return codes
 	}
 	put := func(user string, mechanism int8, iterations int32) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
-		// What a client makes of "secret" is tested by its login.
+		// The login tests cover the client's own hashing of the password.
 		v, err := access.NewVerifier(access.Mechanism(mechanism), "secret", []byte("salt"), access.MinIterations)
 		if err != nil {
 			t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 
 // AddOffsetsToTxn, key 25, versions 0-4.
 //
-// Makes a consumer group part of a producer's transaction, so that offsets can be
-// committed in it. Producers of KIP-890 do without: TxnOffsetCommit does it.
+// Adds a consumer group to a producer's transaction, so that offsets can be committed in it.
+// KIP-890 producers skip this request: TxnOffsetCommit adds the group.
 
 func addOffsetsToTxn(c *call, req *kmsg.AddOffsetsToTxnRequest) {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()

@@ -12,10 +12,10 @@ import (
 
 // AddPartitionsToTxn, key 24, versions 0-5.
 //
-// Makes partitions part of a producer's transaction, which it begins if need be:
-// all of them or none. Producers of KIP-890 do without; their first batch does
-// it. From version 4 a request carries several transactions, each perhaps only to
-// ask whether the partitions are part of it, as brokers do among each other.
+// Atomically adds partitions to a producer's transaction, starting it if needed. KIP-890
+// producers skip this request: their first batch adds the partition. From version 4, which
+// Kafka's brokers use between themselves, a request carries several transactions, and each may
+// only verify that the partitions were added.
 
 func addPartitionsToTxn(c *call, req *kmsg.AddPartitionsToTxnRequest) {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
@@ -125,7 +125,7 @@ func (a *adding) list(unseen bool) (ok bool) {
 	return ok
 }
 
-// verified answers whether the partitions are part of the transaction under way.
+// verified answers whether the partitions are part of the ongoing transaction.
 func (a *adding) verified(d txn.Description, err error) {
 	switch {
 	case err != nil:
@@ -149,7 +149,7 @@ func (a *adding) verified(d txn.Description, err error) {
 	}
 }
 
-// all answers with one code for every partition, rest for those without one.
+// all responds with one error code for every partition.
 func (a *adding) all(code int16) {
 	for i := range a.topics {
 		for j := range a.topics[i].Partitions {

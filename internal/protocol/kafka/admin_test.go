@@ -184,8 +184,7 @@ func TestListConfigResources(t *testing.T) {
 	}
 }
 
-// TestDescribeTopicPartitionsInPages: whatever the size of a page, the pages
-// together tell of every partition once, in order.
+// With any page size, the pages list every partition once, in order.
 func TestDescribeTopicPartitionsInPages(t *testing.T) {
 	r := newRig(t)
 	r.topic("a", 3)
@@ -262,8 +261,8 @@ func TestUpdateFeatures(t *testing.T) {
 	}
 }
 
-// TestOffsetsTopicIsThere: who looks for a group finds Kafka's internal topic
-// from then on, can read it, and not write to it.
+// After FindCoordinator for a group, __consumer_offsets exists, and can be read but not
+// written.
 func TestOffsetsTopicIsThere(t *testing.T) {
 	r := newRig(t)
 	find := kmsg.NewPtrFindCoordinatorRequest()

@@ -91,7 +91,7 @@ func (s *configChanges) add(i int, kind kmsg.ConfigResourceType, t metadata.Alte
 	return errNone, nil
 }
 
-// refusal says why the settings of a resource cannot be changed; errNone if they can.
+// refusal returns why a resource's settings cannot be changed; errNone if they can.
 func (s *configChanges) refusal(r configResource) (code int16, why string) {
 	switch {
 	case s.named[r]:

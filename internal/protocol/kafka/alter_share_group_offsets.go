@@ -10,11 +10,10 @@ import (
 
 // AlterShareGroupOffsets, key 91, version 0.
 //
-// Has a share group without members begin anew at the given offsets, with no delivery
-// counted; it is made if it does not exist. An offset outside the log counts as the nearest
-// one inside.
+// Resets an empty share group to the given offsets and clears its delivery counts. A missing
+// group is created. An offset outside the log is clamped to it.
 
-// shareReset is one partition that is to begin anew.
+// shareReset is one partition to reset.
 type shareReset struct {
 	partition *shard.Partition
 	start     record.Offset

@@ -19,16 +19,15 @@ type api struct {
 	// those served only where a client in the field needs to see more, and the
 	// row says which.
 	advertised versions
-	// when says who handles the call.
+	// when selects the goroutine that handles the call.
 	when stage
-	// needs lists what a caller must be allowed to do. Every handler asks for
-	// each of them, once per resource, through call.allows; none means that
-	// anybody may. A test walks the table and fails on a handler that does not.
+	// needs lists the required permissions; empty means unrestricted. The handler checks each
+	// of them, once per resource, through call.allows. A test enforces this for every row.
 	needs []permission
 	// maxFrame is the largest request, in bytes.
 	maxFrame int
-	// handle begins the call. It must see to it that call.reply, call.step or
-	// call.fail comes to be called exactly once, then or later.
+	// handle starts the call. It must arrange for exactly one of call.reply, call.then or
+	// call.fail to be called, immediately or later.
 	handle func(*call)
 }
 
@@ -55,10 +54,10 @@ type permission struct {
 type stage uint8
 
 const (
-	// inTurn: by the writer, once all calls before it are answered.
+	// inTurn calls are handled by the writer, once all earlier calls are answered.
 	inTurn stage = iota
-	// atOnce: by the reader, as it arrives. For operations that wait long and
-	// that clients pipeline.
+	// atOnce calls are handled by the reader on arrival. This suits slow operations that
+	// clients pipeline.
 	atOnce
 )
 
@@ -379,13 +378,13 @@ const (
 	keySASLAuthenticate = 36
 )
 
-// table is the rows by key.
+// table indexes the rows by key.
 type table struct {
 	rows  []api
 	byKey [maxKey + 1]*api
 	// fallback answers ApiVersions in a version that is not known.
 	fallback api
-	// token handles what comes bare during a login.
+	// token handles raw SASL tokens, which have no request header.
 	token api
 }
 
@@ -416,8 +415,8 @@ func (t *table) lookup(key int16) *api {
 	return t.byKey[key]
 }
 
-// maxFrameOf returns how large a frame may be that begins like this. An unknown
-// key gets room enough for the header, so that the refusal can name it.
+// maxFrameOf returns the size limit for a frame with these first bytes. An unknown key gets
+// enough room for the header, so that the refusal can name it.
 func (t *table) maxFrameOf(first []byte) int {
 	key, _, _ := wire.Peek(first)
 	if r := t.lookup(key); r != nil {

@@ -86,8 +86,8 @@ const (
 	matrixEnd   = "<!-- generated from internal/protocol/kafka/api.go: end -->\n"
 )
 
-// TestSupportMatrix holds the table in the documentation against the one in
-// the program. Run with -rewrite to bring it up to date.
+// TestSupportMatrix compares the table in the documentation with the one in the code. Run with
+// -rewrite to update it.
 func TestSupportMatrix(t *testing.T) {
 	doc, err := os.ReadFile(matrixFile)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 // The audit log follows from the permissions that a handler asks for, so a new operation needs
 // no code of its own to be audited. Reflection is used only for calls that change definitions.
 
-// allows reports whether the caller may do a to the resource of type t called name. The row
-// of the table must list (a, t). A refusal is audited now, a change when the call is answered.
+// allows reports whether the caller may perform action a on the named resource of type t. The
+// operation's row in api.go must list (a, t). A refusal is audited now, a change when the call
+// is answered.
 func (c *call) allows(a access.Action, t access.Type, name string) bool {
 	if !c.may(a, t, name) {
 		c.server.opts.Audit.Denied(c.entry(c.api.name, audit.Of(t, name), "may not "+a.String()+" it"))
@@ -27,8 +28,8 @@ func (c *call) allows(a access.Action, t access.Type, name string) bool {
 	return true
 }
 
-// may is allows without the audit log. It is for questions whose "no" refuses nothing, such
-// as what a listing shows.
+// may is like allows, without auditing. It is for checks that filter rather than refuse, as in
+// listings.
 func (c *call) may(a access.Action, t access.Type, name string) bool {
 	return c.server.authorize(c, a, t, name) == nil
 }

@@ -48,8 +48,8 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// TestFetchAllocatesLittle is a gate on the steady path; what is counted is the
-// whole process, so a little is left to others.
+// TestFetchAllocatesLittle bounds the steady-state allocations. It counts the whole process, so
+// the bound has some slack.
 func TestFetchAllocatesLittle(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector makes pools forget")
@@ -70,9 +70,8 @@ func TestFetchAllocatesLittle(t *testing.T) {
 // perEntry is how many allocations an entry may cost, waking the loop included.
 const perEntry = 8
 
-// TestProduceAllocatesLittle is a gate on the steady path. An entry costs a few
-// allocations, a request none: many requests that go into few entries must not
-// cost more than those entries.
+// TestProduceAllocatesLittle bounds the steady-state allocations: a few per log entry, and none
+// per request.
 func TestProduceAllocatesLittle(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector makes pools forget")

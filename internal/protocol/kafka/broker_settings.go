@@ -37,7 +37,7 @@ func (c *call) clusterSettings() (out []configEntry) {
 	return out
 }
 
-// nodeSettings are those of the node, its connections and its topics.
+// nodeSettings returns the settings of the node, its connections and its topics.
 func (c *call) nodeSettings(self string) []configEntry {
 	b := c.server.opts.Broker
 	return []configEntry{
@@ -76,7 +76,7 @@ func (c *call) advertised() string {
 	return ""
 }
 
-// coordinatorSettings are those of groups, producers and transactions.
+// coordinatorSettings returns the settings of groups, producers and transactions.
 func (c *call) coordinatorSettings() []configEntry {
 	groups := c.server.opts.Broker.Groups.GroupSettings()
 	return []configEntry{

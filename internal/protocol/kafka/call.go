@@ -10,12 +10,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
-// call is one request on its way to its answer. Its request and all that it
-// aliases stay valid until the answer was written.
+// call is one request in progress. The request and all bytes that it aliases stay valid until
+// the response is written.
 type call struct {
 	*session
 	pipe   *pipeline
-	number uint64 // of the call within its pipeline
+	number uint64 // sequence number within the pipeline
 	api    *api
 	header wire.Header
 	body   []byte // aliases frame
@@ -33,10 +33,10 @@ type call struct {
 	failure  error
 	// last, if set, ends the connection once the response is written.
 	last error
-	// busy is how long the server has worked on the call, if there are quotas for that.
+	// busy is the processing time spent on the call, measured only if quotas exist.
 	busy time.Duration
-	// prompt says that the answer takes little time and waits for nothing, once
-	// the call is ready. It is set before.
+	// prompt means that the response is cheap to write and never blocks. It is set before the
+	// call becomes ready.
 	prompt bool
 	// unconfirmed says that the metadata barrier has failed, so that definitions may be outdated.
 	unconfirmed bool
@@ -49,8 +49,8 @@ type call struct {
 // false if it has to be called again once the call is ready again.
 type step func(c *call, out *wire.Output) (done bool)
 
-// on makes a handler of a function that takes a decoded request. The request's
-// byte slices alias the frame; its strings do not.
+// on adapts fn, which takes a decoded request, to a handler. The request's byte slices alias
+// the frame; its strings do not.
 func on[T any, R interface {
 	*T
 	kmsg.Request
@@ -95,9 +95,9 @@ func (c *call) fail(err error) {
 	c.pipe.ready(c)
 }
 
-// advance takes the call, at the head of its connection, a step further on the
-// writer's goroutine. It reports whether the answer is in out, or an error that
-// ends the connection.
+// advance runs the next step of the call at the head of the pipeline, on the writer's
+// goroutine. It reports whether the response is in out, or returns an error that ends the
+// connection.
 func (c *call) advance(out *wire.Output) (done bool, err error) {
 	defer c.time()()
 	switch {
@@ -125,7 +125,7 @@ func (c *call) beginResponse(out *wire.Output) wire.Mark {
 	return m
 }
 
-// newCall returns a call, perhaps one that was used before.
+// newCall returns a call from the pool.
 func (s *Server) newCall() *call {
 	if c, ok := s.calls.Get().(*call); ok {
 		return c
@@ -133,8 +133,8 @@ func (s *Server) newCall() *call {
 	return new(call)
 }
 
-// free gives back what the call holds, and, for the operations that are many
-// and whose own files see to it that nothing uses it afterwards, the call.
+// free releases the call's resources. It also pools the call if release is set, as frequent
+// operations do; their handlers must not use it afterwards.
 func (c *call) free() {
 	c.frame.Free()
 	c.frameMemory.Release()

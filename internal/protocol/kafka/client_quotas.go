@@ -68,7 +68,7 @@ func checkComponents(list []kmsg.DescribeClientQuotasRequestComponent) error {
 	return nil
 }
 
-// asked reports whether a filter lets a quota through.
+// asked reports whether a quota matches the request's filter.
 func asked(req *kmsg.DescribeClientQuotasRequest, q *access.Quota) bool {
 	for _, x := range req.Components {
 		i := slices.IndexFunc(q.For, func(s access.Subject) bool { return s.Kind == x.EntityType })

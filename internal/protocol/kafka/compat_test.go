@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
-// TestNoVersionLeaves: every version of every operation that is answered.
+// No released version of any operation is removed.
 func TestNoVersionLeaves(t *testing.T) {
 	var has []string
 	for i := range apis {

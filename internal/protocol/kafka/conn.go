@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// newConn makes a connection of a socket.
+// newConn creates the connection for a socket.
 func (s *Server) newConn(nc net.Conn) *conn {
 	c := &conn{nc: nc, pipe: newPipeline(), heard: true}
 	c.in = s.reader(c)
@@ -279,7 +279,7 @@ func (c *conn) readFrame() (*wire.Frame, error) {
 			return nil, err
 		}
 		if size *= readGrowth; size*readGrowth > n {
-			size = n // the last buffer and this one together are little more than the reservation
+			size = n // keeps old plus new buffer near the reservation
 		}
 		f = f.Grow(size)
 	}
@@ -372,8 +372,8 @@ func (c *conn) writeLoop() error {
 	}
 }
 
-// awaitWork is pipeline.wait. The client chooses how long a long poll lasts, and the frames
-// of its calls stay in memory meanwhile.
+// awaitWork calls pipeline.wait. During a long poll it parks the connection's request memory,
+// since the client decides how long its frames stay in memory.
 func (c *conn) awaitWork() bool {
 	if requests := &c.session.memory.Requests; c.pipe.polls() {
 		requests.Park()

@@ -41,7 +41,7 @@ func serving(tb testing.TB, s *Server) string {
 	return l.Addr().String()
 }
 
-// bareServer has no broker: it can say what it speaks, and no more.
+// bareServer returns a server without a broker, which can answer only ApiVersions.
 func bareServer() *Server {
 	return New(Options{Access: access.Policy{}, Logger: slog.New(slog.DiscardHandler)})
 }
@@ -119,7 +119,7 @@ func (c *client) ask(req kmsg.Request) kmsg.Response {
 	return c.receive(req, c.send(req))
 }
 
-// closed checks that the server has closed the connection without a word.
+// closed checks that the server closed the connection without a response.
 func (c *client) closed() {
 	c.t.Helper()
 	n, err := io.Copy(io.Discard, c)
@@ -263,8 +263,7 @@ func TestLargeFramesAreReadWhole(t *testing.T) {
 	}
 }
 
-// TestShutdownAnswersWhatIsUnderWay: the connection is lent to the poller, where
-// there is one, and ends all the same.
+// Shutdown answers requests in flight and closes the connection, even one held by the poller.
 func TestShutdownAnswersWhatIsUnderWay(t *testing.T) {
 	s := bareServer()
 	address := serving(t, s)

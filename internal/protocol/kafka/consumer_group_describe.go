@@ -12,10 +12,9 @@ import (
 
 // ConsumerGroupDescribe, key 69, versions 0-1.
 //
-// Shows consumer groups (KIP-848) with what each member has and is to have; version 1
-// also tells which protocol a member speaks. Any other group is GROUP_ID_NOT_FOUND, on
-// which clients ask DescribeGroups. The caller must be allowed to describe every topic
-// that is assigned.
+// Describes consumer groups (KIP-848) with each member's current and target assignment; version
+// 1 adds the member's protocol. Any other group is GROUP_ID_NOT_FOUND, on which clients fall
+// back to DescribeGroups. The caller must be allowed to describe every assigned topic.
 
 func consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
@@ -33,8 +32,8 @@ func consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
 	})
 }
 
-// describeRefusal returns why what DescribeGroup has answered is not shown as a group of
-// the wanted type, errNone if it is.
+// describeRefusal returns the error that replaces a group's description, or errNone if it is of
+// the wanted type and may be shown.
 func (c *call) describeRefusal(d *group.Description, wanted group.Type, err error) (code int16, message *string) {
 	switch {
 	case err != nil:

@@ -11,10 +11,10 @@ import (
 
 // ConsumerGroupHeartbeat, key 68, versions 0-1.
 //
-// Joins a consumer group (KIP-848), stays in it or leaves it, and brings the member its
-// partitions. A field that is null is as in the last heartbeat. From version 1 the
-// client makes its member id and may subscribe by a pattern, which matches the topics
-// that it may describe. The rules are those of internal/state/group.
+// Joins, stays in or leaves a consumer group (KIP-848), and returns the member's assignment. A
+// null field is unchanged since the last heartbeat. From version 1 the client generates its
+// member id and may subscribe by a pattern, which matches the topics that it may describe. The
+// rules are in internal/state/group.
 
 func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
@@ -52,7 +52,7 @@ func consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	})
 }
 
-// ownedPartitions keeps null and empty apart: the first says nothing.
+// ownedPartitions keeps null (unchanged) distinct from empty.
 func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) group.Partitions {
 	if topics == nil {
 		return nil

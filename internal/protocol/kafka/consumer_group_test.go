@@ -52,7 +52,7 @@ func TestConsumerGroupHandsOverAcrossARestart(t *testing.T) {
 		return r.ask(&kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{"g"}}).(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
 	}
 	a, b := r.consumer("g", "a", "t"), r.consumer("g", "", "t")
-	b.next.Version = 0 // the server makes the id
+	b.next.Version = 0 // the server generates the id
 	got := []int{a.beat(errNone), b.beat(errNone), a.beat(errNone), b.beat(errNone)}
 	if d := describe(); d.State != "Reconciling" || a.interval != 700 || b.interval >= 700 {
 		t.Errorf("state %s, intervals %d and %d", d.State, a.interval, b.interval)
@@ -74,7 +74,7 @@ func TestConsumerGroupHandsOverAcrossARestart(t *testing.T) {
 	}
 }
 
-// secretive lets everybody do everything but with the topic log-secret.
+// secretive allows everything except access to the topic log-secret.
 type secretive struct{}
 
 func (secretive) Authorize(_ access.Principal, _ access.Action, r access.Resource) error {

@@ -99,9 +99,9 @@ func (s *session) checkEpoch(p *shard.Partition, epoch int32) (code int16) {
 // placement is where a partition is kept, as clients see it.
 type placement struct {
 	leader, epoch int32 // -1 if not known
-	// replicas are the nodes that vote; none without a leader. The leader comes first, since
-	// tools take the first one for the preferred leader. Those that this node is not
-	// connected to are offline, the others in sync.
+	// replicas are the voters, empty without a leader. The leader comes first, since tools
+	// treat the first as the preferred leader. Replicas that this node is not connected to are
+	// offline, the others in sync.
 	replicas, inSync, offline []int32
 }
 

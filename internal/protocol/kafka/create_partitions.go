@@ -13,10 +13,9 @@ import (
 
 // CreatePartitions, key 37, versions 0-3.
 //
-// Raises the number of partitions of topics, or only checks that it could. A
-// manual assignment must have one entry for each new partition and name nodes
-// of the cluster; placement is the cluster's own affair otherwise.
-// Known gaps: the request's timeout is not obeyed.
+// Increases the partition count of topics, or only validates the change. A manual assignment
+// must have one entry for each new partition and name nodes of the cluster, but the cluster
+// decides placement. Known gaps: the request's timeout is ignored.
 
 func createPartitions(c *call, req *kmsg.CreatePartitionsRequest) {
 	resp := kmsg.NewPtrCreatePartitionsResponse()

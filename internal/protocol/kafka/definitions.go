@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file keeps a node of a cluster from answering by outdated definitions, and from
-// carrying out requests that their clients gave up while it was frozen or cut off.
+// This file keeps a cluster node from answering with stale definitions, and from executing
+// requests that clients abandoned while the node was frozen or partitioned.
 
 // begin handles a call whose turn has come. It may wait for the metadata barrier, so it runs
 // on the connection's own writer.
@@ -48,9 +48,9 @@ func answeredLocally(key kmsg.Key) bool {
 	}
 }
 
-// looksUpDefinitions reports whether a request always passes the metadata barrier first: it is
-// rare, and it changes definitions or its client believes an answer that a topic or user does not
-// exist. Producers and consumers ask Metadata again when their other requests get such an answer.
+// looksUpDefinitions reports whether a request always passes the metadata barrier first. These
+// are rare requests that change definitions, or whose clients take "unknown topic" or "unknown
+// user" as final. Producers and consumers instead refresh Metadata after such an error.
 func looksUpDefinitions(key kmsg.Key) bool {
 	switch key {
 	case kmsg.SASLAuthenticate, kmsg.DescribeUserSCRAMCredentials, kmsg.DescribeACLs, kmsg.DescribeConfigs,

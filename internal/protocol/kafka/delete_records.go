@@ -11,10 +11,9 @@ import (
 
 // DeleteRecords, key 21, versions 0-2.
 //
-// Raises the first kept offset of partitions; -1 stands for the high
-// watermark. An offset above that is OFFSET_OUT_OF_RANGE; one below the first
-// kept changes nothing.
-// Known gaps: the request's timeout is not obeyed.
+// Advances the log start offset of partitions; -1 means the high watermark. An offset above
+// that is OFFSET_OUT_OF_RANGE; one below the log start offset changes nothing. Known gaps: the
+// request's timeout is ignored.
 
 func deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 	resp := kmsg.NewPtrDeleteRecordsResponse()

@@ -9,8 +9,8 @@ import (
 
 // DeleteShareGroupOffsets, key 92, version 0.
 //
-// Has a share group without members forget topics: it then begins there as
-// share.auto.offset.reset says.
+// Deletes an empty share group's offsets for topics. The group then starts those topics
+// according to share.auto.offset.reset.
 
 func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) {
 	if !c.allows(access.Delete, access.Group, req.GroupID) {
@@ -19,7 +19,7 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 	}
 	b, resp := c.server.opts.Broker, kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	resp.Topics = make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))
-	topics := map[int]*shard.Topic{} // by their place in the answer
+	topics := map[int]*shard.Topic{} // by index in the response
 	for i, rt := range req.Topics {
 		answer := &resp.Topics[i]
 		answer.Topic = rt.Topic

@@ -47,7 +47,7 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 	c.server.opts.Broker.Metadata.DeleteTopics(doomed, finish)
 }
 
-// deletions returns what a request names, in the form of version 6.
+// deletions returns the request's topics in the form of version 6.
 func deletions(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	if req.Version >= 6 {
 		return req.Topics
@@ -59,8 +59,8 @@ func deletions(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	return out
 }
 
-// topicToDelete finds a topic that is to be deleted, or refuses. An id whose
-// topic the caller may not see is as unknown as one without a topic.
+// topicToDelete resolves a topic to delete, or returns an error code. The id of a topic that
+// the caller may not see is reported as unknown.
 func (c *call) topicToDelete(asked *kmsg.DeleteTopicsRequestTopic, doomed []metadata.TopicRef) (ref metadata.TopicRef, code int16, message string) {
 	b := c.server.opts.Broker
 	var t *shard.Topic

@@ -12,10 +12,10 @@ import (
 
 // DescribeGroups, key 15, versions 0-6.
 //
-// Shows groups with their members; subscriptions and assignments only while the
-// group is stable. A group that does not exist is Dead, from version 6 with
-// GROUP_ID_NOT_FOUND; so is a group of another type from that version on. Earlier versions
-// show it as if it were classic, for tools that know no other request.
+// Describes groups and their members, with subscriptions and assignments only while the group
+// is stable. A missing group is Dead. From version 6, a missing or non-classic group is
+// GROUP_ID_NOT_FOUND. Earlier versions describe a non-classic group as classic, for tools that
+// know no other request.
 
 func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -81,14 +81,13 @@ func describeGroup(answer *kmsg.DescribeGroupsResponseGroup, d *group.Descriptio
 	}
 }
 
-// countdown calls a function when so many others have been answered, from any
-// goroutines.
+// countdown calls done once a given number of operations have completed, on any goroutines.
 type countdown struct {
 	left atomic.Int64
 	done func()
 }
 
-// begin counts from n; of nothing, all has been answered.
+// begin starts counting down from n. With n = 0 it calls done at once.
 func (d *countdown) begin(n int, done func()) {
 	d.left.Store(int64(n))
 	d.done = done

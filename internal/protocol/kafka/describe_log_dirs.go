@@ -44,8 +44,8 @@ func describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 	c.reply(resp)
 }
 
-// sizesOf tells how large partitions of a topic are, all if numbers is nil; one
-// that does not exist is left out, as by Kafka.
+// sizesOf returns the sizes of a topic's partitions, of all if numbers is nil. As in Kafka,
+// unknown partitions are omitted.
 func sizesOf(t *shard.Topic, numbers []int32) kmsg.DescribeLogDirsResponseDirTopic {
 	answer := kmsg.NewDescribeLogDirsResponseDirTopic()
 	answer.Topic = t.Name

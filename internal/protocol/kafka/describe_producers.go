@@ -9,9 +9,9 @@ import (
 
 // DescribeProducers, key 61, version 0.
 //
-// Tells which idempotent producers a partition remembers, and where their
-// transactions begin. Followers answer too: the tool that finds hanging
-// transactions asks one broker about all its replicas.
+// Lists a partition's idempotent producers and the start offsets of their open transactions.
+// Followers answer too: the tool that finds hanging transactions asks one broker about all its
+// replicas.
 
 func describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
 	resp := kmsg.NewPtrDescribeProducersResponse()

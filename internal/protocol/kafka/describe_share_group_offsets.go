@@ -13,9 +13,9 @@ import (
 
 // DescribeShareGroupOffsets, key 90, versions 0-1.
 //
-// Tells where share groups start in partitions, -1 in one that they have not read, and from
-// version 1 their lag (KIP-1226). Without a list of topics it tells of all that the caller
-// may describe. Any node answers.
+// Returns share groups' start offsets, -1 for a partition that they have not read, and from
+// version 1 their lag (KIP-1226). Without a list of topics it covers all that the caller may
+// describe. Any node answers.
 
 type (
 	sharedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic

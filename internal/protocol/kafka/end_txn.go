@@ -11,11 +11,10 @@ import (
 
 // EndTxn, key 26, versions 0-5.
 //
-// Commits or aborts a producer's transaction. It is answered once every partition
-// and group has its marker, so that what was committed can be read, or after five
-// seconds, when the decision stands all the same. From version 5 (KIP-890) the
-// answer has a new epoch for the producer, or a new id when the epochs are used
-// up; the same request sent again gets the same answer.
+// Commits or aborts a producer's transaction. It responds once every partition and group has
+// its marker, so that the committed records can be read, or after five seconds; the decision is
+// final either way. From version 5 (KIP-890) the response has a new producer epoch, or a new id
+// when the epochs are exhausted. A retry gets the same response.
 
 func endTxn(c *call, req *kmsg.EndTxnRequest) {
 	resp := kmsg.NewPtrEndTxnResponse()

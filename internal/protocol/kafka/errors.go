@@ -102,8 +102,8 @@ const (
 	errShareSessionLimitReached    int16 = 133
 )
 
-// coordinatorCode is codeOf for what a coordinator answers: clients then look
-// for the coordinator again.
+// coordinatorCode is like codeOf, for a coordinator's errors. Its codes make clients look up
+// the coordinator again.
 func coordinatorCode(err error) int16 {
 	switch {
 	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrUnknownFate), errors.Is(err, broker.ErrClosed):
@@ -130,9 +130,9 @@ func controllerCode(err error) int16 {
 	return codeOf(err)
 }
 
-// codes maps what the floors below answer to the protocol's codes. The first
-// row that matches counts. An operation that answers a sentinel with a code of
-// its own (a group's NOT_COORDINATOR) says so in its file.
+// codes maps lower layers' errors to Kafka's codes; the first match wins. An operation that
+// uses a different code for an error, such as a group's NOT_COORDINATOR, does so in its own
+// file.
 var codes = []struct {
 	err  error
 	code int16

@@ -28,7 +28,7 @@ type fetchCall struct {
 	*call
 	req         wire.FetchRequest
 	incremental *fetchSession // the session that the request continues
-	code        int16         // of the request as a whole
+	code        int16         // top-level error code
 	parts       []fetchPart
 	began       time.Duration // on the monotonic clock
 	deadline    time.Duration // of the wait, on the monotonic clock
@@ -55,7 +55,7 @@ type fetchPart struct {
 	known     bool // unchanged, so omitted from the response
 }
 
-// fetchFound is what reading a partition gave.
+// fetchFound is the result of reading a partition.
 type fetchFound struct {
 	code          int16
 	highWatermark int64
@@ -64,7 +64,7 @@ type fetchFound struct {
 	diverges      bool
 	diverging     wire.EpochEnd
 	result        shard.Result
-	// aborted are the transactions that read_committed leaves out of it.
+	// aborted lists the aborted transactions in result, for read_committed.
 	aborted []topic.Aborted
 }
 
@@ -102,7 +102,7 @@ func fetch(c *call) {
 	f.wait(wait)
 }
 
-// open finds out what is to be fetched: from the request or from its session.
+// open collects the partitions to fetch, from the request or from its session.
 func (f *fetchCall) open() {
 	s := f.server.sessions
 	if f.req.SessionEpoch == initialEpoch || f.req.SessionEpoch == finalEpoch {
@@ -199,8 +199,7 @@ func (f *fetchCall) topic(key fetchKey) (t *shard.Topic, refused int16) {
 	return t, errNone
 }
 
-// firstTopicIDVersion is the first that names topics by their ids, in requests
-// and answers.
+// firstTopicIDVersion is the first Fetch version that identifies topics by id.
 const firstTopicIDVersion = 13
 
 // unknown is the code for a topic that does not exist.
@@ -211,8 +210,8 @@ func (f *fetchCall) unknown() int16 {
 	return errUnknownTopicOrPartition
 }
 
-// read reads all partitions, and reports whether there is an answer to give:
-// enough bytes, an error that only reading could show, or nothing to wait for.
+// read reads all partitions, and reports whether to respond now: there are enough bytes, a read
+// error, or nothing to wait for.
 func (f *fetchCall) read() (ready bool) {
 	maxBytes := min(f.records.Offer(f.maxBytes), f.maxBytes)
 	f.lacks = 0
@@ -234,8 +233,8 @@ func (f *fetchCall) read() (ready bool) {
 	return f.lacks == 0 && (ready || readable == 0 || size >= min(f.minBytes, max(maxBytes, 1)))
 }
 
-// readPart reads one partition, at most left bytes of it, unless first says
-// that the first batch is to come whatever its size.
+// readPart reads at most left bytes of one partition. If first is set, the first batch is
+// returned whatever its size.
 func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	a := &p.found
 	if a.code = f.checkEpoch(p.partition, p.leaderEpoch); a.code != errNone {
@@ -244,7 +243,8 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 		}
 		return
 	}
-	// The floor first: it never rises above a high watermark read after it.
+	// Read the log start offset first, so that it cannot exceed the high watermark read after
+	// it.
 	floor, stable, high := p.partition.LogStartOffset(), p.partition.LastStable(), p.partition.HighWatermark()
 	if p.lastEpoch >= 0 {
 		if a.code = f.diverging(p); a.code != errNone {
@@ -291,7 +291,7 @@ func (f *fetchCall) diverging(p *fetchPart) (code int16) {
 	return errNone
 }
 
-// wait lets the call sleep until there is more, or the time is over.
+// wait suspends the call until more records arrive or the timeout expires.
 func (f *fetchCall) wait(timeout time.Duration) {
 	if f.lacks > 0 {
 		f.awaitMemory()
@@ -380,8 +380,8 @@ func (f *fetchCall) answer(c *call, out *wire.Output) bool {
 	return true
 }
 
-// topics calls fn for each stretch of parts that belong to one topic and of
-// which at least one is in the answer.
+// topics calls fn for each run of consecutive parts of one topic, if at least one of them is in
+// the response.
 func (f *fetchCall) topics(fn func(parts []fetchPart)) {
 	for rest := f.parts; len(rest) > 0; {
 		n, in := 0, false
@@ -454,10 +454,10 @@ func (f *fetchCall) fetched(p *fetchPart) wire.FetchedPartition {
 	return a
 }
 
-// noneAborted is what read_committed gets: a list that is empty, not null.
+// noneAborted is the empty, non-null list of aborted transactions for read_committed.
 var noneAborted = []wire.AbortedTransaction{}
 
-// recycle gives back the record bytes, and the call to the pool.
+// recycle releases the record bytes and returns the call to the pool.
 func (f *fetchCall) recycle() {
 	f.releaseRecords()
 	for i := range f.parts {

@@ -16,7 +16,7 @@ import (
 type fetchSessions struct {
 	mu         sync.Mutex
 	byID       map[int32]*fetchSession
-	byUse      *list.List // of *fetchSession, the longest unused first
+	byUse      *list.List // of *fetchSession, least recently used first
 	partitions int        // in all sessions
 	rand       *rand.Rand
 }
@@ -28,10 +28,10 @@ type fetchSession struct {
 	element    *list.Element
 	created    time.Duration // on the monotonic clock
 	used       time.Duration // guarded by the cache
-	partitions int           // what the cache has counted; guarded by it
+	partitions int           // count included in the cache's total; guarded by the cache
 
 	mu      sync.Mutex
-	epoch   int32 // that the next request must have
+	epoch   int32 // expected in the next request
 	entries map[fetchKey]*list.Element
 	order   *list.List // of *fetchEntry; partitions that returned data move to the end
 }
@@ -70,7 +70,7 @@ func newFetchSessions(seed uint64) *fetchSessions {
 	return &fetchSessions{
 		byID:  make(map[int32]*fetchSession),
 		byUse: list.New(),
-		rand:  rand.New(rand.NewPCG(seed, 0)), // ids tell sessions apart; they guard nothing
+		rand:  rand.New(rand.NewPCG(seed, 0)), // ids need not be secret
 	}
 }
 
@@ -96,7 +96,8 @@ func (s *fetchSessions) remove(f *fetchSession) {
 	s.partitions -= f.partitions
 }
 
-// create begins a session for so many partitions, nil if there is no room.
+// create creates a session for the given number of partitions, or returns nil if there is no
+// room.
 func (s *fetchSessions) create(now time.Duration, partitions int, byTopicID bool) *fetchSession {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,8 +145,8 @@ func (s *fetchSessions) newID() int32 {
 	}
 }
 
-// touch notes that a session was used and has so many partitions now. It
-// returns false, and ends the session, when there is no room for them.
+// touch records a session's use and its new partition count. If there is no room for the
+// partitions, it removes the session and returns false.
 func (s *fetchSessions) touch(f *fetchSession, now time.Duration, partitions int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +182,7 @@ func (f *fetchSession) check(epoch int32, byTopicID bool) (code int16) {
 	return errNone
 }
 
-// put adds a partition or changes what is wanted of it. The caller holds mu.
+// put adds a partition or updates its fetch parameters. The caller holds mu.
 func (f *fetchSession) put(name []byte, id [16]byte, number int32, wish fetchWish) {
 	if e, ok := f.entries[fetchKey{string(name), id, number}]; ok {
 		e.Value.(*fetchEntry).fetchWish = wish

@@ -143,7 +143,7 @@ func TestFetchTellsWhereLogsPart(t *testing.T) {
 		{epoch, 7, errNone, epoch, 3}, // the client's log is longer
 		{0, 2, errNone, 0, 0},         // an epoch from before the first record
 		{epoch, -1, errOffsetOutOfRange, -1, -1},
-		{epoch + 1, 2, errOffsetOutOfRange, -1, -1}, // an epoch that never was
+		{epoch + 1, 2, errOffsetOutOfRange, -1, -1}, // an epoch that never existed
 	} {
 		req := fetchRequest(12, "t", [16]byte{}, c.offset)
 		req.Topics[0].Partitions[0].LastFetchedEpoch = c.last
@@ -183,7 +183,7 @@ func TestFetchWaitsForData(t *testing.T) {
 	if vs := values(t, got.RecordBatches); vs[0] != "a" || time.Since(start) > 5*time.Second {
 		t.Errorf("%v after %v", vs, time.Since(start))
 	}
-	// More than one batch is needed for so many bytes.
+	// This min_bytes needs more than one batch.
 	req.Topics[0].Partitions[0].FetchOffset = 1
 	req.MinBytes = int32(2 * len(got.RecordBatches))
 	id = r.send(req)
@@ -206,20 +206,20 @@ func TestFetchWaitEnds(t *testing.T) {
 	if waited := time.Since(start); got.ErrorCode != errNone || len(got.RecordBatches) != 0 || waited < 50*time.Millisecond {
 		t.Errorf("%+v after %v", got, waited)
 	}
-	// Too few bytes are given when the time is over.
+	// At max_wait, fewer than min_bytes are returned.
 	req = fetchRequest(11, "t", [16]byte{}, 0)
 	req.MaxWaitMillis, req.MinBytes = 50, 1<<20
 	if got := r.fetch(req); len(got.RecordBatches) == 0 {
 		t.Errorf("%+v", got)
 	}
-	// What is left out for its size is not waited for.
+	// The fetch does not wait if a batch was left out for its size.
 	first := len(r.fetch(req).RecordBatches)
 	r.write("t", "b")
 	req.MaxWaitMillis, req.Topics[0].Partitions[0].PartitionMaxBytes = 60_000, int32(first+10)
 	if got := r.fetch(req); len(got.RecordBatches) != first {
 		t.Errorf("%d bytes, want the first batch of %d", len(got.RecordBatches), first)
 	}
-	// An error that reading shows is told at once, also in a long poll.
+	// A read error is returned at once, even in a long poll.
 	req = fetchRequest(11, "t", [16]byte{}, 99)
 	req.MaxWaitMillis = 60_000
 	if got := r.fetch(req); got.ErrorCode != errOffsetOutOfRange {
@@ -295,7 +295,7 @@ func TestClosingAConnectionEndsItsWait(t *testing.T) {
 		r.awaitPoll()
 		_ = c.Close()
 	}
-	r.write("t", "a") // wakes whoever waits still
+	r.write("t", "a") // wakes any remaining waiter
 }
 
 func TestFetchSession(t *testing.T) {
@@ -325,11 +325,11 @@ func testFetchSession(t *testing.T, version int16) {
 	if resp.ErrorCode != errNone || id == sessionless || len(resp.Topics) != 2 {
 		t.Fatalf("opening: %+v", resp)
 	}
-	// Nothing new: nothing is told.
+	// Without changes the response is empty.
 	if resp = step(empty(), id, 1); resp.ErrorCode != errNone || resp.SessionID != id || len(resp.Topics) != 0 {
 		t.Fatalf("nothing new: %+v", resp)
 	}
-	// What is new is told, and only that.
+	// Only the changed partition is in the response.
 	r.write("b", "x")
 	resp = step(empty(), id, 2)
 	if len(resp.Topics) != 1 || resp.Topics[0].Topic != name(version, "b") || len(values(t, resp.Topics[0].Partitions[0].RecordBatches)) != 1 {
@@ -345,7 +345,7 @@ func testFetchSession(t *testing.T, version int16) {
 			t.Fatalf("epoch %d: %+v", e, resp)
 		}
 	}
-	// A forgotten partition is not told any more.
+	// A forgotten partition is no longer in the response.
 	forget := empty()
 	ft := kmsg.NewFetchRequestForgottenTopic()
 	ft.Topic, ft.TopicID, ft.Partitions = "b", b, []int32{0}
@@ -381,8 +381,8 @@ func name(version int16, topic string) string {
 	return topic
 }
 
-// TestLeaderEpochsBeginAtZero: clients that seek to an offset of a new topic by
-// an epoch of their own make name 0, as in Kafka. They rise from there.
+// A new topic's leader epoch starts at 0, as in Kafka, because clients assume that when they
+// seek.
 func TestLeaderEpochsBeginAtZero(t *testing.T) {
 	r := newRig(t)
 	r.topic("old", 1)

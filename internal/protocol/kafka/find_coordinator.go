@@ -8,12 +8,13 @@ import (
 
 // FindCoordinator, key 10, versions 0-6.
 //
-// Tells which node leads the shard that a consumer group or a transactional id
-// lives in; from version 4 for several at once. The first look for a group makes
-// the topic that tools expect to see; see internal_topics.go. While there is no leader:
-// COORDINATOR_NOT_AVAILABLE, and the client asks again.
-// Keys of the type share (version 6), by which Kafka's brokers find each other, are
-// INVALID_REQUEST: a share group is found as any other.
+// Returns the leader of the shard that holds a consumer group or a transactional id; from
+// version 4 for several at once. The first lookup of a group creates __consumer_offsets; see
+// internal_topics.go. Without a leader the response is COORDINATOR_NOT_AVAILABLE, and the
+// client retries.
+//
+// Keys of the type share (version 6), which only Kafka's brokers use, are INVALID_REQUEST.
+// Clients look up a share group like any other group.
 
 // The types of keys.
 const (

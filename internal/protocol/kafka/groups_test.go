@@ -30,7 +30,7 @@ func joinRequest(version int16, group, member string, instance *string) *kmsg.Jo
 	return req
 }
 
-// joined joins as clients of that version do.
+// joined joins a group as a client of the given version would.
 func (c *client) joined(version int16, group string, instance *string) *kmsg.JoinGroupResponse {
 	c.t.Helper()
 	resp := c.ask(joinRequest(version, group, "", instance)).(*kmsg.JoinGroupResponse)
@@ -53,7 +53,7 @@ func syncRequest(version int16, group, member string, generation int32, instance
 	return req
 }
 
-// stable makes a group of one member in generation 1.
+// stable creates a group of one member in generation 1.
 func (c *client) stable(group string, instance *string) (member string) {
 	c.t.Helper()
 	member = c.joined(9, group, instance).MemberID
@@ -91,8 +91,7 @@ func TestJoinAndSyncInAllVersions(t *testing.T) {
 	})
 }
 
-// TestJoinWaits: an answer that takes long holds up its own connection only,
-// and comes when the rebalance is over.
+// A waiting JoinGroup blocks only its own connection, and is answered when the rebalance ends.
 func TestJoinWaits(t *testing.T) {
 	r := newRig(t)
 	first := r.stable("g", nil)
@@ -116,8 +115,8 @@ func TestJoinWaits(t *testing.T) {
 	}
 }
 
-// TestLostConnectionsDoNotHoldUpARebalance: a member whose first join is lost
-// with its connection was never told its id.
+// A member that disconnects during its first join never learned its id, and must not delay the
+// rebalance.
 func TestLostConnectionsDoNotHoldUpARebalance(t *testing.T) {
 	r := newRig(t)
 	first := r.stable("g", new("A"))
@@ -249,7 +248,7 @@ func TestLeaveInAllVersions(t *testing.T) {
 	})
 }
 
-// TestStaticLeaderComesBack: before version 9 it must not believe that it leads.
+// Before version 9, a returning static leader must not be reported as the leader.
 func TestStaticLeaderComesBack(t *testing.T) {
 	for version := int16(5); version <= 9; version++ {
 		r := newRig(t)

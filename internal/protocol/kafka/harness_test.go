@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// openBroker runs a broker on a store in fs, until close.
+// openBroker runs a broker on a store in fs, until end is called.
 func openBroker(tb testing.TB, fs vfs.FS) (b *broker.Broker, st *store.Store, end func()) {
 	tb.Helper()
 	st, err := store.Open(store.Options{FS: fs, Dir: "data", WALFileSize: 4 << 20})
@@ -67,7 +67,7 @@ type rig struct {
 	broker  *broker.Broker
 	store   *store.Store
 	fs      vfs.FS
-	end     func() // of the broker
+	end     func() // closes the broker
 }
 
 func newRig(tb testing.TB, set ...func(*Server)) *rig {
@@ -90,8 +90,7 @@ func (r *rig) begin(tb testing.TB, set ...func(*Server)) {
 	r.client, r.server, r.broker, r.store, r.end = dial(tb, r.address), s, b, st, end
 }
 
-// restart closes the broker and opens another on what it has stored: leader
-// epochs rise by it.
+// restart reopens the broker on the same store, which raises the leader epochs.
 func (r *rig) restart() {
 	r.t.Helper()
 	r.end()

@@ -8,7 +8,7 @@ import (
 
 // Heartbeat, key 12, versions 0-4.
 //
-// A member's sign of life; the answer tells it of a rebalance.
+// Keeps a member's session alive. The response signals a rebalance.
 
 func heartbeat(c *call, req *kmsg.HeartbeatRequest) {
 	resp := kmsg.NewPtrHeartbeatResponse()

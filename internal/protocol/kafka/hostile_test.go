@@ -59,8 +59,7 @@ func TestHalfARequestIsNotWaitedForForLong(t *testing.T) {
 	}
 }
 
-// TestAnnouncedBytesCostLittle: who announces much and sends little gets room
-// for little.
+// A client that announces a large frame but sends little gets only a small buffer.
 func TestAnnouncedBytesCostLittle(t *testing.T) {
 	for _, sent := range []int{0, firstRead, 10 * firstRead} {
 		here, there := net.Pipe()
@@ -112,8 +111,7 @@ func TestAClientThatNeverReadsIsDisconnected(t *testing.T) {
 	}
 }
 
-// FuzzRequests: whatever body comes under whatever key and version, the server
-// answers or disconnects.
+// For any key, version and body, the server responds or disconnects.
 func FuzzRequests(f *testing.F) {
 	r := newRig(f)
 	id := r.topic("t", 1)
@@ -150,8 +148,8 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// captured goes over the requests of real clients in testdata/captured.txt, which
-// says how it was made.
+// captured iterates over the real clients' requests in testdata/captured.txt, which describes
+// how they were recorded.
 func captured(t testing.TB, yield func(key, version int16, body []byte)) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/captured.txt")
@@ -175,8 +173,7 @@ func captured(t testing.TB, yield func(key, version int16, body []byte)) {
 	}
 }
 
-// TestCapturedRequestsAreOfVersionsServed: what real clients sent is what a
-// server that answered ApiVersions serves, and each is answered.
+// The requests captured from real clients use served versions, and each is answered.
 func TestCapturedRequestsAreOfVersionsServed(t *testing.T) {
 	r := newRig(t)
 	n := 0

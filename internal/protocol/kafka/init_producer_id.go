@@ -9,10 +9,9 @@ import (
 
 // InitProducerId, key 22, versions 0-5.
 //
-// Gives an idempotent producer a new id, never given before, with epoch 0; what
-// id and epoch it had does not matter (KIP-360). A transactional id keeps its
-// producer id and gets the next epoch, which fences whoever had the one before; a
-// transaction under way is aborted, and the client is to ask again
+// Gives an idempotent producer a new, unique id with epoch 0, regardless of its previous id and
+// epoch (KIP-360). A transactional id keeps its producer id and gets the next epoch, which
+// fences the previous producer. An ongoing transaction is aborted, and the client must retry
 // (CONCURRENT_TRANSACTIONS).
 
 func initProducerID(c *call, req *kmsg.InitProducerIDRequest) {

@@ -12,7 +12,7 @@ const (
 	transactionTopic = "__transaction_state"
 )
 
-// isInternal reports whether clients are told that a topic is the cluster's own.
+// isInternal reports whether a topic is reported to clients as internal.
 func isInternal(name string) bool { return name == offsetsTopic || name == transactionTopic }
 
 // implicitTopic returns the definition of an auto-created topic.

@@ -11,17 +11,15 @@ import (
 
 // JoinGroup, key 11, versions 0-9.
 //
-// Makes the sender a member of a group, or keeps it one through a rebalance,
-// whose end the answer waits for. The leader is told all members and what they
-// subscribe to; assigning is its business (SyncGroup). The rules are those of
-// internal/state/group.
+// Adds a member to a group, or rejoins it, and responds when the rebalance ends. The leader
+// receives all members with their subscriptions, and sends the assignment in SyncGroup. The
+// rules are in internal/state/group.
 //
-// From version 4 a new dynamic member is given its id with MEMBER_ID_REQUIRED and
-// joins again (KIP-394); from version 5 there are static members (KIP-345); from
-// version 9 a static leader that comes back is told to skip the assignment
-// (KIP-814). Unlike in Kafka, a member that has not been told its id yet is gone
-// with its connection, and does not hold up the others.
-// In a consumer group (KIP-848) the server assigns, and the join does not wait.
+// From version 4 a new dynamic member receives its id with MEMBER_ID_REQUIRED and joins again
+// (KIP-394). Version 5 adds static members (KIP-345), and from version 9 a returning static
+// leader skips the assignment (KIP-814). Unlike in Kafka, a member that has not received its id
+// yet is removed when its connection closes, and does not delay the others. In a consumer group
+// (KIP-848) the server assigns, and the join does not wait.
 
 // maxInstanceID is the longest instance id, in bytes.
 const maxInstanceID = 249
@@ -97,7 +95,7 @@ func joinRefused(req *kmsg.JoinGroupRequest, code int16) *kmsg.JoinGroupResponse
 	return resp
 }
 
-// validInstanceID checks an instance id, which is spelled as a topic is.
+// validInstanceID checks an instance id, which follows the rules for topic names.
 func validInstanceID(id string) bool {
 	if id == "" || id == "." || id == ".." || len(id) > maxInstanceID {
 		return false

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The buckets of a Latency: the first ends at firstBucket, and each next at twice as much.
+// The buckets of a Latency: the first upper bound is firstBucket, and each following one
+// doubles.
 const (
 	firstBucket    = 128 * time.Microsecond
 	latencyBuckets = 19 // up to 34 s
@@ -24,8 +25,8 @@ func (l *Latency) observe(d time.Duration) {
 	l.micros.Add(d.Microseconds())
 }
 
-// Read returns the number of requests, their total time in seconds, and for each upper
-// bound in seconds how many took at most so long.
+// Read returns the number of requests, their total time in seconds, and the cumulative count
+// for each upper bound in seconds.
 func (l *Latency) Read() (count uint64, sum float64, buckets map[float64]uint64) {
 	buckets = make(map[float64]uint64, latencyBuckets)
 	for i := range latencyBuckets {

@@ -9,9 +9,8 @@ import (
 
 // LeaveGroup, key 13, versions 0-5.
 //
-// Takes a member out of its group, from version 3 several, which an
-// administrator names by their instance ids (KIP-345). The reason that version 5
-// brings is not kept.
+// Removes a member from its group. From version 3 an administrator can remove several by their
+// instance ids (KIP-345). The reason (version 5) is not stored.
 
 func leaveGroup(c *call, req *kmsg.LeaveGroupRequest) {
 	resp := kmsg.NewPtrLeaveGroupResponse()

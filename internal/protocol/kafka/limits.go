@@ -3,15 +3,14 @@ package kafka
 import "time"
 
 const (
-	// maxInFlight is how many requests of a connection may be unanswered; then
-	// it is not read from.
+	// maxInFlight bounds a connection's unanswered requests; beyond it reading pauses.
 	maxInFlight = 64
-	// maxHeld is how many bytes of unanswered requests a connection may have;
-	// then it is not read from. One frame is always let in.
+	// maxHeld bounds the bytes of a connection's unanswered requests; beyond it reading pauses.
+	// One frame is always admitted.
 	maxHeld = 16 << 20
 
-	// The largest frames, in bytes. Most requests are a few hundred bytes; the
-	// table gives those with long lists of partitions or with record bytes more.
+	// The largest frames, in bytes. Most requests are a few hundred bytes; api.go allows more
+	// for those with long partition lists or records.
 	maxFrame        = 1 << 20
 	maxListFrame    = 8 << 20
 	maxProduceFrame = 100 << 20 // Kafka's socket.request.max.bytes
@@ -25,8 +24,8 @@ const (
 	// trustedRead caps the initial size taken from the previous frame.
 	trustedRead = 4 << 20
 
-	// idleTimeout ends a connection that has nothing under way and sends
-	// nothing (Kafka's connections.max.idle.ms).
+	// idleTimeout closes a connection that has no request in flight and sends nothing (Kafka's
+	// connections.max.idle.ms).
 	idleTimeout = 10 * time.Minute
 	// readTimeout is how long a client may take to fill its current frame buffer.
 	readTimeout = 30 * time.Second
@@ -40,16 +39,15 @@ const (
 	// are written.
 	maxGathered = 256 << 10
 
-	// readBuffer is a connection's read buffer, in bytes, while its own goroutine
-	// reads; what is larger is read past it.
+	// readBuffer is the size of a connection's read buffer, in bytes, while its own goroutine
+	// reads. Larger reads bypass it.
 	readBuffer = 4 << 10
-	// maxLent is the largest frame, in bytes, that the poller takes. Larger ones
-	// are read straight into their frames, by each connection for itself.
+	// maxLent is the largest frame, in bytes, that the poller handles. A connection's own
+	// goroutine reads larger ones directly into their frames.
 	maxLent = 32 << 10
 
-	// maxFetchBytes is the largest answer to a Fetch, in bytes of records, but
-	// for a first batch that is larger. Clients ask for 50 MiB and more, and
-	// are as fast with less.
+	// maxFetchBytes bounds the record bytes of a Fetch response, except for a larger first
+	// batch. Clients ask for 50 MiB or more, but are just as fast with less.
 	maxFetchBytes = 8 << 20
 	// maxPooledParts is the largest number of partitions for which the scratch
 	// memory of a Fetch is kept.
@@ -59,22 +57,22 @@ const (
 	// many partitions in all of them.
 	maxFetchSessions     = 1000
 	maxSessionPartitions = 1 << 19
-	// maxShareSessions is how many share sessions there may be. They may have
-	// maxSessionPartitions together, too.
+	// maxShareSessions bounds the number of share sessions. maxSessionPartitions also bounds
+	// their total partitions.
 	maxShareSessions = 100_000
-	// sessionEviction is how long a session is safe from others that want its
-	// place (min.incremental.fetch.session.eviction.ms).
+	// sessionEviction is how long a session is protected from eviction
+	// (min.incremental.fetch.session.eviction.ms).
 	sessionEviction = 2 * time.Minute
 
-	// maxDescribedPartitions is how many partitions one answer to
-	// DescribeTopicPartitions tells of (max.request.partition.size.limit).
+	// maxDescribedPartitions bounds the partitions in one DescribeTopicPartitions response
+	// (max.request.partition.size.limit).
 	maxDescribedPartitions = 2000
 	// maxBadRecords is how many records of a refused batch are named.
 	maxBadRecords = 100
 
 	// maxMeters bounds the clients whose quota usage is tracked.
 	maxMeters = 1 << 16
-	// maxThrottle is the longest time that a client is told to wait.
+	// maxThrottle is the longest throttle time that a client receives.
 	maxThrottle = 10 * time.Second
 
 	// maxNames is how many topic names a connection remembers, to look them up

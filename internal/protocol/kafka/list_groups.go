@@ -40,7 +40,7 @@ func (c *call) listedGroups(req *kmsg.ListGroupsRequest, found []group.Summary, 
 	c.reply(resp)
 }
 
-// among reports whether a filter lets a value through; an empty one lets all.
+// among reports whether a value matches a filter; an empty filter matches all.
 func among(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 }

@@ -10,12 +10,14 @@ import (
 
 // ListOffsets, key 2, versions 1-11.
 //
-// Finds an offset by time: the first record whose timestamp is at least the one
-// asked for, looked up inside its batch; or a special one: -1 the end (the last
-// stable offset for read_committed), -2 the first kept, -3 (version 7) the
-// record with the largest timestamp, -4 (version 8) the first on local disk,
-// which is the first kept, -5 (version 9) and -6 (version 11) about tiered
-// storage, of which there is none: offset -1.
+// Returns the offset of the first record whose timestamp is at least the requested one,
+// searching inside its batch. Negative timestamps are special:
+//
+//	-1      the end (the last stable offset for read_committed)
+//	-2      the log start offset
+//	-3      the record with the largest timestamp (version 7)
+//	-4      the first local offset, which is the log start offset (version 8)
+//	-5, -6  always offset -1: there is no tiered storage (versions 9 and 11)
 
 // The special timestamps, and the version that each came with.
 const (

@@ -34,8 +34,7 @@ func (l foreign) Accept() (net.Conn, error) {
 	return foreignConn{nc}, nil
 }
 
-// abroad returns an address at which the server takes clients for those of another
-// machine.
+// abroad returns an address at which the server treats clients as remote.
 func (r *rig) abroad() string {
 	r.t.Helper()
 	var lc net.ListenConfig
@@ -55,7 +54,7 @@ func (r *rig) abroad() string {
 	return l.Addr().String()
 }
 
-// user makes a user who may do what the rules say.
+// user creates a user with the given rules.
 func (r *rig) user(name, password string, rules ...access.Rule) {
 	r.t.Helper()
 	done := make(chan error, 1)
@@ -145,8 +144,7 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// TestBareTokens: after version 0 of SaslHandshake tokens come without requests, and then
-// requests again.
+// After SaslHandshake version 0, tokens are sent raw, and then framed requests resume.
 func TestBareTokens(t *testing.T) {
 	r := newRig(t)
 	r.user("a", "b")
@@ -168,7 +166,7 @@ func TestBareTokens(t *testing.T) {
 	c.closed()
 }
 
-// hasty is a clock on which nothing takes long.
+// hasty is a clock that shortens all delays.
 type hasty struct{ clock.Clock }
 
 func (h hasty) AfterFunc(_ time.Duration, f func()) clock.Timer { return h.Clock.AfterFunc(0, f) }
@@ -193,7 +191,7 @@ func TestRefusedLogins(t *testing.T) {
 		c.chooses(1, "PLAIN")
 		refused(name, c, c.says(token), errSASLAuthenticationFailed)
 	}
-	for _, user := range []string{"ann", "nobody"} { // both look the same to who does not know the password
+	for _, user := range []string{"ann", "nobody"} { // indistinguishable without the password
 		c, dialogue := dial(t, there), scramClient(t, scram.SHA256, user, "wrong")
 		c.chooses(1, "SCRAM-SHA-256")
 		first := c.says(next(t, dialogue, ""))

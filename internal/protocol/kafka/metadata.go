@@ -14,20 +14,18 @@ import (
 
 // Metadata, key 3, versions 0-13.
 //
-// Tells the nodes of the cluster and, for the topics asked for by name, by id
-// (version 10) or all, their partitions and who leads them. A topic that does
-// not exist is made when the server and the request allow it; unlike Kafka,
-// which answers UNKNOWN_TOPIC_OR_PARTITION and has the client ask again, the answer
-// waits until the topic exists. One that was deleted within the last half second
-// is not made but unknown, as it is in Kafka's first answer. A node advertises
-// the address that the client connected to, unless it was given one.
+// Returns the cluster's nodes, and the partitions and leaders of the topics requested by name,
+// by id (version 10), or of all. A missing topic is created if the server and the request allow
+// it. The response waits until it exists, whereas Kafka answers UNKNOWN_TOPIC_OR_PARTITION and
+// the client retries. A topic deleted within the last half second is reported as unknown
+// instead, as in Kafka's first response. A node advertises the address that the client
+// connected to, unless one is configured.
 //
-// A node that is down is not listed, like a fenced broker of Kafka's. Clients rely on
-// that: franz-go looks for another coordinator of a share or KIP-848 group only then, and
-// admin clients send some requests to every broker listed.
+// A node that is down is not listed, like a fenced Kafka broker. Clients rely on that: only
+// then does franz-go look for another coordinator of a share or KIP-848 group, and admin
+// clients send some requests to every listed broker.
 //
-// Authorized operations (versions 8 and later) are those that the caller is
-// allowed; see authorizedOperations.
+// For authorized operations (version 8 and later), see authorizedOperations.
 
 func serveMetadata(c *call, req *kmsg.MetadataRequest) {
 	m := &metadataCall{call: c, req: req, resp: kmsg.NewPtrMetadataResponse()}
@@ -45,7 +43,7 @@ type metadataCall struct {
 	*call
 	req  *kmsg.MetadataRequest
 	resp *kmsg.MetadataResponse
-	// creating are the indexes in resp.Topics of the topics being made.
+	// creating are the indexes in resp.Topics of the topics being created.
 	creating []int
 }
 
@@ -70,7 +68,7 @@ func (m *metadataCall) cluster() {
 	}
 }
 
-// topics fills in the topics asked for and returns those to be made.
+// topics fills in the requested topics and returns those to create.
 func (m *metadataCall) topics() (missing []metadata.NewTopic) {
 	b := m.server.opts.Broker
 	// Null means all, and in version 0, which has no null, so does empty.
@@ -108,8 +106,8 @@ func (m *metadataCall) add(t kmsg.MetadataResponseTopic) {
 	m.resp.Topics = append(m.resp.Topics, t)
 }
 
-// byName answers for a topic by its name; create says that it does not exist
-// and is to be made.
+// byName returns the response for a topic name; create is set if the topic is missing and must
+// be created.
 func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, create bool) {
 	answer = kmsg.NewMetadataResponseTopic()
 	answer.Topic = &name
@@ -121,7 +119,7 @@ func (m *metadataCall) byName(name string) (answer kmsg.MetadataResponseTopic, c
 		return m.describe(t), false
 	}
 	answer.ErrorCode = m.notFound(errUnknownTopicOrPartition)
-	// Before version 4 a request could not say no.
+	// Before version 4 a request cannot opt out of auto-creation.
 	wanted := m.req.Version < 4 || m.req.AllowAutoTopicCreation
 	b := m.server.opts.Broker
 	if !wanted || !b.AutoCreateTopics() || b.Metadata.JustDeleted(name) {
@@ -154,14 +152,14 @@ func (m *metadataCall) byID(asked *kmsg.MetadataRequestTopic) kmsg.MetadataRespo
 	return m.describe(t)
 }
 
-// created completes the answer once the missing topics were made, or not.
+// created completes the response with the results of creating the missing topics.
 func (m *metadataCall) created(results []metadata.TopicResult) {
 	for i := range results {
 		at := &m.resp.Topics[m.creating[i]]
 		switch err := results[i].Err; {
 		case err == nil && results[i].Topic != nil:
 			*at = m.describe(results[i].Topic)
-		case errors.Is(err, broker.ErrTopicExists): // somebody else was faster
+		case errors.Is(err, broker.ErrTopicExists): // created concurrently
 			if t := m.server.opts.Broker.Metadata.Topic(*at.Topic); t != nil {
 				*at = m.describe(t)
 			} else {

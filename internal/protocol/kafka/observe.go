@@ -12,7 +12,7 @@ type ConnectionInfo struct {
 	Name     string
 	Client   string // host:port
 	ClientID string // "" before the first request
-	// Software is what the client's library said it is, "" if nothing.
+	// Software is the name and version that the client library reported, or "".
 	Software string
 	// User is "" for an unauthenticated client.
 	User  string

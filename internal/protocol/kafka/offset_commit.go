@@ -11,13 +11,12 @@ import (
 
 // OffsetCommit, key 8, versions 2-10.
 //
-// Stores how far a group has come: for members of the present generation or epoch, and
-// for clients without membership (generation -1) while the group is empty. The
-// text beside an offset has at most 4,096 bytes. Versions 2 to 4 can ask for a
-// retention of their own. Version 10 names topics by id.
+// Commits a group's offsets, for members of the current generation or epoch, and for
+// non-members (generation -1) while the group is empty. An offset's metadata has at most 4,096
+// bytes. Versions 2 to 4 can set their own retention. Version 10 names topics by id.
 //
-// A topic that is unknown, or that the caller may not read, refuses its own
-// partitions only; all others are committed together or not at all.
+// An unknown or unauthorized topic fails only its own partitions; all others are committed
+// atomically.
 
 func offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 	o := &committing{call: c, req: req, resp: kmsg.NewPtrOffsetCommitResponse()}
@@ -72,8 +71,7 @@ func (o *committing) answer(t *kmsg.OffsetCommitRequestTopic) *kmsg.OffsetCommit
 	return &o.resp.Topics[len(o.resp.Topics)-1]
 }
 
-// topic adds a topic to the response and what can be committed of it to the
-// command.
+// topic adds a topic to the response, and its valid partitions to the commit.
 func (o *committing) topic(t *kmsg.OffsetCommitRequestTopic) {
 	answer := o.answer(t)
 	known, refused := o.resolve(access.Consume, t.Topic, t.TopicID, o.req.Version >= 10)
@@ -120,7 +118,7 @@ func (c *call) resolve(a access.Action, name string, id [16]byte, byID bool) (t 
 	return t, errNone
 }
 
-// done answers for what was in the command.
+// done sets the result of the committed partitions and replies.
 func (o *committing) done(err error) {
 	code := coordinatorCode(err)
 	if (code == errGroupIDNotFound || code == errStaleMemberEpoch) && o.req.Version < 9 {

@@ -9,10 +9,9 @@ import (
 
 // OffsetForLeaderEpoch, key 23, versions 2-4.
 //
-// Tells at which offset an epoch ended, so that a client can find out whether
-// its position still lies on this log (KIP-320): the largest epoch not above
-// the one asked for that wrote records, and the offset after its last. Epoch
-// and offset are -1 when there is none.
+// Returns the largest epoch up to the requested one that wrote records, and the offset after
+// its last record, so that a client can detect log truncation (KIP-320). Epoch and offset are
+// -1 if there is none.
 
 func offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()

@@ -121,7 +121,7 @@ func TestCommitAndFetchInAllVersions(t *testing.T) {
 		}
 		want = fmt.Sprintf("%s/0 48@%d \"text\"", topic, epoch)
 		if version == 1 {
-			want = "" // without null, nothing is nothing
+			want = "" // version 1 has no null for "all topics"
 		}
 		if got := r.offsets(offsetsRequest(version, "g8", "", id)); got != want {
 			t.Errorf("all: %s, want %s", got, want)
@@ -174,7 +174,7 @@ func TestUnknownTopicsInOffsets(t *testing.T) {
 	}
 }
 
-// TestRecreatedTopicStartsFresh, also for clients that know it by name only.
+// A recreated topic has no committed offsets, even for clients that know it only by name.
 func TestRecreatedTopicStartsFresh(t *testing.T) {
 	r := newRig(t)
 	id := r.topic("t", 1)
@@ -228,7 +228,7 @@ func TestCommitRefusals(t *testing.T) {
 			t.Errorf("%s: code %d, want %d", name, code, c.want)
 		}
 	}
-	// What cannot be committed does not keep the rest from it.
+	// An invalid partition does not prevent the others from being committed.
 	req := commitRequest(9, "h", "t", id, 5)
 	bad := req.Topics[0].Partitions[0]
 	bad.Partition, bad.Metadata = 1, new(strings.Repeat("x", 4097))

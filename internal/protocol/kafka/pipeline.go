@@ -10,7 +10,7 @@ type pipeline struct {
 	slots [maxInFlight]slot // a call's slot is its number modulo maxInFlight
 	first uint64            // number of the head
 	next  uint64            // number of the call that is added next
-	held  int               // bytes of their frames
+	held  int               // frame bytes of the unanswered calls
 	ended bool              // no call is added any more
 	gone  bool              // the connection is aborted
 	// polling is the head while it long-polls; it can be woken to answer at any time.
@@ -88,8 +88,7 @@ func (p *pipeline) ready(c *call) {
 	p.mu.Unlock()
 }
 
-// readyHere is like ready, but answers c on this goroutine if it is prompt and at the
-// head.
+// readyHere is like ready, but answers c on this goroutine if it is prompt and at the head.
 func (p *pipeline) readyHere(c *call) {
 	p.mu.Lock()
 	p.slots[c.number%maxInFlight].ready = true
@@ -106,8 +105,8 @@ func (p *pipeline) readyHere(c *call) {
 	}
 }
 
-// only reports whether the latest call is the only one under way and the client
-// has, as far as is known, sent nothing more. It is for the reader.
+// only reports whether the latest call is the only one in flight and no further input is
+// buffered. Only the reader calls it.
 func (p *pipeline) only() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +159,7 @@ func (p *pipeline) yield(promptOnly, owed bool) bool {
 	return true
 }
 
-// poll says that c, the head, waits for wake, or for the end of the connection.
+// poll marks c, the head, as waiting for wake or for the end of the connection.
 func (p *pipeline) poll(c *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -231,8 +230,7 @@ func (p *pipeline) wait() bool {
 	return true
 }
 
-// end says that no call is added any more: the writer answers what is there
-// and is done.
+// end stops accepting calls. The writer answers the remaining ones and exits.
 func (p *pipeline) end() {
 	p.mu.Lock()
 	p.overLocked()
@@ -266,7 +264,7 @@ func (p *pipeline) stopped() bool {
 	return p.gone || p.ended
 }
 
-// idle reports whether no call is under way.
+// idle reports whether no call is in flight.
 func (p *pipeline) idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

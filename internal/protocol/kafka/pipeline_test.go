@@ -39,8 +39,8 @@ func TestPipelineAnswersInOrder(t *testing.T) {
 	}
 }
 
-// TestPipelineIsAnsweredHere: who makes the head ready, and has time, answers it
-// himself if it is prompt and nobody else is at it; else the writer is woken.
+// readyHere answers a prompt head on the calling goroutine if there is no other writer;
+// otherwise it wakes the writer.
 func TestPipelineIsAnsweredHere(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare     func(p *pipeline, head *call)

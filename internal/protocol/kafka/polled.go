@@ -13,7 +13,7 @@ import (
 // hands back on a partial or large frame, a full pipeline or memory budget, back-pressure,
 // a batch that needs decompression, and any error.
 
-// lendable reports whether the socket may be lent to the poller.
+// lendable reports whether the socket may be handed to the poller.
 func (c *conn) lendable() bool {
 	return !c.session.login.bare && c.session.run.MayLend() && c.in.Buffered() == 0 && len(c.left) == 0
 }
@@ -45,7 +45,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// reader returns a buffer for what src reads.
+// reader returns a pooled buffered reader for src.
 func (s *Server) reader(src io.Reader) *bufio.Reader {
 	if r, ok := s.readers.Get().(*bufio.Reader); ok {
 		r.Reset(src)
@@ -81,8 +81,7 @@ func (c *conn) produces(b []byte) bool {
 	return ok && row != nil && row.when == atOnce
 }
 
-// cut returns the frame that b begins with, nil if that is not for the poller to
-// take.
+// cut returns the first frame in b, or nil if the poller must not handle it.
 func (c *conn) cut(b []byte) *wire.Frame {
 	if len(b) < wire.LengthSize+wire.PeekSize {
 		return nil

@@ -56,9 +56,8 @@ func rises(t *testing.T, bases []int64) {
 	}
 }
 
-// TestRequestsInPieces: requests of all sizes, cut anywhere, go to and fro
-// between the poller and the connection's goroutine, and none is lost, doubled
-// or overtaken.
+// Requests of all sizes, split anywhere, are handled alternately by the poller and the
+// connection's goroutine. None is lost, duplicated or reordered.
 func TestRequestsInPieces(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
@@ -94,8 +93,7 @@ func TestRequestsInPieces(t *testing.T) {
 	}
 }
 
-// TestBatchesThatAreLookedInside: what the poller leaves to the connection's
-// goroutine stays before what comes behind it.
+// Batches that the poller defers to the connection's goroutine stay ahead of later ones.
 func TestBatchesThatAreLookedInside(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1, metadata.Config{Name: "cleanup.policy", Value: "compact"})
@@ -113,8 +111,8 @@ func TestBatchesThatAreLookedInside(t *testing.T) {
 	rises(t, r.answersTo(requests))
 }
 
-// TestLastWordsWithoutAnAnswer: a client that wants no answers and leaves at once
-// is served and forgotten.
+// A client that produces with acks=0 and disconnects at once is served, and its connection is
+// released.
 func TestLastWordsWithoutAnAnswer(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
@@ -134,7 +132,8 @@ func TestLastWordsWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// TestALoneClientIsReadByItsOwn goroutine, which can do more for it.
+// A single client is read by its own goroutine, which can help the broker, rather than by the
+// poller.
 func TestALoneClientIsReadByItsOwn(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
@@ -154,7 +153,7 @@ func TestALoneClientIsReadByItsOwn(t *testing.T) {
 	}
 }
 
-// TestWhoDoesNotReadHoldsUpNobody: not even those that the same goroutine reads.
+// A client that does not read blocks no other client, even on the same poller goroutine.
 func TestWhoDoesNotReadHoldsUpNobody(t *testing.T) {
 	r := newRig(t, func(s *Server) { s.poller = listen.NewPoller(1) })
 	r.topic("t", 1)
@@ -173,9 +172,7 @@ func TestWhoDoesNotReadHoldsUpNobody(t *testing.T) {
 	}
 }
 
-// TestManyConnectionsAllocateLittle is a gate on the steady path, like
-// TestProduceAllocatesLittle, for requests that each come on a connection of
-// their own.
+// Like TestProduceAllocatesLittle, with each request on its own connection.
 func TestManyConnectionsAllocateLittle(t *testing.T) {
 	if raceDetector {
 		t.Skip("the race detector makes pools forget")

@@ -17,23 +17,24 @@ import (
 
 // Produce, key 0, versions 3-13.
 //
-// Appends one record batch to each partition and answers when it is committed: synced
-// locally and on a majority. acks=1 behaves like acks=all, since the offset and the
-// sequence check are known only then. acks=0 gets no response; an error closes the
-// connection, which is how Kafka makes such a producer refresh its metadata. A
-// connection's requests are pipelined and appended in order.
+// Appends one record batch to each partition and answers when it is committed: synced locally
+// and on a majority. acks=1 behaves like acks=all, since the offset and the sequence check are
+// known only then. acks=0 gets no response; an error closes the connection, which is how Kafka
+// makes such a producer refresh its metadata. A connection's requests are pipelined and
+// appended in order.
 //
-// A batch is validated by its header and checksum; its records are parsed only if a
-// topic setting requires it (ADR 3).
+// A batch is validated by its header and checksum; its records are parsed only if a topic
+// setting requires it (ADR 3).
 //
-// Versions 0-2, which carry message formats from before Kafka 0.11, end the
-// connection. They are advertised all the same: librdkafka before 2.11 takes
-// their absence for a broker that cannot compress (KAFKA-18659).
+// Versions 0-2, which carry message formats from before Kafka 0.11, close the connection. They
+// are still advertised, because librdkafka before 2.11 otherwise disables compression
+// (KAFKA-18659).
 //
-// A batch of a transaction is taken if its partition is part of that; from version
-// 12 (KIP-890) the first batch makes it so.
-// Known gaps: the request's timeout is not obeyed: an answer comes when the
-// outcome is known, which without a majority may be never.
+// A transactional batch is accepted if its partition was added to the transaction; from version
+// 12 (KIP-890) the first batch adds it.
+//
+// Known gaps: the request's timeout is ignored. The response is sent when the outcome is known,
+// which without a majority may be never.
 
 // produceCall is a Produce request in progress. It is pooled with its parts, so the
 // steady state does not allocate.
@@ -41,12 +42,12 @@ type produceCall struct {
 	*call
 	req   wire.ProduceRequest
 	parts []*producePart // in the request's order
-	used  int            // how many of parts
+	used  int            // number of parts in use
 	began time.Duration  // on the monotonic clock
-	// pending counts the batches without a verdict, and one for the handler.
+	// pending counts the batches without a result, plus one for the handler.
 	pending atomic.Int32
 	quiet   bool        // the reader will call Help
-	kept    atomic.Bool // the request's bytes may be written after its answer
+	kept    atomic.Bool // the log may still read the frame after the response
 
 	// The methods below, bound once.
 	answerFn  step
@@ -59,7 +60,7 @@ type producePart struct {
 	owner     *produceCall
 	partition *shard.Partition // nil if it is not known
 	number    int32
-	joins     bool // the partition becomes part of the transaction by it
+	joins     bool // the batch adds the partition to the transaction
 	code      int16
 	message   string
 }
@@ -79,7 +80,7 @@ const (
 	acksAll  = -1
 )
 
-// firstZstdVersion is the first that may carry zstd (KIP-110).
+// firstZstdVersion is the first Produce version that may carry zstd (KIP-110).
 const firstZstdVersion = 7
 
 func produce(c *call) {
@@ -121,7 +122,7 @@ func (p *produceCall) helps() bool {
 	return p.run.MayHelp(len(p.frame.B)) && p.req.Count() == 1 && p.pipe.only()
 }
 
-// topic finds the topic that the walk is at, or the code to refuse it with.
+// topic returns the walk's current topic, or an error code.
 func (p *produceCall) topic(w *wire.ProduceWalk) (t *shard.Topic, refusal int16) {
 	var name string
 	if p.header.Version >= 13 {
@@ -201,13 +202,13 @@ func (part *producePart) append() {
 	part.partition.Append(&part.Append)
 }
 
-// looksInside reports whether the batch will be decompressed, or compressed, on
-// its way in: a small one may be large inside.
+// looksInside reports whether appending the batch decompresses or compresses it, which can be
+// slow even for a small batch.
 func looksInside(s *topic.Settings, h record.Header) bool {
 	return s.Compact && h.Codec() != record.None || s.Recompress && h.Codec() != s.Codec
 }
 
-// implicitVersion is the first by which a batch makes its partition part of the
+// implicitVersion is the first Produce version in which a batch adds its partition to the
 // transaction (KIP-890).
 const implicitVersion = 12
 
@@ -228,7 +229,7 @@ func (part *producePart) refuse(code int16, err error) {
 	}
 }
 
-// done takes the partition's verdict, on the shard's loop.
+// done receives the partition's result, on the shard's loop.
 func (part *producePart) done(a *shard.Append) {
 	if a.Err != nil {
 		part.refuse(producedCode(a.Err), a.Err)
@@ -248,7 +249,7 @@ func producedCode(err error) int16 {
 	return codeOf(err)
 }
 
-// settled counts one verdict; the last one makes the call ready.
+// settled counts one result; the last one makes the call ready.
 func (p *produceCall) settled() {
 	if p.pending.Add(-1) == 0 {
 		p.then(p.answerFn)
@@ -343,7 +344,7 @@ func (part *producePart) keyless(batch []byte) (bad []wire.BadRecord) {
 	return bad
 }
 
-// recycle puts the call's parts back in the pool. All verdicts are in.
+// recycle returns the call and its parts to the pool. All results must have arrived.
 func (p *produceCall) recycle() {
 	for _, part := range p.parts[:p.used] {
 		part.partition, part.Err, part.message = nil, nil, ""

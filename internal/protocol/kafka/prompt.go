@@ -1,8 +1,7 @@
 package kafka
 
-// Flush answers the calls that are ready and prompt, and leaves the
-// others, and what the client does not take at once, to the connection's own
-// writer. The pipeline was claimed for it.
+// Flush answers the ready prompt calls. It leaves other calls, and bytes that the socket does
+// not accept at once, to the connection's own writer. The pipeline must be claimed for it.
 func (c *conn) Flush() {
 	for {
 		err := c.work(true)

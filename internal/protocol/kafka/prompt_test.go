@@ -12,8 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// narrow is a listener whose connections have little room for what the client
-// does not read yet.
+// narrow is a listener whose connections have a small send buffer.
 type narrow struct{ net.Listener }
 
 func (l narrow) Accept() (net.Conn, error) {
@@ -24,11 +23,11 @@ func (l narrow) Accept() (net.Conn, error) {
 	return nc, err
 }
 
-// narrowBuffer is how much, in bytes.
+// narrowBuffer is the size of those socket buffers, in bytes.
 const narrowBuffer = 16 << 10
 
-// TestAnswersToWhoReadsLate: what a socket does not take at once the
-// connection's own writer sends, whole and in order.
+// The connection's own writer sends the output that the socket did not accept at once, complete
+// and in order.
 func TestAnswersToWhoReadsLate(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)

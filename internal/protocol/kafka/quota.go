@@ -14,7 +14,7 @@ import (
 // exceeds one second's allowance is answered at once with throttle_time_ms, and is not
 // read for that long.
 
-// meters count what clients have used. All methods may be called from any goroutine.
+// meters tracks the clients' quota usage. It is safe for concurrent use.
 type meters struct {
 	mu  sync.Mutex
 	all map[meterKey]*meter
@@ -29,8 +29,7 @@ type meter struct {
 	at    time.Duration // when level was last updated
 }
 
-// use notes that n more were used of a limit of rate a second, and returns how long the
-// client has to wait.
+// use records n units against a limit of rate units per second, and returns the throttle time.
 func (m *meters) use(key meterKey, rate, n float64, now time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,8 +52,8 @@ func (m *meters) use(key meterKey, rate, n float64, now time.Duration) time.Dura
 	return min(maxThrottle, time.Duration((x.level-rate)/rate*float64(time.Second)))
 }
 
-// quotaFor finds the limit that holds for a client of a user, in Kafka's order, and who
-// shares it.
+// quotaFor finds the limit for a user and client id, in Kafka's order of precedence, and the
+// key of the clients that share it.
 func quotaFor(s *access.Snapshot, limit, user, client string) (rate float64, key meterKey, ok bool) {
 	named := func(kind, name string) access.Subject {
 		return access.Subject{Kind: kind, Name: name, Default: name == ""}

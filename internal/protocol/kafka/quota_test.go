@@ -30,7 +30,7 @@ func TestMeters(t *testing.T) {
 		{24 * time.Hour, 100, 0},
 	} {
 		if i == 6 {
-			key.client = "another" // has its own
+			key.client = "another" // has its own meter
 		}
 		if got := m.use(key, 100, c.n, c.at); got != c.want {
 			t.Errorf("step %d: wait %v, want %v", i, got, c.want)
@@ -95,7 +95,7 @@ func TestClientQuotas(t *testing.T) {
 	}
 }
 
-// TestThrottle: who is over its quota is told so and answered all the same.
+// A client over its quota is still answered, with a throttle time.
 func TestThrottle(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)

@@ -2,5 +2,5 @@
 
 package kafka
 
-// raceDetector: it makes pools forget, so allocations mean nothing.
+// raceDetector disables the allocation tests: under the race detector sync.Pool drops items.
 const raceDetector = true

@@ -20,33 +20,33 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Authorizer is the choke point that every operation passes. It returns nil if
-// who may do a to r.
+// Authorizer checks the permissions of every operation. Authorize returns nil if the principal
+// may perform action a on resource r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
 
-// Options says what a server stands on.
+// Options configures a server.
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
 	// Budget bounds the memory of requests and answers; default: one of this server's own.
 	Budget *budget.Budget
-	// Policy says who may ask for things without having said who it is.
+	// Policy decides which unauthenticated clients are trusted.
 	Policy access.Policy
 	// AllowWithoutRules lets clients that have logged in do everything with a resource that no
 	// rule matches.
 	AllowWithoutRules bool
-	// Subjects makes users' names of the subjects of clients' certificates.
+	// Subjects maps the subjects of client certificates to user names.
 	Subjects listen.Mapping
 	// Tokens checks logins by OAUTHBEARER, which is not offered if it is nil.
 	Tokens TokenVerifier
-	// LoginLifetime is how long a login by SASL counts; 0: for ever.
+	// LoginLifetime is how long a SASL login is valid; 0 means forever.
 	LoginLifetime time.Duration
-	// DataDir is where the node keeps its data, as DescribeLogDirs tells.
+	// DataDir is the node's data folder, as reported by DescribeLogDirs.
 	DataDir string
-	// CompactionMemory is how many bytes the keys of a topic that is compacted may
-	// take, as DescribeConfigs tells.
+	// CompactionMemory is the bytes available for the keys of a compacted topic, as reported by
+	// DescribeConfigs.
 	CompactionMemory int64
 	// Clock is the time that long polls and fetch sessions are measured by.
 	Clock clock.Clock
@@ -64,7 +64,7 @@ type Server struct {
 	times timeouts
 
 	sessions     *fetchSessions
-	meters       meters    // of what clients use
+	meters       meters    // quota usage
 	calls        sync.Pool // of *call
 	produceCalls sync.Pool // of *produceCall
 	fetchCalls   sync.Pool // of *fetchCall
@@ -75,7 +75,7 @@ type Server struct {
 
 	shareSessions shareSessions
 
-	makingOffsets atomic.Bool // __consumer_offsets is being made
+	makingOffsets atomic.Bool // __consumer_offsets is being created
 
 	readers  sync.Pool // of *bufio.Reader
 	poller   *listen.Poller
@@ -115,20 +115,19 @@ func New(opts Options) *Server {
 // Serve accepts connections from l until it is closed; see listen.Gate.
 func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 
-// Shutdown stops reading from all connections, lets the calls under way be
-// answered until ctx is done, and closes the connections. The listeners are the
-// caller's to close, before.
+// Shutdown stops reading from all connections, lets calls in flight be answered until ctx is
+// done, and closes the connections. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {
 	s.gate.Shutdown(ctx)
 	s.poller.Close()
 }
 
-// authorize asks whether the caller may do a to a resource.
+// authorize checks that the caller may perform action a on a resource.
 func (s *Server) authorize(c *call, a access.Action, t access.Type, name string) error {
 	return s.authorizeAs(c.principal, a, t, name)
 }
 
-// authorizeAs is authorize for a question that may outlive its call.
+// authorizeAs is like authorize, for a check that may outlive its call.
 func (s *Server) authorizeAs(who access.Principal, a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: who.Tenant, Type: t, Name: name, Naming: access.KafkaName}
 	err := s.opts.Access.Authorize(who, a, r)

@@ -15,31 +15,31 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// session is what a connection has come to be: who speaks, from where to where.
-// Only the goroutine that handles a call touches what changes in it; the reader
-// and the writer each have their own part.
+// session is a connection's protocol state: its principal, addresses and per-connection caches.
+// Only the goroutine that handles a call modifies it; the reader and the writer each own some
+// fields.
 type session struct {
 	server *Server
 	// hungUp reports whether the client has closed the connection.
 	hungUp func() bool
-	// principal is who the connection speaks for, and login how that came to be.
+	// principal is the connection's user, and login its authentication state.
 	principal access.Principal
 	login     login
 	muted     mute
 	// client is the peer's address, as groups show it ("/10.0.0.7").
 	client string
-	// local is the address that the client connected to, which is the one it
-	// is told to connect to unless the server was given another.
+	// local is the address that the client connected to. It is advertised unless another is
+	// configured.
 	local netip.AddrPort
-	// secure says that it came in by TLS.
+	// secure is set for a TLS connection.
 	secure bool
 	// memory is the connection's share of the memory budget, which calls abort if it stalls.
 	memory *budget.Client
 	abort  func()
 
-	// software is what the client said it is (ApiVersions v3), "" if nothing.
+	// softwareName and softwareVersion are from ApiVersions v3, or "".
 	softwareName, softwareVersion string
-	// about is what others are shown of the connection.
+	// about is the connection's description for Server.Connections.
 	about atomic.Pointer[ConnectionInfo]
 
 	// names are topic names that were seen in requests; nameMu lets the reader
@@ -47,15 +47,15 @@ type session struct {
 	nameMu sync.Mutex
 	names  map[string]string
 
-	// The reader's: run says which goroutine that is, and slow are the batches, in
-	// their order, that the poller has no time to append.
+	// Owned by the reader. run decides which goroutine that is; slow holds, in order, the
+	// batches that are too expensive for the poller to append.
 	run  listen.Runner
 	slow []*producePart
-	met  bool // about has the client's name
+	met  bool // about has the client id
 	// incoming is the memory of the frame that is being read.
 	incoming budget.Reservation
 
-	// The writer's: what its long polls use, one at a time.
+	// Owned by the writer, for its long polls, which run one at a time.
 	waiter    *shard.Waiter
 	interests []shard.Interest
 	// member is the latest JoinGroup or SyncGroup, which may be waiting.
@@ -65,7 +65,7 @@ type session struct {
 	sharing      *shareCall
 	shareFetches uint
 
-	// shares are the share sessions that it has opened, under the lock of all of them.
+	// shares are the share sessions that this connection opened. shareSessions.mu guards them.
 	shares map[shareMember]*shareSession
 }
 
@@ -83,8 +83,8 @@ func newSession(s *Server, remote, local netip.AddrPort) *session {
 	return x
 }
 
-// open makes a call of a frame. An error ends the connection, which is Kafka's
-// own answer to a request that it does not know.
+// open turns a frame into a call. An error closes the connection, as Kafka does for an unknown
+// request.
 func (s *session) open(p *pipeline, f *wire.Frame) (*call, error) {
 	c := s.server.newCall()
 	c.session, c.pipe, c.frame = s, p, f
@@ -141,8 +141,7 @@ func (s *session) name(b []byte) string {
 	return n
 }
 
-// close gives up what the session has with the broker, once neither goroutine
-// of its connection runs any more.
+// close releases the session's broker resources, after the reader and the writer have stopped.
 func (s *session) close() {
 	if s.waiter != nil {
 		s.waiter.Cancel()
@@ -172,7 +171,7 @@ func (s *session) address(n *broker.Node) (host string, port int32) {
 	return "localhost", int32(s.local.Port())
 }
 
-// securityProtocol returns Kafka's name for how the client came in.
+// securityProtocol returns Kafka's name for the connection's security protocol.
 func (s *session) securityProtocol() string {
 	switch {
 	case s.secure && s.login.done:
@@ -185,6 +184,6 @@ func (s *session) securityProtocol() string {
 	return "PLAINTEXT"
 }
 
-// protocolName is the key of this protocol in broker.Node.Addresses; with "+tls"
-// behind it, that of the listener with TLS.
+// protocolName is this protocol's key in broker.Node.Addresses. The TLS listener's key has the
+// suffix "+tls".
 const protocolName = "kafka"

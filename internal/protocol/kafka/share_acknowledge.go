@@ -8,10 +8,10 @@ import (
 
 // ShareAcknowledge, key 79, versions 1-2.
 //
-// Accepts, releases or rejects records that a member of a share group has acquired, or from
-// version 2 renews their locks, and answers when that is committed. If the member does not
-// have the lock of one of them, none of that partition counts: INVALID_RECORD_STATE. The
-// final epoch ends the session and releases what is left.
+// Accepts, releases or rejects records that a share group member has acquired, or from version
+// 2 renews their locks, and responds once that is committed. If the member does not hold the
+// lock of one record, the whole partition fails with INVALID_RECORD_STATE. The final epoch ends
+// the session and releases the remaining records.
 
 func shareAcknowledge(c *call, req *kmsg.ShareAcknowledgeRequest) {
 	s, code := c.beginShare(req.GroupID, req.MemberID, req.ShareSessionEpoch)
@@ -26,9 +26,9 @@ func shareAcknowledge(c *call, req *kmsg.ShareAcknowledgeRequest) {
 	s.run()
 }
 
-// takeAcknowledge takes a request into the call and into its session.
+// takeAcknowledge loads a request into the call and applies it to its share session.
 func (s *shareCall) takeAcknowledge(req *kmsg.ShareAcknowledgeRequest) (code int16) {
-	if s.epoch == initialEpoch { // only a fetch opens one
+	if s.epoch == initialEpoch { // only ShareFetch opens a session
 		return errInvalidShareSessionEpoch
 	}
 	s.renews = req.IsRenewAck

@@ -18,8 +18,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// shareCall is a ShareFetch or a ShareAcknowledge while it is answered. Each of its steps
-// runs on the connection's writer, and has the next one called when the broker is ready.
+// shareCall is a ShareFetch or ShareAcknowledge in progress. Each step runs on the connection's
+// writer, and schedules the next for when the broker is ready.
 type shareCall struct {
 	*call
 	who    shareMember
@@ -37,7 +37,7 @@ type shareCall struct {
 	records  budget.Reservation
 	awaited  budget.Reservation // for the next exchange; see awaitMemory
 	deadline time.Duration      // of the wait, on the monotonic clock
-	rounds   int                // of exchanges
+	rounds   int                // exchanges with the broker so far
 
 	rights *access.Snapshot // as of the latest authorization
 }
@@ -47,9 +47,9 @@ type sharePart struct {
 	topicPartition
 	fetch  bool
 	acks   []lease.Ack
-	ackErr error // why they are refused unseen
-	// refused is the code of a partition that is unknown or not the caller's to read; the
-	// others have a part of the broker's request.
+	ackErr error // rejects the acks before they reach the broker
+	// refused is the error code for an unknown or unauthorized partition. Other partitions have
+	// a part in the broker's request.
 	refused int16
 	part    *sharegroups.Part
 }
@@ -96,15 +96,15 @@ func (s *shareCall) addAcks(p *sharePart, first, last int64, types []int8) {
 
 var errNoRenewals = errors.New("the group has share.renew.acknowledge.enable=false")
 
-// run carries out the request, which its session has taken.
+// run executes the request, which its session has accepted.
 func (s *shareCall) run() {
 	s.resolve()
 	s.release, s.session.sharing = s.free, s
 	s.prepare(nil, nil)
 }
 
-// resolve joins what is said of the same partition, and makes the broker's request. That
-// begins with another partition each time, so that a busy one does not starve the rest.
+// resolve merges entries for the same partition and builds the broker's request. The starting
+// partition rotates, so that a busy one does not starve the rest.
 func (s *shareCall) resolve() {
 	slices.SortStableFunc(s.named, func(a, b sharePart) int { return a.compare(b.topicPartition) })
 	joined := s.named[:0]
@@ -154,7 +154,7 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 	if s.refuseRevoked() { // acquire nothing, and wait no longer
 		s.req.MaxRecords, s.deadline = 0, 0
 	}
-	if s.pipe.stopped() { // what it acquired would be released at once, and counted
+	if s.pipe.stopped() { // a release at close would count as a delivery
 		s.req.MaxRecords = 0
 	}
 	s.records.Release()
@@ -175,7 +175,7 @@ func (s *shareCall) exchange(*call, *wire.Output) bool {
 	return false
 }
 
-// answerOrWait answers once there is a record or an error to tell, or the time is over.
+// answerOrWait responds once there is a record or an error, or max_wait has passed.
 func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 	fetches, news := false, false
 	for i := range s.req.Parts {
@@ -187,7 +187,8 @@ func (s *shareCall) answerOrWait(c *call, out *wire.Output) bool {
 		return false
 	}
 	left := s.deadline - s.server.opts.Clock.Mono()
-	// However little time there is, a second round sees what the acknowledgements have freed.
+	// Even without time left, a second round picks up the records that the acknowledgements
+	// freed.
 	if !fetches || news || left <= 0 && s.rounds > 1 || s.pipe.stopped() {
 		return s.answer(c, out)
 	}
@@ -231,7 +232,7 @@ func (s *shareCall) size() (n int) {
 	return n
 }
 
-// free gives back what the call holds, when its answer is written or its connection gone.
+// free releases the call's resources, once its response is written or its connection is gone.
 func (s *shareCall) free() {
 	s.req.Release()
 	s.records.Release()
@@ -265,7 +266,7 @@ func (s *shareCall) topics() iter.Seq[[]sharePart] {
 
 func (s *shareCall) lockMillis() int32 { return int32(s.config.Int("share.record.lock.duration.ms")) }
 
-// outcome returns what the answer says of a partition, but for its records.
+// outcome returns a partition's response, without its records.
 func (p *sharePart) outcome() wire.SharedPartition {
 	a := wire.SharedPartition{Partition: p.number, Code: p.refused, Leader: wire.NoLeader}
 	if p.part == nil {
@@ -286,8 +287,8 @@ func (p *sharePart) outcome() wire.SharedPartition {
 	return a
 }
 
-// shareCode is codeOf for a partition of a share session. Java's consumer takes
-// REQUEST_TIMED_OUT there for fatal.
+// shareCode is like codeOf, for a partition of a share session. It avoids REQUEST_TIMED_OUT,
+// which the Java consumer treats as fatal there.
 func shareCode(err error) int16 {
 	if code := codeOf(err); code != errRequestTimedOut {
 		return code

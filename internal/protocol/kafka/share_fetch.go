@@ -35,7 +35,7 @@ func shareFetch(c *call, req *kmsg.ShareFetchRequest) {
 	s.run()
 }
 
-// takeFetch takes a request into the call and into its session.
+// takeFetch loads a request into the call and applies it to its share session.
 func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 	s.renews = req.IsRenewAck
 	var add, forget []topicPartition
@@ -76,8 +76,8 @@ func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 	return code
 }
 
-// answerFetch writes the response. Only the first of a session has the partitions of which
-// there is nothing to say.
+// answerFetch writes the response. Only a session's first response includes partitions with
+// nothing to report.
 func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 	s.named = slices.DeleteFunc(s.named, func(p sharePart) bool {
 		return s.epoch != initialEpoch && !p.acknowledges() && p.refused == errNone && p.part.Err == nil && len(p.part.Acquired) == 0
@@ -106,7 +106,7 @@ func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
 	return true
 }
 
-// fetched is outcome with the records, which it counts as sent.
+// fetched is like outcome, but includes the records and counts them as sent.
 func (p *sharePart) fetched() wire.SharedPartition {
 	a := p.outcome()
 	if p.part == nil || len(p.part.Acquired) == 0 {

@@ -12,8 +12,8 @@ import (
 
 // ShareGroupHeartbeat, key 76, version 1.
 //
-// Joins a share group (KIP-932), stays in it or leaves it, and brings the member its
-// partitions, which others may have too. The rules are those of internal/state/group.
+// Joins, stays in or leaves a share group (KIP-932), and returns the member's partitions, which
+// other members may share. The rules are in internal/state/group.
 
 func shareGroupHeartbeat(c *call, req *kmsg.ShareGroupHeartbeatRequest) {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()

@@ -27,7 +27,7 @@ func (a topicPartition) compare(b topicPartition) int {
 	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
 }
 
-// shareSession is one of them. Its fields belong to the lock of shareSessions.
+// shareSession is one member's session. shareSessions.mu guards its fields.
 type shareSession struct {
 	locks *sharegroups.Session
 	owner *session
@@ -35,14 +35,16 @@ type shareSession struct {
 	parts []topicPartition // sorted; replaced, never changed
 }
 
-// shareSessions are those of a server. The zero value is ready for use from any goroutine.
+// shareSessions holds a server's share sessions. The zero value is ready, and safe for
+// concurrent use.
 type shareSessions struct {
 	mu       sync.Mutex
 	byMember map[shareMember]*shareSession
-	parts    int // of all together
+	parts    int // total over all sessions
 }
 
-// open begins a session on a connection. One that the member has begins anew, with its locks.
+// open starts a session on a connection. It replaces the member's existing session, keeping its
+// record locks.
 func (t *shareSessions) open(owner *session, who shareMember) (code int16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,8 +74,8 @@ func (t *shareSessions) remove(who shareMember, s *shareSession) {
 	t.parts -= len(s.parts)
 }
 
-// advance takes a request into its session, and returns the session as it is then. After
-// the final epoch it is the caller's to close its locks.
+// advance applies a request to its session, and returns a copy of the updated session. After
+// the final epoch the caller must close its locks.
 func (t *shareSessions) advance(who shareMember, epoch int32, add, forget []topicPartition) (_ shareSession, code int16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,7 +98,8 @@ func (t *shareSessions) advance(who shareMember, epoch int32, add, forget []topi
 	return *s, errNone
 }
 
-// withPartitions returns a sorted list with some more and some less, the same if it has them.
+// withPartitions returns the sorted list parts plus add and minus forget. It returns parts
+// itself if there is nothing to add or forget.
 func withPartitions(parts, add, forget []topicPartition) []topicPartition {
 	has := func(list []topicPartition, p topicPartition) bool {
 		_, ok := slices.BinarySearchFunc(list, p, topicPartition.compare)

@@ -97,7 +97,7 @@ func (r *shareRig) connect(name string) *sharer {
 	}}
 }
 
-// with has the next fetch acknowledge records.
+// with makes the next fetch acknowledge records.
 func (s *sharer) with(first, last int64, types ...int8) *sharer {
 	p := &s.req.Topics[0].Partitions[0]
 	p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
@@ -106,7 +106,7 @@ func (s *sharer) with(first, last int64, types ...int8) *sharer {
 	return s
 }
 
-// patiently has the next fetch wait.
+// patiently makes the next fetch wait.
 func (s *sharer) patiently() *sharer {
 	s.req.MaxWaitMillis = 600_000
 	return s
@@ -266,9 +266,9 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	a := r.join("a")
 	r.is(a.take(9), "a1 b1 c1")
 	r.is(a.with(0, 2, reject, release, release).take(9), "b2 c2")
-	r.is(a.with(1, 2, release).take(9), "b3") // the last chance comes alone
+	r.is(a.with(1, 2, release).take(9), "b3") // a last attempt is delivered alone
 	r.is(a.with(1, 1, release).take(9), "c3")
-	r.is(r.progress(), "0 3") // the letters wait for a topic that takes them
+	r.is(r.progress(), "0 3") // dead letters wait for a target topic
 	r.configure("errors.deadletterqueue.topic.name=dlq.t")
 	r.is(a.ack(2, 2, accept), errNone)
 	r.is(r.awaitRecord("dlq.t", 0), "a topic=t partition=0 offset=0 group=g delivery.count=1 message=Offset rejected by client.")
@@ -283,7 +283,7 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r.is(a.take(9), "a1 b1")
 }
 
-// TestSharePolicies: a policy for queues holds for a share group that is running.
+// A queue policy applies to a running share group.
 func TestSharePolicies(t *testing.T) {
 	r := newShareRig(t)
 	r.topic("failed", 1)

@@ -9,9 +9,8 @@ import (
 
 // SyncGroup, key 14, versions 0-5.
 //
-// Answers with the member's assignment, once the leader has brought it; the
-// leader's request brings those of all members. From version 5 the protocol that
-// the client believes in is checked.
+// Returns the member's assignment, once the leader's request has supplied the assignments of
+// all members. From version 5 the request's protocol is checked against the group's.
 
 func syncGroup(c *call, req *kmsg.SyncGroupRequest) {
 	resp := kmsg.NewPtrSyncGroupResponse()
