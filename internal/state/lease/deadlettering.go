@@ -108,10 +108,11 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	return true
 }
 
-// placeholder returns an expired loan without an id, which keeps the time of a record's first
-// loan until its dead letter is written. A loan page has a field for that time at every feature
-// level, and a page of dying records has none. No command names a placeholder, so replicas of
-// commit 2fcfbc7, which create none, apply the log alike.
+// placeholder returns an expired timed lease without an id, which preserves the time of a
+// record's first timed lease until its dead letter is written. Pages of timed leases have a
+// field for that time at every feature level; pages of dead letters do not. No command refers
+// to a placeholder, so replicas at commit 2fcfbc7, which create none, apply the log
+// identically.
 func placeholder(o record.Offset, first record.LogTime) TimedLease {
 	return TimedLease{ID: ID{Offset: o}, Since: first, Until: first, First: first, Over: true}
 }

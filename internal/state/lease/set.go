@@ -16,8 +16,8 @@ type Set struct {
 	// firstUnsettled is the first offset that is not settled, next the one after the last
 	// record.
 	firstUnsettled, next record.Offset
-	// chunks holds the settled and held offsets above the floor; settled and
-	// held count them.
+	// chunks holds the settled and held offsets above firstUnsettled; settled and held count
+	// them.
 	chunks        map[uint64]*container
 	settled, held int64
 
@@ -28,10 +28,11 @@ type Set struct {
 	timedLeases   timedLeases
 	arrived       arrivals
 
-	cut uint32 // since which the root page is marked as changed
+	cut uint32 // the cut in which the root page was last marked dirty
 }
 
-// Mark records that records of a level below Below may have been delivered.
+// Mark records that records of one priority may have been delivered up to, but not including,
+// offset Below.
 type Mark struct {
 	Priority uint8
 	Below    record.Offset
@@ -50,8 +51,7 @@ func (s *Set) FirstUnsettled() record.Offset { return s.firstUnsettled }
 // Next returns the offset after the last record.
 func (s *Set) Next() record.Offset { return s.next }
 
-// Unsettled returns how many records are not settled, those that are dying
-// included.
+// Unsettled returns how many records are not settled, including those being dead-lettered.
 func (s *Set) Unsettled() int64 { return int64(s.next-s.firstUnsettled) - s.settled }
 
 // DeadLettering returns how many records wait for their dead-letter target.
@@ -124,8 +124,8 @@ func (s *Set) NextReady(o record.Offset) record.Offset {
 	return s.next
 }
 
-// Held returns how many records are neither settled nor deliverable: they are
-// scheduled, lent or dying.
+// Held returns how many records are neither settled nor deliverable: they are scheduled, under
+// a timed lease or being dead-lettered.
 func (s *Set) Held() int64 { return s.held }
 
 // nextUnsettled returns the first offset at or above o that is not settled, Next
@@ -151,7 +151,7 @@ func (s *Set) isHeld(o record.Offset) bool {
 	return c != nil && o >= s.firstUnsettled && c.held.has(low(o))
 }
 
-// Attempts returns how often an unsettled record was returned, counted.
+// Attempts returns the number of counted returns of an unsettled record.
 func (s *Set) Attempts(o record.Offset) int32 {
 	if c := s.chunks[chunkOf(o)]; c != nil && o >= s.firstUnsettled {
 		return int32(c.attempts(low(o)))
@@ -179,8 +179,8 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	return fresh
 }
 
-// raiseFirstUnsettled moves the floor up to o, and further past any settled records. It
-// returns how many records below o were not settled.
+// raiseFirstUnsettled moves the first unsettled offset up to o, and further past any settled
+// records. It returns how many records below o were not settled.
 func (s *State) raiseFirstUnsettled(set *Set, o record.Offset) (fresh int64) {
 	fresh = int64(o - set.firstUnsettled)
 	for k := chunkOf(set.firstUnsettled); k <= chunkOf(o); k++ {
@@ -229,7 +229,7 @@ func (s *State) hold(set *Set, o record.Offset) {
 	}
 }
 
-// free ends what hold began.
+// free undoes hold.
 func (s *State) free(set *Set, o record.Offset) {
 	k := chunkOf(o)
 	if set.chunks[k] == nil || o < set.firstUnsettled {

@@ -2,8 +2,8 @@ package lease
 
 import "github.com/polylog-mq/polylog/internal/record"
 
-// The sets of shares change by ranges, and are not told of appends: they grow as records
-// are handed out.
+// The lease sets of share groups change by ranges. They are not notified of appends, and grow
+// as records are acquired.
 
 // byChunk calls fn with the part of r in each chunk.
 func (r Range) byChunk(fn func(chunk uint64, lo, hi uint16)) {
@@ -14,7 +14,7 @@ func (r Range) byChunk(fn func(chunk uint64, lo, hi uint16)) {
 	}
 }
 
-// extend takes the records below next into a set.
+// extend grows a set to include the records below next.
 func (s *State) extend(set *Set, next record.Offset) {
 	if next > set.next {
 		s.touch(set)
@@ -34,7 +34,7 @@ func (s *State) holdRange(set *Set, r Range) {
 	r.byChunk(func(k uint64, lo, hi uint16) { set.held += s.chunk(set, k).held.add(lo, hi) })
 }
 
-// unsettle makes settled records ready again, and lowers the floor if they lie below it.
+// unsettle makes settled records ready again, and lowers the first unsettled offset if needed.
 func (s *State) unsettle(set *Set, r Range) {
 	s.touch(set)
 	Range{r.First, set.firstUnsettled - 1}.byChunk(func(k uint64, lo, hi uint16) { set.settled += s.chunk(set, k).settled.add(lo, hi) })
@@ -45,8 +45,8 @@ func (s *State) unsettle(set *Set, r Range) {
 	})
 }
 
-// sameAttempts returns how often the record at o was returned, and where the records
-// with that count end, at most at limit, which must not lie beyond o's chunk.
+// sameAttempts returns the return count of the record at o, and the end of the run of records
+// with that count. The run stops at limit, which must not lie beyond o's chunk.
 func (s *Set) sameAttempts(o, limit record.Offset) (attempts int32, end record.Offset) {
 	c := s.chunks[chunkOf(o)]
 	if c == nil {

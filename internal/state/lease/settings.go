@@ -14,8 +14,8 @@ type Settings struct {
 	// MessageTTL is how long a record may wait, in ms; -1 for ever. A record
 	// keeps the value in force when it was appended.
 	MessageTTL int64
-	// Expires is after how long without consumers and without a get or declare
-	// the queue itself is deleted, in ms; 0 never.
+	// Expires is the time in ms without consumers, gets or declarations after which the queue
+	// is deleted; 0 means never.
 	Expires int64
 
 	// MaxLength and MaxBytes bound the records that are ready, and the bytes of
@@ -24,8 +24,8 @@ type Settings struct {
 	MaxBytes  int64
 	Overflow  Overflow
 
-	// DeadLetter means that records which die are published again, to DeadLetterExchange
-	// under DeadLetterKey, or under their own routing keys if KeepKeys is set.
+	// DeadLetter means that dead letters are republished to DeadLetterExchange with routing key
+	// DeadLetterKey, or with their own routing keys if KeepKeys is set.
 	DeadLetter         bool
 	KeepKeys           bool
 	DeadLetterExchange string
@@ -38,9 +38,9 @@ type Settings struct {
 	// Grouped delivers records that have the same key one at a time, in their
 	// order; other keys are not blocked. There are no priorities then.
 	Grouped bool
-	// DeliveryLimit is how often a record may be returned, counted, before it dies; -1 for
-	// any number, not counted unless Retry asks for it, and CountOnly for any number,
-	// counted.
+	// DeliveryLimit is the number of counted returns allowed before a record is dead-lettered.
+	// -1 means unlimited, with returns counted only if Retry needs them. CountOnly means
+	// unlimited but counted.
 	DeliveryLimit int32
 	// Retry says when a returned record is redelivered.
 	Retry Retry
@@ -53,8 +53,8 @@ type Settings struct {
 	// Beyond it the record is dead-lettered if its target exists; otherwise it
 	// is still delivered.
 	ReceiveLimit int32
-	// Age is after how many ms a record that waits is dropped, without becoming
-	// a dead letter; 0 for never. It also applies to existing records.
+	// Age is the time in ms after which a waiting record is dropped without being
+	// dead-lettered; 0 means never. It also applies to existing records.
 	Age int64
 	// Delay is the delivery delay, in ms, of records whose publisher sets none.
 	Delay int64
@@ -71,29 +71,28 @@ type Settings struct {
 	// ms, also when they are settled, so that the queue can be replayed: 0
 	// until they are settled, -1 for ever. Unsettled records are always kept.
 	Retention int64
-	// ConsumerTimeout is how long a lease of a session may last before the
-	// session is told to end, in ms; 0 for as long as the server allows, MaxTime for
-	// ever.
+	// ConsumerTimeout is how long a session may hold a lease before it is closed, in ms. 0
+	// means the server's default, and MaxTime means no limit.
 	ConsumerTimeout int64
 }
 
 // Drain moves records to another queue, in their order, for as long as it is
 // set.
 type Drain struct {
-	// Below is the offset below which records leave; 0: none do.
+	// Below is the offset below which records are moved; 0 moves none.
 	Below record.Offset
 	// To is the queue that they go to, "" if each goes back to the queue that
 	// last dead-lettered it.
 	To string
-	// Rate is how many leave in a second at most, 0 for any number.
+	// Rate is the most records moved per second; 0 means unlimited.
 	Rate int32
 }
 
 // CountOnly is a DeliveryLimit that no record reaches.
 const CountOnly = math.MaxInt32
 
-// Timeout returns the ConsumerTimeout that a declaration or policy asks for with n
-// ms, where 0 is for ever.
+// Timeout converts a declaration's or policy's timeout of n ms, where 0 means no limit, to a
+// ConsumerTimeout.
 func Timeout(n int64) int64 {
 	if n == 0 {
 		return MaxTime
@@ -104,11 +103,12 @@ func Timeout(n int64) int64 {
 // Retry is the policy of exponential backoff. Attempt n (from 1) waits
 // First·Factor^(n-1), at most Cap, give or take Jitter.
 type Retry struct {
-	First  int64 // ms; 0: at once, and no other field counts but Attempts
+	First  int64 // ms; 0: no delay, and only Attempts applies
 	Cap    int64 // ms; 0: no limit
 	Factor int32 // thousandths; below 1,000 counts as 1,000
 	Jitter int32 // thousandths of the delay by which it is varied, 0 to 1,000
-	// Attempts is after how many returns the record dies; 0 for any number.
+	// Attempts is the number of returns after which the record is dead-lettered; 0 means
+	// unlimited.
 	Attempts int32
 }
 
@@ -117,9 +117,9 @@ type Overflow uint8
 
 // The policies of overflow.
 const (
-	DropHead                Overflow = iota // the oldest of the highest level dies
+	DropHead                Overflow = iota // drop or dead-letter the oldest record of the highest priority
 	RejectPublish                           // new publishes are refused
-	RejectPublishDeadLetter                 // and dead-lettered
+	RejectPublishDeadLetter                 // new publishes are refused and dead-lettered
 )
 
 // DefaultSettings are those of a queue declared without options.
@@ -174,8 +174,8 @@ func (s *Settings) Check() error {
 	return nil
 }
 
-// The versions of the encoding of Settings, with which it begins. Later ones append
-// fields, and are written only if one of them has a value.
+// Versions of the Settings encoding, stored in its first byte. Later versions append fields,
+// and are written only if one of those fields is set.
 const (
 	settingsVersion  = 1
 	settingsVersion2 = 2
@@ -198,8 +198,8 @@ func (s *Settings) Refuses() bool {
 	return s.Overflow != DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0)
 }
 
-// ReturnLimit returns how often a record may be returned, counted, before it dies, by
-// DeliveryLimit and Retry together; -1 for any number.
+// ReturnLimit returns the number of counted returns allowed before a record is dead-lettered,
+// combining DeliveryLimit and Retry; -1 means unlimited.
 func (s *Settings) ReturnLimit() int32 {
 	if most := s.Retry.Attempts; most > 0 && (s.DeliveryLimit < 0 || most-1 < s.DeliveryLimit) {
 		return most - 1

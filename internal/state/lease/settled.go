@@ -13,9 +13,8 @@ func SettledPage(id record.PartitionID, o record.Offset) []byte {
 	return pageKey{pageChunk, id, chunkOf(o)}.appendKey(nil)
 }
 
-// ReadSettled calls yield with the settled records of a page of a checkpoint,
-// in order. Pages do not list records below the floor. Its error wraps
-// codec.ErrMalformed.
+// ReadSettled calls yield with the settled records of a checkpoint page, in order. Pages do not
+// list records below the first unsettled offset. Its error wraps codec.ErrMalformed.
 func ReadSettled(key, value []byte, yield func(id record.PartitionID, first, last record.Offset)) error {
 	k, ok := parseKey(key)
 	r := &reader{codec.NewReader(value)}
@@ -31,5 +30,5 @@ func ReadSettled(key, value []byte, yield func(id record.PartitionID, first, las
 	return nil
 }
 
-// SettledAbove returns how many records above the floor are settled.
+// SettledAbove returns how many records above the first unsettled offset are settled.
 func (s *Set) SettledAbove() int64 { return s.settled }

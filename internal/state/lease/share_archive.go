@@ -7,14 +7,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// archive remembers a record that was given up.
+// archive remembers a record that was rejected or reached the delivery limit, for a redrive.
 func (s *Shares) archive(x *Share, o record.Offset) {
 	if o >= x.archive.firstUnsettled {
 		s.sets.holdRange(x.archive, Range{o, o})
 	}
 }
 
-// settleDead settles the dying records up to a number, whose dead letters have arrived.
+// settleDead settles the records whose dead letters, up to the given number, have reached their
+// target.
 func (s *Shares) settleDead(x *Share, through uint64) {
 	for x.set.DeadLettering() > 0 && x.set.deadLettering.list[0].Number <= through {
 		d := x.set.deadLettering.list[0]

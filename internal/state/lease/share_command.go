@@ -24,20 +24,20 @@ const (
 	shareRedrive
 )
 
-// OpenShare makes a share that begins at From, or at the nearest offset of the log. A share
-// that exists stays as it is, unless Reset is set.
+// OpenShare creates a share that starts at From, or at the nearest offset within the log. An
+// existing share is unchanged unless Reset is set.
 type OpenShare struct {
 	ShareKey
 	From  record.Offset
 	Reset bool
 }
 
-// Exchange is what one request of a member does in one share, in the order of the fields.
-// Each list is ascending and disjoint.
+// Exchange is the effect of one member request on one share, applied in field order. Each list
+// is ascending and disjoint.
 type Exchange struct {
 	Share  ShareID
 	Member string
-	// LockMs is how long the locks last that it takes or renews.
+	// LockMs is the duration of the locks that this command acquires or renews.
 	LockMs int64
 	// Settings, unless nil, replace those of the share.
 	Settings *ShareSettings
@@ -45,7 +45,8 @@ type Exchange struct {
 	// Skip are offsets with nothing to deliver: markers, aborted records, gaps. Those
 	// that are available are settled.
 	Skip []Range
-	// Take are records, at most MaxAcquired; those that are available are acquired.
+	// Take lists up to MaxAcquired records to acquire; those that are not available are
+	// skipped.
 	Take []Range
 }
 
@@ -73,22 +74,22 @@ func (r *reader) deadLetterTopic() DeadLetterTopic {
 	return DeadLetterTopic{r.String(maxName), r.Bool()}
 }
 
-// Ack is a member's verdict on consecutive records.
+// Ack is a member's acknowledgement of consecutive records.
 type Ack struct {
 	Range
 	Type AckType
 }
 
-// AckType is a verdict, numbered as in Kafka's protocol.
+// AckType is an acknowledgement type, numbered as in Kafka's protocol.
 type AckType uint8
 
-// The verdicts.
+// The acknowledgement types.
 const (
 	AckGap     AckType = iota // there is no record at this offset
 	AckAccept                 // done
 	AckRelease                // failed; try again
-	AckReject                 // failed for good
-	AckRenew                  // still at work: the lock begins anew
+	AckReject                 // failed permanently
+	AckRenew                  // still processing: renew the lock
 )
 
 // ReleaseLocks ends the locks of a member, or with an empty name all locks of a share.
@@ -109,10 +110,10 @@ type DropShares struct {
 	Partitions []record.PartitionID
 }
 
-// RedriveShares makes the records available again that a group has given up.
+// RedriveShares makes a group's archived records available again.
 type RedriveShares struct{ Group string }
 
-// CheckAcks returns ErrInvalidAcks unless the acknowledgements may stand in an Exchange.
+// CheckAcks returns ErrInvalidAcks unless the acknowledgements are valid for an Exchange.
 func CheckAcks(acks []Ack) error {
 	if len(acks) > MaxAcks {
 		return fmt.Errorf("%w: more than %d ranges", ErrInvalidAcks, MaxAcks)
@@ -158,8 +159,8 @@ func (c *Exchange) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// ascending writes and reads a list of disjoint ranges in a form that can express no
-// other: each is the gap before it, and its length less one.
+// ascending encodes and decodes ascending, disjoint ranges. Each range is stored as the gap
+// before it and its length minus one, so overlaps cannot be expressed.
 type ascending struct{ next uint64 }
 
 func (a *ascending) append(dst []byte, r Range) []byte {

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// lock is a loan of consecutive records to a member of a share group. Clients take and
-// acknowledge whole batches, so that a lock costs the same for one record as for thousands.
+// lock is a share group member's acquisition lock on consecutive records. Clients acquire and
+// acknowledge whole batches, so a lock costs the same for one record as for thousands.
 type lock struct {
 	Range
 	member string
@@ -194,8 +194,8 @@ func (s *Shares) watchLocks(x *Share) {
 	}
 }
 
-// release counts a failed delivery of records that were locked. Whether each comes again
-// at once, later or never is decided as for a record of a queue.
+// release counts a failed delivery of locked records. Each is then redelivered immediately,
+// retried later or given up, by the same rules as in a queue.
 func (s *Shares) release(now record.LogTime, x *Share, r Range) {
 	x.ready = min(x.ready, r.First)
 	for o := max(r.First, x.set.firstUnsettled); o <= r.Last; o++ {

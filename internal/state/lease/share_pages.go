@@ -26,7 +26,7 @@ func (s *Shares) touchRetry(x *Share, o record.Offset) {
 	s.pages.Touch(pageKey{pageRetries, record.PartitionID(x.id), timedLeasePageOf(o)})
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *Shares) Freeze() {
 	s.pages.Freeze()
 	s.sets.Freeze()

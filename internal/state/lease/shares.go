@@ -14,8 +14,8 @@ import (
 // Shares is the logged state of a data shard's share groups (KIP-932, ADR 28). It is not
 // safe for concurrent use.
 type Shares struct {
-	// sets holds two lease sets for each share: under its id the records that were
-	// handed out, under the next number those that were given up.
+	// sets holds two lease sets per share: the delivered records under the share's id, and the
+	// archived records under id+1.
 	sets   *State
 	fx     Effects
 	bounds Bounds
@@ -25,7 +25,8 @@ type Shares struct {
 	byGroup     map[string]map[record.PartitionID]*Share
 	byPartition map[record.PartitionID][]*Share // ascending by id
 
-	// locking are the shares that may have locks, by when the first one may end.
+	// locking holds the shares that may have locks, ordered by their earliest possible lock
+	// expiry.
 	locking deadline.Queue[*Share]
 	// retries is when records that wait for their next attempt may be acquired again.
 	retries timedLeaseEnds
@@ -48,8 +49,8 @@ type ShareKey struct {
 }
 
 // Share is the progress of one share group in one partition, which Kafka calls a
-// share-partition. A record of its lease set is held while it is locked, waits for its
-// next attempt or is dying. Records beyond the set have never been handed out.
+// share-partition. A record of its lease set is held while it is locked, waits for its next
+// attempt or is being dead-lettered. Records beyond the set have never been delivered.
 type Share struct {
 	deadline.Place
 	id  ShareID
@@ -62,10 +63,10 @@ type Share struct {
 
 	locks  []lock // ascending, disjoint
 	locked int64  // records in locks
-	// check is at or before the end of every lock.
+	// check is a lower bound of the locks' expiry times.
 	check   record.LogTime
 	retryAt map[record.Offset]record.LogTime
-	// ready is an offset below which nothing is available, to begin the search at.
+	// ready is where the search for available records starts; none lies below it.
 	ready record.Offset
 }
 
@@ -101,13 +102,13 @@ func (x *Share) Key() ShareKey { return x.key }
 // Set returns its lease set, for reading.
 func (x *Share) Set() *Set { return x.set }
 
-// Settings returns what the latest Exchange with settings has said.
+// Settings returns the settings from the latest Exchange that carried any.
 func (x *Share) Settings() ShareSettings { return ShareSettings{*x.set.settings, x.letters} }
 
 // Locked returns how many records members have acquired and not acknowledged.
 func (x *Share) Locked() int64 { return x.locked }
 
-// Before implements due.Item.
+// Before implements deadline.Item.
 func (x *Share) Before(y *Share) bool {
 	return cmp.Or(cmp.Compare(x.check, y.check), compareShares(x, y)) < 0
 }
@@ -117,10 +118,11 @@ type Progress struct {
 	// Start is the first offset that is not settled, Lag how many are not.
 	Start record.Offset
 	Lag   int64
-	// Of the lag, Locked are with members, Retrying wait for their next attempt and Dying
-	// for the dead-letter topic.
+	// Locked, Retrying and DeadLettering are parts of Lag: records acquired by members, waiting
+	// for their next attempt, and waiting for the dead-letter topic.
 	Locked, Retrying, DeadLettering int64
-	// Archived were given up and can be redriven.
+	// Archived counts the records that were rejected or reached the delivery limit, and can be
+	// redriven.
 	Archived int64
 }
 
@@ -134,7 +136,7 @@ func (s *Shares) Progress(x *Share) Progress {
 	}
 }
 
-// ShareResult is what a command has done.
+// ShareResult is the result of a ShareCommand.
 type ShareResult struct {
 	// Err refuses the whole command: ErrUnknownShare, ErrTooManyShares.
 	Err error
@@ -145,8 +147,8 @@ type ShareResult struct {
 	Redriven int64
 }
 
-// Apply carries out a command, and calls changed with every share that it has made,
-// changed or dropped.
+// Apply applies a command, and calls changed with every share that it created, changed or
+// dropped.
 func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share)) (r ShareResult) {
 	switch c := c.(type) {
 	case *OpenShare:
@@ -169,8 +171,8 @@ func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share))
 	return r
 }
 
-// update makes a change to a share, nil if it is gone. Records that retention has
-// deleted are settled here, so that neither an append nor a trim has to visit shares.
+// update applies change to a share, or returns ErrUnknownShare if x is nil. It also settles the
+// records that retention has deleted, so that neither an append nor a trim has to visit shares.
 func (s *Shares) update(x *Share, changed func(*Share), change func(*Share)) error {
 	if x == nil {
 		return ErrUnknownShare
@@ -275,7 +277,7 @@ func (s *Shares) NextDeadline() (record.LogTime, bool) {
 // handles.
 func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 	for s.locking.Len() > 0 && s.locking.First().check <= now {
-		// An early check must change nothing: a replica that was restored does not make it.
+		// An early check must change nothing, because a restored replica does not perform it.
 		x := s.locking.First()
 		if s.watchLocks(x); x.check <= now {
 			_ = s.update(x, changed, func(x *Share) { // x is not nil
@@ -291,7 +293,8 @@ func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
 			s.sets.free(x.set, end.offset)
 			x.ready = min(x.ready, end.offset)
 		})
-		// Entries of dropped shares do not count: a replica that was restored has none.
+		// Do not count entries of dropped shares, because a restored replica does not have
+		// them.
 		if err == nil {
 			n++
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// modelRecord is what the rules of share groups say of one record.
+// modelRecord is the model's state of one record.
 type modelRecord struct {
-	member                    string         // who has its lock
+	member                    string         // the lock holder
 	until                     record.LogTime // of the lock, or of the backoff
 	failures                  int32
 	done, deadLettering, dead bool
@@ -22,7 +22,7 @@ type modelRecord struct {
 
 func (r *modelRecord) available() bool { return !r.done && !r.deadLettering && r.until == 0 }
 
-// shareModel holds a share against a table of records. One replica runs all the time, the
+// shareModel compares a share with a table of records. One replica runs continuously, and the
 // other is restored from its checkpoints.
 type shareModel struct {
 	*testing.T

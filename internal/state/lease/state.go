@@ -13,21 +13,20 @@ import (
 // State is the lease sets of a data shard.
 type State struct {
 	sets map[record.PartitionID]*Set
-	// logs are the partitions without a lease set that dead letters have come to.
+	// logs holds the dead-letter arrivals of partitions without a lease set.
 	logs  map[record.PartitionID]arrivals
 	pages *page.Set[pageKey]
-	// cut counts the cuts, so that what was touched since the last one is known
-	// without a look-up.
+	// cut counts checkpoint cuts, so that dirty pages can be recognized without a map lookup.
 	cut uint32
-	// ends are the deadlines of loans; endsKept is how many there may be before
-	// stale ones are purged.
+	// ends holds the deadlines of timed leases. Stale ones are purged when there are endsKept
+	// entries.
 	ends     timedLeaseEnds
 	endsKept int
 
 	restoring restoring
 
-	// source reads pages of the durable checkpoint; nil: all stay in memory.
-	// fullTTLs are the sets with full pages of times to live in memory.
+	// source reads pages of the durable checkpoint; if nil, all pages stay in memory. fullTTLs
+	// are the sets that have full TTL pages in memory.
 	source   Source
 	fullTTLs map[*Set]struct{}
 }
@@ -62,12 +61,12 @@ type Effects struct {
 	Requeued []Returned
 	// Delayed are records that are held until the delay is over.
 	Delayed []Delayed
-	// Changed are the sets whose floor or number of records changed, each once.
+	// Changed lists the distinct sets whose first unsettled offset or record count changed.
 	Changed []*Set
 	// DeadLettering are the sets that got records to dead-letter, each once.
 	DeadLettering []*Set
-	// Gone are records of grouped and fair sets that were in flight and will
-	// not be delivered again: they are settled or dying.
+	// Gone lists in-flight records of grouped and fair sets that will not be delivered again,
+	// because they are settled or being dead-lettered.
 	Gone []Gone
 }
 
@@ -117,9 +116,9 @@ func addOnce(list []*Set, set *Set) []*Set {
 	return append(list, set)
 }
 
-// Define makes a lease set that begins at offset from, or changes the settings
-// of the one there is; records keep the TTL in force when they were appended.
-// The settings are kept.
+// Define creates a lease set that starts at offset from, or changes the settings of the
+// existing one. Records keep the TTL that was in force when they were appended. Define retains
+// settings.
 func (s *State) Define(id record.PartitionID, from record.Offset, settings *Settings) *Set {
 	set := s.sets[id]
 	if set == nil {
@@ -167,12 +166,12 @@ type Batch struct {
 	TTL int64
 	// Bytes is the size of their bodies, as reported by the publisher.
 	Bytes int64
-	// Delay is for how many ms they are held, until they are freed; their time to
-	// live begins then.
+	// Delay is how long the records are held before they become deliverable, in ms. Their TTL
+	// starts then.
 	Delay int64
 }
 
-// Append takes records into a set. It allocates nothing in the steady state.
+// Append adds records to a set. It allocates nothing in the steady state.
 func (s *State) Append(set *Set, b Batch) {
 	s.touch(set)
 	ttl := set.settings.MessageTTL

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// appendTimedLeases encodes the loan changes, with delta-encoded offsets.
+// appendTimedLeases encodes the timed lease changes, with delta-encoded offsets.
 func (c *Change) appendTimedLeases(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, c.Term)
 	dst = codec.AppendUvarint(dst, uint(len(c.TimedLeases)))
@@ -41,7 +41,7 @@ func (c *TimedLeaseChange) appendTo(dst []byte) []byte {
 		dst = codec.AppendBytes(dst, c.Owner)
 		dst = codec.AppendVarint(dst, c.For)
 		dst = codec.AppendVarint(codec.AppendVarint(dst, c.Idle), c.Attempts)
-	case Forget: // there is no more to it
+	case Forget: // no further fields
 	}
 	return dst
 }
@@ -82,7 +82,7 @@ func (r *reader) timedLeaseChange(x *TimedLeaseChange) {
 	}
 }
 
-// encode writes a page of loans.
+// encode writes a page of timed leases.
 func (p *timedLeasePage) encode(dst []byte) []byte {
 	at := record.Offset(0)
 	for i := range p.list {
@@ -99,10 +99,10 @@ func (p *timedLeasePage) encode(dst []byte) []byte {
 	return dst
 }
 
-// The bits that end a loan on a page.
+// Flag bits at the end of an encoded timed lease.
 const (
 	timedLeaseOver    = 1 << iota
-	timedLeaseEarlier // it was lent before, and First follows
+	timedLeaseEarlier // the record was leased before, and First follows
 	timedLeaseFlags   = 1<<iota - 1
 )
 

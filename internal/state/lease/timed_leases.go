@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Never is the deadline of a loan that does not end by time.
+// Never is the deadline of a timed lease that does not expire.
 const Never = record.LogTime(1<<63 - 1)
 
 // TimedLease is a logged lease without a session. It lasts for a set time or until it is
@@ -20,38 +20,39 @@ type TimedLease struct {
 	// Owner is the receiver's name.
 	Owner    string
 	Priority uint8
-	// Group is that of the record, 0 if it has none.
+	// Group is the record's message group, or 0 if it has none.
 	Group uint64
-	// Size is that of the record's body, in bytes.
+	// Size is the record's body size, in bytes.
 	Size int32
-	// Since and Until are its start and deadline (Never if it does not expire). First is
-	// the time of the record's first loan, carried across expired ones.
+	// Since and Until are the lease's start and deadline (Never if it does not expire). First
+	// is the start of the record's first timed lease, carried across expired ones.
 	Since, Until, First record.LogTime
-	// Over is set once it has expired. A verdict is still honoured until the record is
+	// Over is set once the lease has expired. It can still be settled until the record is
 	// redelivered.
 	Over bool
 }
 
-// timedLeasePage is the loans of timedLeasesPerPage consecutive offsets, ascending.
+// timedLeasePage holds the timed leases of timedLeasesPerPage consecutive offsets, in ascending
+// order.
 type timedLeasePage struct{ list []TimedLease }
 
 func (p *timedLeasePage) find(o record.Offset) (int, bool) {
 	return slices.BinarySearchFunc(p.list, o, func(l TimedLease, o record.Offset) int { return cmp.Compare(l.Offset, o) })
 }
 
-// timedLeases are those of a set.
+// timedLeases holds the timed leases of a set.
 type timedLeases struct {
 	pages map[uint64]*timedLeasePage
-	// all counts them, live those that are not over, and bytes the bodies of
-	// these.
+	// all counts the leases, live counts the unexpired ones, and bytes is the body size of the
+	// unexpired ones.
 	all, live int
 	bytes     int64
 }
 
 func timedLeasePageOf(o record.Offset) uint64 { return uint64(o) / timedLeasesPerPage }
 
-// TimedLease returns the loan of the record at o, nil if there is none. It is valid until the
-// next command.
+// TimedLease returns the timed lease of the record at o, or nil. It is valid until the next
+// command.
 func (s *Set) TimedLease(o record.Offset) *TimedLease {
 	if l := s.timedLeases.at(o); l != nil && !l.isPlaceholder() {
 		return l
@@ -59,7 +60,7 @@ func (s *Set) TimedLease(o record.Offset) *TimedLease {
 	return nil
 }
 
-// at returns the loan or placeholder of the record at o, nil if there is none.
+// at returns the timed lease or placeholder of the record at o, or nil.
 func (t *timedLeases) at(o record.Offset) *TimedLease {
 	if t.all == 0 {
 		return nil
@@ -74,11 +75,11 @@ func (t *timedLeases) at(o record.Offset) *TimedLease {
 	return nil
 }
 
-// TimedLeaseCount returns how many records are lent, and not over.
+// TimedLeaseCount returns the number of unexpired timed leases.
 func (s *Set) TimedLeaseCount() int64 { return int64(s.timedLeases.live) }
 
-// TimedLeases yields the loans of records at or above from, in their order. What it yields is
-// valid until the next command.
+// TimedLeases yields the timed leases at or above offset from, in order. They are valid until
+// the next command.
 func (s *Set) TimedLeases(from record.Offset, yield func(*TimedLease) bool) {
 	for _, k := range slices.Sorted(maps.Keys(s.timedLeases.pages)) {
 		if k < timedLeasePageOf(from) {
@@ -98,7 +99,7 @@ func (s *State) touchTimedLeases(set *Set, k uint64) {
 	s.pages.Touch(pageKey{pageTimedLeases, set.id, k})
 }
 
-// putTimedLease lends a record, in place of the loan it may have.
+// putTimedLease stores a record's timed lease, replacing any existing one.
 func (s *State) putTimedLease(set *Set, l TimedLease) {
 	s.dropTimedLease(set, l.Offset)
 	l.Partition = set.id
@@ -130,7 +131,7 @@ func (s *Set) restoreTimedLeases(number uint64, p *timedLeasePage) {
 	}
 }
 
-// count adds a loan to the sums, or with n = -1 takes it out.
+// count adds a lease to the totals, or subtracts it if n is -1.
 func (t *timedLeases) count(l *TimedLease, n int) {
 	t.all += n
 	if !l.Over {
@@ -139,7 +140,7 @@ func (t *timedLeases) count(l *TimedLease, n int) {
 	}
 }
 
-// dropTimedLease forgets the loan of a record, if it has one. The record stays held.
+// dropTimedLease deletes a record's timed lease, if any. The record stays held.
 func (s *State) dropTimedLease(set *Set, o record.Offset) {
 	if set.timedLeases.all == 0 {
 		return
@@ -158,7 +159,7 @@ func (s *State) dropTimedLease(set *Set, o record.Offset) {
 	}
 }
 
-// dropTimedLeases forgets the loans of records that are being settled.
+// dropTimedLeases deletes the timed leases of records that are being settled.
 func (s *State) dropTimedLeases(set *Set, lo, hi record.Offset) {
 	if set.timedLeases.all == 0 {
 		return
@@ -178,7 +179,7 @@ func (s *State) dropTimedLeases(set *Set, lo, hi record.Offset) {
 	}
 }
 
-// within appends the offsets of the loans in [lo, hi]. p may be nil.
+// within appends the offsets of the timed leases in [lo, hi]. p may be nil.
 func (p *timedLeasePage) within(dst []record.Offset, lo, hi record.Offset) []record.Offset {
 	if p == nil {
 		return dst
@@ -189,7 +190,7 @@ func (p *timedLeasePage) within(dst []record.Offset, lo, hi record.Offset) []rec
 	return dst
 }
 
-// applyTimedLeaseChange carries out a change of a loan.
+// applyTimedLeaseChange applies one TimedLeaseChange.
 func (s *State) applyTimedLeaseChange(now record.LogTime, term record.Term, set *Set, c *TimedLeaseChange, fx *Effects) {
 	o := c.Offset
 	if o >= set.next || set.Settled(o) {
@@ -235,7 +236,7 @@ func (s *State) applyTimedLeaseChange(now record.LogTime, term record.Term, set 
 	}
 }
 
-// timedLease returns what Lend makes.
+// timedLease returns the lease that a TimedGrant creates.
 func (c *TimedLeaseChange) timedLease(now record.LogTime, term record.Term) TimedLease {
 	return TimedLease{
 		ID:    ID{Offset: c.Offset, Term: term, Counter: c.New},
@@ -254,7 +255,7 @@ func until(now record.LogTime, ms int64) record.LogTime {
 	return now + record.LogTime(min(ms, MaxTime))
 }
 
-// endTimedLease carries out a verdict on a record that is lent.
+// endTimedLease applies an outcome to a record with a timed lease.
 func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 	o := l.Offset
 	s.dropTimedLease(set, o)
@@ -289,7 +290,7 @@ func (s *Set) subtractBytes(bytes int64) {
 	}
 }
 
-// claim hands a loan to another owner.
+// claim transfers a timed lease to another owner.
 func (s *State) claim(now record.LogTime, term record.Term, set *Set, l TimedLease, c *TimedLeaseChange) {
 	free := l.Over
 	l.ID = ID{Offset: l.Offset, Term: term, Counter: c.New}
@@ -314,7 +315,7 @@ type timedLeaseEnd struct {
 	offset record.Offset
 }
 
-// watchTimedLease adds a loan's deadline to the heap. Stale entries are purged whenever the
+// watchTimedLease adds a lease's deadline to the heap. Stale entries are purged whenever the
 // heap has doubled.
 func (s *State) watchTimedLease(set *Set, l *TimedLease) {
 	if l.Until == Never || l.Over {
@@ -336,7 +337,8 @@ func (s *State) watchTimedLease(set *Set, l *TimedLease) {
 	s.endsKept = max(minEndsToPurge, 2*live)
 }
 
-// timedLeaseDue returns the loan that ends as noted, nil if it has ended or will later.
+// timedLeaseDue returns the lease of a heap entry, or nil if the lease has ended or its
+// deadline has changed.
 func (s *State) timedLeaseDue(x timedLeaseEnd) *TimedLease {
 	set := s.sets[x.set]
 	if set == nil {
@@ -357,7 +359,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return s.ends[0].at, true
 }
 
-// Tick expires up to endsPerTick loans, each as a counted return. NextDeadline stays in
+// Tick expires up to endsPerTick timed leases, each as a counted return. NextDeadline stays in
 // the past while more are due.
 func (s *State) Tick(now record.LogTime, fx *Effects) {
 	for range endsPerTick {
@@ -376,8 +378,8 @@ func (s *State) Tick(now record.LogTime, fx *Effects) {
 	}
 }
 
-// expireTimedLease ends a loan whose time is over, which counts as a return. It is kept until the
-// record is given again.
+// expireTimedLease marks a timed lease as expired, which counts as a return. The lease is kept
+// until the record is redelivered.
 func (s *State) expireTimedLease(set *Set, l *TimedLease, fx *Effects) {
 	back := Return{l.Offset, l.Priority}
 	s.touchTimedLeases(set, timedLeasePageOf(l.Offset))
@@ -388,7 +390,7 @@ func (s *State) expireTimedLease(set *Set, l *TimedLease, fx *Effects) {
 	s.countReturn(set, back, fx)
 }
 
-// timedLeaseEnds has the loan that ends first on top.
+// timedLeaseEnds is a min-heap of lease deadlines.
 type timedLeaseEnds []timedLeaseEnd
 
 func (h timedLeaseEnds) Len() int { return len(h) }

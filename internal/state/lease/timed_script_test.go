@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// timedLease runs the commands about loans: lend OWNER ms= most=, settle OWNER verdict= RECORD,
-// extend OWNER ms= RECORD, claim FROM OWNER ms= RECORD, tick ms=, loans, and reload,
-// which takes the state out of its pages.
+// timedLease runs the script commands for timed leases: "lend OWNER ms= most=", "settle OWNER
+// verdict= RECORD", "extend OWNER ms= RECORD", "claim FROM OWNER ms= RECORD", "tick ms=",
+// "loans", and "reload", which restores the state from its pages.
 func (h *harness) timedLease(w []string) string {
 	switch w[0] {
 	case "lend":
@@ -110,7 +110,7 @@ func word1(w []string, name, def string) string {
 	return def
 }
 
-// reload takes the state out of its pages, as after a restart.
+// reload restores the state from its pages, as after a restart.
 func (h *harness) reload() {
 	pages := map[string][]byte{}
 	for range 2 { // the second time nothing has changed

@@ -16,20 +16,19 @@ import (
 // checkpointed.
 type ttls struct {
 	pages  []ttlPage // without gaps
-	latest int64     // the last change's
+	latest int64     // the TTL of the last change
 
-	// cached are the changes of page cachedPage, which is not in memory otherwise.
+	// cached holds the changes of the evicted page cachedPage.
 	cached     []ttlChange
 	cachedPage uint64
 }
 
-// ttlPage is the changes from number first to the end of the page, or to the last
-// one.
+// ttlPage holds the changes from number first up to the end of the page or the latest change.
 type ttlPage struct {
 	number, first uint64
 	from          record.Offset // of its first change
 	changes       []ttlChange   // nil: only the checkpoint has them
-	cut           uint32        // before which it was changed last
+	cut           uint32        // the value of State.cut at its last change
 }
 
 // ttlChange records that the records from offset from on may wait ttl ms, -1 for ever.
@@ -81,8 +80,8 @@ func (s *State) touchTTL(set *Set, p *ttlPage) {
 	p.cut = s.cut + 1
 }
 
-// trimTTLs forgets changes that nothing above the floor needs: whole pages, and
-// within a page that is in memory.
+// trimTTLs drops the changes that no unsettled record needs: whole pages, and parts of a page
+// that is in memory.
 func (s *State) trimTTLs(set *Set) {
 	t := &set.ttls
 	for len(t.pages) > 1 && t.pages[1].from <= set.firstUnsettled {
@@ -136,7 +135,7 @@ func (s *State) TTL(set *Set, o record.Offset) (int64, error) {
 	return changes[i-1].ttl, nil
 }
 
-// changesOf returns the changes of a page, wherever they are.
+// changesOf returns a page's changes, from memory or from the checkpoint.
 func (s *State) changesOf(set *Set, p *ttlPage) ([]ttlChange, error) {
 	t := &set.ttls
 	switch {
@@ -195,8 +194,7 @@ func (r *reader) ttlPage(number uint64) ttlPage {
 	return p
 }
 
-// restoreTTLs reads a page, which stays in the checkpoint if it is full, and its
-// last time to live.
+// restoreTTLs reads a page and returns it with its last TTL. A full page is not kept in memory.
 func (s *State) restoreTTLs(k pageKey, r *reader) (ttlPage, int64) {
 	p := r.ttlPage(k.chunk)
 	if len(p.changes) == 0 {

@@ -9,8 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ttlRun is a set in which every record has another time to live than the one
-// before.
+// ttlRun is a set in which every record has a different TTL from the previous one.
 type ttlRun struct {
 	t    *testing.T
 	disk map[string][]byte
@@ -65,7 +64,7 @@ func (r *ttlRun) checkpoint(meanwhile func()) {
 	r.s.Durable()
 }
 
-// restart brings back what the last checkpoint says.
+// restart restores the state from the last checkpoint.
 func (r *ttlRun) restart() {
 	r.t.Helper()
 	r.s = New(r.source)
@@ -97,8 +96,8 @@ func (r *ttlRun) inMemory() (n int) {
 	return n
 }
 
-// Times to live leave memory with the checkpoint that has them, and are the same
-// afterwards, while records come and go.
+// TTLs are evicted from memory once checkpointed, and read back unchanged while records are
+// appended and settled.
 func TestTimesToLiveLeaveMemory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 1))
 	r := newTTLRun(t)
@@ -132,7 +131,7 @@ func TestTimesToLiveLeaveMemory(t *testing.T) {
 	}
 }
 
-// A page that is missing, or another one, is noticed.
+// A missing or wrong TTL page is detected.
 func TestLostTimesToLiveAreNoticed(t *testing.T) {
 	r := newTTLRun(t)
 	r.append(3 * ttlsPerPage)

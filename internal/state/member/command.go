@@ -17,8 +17,8 @@ type Command interface {
 }
 
 type (
-	// Found lets others join: the node that is there becomes the first member.
-	// ErrFounded.
+	// Found creates the cluster, with this node as its first member, so that others can join.
+	// Errors: ErrFounded.
 	Found struct {
 		Node record.NodeID
 		Key  []byte
@@ -26,14 +26,14 @@ type (
 		Info
 	}
 
-	// Invite opens an invitation, whose secret has the hash Secret, for
-	// InvitationTime. ErrNotFounded, ErrTooMany.
+	// Invite creates an invitation that is valid for InvitationTime. Secret is the hash of its
+	// secret. Errors: ErrNotFounded, ErrTooMany.
 	Invite struct{ Secret [32]byte }
 
-	// Join makes a node a member, which Result names: by an invitation, or by what
-	// the node that it came to has made sure of (Vouched). Who has a member's key gets
-	// that member's id again. ErrNotFounded, ErrInvitation, ErrRetired, ErrUnknownNode
-	// (it replaces one that there is not), ErrTooMany.
+	// Join adds a member and returns its id in Result. The node needs an invitation, unless the
+	// member that it contacted has verified it (Vouched). A node with an existing member's key
+	// gets that member's id again. Errors: ErrNotFounded, ErrInvitation, ErrRetired,
+	// ErrUnknownNode (the node to replace does not exist), ErrTooMany.
 	Join struct {
 		Secret   [32]byte
 		Vouched  bool
@@ -42,29 +42,29 @@ type (
 		Info
 	}
 
-	// Start begins a node's next life, which Result numbers. Count ascends with each
-	// start and is kept in the node's folder; Nonce is new with each. ErrOldFolder,
-	// ErrUnknownNode, ErrRetired.
+	// Start begins a node's next incarnation and returns its number in Result. Count increases
+	// with each start and is stored in the node's data folder; Nonce is new at each start.
+	// Errors: ErrOldFolder, ErrUnknownNode, ErrRetired.
 	Start struct {
 		Node         record.NodeID
 		Count, Nonce uint64
 		Info
 	}
 
-	// Place says which nodes keep a shard. It was planned from the placement of
-	// revision After. ErrStale, ErrInvalid.
+	// Place sets the nodes that hold a shard's replicas. After is the revision of the placement
+	// that it was planned from. Errors: ErrStale, ErrInvalid.
 	Place struct {
 		Shard            record.ShardID
 		After            uint32
 		Voters, Learners []record.NodeID
 	}
 
-	// Retire takes a node out for good. ErrUnknownNode; ErrInvalid while it keeps a
-	// shard.
+	// Retire removes a node permanently. Errors: ErrUnknownNode, or ErrInvalid while the node
+	// holds a replica.
 	Retire struct{ Node record.NodeID }
 
-	// Abandon gives up all nodes but one, which keeps all shards alone from then on: the
-	// others are lost for good. ErrUnknownNode, ErrRetired.
+	// Abandon retires all nodes except Keeper, which becomes the only replica of every shard.
+	// The other nodes must be permanently lost. Errors: ErrUnknownNode, ErrRetired.
 	Abandon struct{ Keeper record.NodeID }
 
 	// SetLevel raises a cluster's feature level. ErrInvalid for a lower one.
@@ -195,9 +195,9 @@ func (c *SetLevelAlone) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(append(dst, kindSetLevelAlone), c.Level)
 }
 
-// DecodeCommand reads what AppendTo of a command wrote, whatever its fields hold:
-// nonsense is refused by Apply, on every replica alike, and must not look like
-// damage to the log. It keeps nothing of b.
+// DecodeCommand decodes a command without validating its fields: Apply rejects invalid input
+// identically on every replica, and such input must not look like log corruption. It does not
+// retain b.
 func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
 	var cmd Command

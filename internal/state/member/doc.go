@@ -1,11 +1,10 @@
-// Package member is who belongs to the cluster: its nodes, the authority that
-// vouches for them, invitations, and which nodes keep which shard.
+// Package member holds the cluster's membership: its nodes, the certificate authority that
+// signs their keys, invitations, and the placement of shards on nodes.
 //
-// State belongs to the metadata group. What it hands out never changes. A node on
-// its own that never invited anybody has an empty one.
+// State belongs to the metadata group. Its snapshots are immutable. A standalone node that has
+// never issued an invitation has an empty State.
 //
-// Ids of nodes are never reused. A node whose disk was lost comes back as another
-// one; [Start] is how the log finds out that a disk is older than what its node has
-// said: each start counts one more in the node's folder, and the log knows the
-// highest count.
+// Node ids are never reused: a node that lost its disk rejoins with a new id. [Start] detects a
+// node that runs on an outdated copy of its disk. Each start increments a counter in the node's
+// data folder, and the log records the highest value seen.
 package member

@@ -10,37 +10,37 @@ import (
 )
 
 var (
-	// ErrFounded is returned to who begins a cluster that has been begun.
+	// ErrFounded means that the cluster has already been created.
 	ErrFounded = errors.New("the cluster has been founded")
-	// ErrNotFounded is returned as long as nobody was ever invited.
+	// ErrNotFounded means that the node is standalone: it has never issued an invitation.
 	ErrNotFounded = errors.New("the node is on its own: nobody has been invited yet")
-	// ErrInvitation is returned to who joins by an invitation that is unknown, has run
-	// out or was taken by another node.
+	// ErrInvitation means that a join's invitation is unknown, has expired or was used by
+	// another node.
 	ErrInvitation = errors.New("the invitation is unknown, has run out or was used by another node")
-	// ErrUnknownNode is returned for a node that there is not.
+	// ErrUnknownNode means that no node has the given id.
 	ErrUnknownNode = errors.New("unknown node")
-	// ErrRetired is returned to a node that has left for good.
+	// ErrRetired means that the node has been removed permanently.
 	ErrRetired = errors.New("the node was retired")
-	// ErrOldFolder is returned to a node whose folder is older than what it has said
-	// to others: a copy, or the state of an earlier day. It would vote twice.
+	// ErrOldFolder means that a node's data folder is older than its latest logged start, for
+	// example a copy or a restored backup. Such a node could vote twice.
 	ErrOldFolder = errors.New("the folder is older than the node's latest start")
-	// ErrStale is returned for a plan that was made from an older one.
+	// ErrStale means that a Place was planned from an outdated placement.
 	ErrStale = errors.New("the plan has changed meanwhile")
-	// ErrInvalid wraps what is wrong with a command.
+	// ErrInvalid is wrapped by errors about invalid commands.
 	ErrInvalid = errors.New("invalid command about members")
-	// ErrTooMany is returned at a limit.
+	// ErrTooMany means that a limit has been reached.
 	ErrTooMany = errors.New("too many")
 )
 
-// Info is what a node says of itself each time it starts.
+// Info is the information that a node registers each time it starts.
 type Info struct {
 	// Peers is the host:port where other nodes reach it.
 	Peers string
 	// Rack is its failure domain, "" if none.
 	Rack string
-	// Level is the highest level that its program knows.
+	// Level is the highest feature level that the node's binary supports.
 	Level uint32
-	// Addresses are those for clients, by protocol (kafka, kafka+tls, ...), sorted.
+	// Addresses are the client addresses by protocol (kafka, kafka+tls, ...), sorted.
 	Addresses []Address
 }
 
@@ -75,13 +75,13 @@ type Node struct {
 	// Key is its public key.
 	Key []byte
 	Info
-	// Incarnation counts its starts as far as the log knows them, 0 before the first.
-	// Started is when the latest was logged.
+	// Incarnation is the number of the node's logged starts, 0 before the first. Started is
+	// when the latest was logged.
 	Incarnation uint64
 	Started     record.LogTime
 	// Replaces is the node whose place it takes, 0 if none.
 	Replaces record.NodeID
-	// Retired: it has left for good.
+	// Retired means that the node has been removed permanently.
 	Retired bool
 
 	count, nonce uint64 // of the latest start
@@ -90,37 +90,38 @@ type Node struct {
 // Outdates reports whether the node's latest logged start shows that a process with this
 // count and nonce runs on an older folder; see Start.
 func (n *Node) Outdates(count, nonce uint64) bool {
-	return count < n.count || count == n.count && nonce != n.nonce && count > 0 // the founder's first start has no Start
+	return count < n.count || count == n.count && nonce != n.nonce && count > 0 // the founder's first start is not logged
 }
 
-// Placement is where a shard is kept. It never changes.
+// Placement lists the nodes that hold a shard's replicas. It is immutable.
 type Placement struct {
-	// Revision ascends over all shards; 0: the founder alone, as ever.
+	// Revision increases across all shards. 0 is the initial placement, on the founder alone.
 	Revision uint32
-	// Voters are 1, 3 or 5 nodes; Learners have a copy and no vote. Both ascend.
+	// Voters are 1, 3 or 5 nodes; Learners have a replica but no vote. Both are sorted.
 	Voters, Learners []record.NodeID
-	// former are nodes that have kept the shard before, and could again.
+	// former lists the nodes that once held a replica and could get one again.
 	former []record.NodeID
-	// again holds the revisions that brought such nodes back.
+	// again maps each node that got a replica again to the revision that added it.
 	again map[record.NodeID]uint32
 }
 
-// Added returns what tells a node's replica of the shard from an earlier one of the same
-// node, whose promises it does not know: 0 for the first, else the revision that brought
-// the node back.
+// Added distinguishes a node's replica of the shard from its earlier replicas, whose Raft state
+// the new one does not have. It returns 0 for the first replica, and otherwise the revision
+// that added the node again.
 func (p *Placement) Added(n record.NodeID) uint32 { return p.again[n] }
 
-// Has reports whether a node keeps the shard.
+// Has reports whether a node holds a replica of the shard.
 func (p *Placement) Has(n record.NodeID) bool {
 	return slices.Contains(p.Voters, n) || slices.Contains(p.Learners, n)
 }
 
-// Equal reports whether two placements want the same of the same nodes.
+// Equal reports whether two placements have the same voters and learners.
 func (p *Placement) Equal(o *Placement) bool {
 	return slices.Equal(p.Voters, o.Voters) && slices.Equal(p.Learners, o.Learners)
 }
 
-// Authority vouches for the nodes' keys. Its own key is known to all of them.
+// Authority is the certificate authority that signs the nodes' keys. Every node has its private
+// key.
 type Authority struct{ Certificate, Key []byte }
 
 // Snapshot is the members at one moment. It never changes and may be used from any
@@ -137,8 +138,8 @@ type Snapshot struct {
 	invitations map[[32]byte]invitation
 }
 
-// Invited reports whether an invitation was given whose secret has this hash. It may have
-// been used, or have run out recently.
+// Invited reports whether an invitation with this secret hash was issued. It may have been
+// used, or have expired recently.
 func (s *Snapshot) Invited(hash [32]byte) bool {
 	_, ok := s.invitations[hash]
 	return ok
@@ -147,10 +148,11 @@ func (s *Snapshot) Invited(hash [32]byte) bool {
 // Founded reports whether there is a cluster that others can join.
 func (s *Snapshot) Founded() bool { return s.founder != 0 }
 
-// Authority returns who vouches for keys; empty before the cluster is founded.
+// Authority returns the cluster's certificate authority, which is empty before the cluster is
+// founded.
 func (s *Snapshot) Authority() Authority { return s.authority }
 
-// FeatureLevel returns the level that all replicas apply entries by, from 1.
+// FeatureLevel returns the feature level at which all replicas apply entries, starting at 1.
 func (s *Snapshot) FeatureLevel() uint32 { return max(s.level, 1) }
 
 // Node returns a node, retired or not, nil if there is none of this id.

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pageKey names a page: what it is about, and which one.
+// pageKey identifies a page by its kind and its object's id or hash.
 type pageKey struct {
 	kind byte
 	id   uint64
@@ -55,7 +55,7 @@ func parseKey(b []byte) (k pageKey, ok bool) {
 	return k, false
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists) until

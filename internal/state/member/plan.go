@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Facts are what a plan needs to know beside the log.
+// Facts are the inputs of Plan that are not in the log.
 type Facts struct {
 	// Shards are all groups, the metadata group among them.
 	Shards []record.ShardID
@@ -15,17 +15,16 @@ type Facts struct {
 	Holds func(record.ShardID, record.NodeID) bool
 }
 
-// Plan returns the next placements on the way to where the shards belong, none when
-// they are there, and the nodes that can be retired since others have taken their
-// places.
+// Plan returns the next placement changes towards the desired placement (none once it is
+// reached), and the replaced nodes that can be retired.
 //
-// Of one or two nodes the first alone has votes: if one of two voters were lost, the
-// other could decide nothing. A third node lets both newcomers vote, once they hold
-// all shards: until then to lose them costs nothing. A node that finds the three positions
-// taken, and replaces nobody, is retired.
+// With one or two nodes only the first is a voter, because two voters would lose their quorum
+// if either failed. With a third node both new nodes become voters, once they have caught up on
+// all shards; until then losing them does no harm. A node that finds all three positions taken,
+// and replaces no node, is retired.
 //
-// A position is a node, or, while others replace it, that node and those: the latest of
-// them takes it over shard by shard, in each as soon as it holds it.
+// A position is one node together with any nodes that are replacing it. The newest replacement
+// takes over shard by shard, as soon as it has caught up on each.
 func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	if !s.Founded() {
 		return nil, nil
@@ -59,8 +58,8 @@ func (s *Snapshot) Full() bool {
 	return len(voters)+len(learners) == maxPositions
 }
 
-// line returns the nodes of a position that are not retired, by id: the first is the one that is
-// being replaced, the last its heir. Retired nodes still link those before and after them.
+// line returns the unretired nodes of a position, by id: the first is being replaced, and the
+// last is its successor. Retired nodes still link the nodes before and after them.
 func (s *Snapshot) line(id record.NodeID) (line []record.NodeID) {
 	origin := func(id record.NodeID) record.NodeID {
 		for n := s.Node(id); n != nil && n.Replaces != 0; n = s.Node(id) {
@@ -82,17 +81,17 @@ func (s *Snapshot) position(id record.NodeID) record.NodeID {
 	return slices.Min(append(s.line(id), id))
 }
 
-// successor returns who is to have a node's place in the end: the latest that replaces it,
-// or itself.
+// successor returns the node that will finally take a node's position: its newest replacement,
+// or the node itself.
 func (s *Snapshot) successor(id record.NodeID) record.NodeID {
 	return slices.Max(append(s.line(id), id))
 }
 
-// positions returns which vote, and which have a copy on the way to a vote.
+// positions returns the positions that are voters, and those that are still learners.
 func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record.NodeID) {
 	for _, id := range shards {
 		p := s.Placement(id)
-		if len(p.Voters) > len(voters) { // who votes in one shard is to vote in all
+		if len(p.Voters) > len(voters) { // a voter in one shard must become a voter in all
 			voters = voters[:0]
 			for _, n := range p.Voters {
 				voters = append(voters, s.position(n))
@@ -115,7 +114,7 @@ func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record
 	return voters, learners
 }
 
-// whole reports whether the heirs of these positions hold all shards.
+// whole reports whether the successors of these positions have caught up on all shards.
 func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
 	for _, id := range f.Shards {
 		p := s.Placement(id)
@@ -128,7 +127,7 @@ func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
 	return true
 }
 
-// fill says who has the positions in one shard. An heir has a copy first.
+// fill assigns nodes to the positions of one shard. A successor starts as a learner.
 func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.NodeID) (next Placement) {
 	now := s.Placement(id)
 	take := func(position record.NodeID) record.NodeID {
@@ -157,7 +156,7 @@ func (s *Snapshot) fill(f Facts, id record.ShardID, voters, learners []record.No
 	return next
 }
 
-// free reports whether a node keeps no shard.
+// free reports whether a node holds no replica.
 func (s *Snapshot) free(id record.NodeID) bool {
 	if len(s.places) == 0 {
 		return id != s.founder

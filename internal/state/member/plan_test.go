@@ -24,8 +24,8 @@ type operator struct {
 
 var planShards = []record.ShardID{0, 1, 2}
 
-// TestReplacementsEnd checks that the latest replacement of each node gets its votes and
-// that all earlier ones are retired, whichever of them it names.
+// TestReplacementsEnd checks that each node's latest replacement becomes a voter and all its
+// predecessors are retired, whichever predecessor it names.
 func TestReplacementsEnd(t *testing.T) {
 	for seed := range uint64(500) {
 		o := &operator{t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), holds: map[[2]uint64]bool{}}
@@ -95,7 +95,7 @@ func (o *operator) replace() {
 	o.lines[i] = append(o.lines[i], o.join(named[o.rng.IntN(len(named))]))
 }
 
-// catchUp lets each running node get each of its shards, by chance.
+// catchUp lets each running node catch up on each of its shards, with the given probability.
 func (o *operator) catchUp(chance float64) {
 	for _, line := range o.lines {
 		for _, id := range planShards {
@@ -106,7 +106,7 @@ func (o *operator) catchUp(chance float64) {
 	}
 }
 
-// plan carries out a plan, or its beginning: the planner may be lost at any command.
+// plan applies a plan, or a prefix of it, since the planner may fail after any command.
 func (o *operator) plan() {
 	holds := func(id record.ShardID, n record.NodeID) bool { return o.holds[[2]uint64{uint64(id), uint64(n)}] }
 	places, retire := o.s.Snapshot().Plan(Facts{Shards: planShards, Holds: holds})

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// world is a state with its checkpoint and what the shards' leaders say.
+// world is a state with its checkpoint and the replica progress that shard leaders report.
 type world struct {
 	t     *testing.T
 	s     *State
@@ -84,8 +84,8 @@ func nodes(list string) (ids []record.NodeID) {
 	return ids
 }
 
-// apply carries out a command as a log would have it, and goes on with what a
-// checkpoint has kept.
+// apply encodes, decodes and applies a command, then continues with the state restored from a
+// checkpoint.
 func (w *world) apply(cmd Command) string {
 	again, err := DecodeCommand(cmd.AppendTo(nil))
 	if err != nil || !bytes.Equal(again.AppendTo(nil), cmd.AppendTo(nil)) {
@@ -155,7 +155,7 @@ func (w *world) plan() string {
 	return strings.Join(out, "\n")
 }
 
-// String shows all there is.
+// String formats the whole state.
 func (w *world) String() string {
 	s := w.s.Snapshot()
 	out := []string{fmt.Sprintf("founder %d, level %d, revision %d, authority %s %s", s.founder, s.FeatureLevel(), s.revision, s.authority.Certificate, s.authority.Key)}
@@ -180,7 +180,7 @@ func (w *world) String() string {
 	return strings.Join(append(out, open...), "\n")
 }
 
-// FuzzDecode: whatever is logged or checkpointed is read or refused.
+// Arbitrary commands and pages are decoded or rejected without a panic.
 func FuzzDecode(f *testing.F) {
 	info := Info{Peers: "a:1", Rack: "r", Level: 1, Addresses: []Address{{"kafka", "a:2"}}}
 	for _, cmd := range []Command{

@@ -9,26 +9,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// State is who belongs to the cluster. It is not safe for concurrent use: it belongs
-// to the loop of the metadata group.
+// State is the cluster's membership. It is not safe for concurrent use: it belongs to the
+// metadata group's loop.
 type State struct {
 	snapshot *Snapshot
 	pages    *page.Set[pageKey]
 }
 
-// invitation is an open or used one, until it runs out.
+// invitation is an open or used invitation. It is kept until it expires.
 type invitation struct {
 	until record.LogTime
-	node  record.NodeID // who took it, 0 if nobody
+	node  record.NodeID // the node that used it, or 0
 }
 
-// Result is what a command has done.
+// Result is the result of a command.
 type Result struct {
-	// Node is who has joined.
+	// Node is the id of the node that joined.
 	Node record.NodeID
-	// Incarnation is what Start has begun.
+	// Incarnation is the incarnation that a Start began.
 	Incarnation uint64
-	// Revision is that of a Place.
+	// Revision is the new revision after a Place.
 	Revision uint32
 }
 
@@ -73,7 +73,7 @@ func (s *State) Apply(now record.LogTime, cmd Command) (Result, error) {
 	return Result{}, nil
 }
 
-// root changes what the page of the cluster itself has.
+// root changes the cluster-wide fields and marks their page dirty.
 func (s *State) root(change func(next *Snapshot)) {
 	s.pages.Touch(pageKey{kind: pageRoot})
 	next := *s.snapshot
@@ -106,7 +106,7 @@ func (s *State) found(cmd *Found) error {
 	s.root(func(next *Snapshot) {
 		next.authority, next.founder, next.last, next.level = cmd.Authority, cmd.Node, cmd.Node, max(cmd.Level, 1)
 	})
-	s.put(&Node{ID: cmd.Node, Key: cmd.Key, Info: cmd.Info, Incarnation: 1}) // it has begun before it was founded
+	s.put(&Node{ID: cmd.Node, Key: cmd.Key, Info: cmd.Info, Incarnation: 1}) // the founder is already running
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (s *State) editInvitations() map[[32]byte]invitation {
 	return next.invitations
 }
 
-// outdated returns the invitations that have run out, in an order that does not vary.
+// outdated returns the expired invitations, in a deterministic order.
 func (s *State) outdated(now record.LogTime) (hashes [][32]byte) {
 	for hash, i := range s.snapshot.invitations {
 		if i.until <= now {
@@ -150,7 +150,7 @@ func (s *State) outdated(now record.LogTime) (hashes [][32]byte) {
 }
 
 func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
-	if n := s.snapshot.ByKey(cmd.Key); n != nil { // its answer was lost
+	if n := s.snapshot.ByKey(cmd.Key); n != nil { // a retry after a lost response
 		if n.Retired {
 			return Result{}, ErrRetired
 		}
@@ -199,7 +199,7 @@ func (s *State) start(now record.LogTime, cmd *Start) (Result, error) {
 		return Result{}, err
 	case old.Outdates(cmd.Count, cmd.Nonce):
 		return Result{}, fmt.Errorf("%w: it counts %d starts, the log %d", ErrOldFolder, cmd.Count, old.count)
-	case cmd.Count == old.count && old.Incarnation > 0: // the answer was lost
+	case cmd.Count == old.count && old.Incarnation > 0: // a retry after a lost response
 		return Result{Incarnation: old.Incarnation}, nil
 	}
 	if err := cmd.Info.check(); err != nil {
@@ -236,7 +236,7 @@ func (s *State) place(cmd *Place) (Result, error) {
 	return Result{Revision: p.Revision}, nil
 }
 
-// next returns the placement that follows one.
+// next returns the placement that results from applying cmd to p.
 func (p *Placement) next(revision uint32, cmd *Place) *Placement {
 	next := &Placement{Revision: revision, Voters: cmd.Voters, Learners: cmd.Learners, again: map[record.NodeID]uint32{}}
 	for _, n := range slices.Concat(p.former, p.Voters, p.Learners) {
@@ -280,13 +280,13 @@ func (s *State) abandon(cmd *Abandon) error {
 	for _, id := range slices.Sorted(maps.Keys(s.snapshot.places)) {
 		old := s.snapshot.places[id]
 		if _, err := s.place(&Place{Shard: id, After: old.Revision, Voters: []record.NodeID{cmd.Keeper}}); err != nil {
-			return err // it cannot be refused
+			return err // unreachable: this placement is always valid
 		}
 	}
 	for _, n := range s.snapshot.Nodes() {
 		if n.ID != cmd.Keeper {
 			if err := s.retire(&Retire{n.ID}); err != nil {
-				return err // likewise: it keeps nothing
+				return err // unreachable: the node holds no replica
 			}
 		}
 	}

@@ -2,9 +2,9 @@ package parameter
 
 // Limits of what the state holds and of what its decoders accept.
 const (
-	// MaxParameters bounds a cluster.
+	// MaxParameters bounds the parameters of a cluster.
 	MaxParameters = 1 << 14
-	// MaxNameLen bounds the words of a key, in bytes.
+	// MaxNameLen bounds each part of a key, in bytes.
 	MaxNameLen = 255
 	// MaxValueLen bounds a value, in bytes.
 	MaxValueLen = 64 << 10

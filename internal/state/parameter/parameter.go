@@ -19,12 +19,12 @@ import (
 type Key struct {
 	// Component is Global, one of the constants below, or any other name.
 	Component string
-	// Tenant is "" for the default one, and for what belongs to no tenant.
+	// Tenant is "" for the default tenant, and for parameters without a tenant.
 	Tenant string
 	Name   string
 }
 
-// The components that mean something here.
+// The components that Polylog interprets.
 const (
 	// Global is the component of global parameters.
 	Global = ""
@@ -48,7 +48,7 @@ const (
 	MaxQueues      = "max-queues"
 )
 
-// limits are the names that each component of limits has.
+// limits lists the valid names for each limit component.
 var limits = map[string][]string{
 	TenantLimits: {MaxConnections, MaxQueues},
 	UserLimits:   {MaxConnections, MaxChannels},
@@ -135,7 +135,7 @@ func (p *Parameter) check() error {
 	return err
 }
 
-// limit reads the value of a limit. A negative one stands for none.
+// limit parses the value of a limit. A negative value means no limit.
 func (p *Parameter) limit() (n int64, is bool, err error) {
 	if limits[p.Component] == nil {
 		return 0, false, nil

@@ -70,7 +70,7 @@ func (s *State) drop(gone func(Key) bool) {
 	}
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists)

@@ -15,8 +15,8 @@ type world struct {
 	cut map[string][]byte
 }
 
-// apply carries out a command as a log would have it, and goes on with what a
-// checkpoint has kept.
+// apply encodes, decodes and applies a command, then continues with the state restored from a
+// checkpoint.
 func (w *world) apply(cmd Command) (created bool, err error) {
 	w.t.Helper()
 	again, err := DecodeCommand(cmd.AppendTo(nil))
@@ -54,7 +54,7 @@ func (w *world) restart() {
 	}
 }
 
-// String lists what there is, limits with what they limit to.
+// String lists all parameters, with the parsed value of each limit.
 func (w *world) String() string {
 	var all []string
 	for _, p := range w.s.Snapshot().All() {
@@ -136,7 +136,7 @@ func TestAtMostSoMany(t *testing.T) {
 	}
 }
 
-// FuzzDecode: whatever is logged or checkpointed is read or refused.
+// Arbitrary commands and pages are decoded or rejected without a panic.
 func FuzzDecode(f *testing.F) {
 	f.Add(put(TenantLimits, "v", MaxQueues, `3`).AppendTo(nil), []byte("1"))
 	f.Add((&Delete{Key{"c", "t", "n"}}).AppendTo(nil), []byte{pageVersion, '1'})

@@ -62,8 +62,8 @@ func (x *Join) apply(s *State, now record.LogTime, _ Log) (any, error) {
 	return 1, err
 }
 
-// meet returns a group and its consumer of a name, which is created if need be and counts
-// as seen now. ErrUnknown, ErrTooMany.
+// meet returns a group and its named consumer, creating the consumer if needed and updating its
+// last-seen time. Errors: ErrUnknown, ErrTooMany.
 func (s *State) meet(now record.LogTime, in *In, name string) (*Group, *Consumer, error) {
 	g := s.Group(in.Partition, in.Group)
 	if g == nil {
@@ -130,7 +130,7 @@ func (x *Ack) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	return n, nil
 }
 
-// recount returns a count of deliveries once a command has changed it; see CountUp.
+// recount returns a delivery count after a command has changed it; see CountUp.
 func recount(was, how int64) int64 {
 	switch how {
 	case CountUp:
@@ -143,7 +143,7 @@ func recount(was, how int64) int64 {
 	return how
 }
 
-// redeliver gives a loan to a consumer, and returns it as it is then.
+// redeliver assigns a pending entry to a consumer and returns the updated entry.
 func (g *Group) redeliver(now record.LogTime, c *Consumer, l PendingEntry, how Redelivery) PendingEntry {
 	l.Delivered, l.Count = max(now-record.LogTime(how.Idle), 0), recount(l.Count, how.Count)
 	return g.lend(c, l)
@@ -175,13 +175,14 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 	return claimed, nil
 }
 
-// idle reports whether a loan is released, or was delivered at least so many ms ago.
+// idle reports whether a pending entry is released, or was delivered at least ms milliseconds
+// ago.
 func (l *PendingEntry) idle(now record.LogTime, ms int64) bool {
 	return l.Consumer == 0 || int64(now-l.Delivered) >= ms
 }
 
-// sweepLooks is how many loans a Sweep looks at for each that it may claim (Redis: the
-// same).
+// sweepLooks is how many pending entries a Sweep scans for each one that it may claim, as in
+// Redis.
 const sweepLooks = 10
 
 func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Command is what a shard's log says of groups. Those that name entries also say at which
-// offsets they lie, since the state sees no records.
+// Command is a logged command for a stream or its groups. Commands that name entries also carry
+// their offsets, since the state cannot read records.
 type Command interface {
 	// AppendTo appends the logged form (docs/format/cursor.md).
 	AppendTo(dst []byte) []byte
-	// Of returns the group that it is for.
+	// Of returns the partition and group that the command applies to.
 	Of() *In
 	apply(s *State, now record.LogTime, log Log) (result any, err error)
 }
@@ -24,31 +24,31 @@ type In struct {
 	Group     string
 }
 
-// Create makes a group, or moves one that exists. The result is nil. ErrExists,
-// ErrUnknown, ErrTooMany.
+// Create creates a group, or changes the position of an existing one. The result is nil.
+// Errors: ErrExists, ErrUnknown, ErrTooMany.
 type Create struct {
 	In
-	Exists bool // it is there already, and is moved
+	Exists bool // reposition an existing group
 	At     Position
-	// End says that it begins at the end of the log, whatever At says of id and offset.
+	// End positions the group at the end of the log, ignoring the id and offset in At.
 	End bool
 }
 
-// Destroy ends a group. The result is 1, as an int. ErrUnknown.
+// Destroy deletes a group. The result is the int 1. Errors: ErrUnknown.
 type Destroy struct{ In }
 
-// Join makes a consumer, or, with Leave, ends one with its loans. The result is, as an
-// int, whether it was made, or how many loans it had. ErrUnknown, ErrTooMany.
+// Join creates a consumer or, with Leave, deletes it and its pending entries. The result is an
+// int: 1 if the consumer was created or, with Leave, its number of pending entries. Errors:
+// ErrUnknown, ErrTooMany.
 type Join struct {
 	In
 	Consumer string
 	Leave    bool
 }
 
-// Read delivers entries to a consumer: of those that it offers, the first ones after the
-// group's position. Others may have taken some since the proposer looked. With no entries
-// it only notes that the consumer has asked. The result is a Taken. ErrUnknown, ErrMoved,
-// ErrTooMany.
+// Read delivers to a consumer the first of Entries that lie after the group's position. Other
+// consumers may have taken some since the command was proposed. With no entries it only records
+// that the consumer was seen. The result is a Taken. Errors: ErrUnknown, ErrMoved, ErrTooMany.
 type Read struct {
 	In
 	Consumer string
@@ -63,51 +63,52 @@ type Read struct {
 // Taken says which entries of a Read were delivered: N, after the first Skipped.
 type Taken struct{ Skipped, N int }
 
-// Run is entries whose ids and offsets count up.
+// Run is N entries with consecutive ids and offsets.
 type Run struct {
 	ID     record.EntryID
 	Offset record.Offset
 	N      int
 }
 
-// Ack ends loans. The result is how many, as an int. ErrUnknown.
+// Ack acknowledges pending entries. The result is their number, as an int. Errors: ErrUnknown.
 type Ack struct {
 	In
 	IDs []record.EntryID
 }
 
-// Claim gives entries to another consumer. The result is the loans that it has got, as
-// []Loan. ErrUnknown, ErrTooMany.
+// Claim transfers pending entries to another consumer. The result is the claimed entries, as
+// []PendingEntry. Errors: ErrUnknown, ErrTooMany.
 type Claim struct {
 	In
 	Consumer string
-	Entries  []Run // of one entry each; the offsets count only for Force
+	Entries  []Run // one entry each; offsets are used only with Force
 	// MinIdle is how many ms must have passed since the last delivery.
 	MinIdle int64
 	Redelivery
-	// Force lends what nobody has.
+	// Force also claims entries that are not pending.
 	Force bool
 	// Last raises the group's position, if it is higher.
 	Last Position
 }
 
-// Redelivery says what becomes of a loan that is given to somebody.
+// Redelivery says how a pending entry is updated when it is delivered again.
 type Redelivery struct {
-	// Idle is for how many ms it counts as delivered.
+	// Idle is the entry's new idle time, in ms.
 	Idle int64
-	// Count is that of its deliveries from now on, or CountUp or CountSame.
+	// Count is the new delivery count, or CountUp or CountSame.
 	Count int64
 }
 
-// In the place of a count of deliveries, how it changes. The numbers are logged.
+// Special values that change a delivery count instead of setting it. The numbers are logged.
 const (
 	CountUp   = -1
 	CountSame = -2
 	CountDown = -3
 )
 
-// Reclaim gives a consumer the loans that have been idle longest, and for at least MinIdle
-// ms; released ones come first. The result is a Reclaimed. ErrUnknown, ErrTooMany.
+// Reclaim gives a consumer the pending entries that have been idle longest, and for at least
+// MinIdle ms; released entries come first. The result is a Reclaimed. Errors: ErrUnknown,
+// ErrTooMany.
 type Reclaim struct {
 	In
 	Consumer string
@@ -115,24 +116,26 @@ type Reclaim struct {
 	Most     int
 }
 
-// Reclaimed is the loans that a Reclaim took at some time, as they were before.
+// Reclaimed holds the time of a Reclaim and the pending entries that it took, in their previous
+// state.
 type Reclaimed struct {
 	At             record.LogTime
 	PendingEntries []PendingEntry
 }
 
-// Release takes loans from their consumers, so that any can claim them at once. The result
-// is how many, as an int. ErrUnknown.
+// Release takes pending entries from their consumers, so that any consumer can claim them
+// immediately. The result is their number, as an int. Errors: ErrUnknown.
 type Release struct {
 	In
-	// Entries have one entry each. Those with an offset are released even if not lent.
+	// Entries are runs of one entry each. An entry with an offset is released even if it is not
+	// pending.
 	Entries []Run
-	// Count is that of their deliveries from now on, or CountSame or CountDown.
+	// Count is the new delivery count, or CountSame or CountDown.
 	Count int64
 }
 
-// Sweep is Claim of whatever has been idle for long enough, from an id on. The result is a
-// *Swept. ErrUnknown, ErrTooMany.
+// Sweep claims the pending entries that have been idle long enough, starting at an id
+// (XAUTOCLAIM). The result is a *Swept. Errors: ErrUnknown, ErrTooMany.
 type Sweep struct {
 	In
 	Consumer string
@@ -142,15 +145,15 @@ type Sweep struct {
 	Redelivery
 }
 
-// Swept is what a Sweep has done.
+// Swept is the result of a Sweep.
 type Swept struct {
 	Claimed []PendingEntry
-	Missing []record.EntryID // are gone from the log, and are not lent any more
-	Next    record.EntryID   // where to go on; zero: that was all
+	Missing []record.EntryID // deleted from the log, and no longer pending
+	Next    record.EntryID   // where to continue; zero if finished
 }
 
-// Repeat delivers to a consumer what it has already, behind an id. The result is those
-// loans, as []Loan. ErrUnknown, ErrTooMany.
+// Repeat redelivers a consumer's own pending entries after an id. The result is those entries,
+// as []PendingEntry. Errors: ErrUnknown, ErrTooMany.
 type Repeat struct {
 	In
 	Consumer string
@@ -180,7 +183,7 @@ const (
 // Of implements Command.
 func (x *In) Of() *In { return x }
 
-// Note adds the next entry that is offered.
+// Note appends the next entry to Entries.
 func (x *Read) Note(id record.EntryID, o record.Offset) {
 	if n := len(x.Entries); n > 0 {
 		last := &x.Entries[n-1]
@@ -303,8 +306,9 @@ func (x *Release) AppendTo(dst []byte) []byte {
 	return codec.AppendVarint(appendRuns(x.begin(dst, kindRelease), x.Entries), x.Count)
 }
 
-// Encode returns the logged form of a command, or why it must not be logged: one that
-// cannot be decoded would stop every node that applies it. ErrName, codec.ErrMalformed.
+// Encode returns a command's logged form. It fails with ErrName or codec.ErrMalformed if the
+// command could not be decoded again, since such a command would stop every node that applies
+// it.
 func Encode(c Command) ([]byte, error) {
 	b := c.AppendTo(make([]byte, 0, 64))
 	_, err := DecodeCommand(b)

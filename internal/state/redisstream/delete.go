@@ -12,11 +12,11 @@ import (
 // are logged.
 type Refs uint8
 
-// The ways to treat them.
+// The values of Refs.
 const (
-	// KeepRefs removes the entry and leaves its loans.
+	// KeepRefs removes the entry but leaves it in the groups' pending lists.
 	KeepRefs Refs = iota
-	// DropRefs removes the entry and its loans.
+	// DropRefs removes the entry from the log and from all pending lists.
 	DropRefs
 	// OnlyAcked keeps an entry that some group has not read or not acknowledged.
 	OnlyAcked
@@ -25,11 +25,12 @@ const (
 // Delete removes single entries. The result is an Outcome for each, as []Outcome.
 type Delete struct {
 	In
-	// Ack says that the group acknowledges the entries first; those that it has not lent
-	// are Absent, and the offsets are taken from the loans. Without it no group is named.
+	// Ack makes the group acknowledge the entries first. Entries that are not pending in the
+	// group are Absent, and the offsets come from the pending entries. Without Ack the command
+	// names no group.
 	Ack     bool
 	Refs    Refs
-	Entries []Run // of one entry each; Offset -1: the log does not have it
+	Entries []Run // one entry each; Offset is -1 if it is not in the log
 }
 
 // Outcome is what Delete did with an entry, as Redis numbers it.
@@ -89,7 +90,8 @@ func (s *State) referring(p record.PartitionID, refs Refs) []*Group {
 	return s.Groups(p)
 }
 
-// unrefer treats the references of groups to an entry, and reports whether it may go.
+// unrefer applies refs to the groups' references to an entry, and reports whether the entry may
+// be removed.
 func unrefer(groups []*Group, refs Refs, id record.EntryID) bool {
 	for _, g := range groups {
 		if refs == DropRefs {

@@ -2,15 +2,16 @@ package redisstream
 
 import "errors"
 
-// What a command can be refused with.
+// Errors that a command can return.
 var (
 	// ErrExists: the partition has a group of this name, or remembers the message.
 	ErrExists = errors.New("the group exists")
-	// ErrUnknown: it has no such group.
+	// ErrUnknown: the partition has no such group.
 	ErrUnknown = errors.New("there is no such group")
 	// ErrMoved: the group's position lies before the entries of a Read.
 	ErrMoved = errors.New("the group has been moved")
-	// ErrTooMany: there would be more groups, consumers, loans or messages than there may be.
+	// ErrTooMany: a limit on groups, consumers, pending entries or remembered messages would be
+	// exceeded.
 	ErrTooMany = errors.New("too many")
 	// ErrName: the name of a group or a consumer is longer than MaxNameLen.
 	ErrName = errors.New("the name of a group or a consumer is too long")

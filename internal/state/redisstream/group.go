@@ -18,27 +18,27 @@ type Group struct {
 	byName         map[string]*Consumer
 	last           uint32 // number of the newest consumer
 	pendingEntries pendingEntries
-	turns          int64 // see Loan.turn
+	turns          int64 // see PendingEntry.turn
 	state          *State
 	whole          bool // its own page was restored
 }
 
 // Position is how far a group has read.
 type Position struct {
-	// ID is the last entry id that was delivered, or that the group was set to. Next is
-	// an offset below which there is nothing with a higher one.
+	// ID is the last delivered entry id, or the id that the group was set to. No entry below
+	// offset Next has a higher id.
 	ID   record.EntryID
 	Next record.Offset
-	// Read is how many entries the group has read in its log's life, -1 if that is not known.
+	// Read is how many entries the group has read since the log was created, or -1 if unknown.
 	Read int64
 }
 
-// Consumer is somebody who reads for a group.
+// Consumer is a named reader in a group.
 type Consumer struct {
 	number         uint32
 	name           string
-	seen           record.LogTime // when it last asked
-	active         record.LogTime // when it last got something, 0: never
+	seen           record.LogTime // time of its last request
+	active         record.LogTime // when it last received entries, or 0
 	pendingEntries int
 }
 
@@ -48,7 +48,7 @@ func (g *Group) Name() string { return g.name }
 // Position returns how far the group has read.
 func (g *Group) Position() Position { return g.position }
 
-// Pending returns how many entries are lent.
+// Pending returns the number of pending entries.
 func (g *Group) Pending() int { return g.pendingEntries.n }
 
 // Consumers returns the consumers by name.
@@ -64,17 +64,16 @@ func (g *Group) Consumer(name string) *Consumer { return g.byName[name] }
 // Name returns the consumer's name.
 func (c *Consumer) Name() string { return c.name }
 
-// Seen returns when the consumer was last heard of, Active when it last got entries, 0 if
-// it never has.
+// Seen returns the time of the consumer's last request.
 func (c *Consumer) Seen() record.LogTime { return c.seen }
 
-// Active is described at Seen.
+// Active returns when the consumer last received entries, or 0 if it never has.
 func (c *Consumer) Active() record.LogTime { return c.active }
 
 // Pending returns how many entries the consumer has.
 func (c *Consumer) Pending() int { return c.pendingEntries }
 
-// Released returns how many loans no consumer has.
+// Released returns how many pending entries have no consumer.
 func (g *Group) Released() int {
 	n := g.pendingEntries.n
 	for _, c := range g.consumers {
@@ -83,7 +82,7 @@ func (g *Group) Released() int {
 	return n
 }
 
-// List returns the first n loans that a filter selects, by id.
+// List returns the first n pending entries that match a filter, ordered by id.
 func (g *Group) List(f Filter, n int) (list []PendingEntry) {
 	if f.Of != nil {
 		n = min(n, f.Of.pendingEntries)
@@ -99,7 +98,7 @@ func (g *Group) List(f Filter, n int) (list []PendingEntry) {
 	return list
 }
 
-// Owner returns the name of the consumer that has a loan, "" if it is released.
+// Owner returns the name of a pending entry's consumer, or "" if the entry is released.
 func (g *Group) Owner(l *PendingEntry) string {
 	if c := g.numbered(l.Consumer); c != nil {
 		return c.name
@@ -107,8 +106,8 @@ func (g *Group) Owner(l *PendingEntry) string {
 	return ""
 }
 
-// IdleSince returns when the loan was delivered that Reclaim would take first, and false if
-// there is none.
+// IdleSince returns the delivery time of the pending entry that Reclaim would take first, or
+// false if there is none.
 func (g *Group) IdleSince(log Log) (record.LogTime, bool) {
 	if list := g.pendingEntries.oldest(log, math.MaxInt64, 1); len(list) > 0 {
 		return list[0].Delivered, true
@@ -116,7 +115,7 @@ func (g *Group) IdleSince(log Log) (record.LogTime, bool) {
 	return 0, false
 }
 
-// numbered returns the consumer of a number, nil for 0.
+// numbered returns the consumer with number n, or nil if n is 0.
 func (g *Group) numbered(n uint32) *Consumer {
 	i, ok := slices.BinarySearchFunc(g.consumers, n, func(c *Consumer, n uint32) int { return cmp.Compare(c.number, n) })
 	if !ok {
@@ -125,8 +124,8 @@ func (g *Group) numbered(n uint32) *Consumer {
 	return g.consumers[i]
 }
 
-// lend makes a loan a consumer's, or nobody's for nil, whoever had the entry before, and
-// returns it. The group's own page must have been touched.
+// lend assigns a pending entry to consumer c, or releases it if c is nil, and returns the
+// updated entry. Any previous owner loses it. The caller has called g.touch.
 func (g *Group) lend(c *Consumer, l PendingEntry) PendingEntry {
 	g.turns++
 	if l.turn, l.Consumer = g.turns, 0; c != nil {
@@ -138,21 +137,21 @@ func (g *Group) lend(c *Consumer, l PendingEntry) PendingEntry {
 	return l
 }
 
-// settle ends the loan of an entry, and returns it; ok is false if there was none.
+// settle removes and returns a pending entry; ok is false if the entry was not pending.
 func (g *Group) settle(id record.EntryID) (was PendingEntry, ok bool) {
 	was, ok = g.pendingEntries.remove(id)
 	g.disown(was.Consumer)
 	return was, ok
 }
 
-// disown counts one loan less for the consumer of a number, unless that is 0.
+// disown decrements the pending count of the numbered consumer, unless the number is 0.
 func (g *Group) disown(consumer uint32) {
 	if consumer != 0 {
 		g.numbered(consumer).pendingEntries--
 	}
 }
 
-// First returns the lowest id that is lent, Last the highest; zero if nothing is.
+// First returns the lowest pending id, or zero if nothing is pending.
 func (g *Group) First() record.EntryID {
 	if g.pendingEntries.n == 0 {
 		return record.EntryID{}
@@ -160,7 +159,7 @@ func (g *Group) First() record.EntryID {
 	return g.pendingEntries.pages[0].firstID
 }
 
-// Last is described at First.
+// Last returns the highest pending id, or zero if nothing is pending.
 func (g *Group) Last() record.EntryID {
 	if g.pendingEntries.n == 0 {
 		return record.EntryID{}

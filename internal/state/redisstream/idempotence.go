@@ -15,7 +15,7 @@ import (
 // Key is the hash of a name that a client has chosen.
 type Key [16]byte
 
-// Message names what an idempotent producer sends. The zero value names nothing.
+// Message identifies a message from an idempotent producer. The zero value means none.
 type Message struct{ Producer, Key Key }
 
 // AppendTo appends the logged form: both keys.
@@ -33,11 +33,11 @@ func readKey(r *codec.Reader) (k Key) {
 	return k
 }
 
-// Window is for how long a stream remembers the messages of a producer, and how many of
-// its latest.
+// Window is how long a stream remembers a producer's messages, and how many of the latest ones.
 type Window struct{ Seconds, Size int64 }
 
-// DefaultWindow returns the window of a stream that was given none (Redis: the same).
+// DefaultWindow returns the window of a stream that has none configured. It is the same as in
+// Redis.
 func DefaultWindow() Window { return Window{Seconds: 100, Size: 100} }
 
 func (w Window) appendTo(dst []byte) []byte {
@@ -56,7 +56,7 @@ type producer struct {
 	key    Key
 	ids    map[Key]record.EntryID
 	sent   []sent         // the oldest first
-	due    record.LogTime // when that is forgotten
+	due    record.LogTime // when the oldest message expires
 }
 
 type sent struct {
@@ -64,13 +64,13 @@ type sent struct {
 	at  record.LogTime
 }
 
-// Before orders producers by when they have something to forget.
+// Before orders producers by when their oldest message expires.
 func (p *producer) Before(o *producer) bool {
 	return cmp.Or(cmp.Compare(p.due, o.due), cmp.Compare(p.number, o.number)) < 0
 }
 
-// lookUp returns the entry id that a message has got, zero if it is not remembered.
-// ErrTooMany if it is not and could not be.
+// lookUp returns the entry id of a remembered message, or zero. It returns ErrTooMany if the
+// message is new and there is no room to remember it.
 func (s *State) lookUp(p record.PartitionID, m *Message) (id record.EntryID, err error) {
 	grows := true
 	if st := s.streams[p]; st != nil && st.producers[m.Producer] != nil {
@@ -83,9 +83,9 @@ func (s *State) lookUp(p record.PartitionID, m *Message) (id record.EntryID, err
 	return id, err
 }
 
-// Duplicate returns the entry id of a message that a partition has taken within its window,
-// and counts the duplicate; the zero id if the message is new. ErrTooMany if it is new and
-// there is no room to remember it.
+// Duplicate returns the entry id of a message that the partition appended within its window,
+// and counts the duplicate. It returns the zero id for a new message, and ErrTooMany if there
+// is no room to remember it.
 func (s *State) Duplicate(p record.PartitionID, m *Message) (record.EntryID, error) {
 	id, err := s.lookUp(p, m)
 	if id != (record.EntryID{}) {
@@ -154,8 +154,8 @@ func (s *State) forgetProducers(st *stream) {
 	}
 }
 
-// Configure sets the parts of a stream's window that are not 0; it names no group. A window
-// that changes forgets all messages. The result is nil.
+// Configure sets the nonzero fields of a stream's window; it names no group. Changing the
+// window clears all remembered messages. The result is nil.
 type Configure struct {
 	In
 	Window Window
@@ -175,9 +175,8 @@ func (x *Configure) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	return nil, nil
 }
 
-// Record has a stream remember that a message became an entry which it has already; it
-// names no group. The result is nil. ErrExists if the message is remembered as another
-// entry, ErrTooMany.
+// Record associates a message with an existing entry of the stream; it names no group. The
+// result is nil. Errors: ErrExists if the message is associated with another entry, ErrTooMany.
 type Record struct {
 	In
 	Message Message

@@ -25,7 +25,7 @@ type Log interface {
 // Ends describes a log at one moment.
 type Ends struct {
 	Start, End record.Offset
-	// Len counts the entries that it has, Added those that it ever had.
+	// Len is the current number of entries, and Added the number ever added.
 	Len, Added int64
 	// LastID is the id of the last entry added, Deleted the highest one deleted by its id.
 	LastID, Deleted record.EntryID
@@ -54,9 +54,9 @@ func (e *Ends) deletedFrom(id record.EntryID) bool {
 	return e.Deleted != record.EntryID{} && id.Compare(e.Deleted) <= 0
 }
 
-// Lag returns how many entries a group has yet to be delivered, by Redis' rules: known is
-// false if deletions or a chosen position have made its counter useless. first is the id
-// of the log's first entry.
+// Lag returns how many entries have not been delivered to a group yet, by Redis' rules. known
+// is false if deletions or an explicitly set position have invalidated the group's counter.
+// first is the id of the log's first entry.
 func (e *Ends) Lag(p Position, first record.EntryID) (lag int64, known bool) {
 	intact := !e.deletedFrom(first)
 	switch {

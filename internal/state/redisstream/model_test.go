@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// world is a state, what a model says of it, and what a restart would find.
+// world is a state with its model and its checkpoint.
 type world struct {
 	t    *testing.T
 	rng  *rand.Rand
@@ -19,7 +19,7 @@ type world struct {
 	log  *plainLog
 	now  record.LogTime
 	disk map[string]string
-	// model is what is lent, by group and id.
+	// model holds the expected pending entries, by group and id.
 	model map[string]map[record.EntryID]modelPendingEntry
 }
 
@@ -46,7 +46,7 @@ func idAt(o record.Offset) record.EntryID {
 	return record.EntryID{Time: record.LogTime(o/7 + 1), Seq: uint64(o % 7)}
 }
 
-// apply applies a command as it comes out of the log.
+// apply encodes, decodes and applies a command.
 func (w *world) apply(c Command) (any, error) {
 	again, err := DecodeCommand(c.AppendTo(nil))
 	if err != nil {
@@ -87,7 +87,7 @@ func (w *world) read(in In, consumer string) {
 	}
 }
 
-// reclaim checks that those loans are taken that have been idle longest.
+// reclaim checks that Reclaim takes the pending entries that have been idle longest.
 func (w *world) reclaim(in In, consumer string) {
 	c := &Reclaim{In: in, Consumer: consumer, MinIdle: int64(w.rng.IntN(200)), Most: 1 + w.rng.IntN(30)}
 	pending := w.model[in.Group]
@@ -176,7 +176,7 @@ func (w *world) claim(in In, consumer string) {
 	}
 }
 
-// leave ends a consumer.
+// leave deletes a consumer.
 func (w *world) leave(in In, consumer string) {
 	if _, err := w.apply(&Join{In: in, Consumer: consumer, Leave: true}); err != nil {
 		w.t.Fatal(err)
@@ -184,7 +184,7 @@ func (w *world) leave(in In, consumer string) {
 	maps.DeleteFunc(w.model[in.Group], func(_ record.EntryID, l modelPendingEntry) bool { return l.consumer == consumer })
 }
 
-// check holds the state against the model.
+// check compares the state with the model.
 func (w *world) check() {
 	for name, pending := range w.model {
 		g := w.s.Group(1, name)
@@ -222,7 +222,7 @@ func (w *world) save() {
 	}
 }
 
-// restart goes on with what a checkpoint has.
+// restart replaces the state with one restored from a checkpoint.
 func (w *world) restart() {
 	w.save()
 	s := New()
@@ -236,7 +236,7 @@ func (w *world) restart() {
 	}
 	w.s = s
 	before := maps.Clone(w.disk)
-	for _, g := range s.All { // all of it is written again as it was
+	for _, g := range s.All { // rewriting every page must produce the same bytes
 		g.touch()
 		for _, c := range g.consumers {
 			g.touchConsumer(c)

@@ -12,16 +12,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pageKey names a page of the checkpoint (docs/format/cursor.md): a group, one of its
-// consumers, some of its loans, a stream, or one of its producers.
+// pageKey identifies a checkpoint page (docs/format/cursor.md): a group, one of its consumers,
+// some of its pending entries, a stream, or one of its producers.
 type pageKey struct {
 	kind   byte
 	group  uint64 // or the partition
-	number uint64 // of the consumer or producer, or of the loans' page
+	number uint64 // of the consumer, the producer or the page of pending entries
 }
 
 const (
-	pageState          = 's' // what there is once
+	pageState          = 's' // shard-wide fields
 	pageGroup          = 'g'
 	pageConsumer       = 'c'
 	pagePendingEntries = 'l'
@@ -45,7 +45,7 @@ func (s *State) touch(k pageKey) {
 	}
 }
 
-// touch must be called before every change of what the group's own page has.
+// touch must be called before every change to the fields on the group's own page.
 func (g *Group) touch() { g.state.touch(pageKey{kind: pageGroup, group: g.number}) }
 
 func (g *Group) touchConsumer(c *Consumer) {
@@ -112,7 +112,8 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	return appendPendingEntries(dst, p.list), true
 }
 
-// RestorePage takes in a page of a checkpoint, in any order. Restored ends that.
+// RestorePage loads a checkpoint page. Pages may come in any order; call Restored after the
+// last one.
 func (s *State) RestorePage(key, value []byte) error {
 	if len(key) != keySize {
 		return fmt.Errorf("%w: the key of a page of groups has %d bytes", codec.ErrMalformed, len(key))
@@ -163,7 +164,7 @@ func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 	}
 }
 
-// Restored derives what the pages do not have.
+// Restored completes a restore and rebuilds the derived state.
 func (s *State) Restored() error {
 	for _, n := range sortedNumbers(s.restoring) {
 		g := s.restoring[n]

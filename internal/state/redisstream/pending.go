@@ -14,13 +14,13 @@ import (
 type PendingEntry struct {
 	ID        record.EntryID
 	Offset    record.Offset
-	Delivered record.LogTime // the last time; 0 once it is released
+	Delivered record.LogTime // time of the last delivery; 0 once released
 	Count     int64          // of deliveries
-	turn      int64          // counts the group's deliveries and releases
+	turn      int64          // sequence number among the group's deliveries and releases
 	Consumer  uint32         // its number within the group, 0 once it is released
 }
 
-// age orders loans as Reclaim takes them: by the time of their delivery, then by its turn.
+// age is the order in which Reclaim takes pending entries: by delivery time, then by turn.
 type age struct {
 	delivered record.LogTime
 	turn      int64
@@ -35,7 +35,8 @@ func (a age) compare(b age) int {
 	return cmp.Compare(a.turn, b.turn)
 }
 
-// pendingEntries are those of a group, in pages, by id and so by offset.
+// pendingEntries holds a group's pending entries in pages, ordered by id and therefore by
+// offset.
 type pendingEntries struct {
 	group    *Group
 	pages    []*pendingEntryPage
@@ -44,7 +45,7 @@ type pendingEntries struct {
 	last     uint64 // number of the newest page
 }
 
-// open returns the loans of the page at a place.
+// open returns the entries of the page at an index, unpacking it if needed.
 func (l *pendingEntries) open(at int) []PendingEntry { return l.group.state.unpacked.open(l.pages[at]) }
 
 // touch must be called before a page changes.
@@ -52,18 +53,18 @@ func (l *pendingEntries) touch(number uint64) {
 	l.group.state.touch(pageKey{pagePendingEntries, l.group.number, number})
 }
 
-// count notes that there are so many loans more.
+// count adds more to the group's and the shard's totals of pending entries.
 func (l *pendingEntries) count(more int) {
 	l.n += more
 	l.group.state.pendingEntries += more
 }
 
-// pageOf returns which page has, or would have, a loan.
+// pageOf returns the index of the page in which an id belongs.
 func (l *pendingEntries) pageOf(id record.EntryID) int {
 	return max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstID.Compare(id) > 0 })-1, 0)
 }
 
-// find returns where in a list, which is not empty, a loan is or would be.
+// find returns the index at which an id is, or belongs, in a non-empty list.
 func find(list []PendingEntry, id record.EntryID) (i int, found bool) {
 	switch { // deliveries add to the end, and most acknowledgements take from the front
 	case list[0].ID == id:
@@ -75,7 +76,7 @@ func find(list []PendingEntry, id record.EntryID) (i int, found bool) {
 	return i, list[i].ID == id
 }
 
-// get returns the loan of an entry.
+// get returns the pending entry with an id.
 func (l *pendingEntries) get(id record.EntryID) (PendingEntry, bool) {
 	if len(l.pages) > 0 {
 		list := l.open(l.pageOf(id))
@@ -86,7 +87,7 @@ func (l *pendingEntries) get(id record.EntryID) (PendingEntry, bool) {
 	return PendingEntry{}, false
 }
 
-// put adds a loan, or replaces that of the same entry and returns it.
+// put adds a pending entry, or replaces and returns the one with the same id.
 func (l *pendingEntries) put(x PendingEntry) (was PendingEntry, replaced bool) {
 	if len(l.pages) == 0 {
 		l.insertPage(0, []PendingEntry{x})
@@ -144,7 +145,7 @@ func without[T any](list []T, i int) []T {
 	return list[1:]
 }
 
-// remove ends a loan, and returns it; ok is false if there is none.
+// remove removes and returns a pending entry; ok is false if there is none.
 func (l *pendingEntries) remove(id record.EntryID) (was PendingEntry, ok bool) {
 	if len(l.pages) == 0 {
 		return was, false
@@ -168,7 +169,7 @@ func (l *pendingEntries) remove(id record.EntryID) (was PendingEntry, ok bool) {
 	return was, true
 }
 
-// merge joins a page with the next if both have few loans.
+// merge joins a page with the next if both have few entries.
 func (l *pendingEntries) merge(at int) {
 	if at < 0 || at+1 >= len(l.pages) || l.pages[at].n+l.pages[at+1].n > pendingEntriesPerPage/2 {
 		return
@@ -179,9 +180,9 @@ func (l *pendingEntries) merge(at int) {
 	l.pages[at].set(append(l.open(at), next...))
 }
 
-// Filter selects loans. The zero value selects all.
+// Filter selects pending entries. The zero value selects all.
 type Filter struct {
-	// From and To, unless that is nil, are the first and the last id.
+	// From is the first id, and To, if not nil, the last.
 	From record.EntryID
 	To   *record.EntryID
 	// Of, if not nil, selects those of one consumer.
@@ -190,7 +191,8 @@ type Filter struct {
 	Before record.LogTime
 }
 
-// all iterates over the loans that a filter selects, by id. None may change meanwhile.
+// all iterates in id order over the pending entries that match a filter. They must not change
+// meanwhile.
 func (l *pendingEntries) all(f Filter) iter.Seq[*PendingEntry] {
 	before := cmp.Or(f.Before, math.MaxInt64)
 	return func(yield func(*PendingEntry) bool) {
@@ -213,7 +215,7 @@ func (l *pendingEntries) all(f Filter) iter.Seq[*PendingEntry] {
 	}
 }
 
-// next returns the first loan from an offset on.
+// next returns the first pending entry at or after an offset.
 func (l *pendingEntries) next(o record.Offset) (PendingEntry, bool) {
 	at := max(sort.Search(len(l.pages), func(i int) bool { return l.pages[i].firstOffset > o })-1, 0)
 	for ; at < len(l.pages); at++ {
@@ -225,8 +227,8 @@ func (l *pendingEntries) next(o record.Offset) (PendingEntry, bool) {
 	return PendingEntry{}, false
 }
 
-// oldest returns the loans that were delivered longest ago and no later than until, the
-// oldest first: at most n, which is positive, and only those whose entries the log has.
+// oldest returns up to n (positive) pending entries that were delivered no later than until,
+// oldest first. It skips entries that are no longer in the log.
 func (l *pendingEntries) oldest(log Log, until record.LogTime, n int) (best []PendingEntry) {
 	start, limit := log.Ends().Start, age{until, math.MaxInt64}
 	byAge := func(a, b PendingEntry) int { return a.age().compare(b.age()) }

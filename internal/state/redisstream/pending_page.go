@@ -8,20 +8,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pendingEntryPage is up to pendingEntriesPerPage loans with neighbouring ids. Only the pages used last have
-// them as a list. The others keep the form that checkpoints have, in which entries that
-// were appended and delivered together take a few bytes in all.
+// pendingEntryPage holds up to pendingEntriesPerPage pending entries with adjacent ids. Only
+// recently used pages keep them as a list. The others stay in the packed checkpoint encoding,
+// in which entries that were appended and delivered together take a few bytes in total.
 type pendingEntryPage struct {
 	number uint64
 	n      int
-	// firstID and firstOffset are those of the first loan.
+	// firstID and firstOffset identify the page's first entry.
 	firstID     record.EntryID
 	firstOffset record.Offset
 
 	list   []PendingEntry // nil while it is packed
 	packed []byte         // nil if list has changed since
 
-	// What lets a search pass over the page unopened; see summarize.
+	// A summary that lets searches skip the page without unpacking it; see summarize.
 	summarized bool
 	owners     uint64
 	oldest     age
@@ -31,7 +31,7 @@ type pendingEntryPage struct {
 // ownerBit is the bit of a consumer in pendingEntryPage.owners, which several may share.
 func ownerBit(consumer uint32) uint64 { return 1 << (consumer % 64) }
 
-// set makes list, which is not empty, the page's loans.
+// set replaces the page's entries with a non-empty list.
 func (p *pendingEntryPage) set(list []PendingEntry) {
 	p.list, p.packed, p.summarized = list, nil, false
 	p.n, p.firstID, p.firstOffset = len(list), list[0].ID, list[0].Offset
@@ -53,7 +53,8 @@ func (p *pendingEntryPage) summarize() {
 	}
 }
 
-// pack gives up the list. Slices of it that callers hold stay readable.
+// pack replaces the list with its packed form. Slices of the list that callers hold stay
+// readable.
 func (p *pendingEntryPage) pack() {
 	if p.list == nil {
 		return
@@ -64,14 +65,14 @@ func (p *pendingEntryPage) pack() {
 	p.list = nil
 }
 
-// unpacked is the pages of a shard that have their lists, first in, first out. Which they
-// are has no effect on what a command does.
+// unpacked is a FIFO cache of a shard's unpacked pages. Its contents never affect the result of
+// a command.
 type unpacked struct {
 	ring [maxUnpacked]*pendingEntryPage
 	next int
 }
 
-// admit takes in a page that has got its list, and packs the oldest.
+// admit adds a newly unpacked page, and packs the oldest one.
 func (u *unpacked) admit(p *pendingEntryPage) {
 	if old := u.ring[u.next]; old != nil {
 		old.pack()
@@ -79,7 +80,7 @@ func (u *unpacked) admit(p *pendingEntryPage) {
 	u.ring[u.next], u.next = p, (u.next+1)%maxUnpacked
 }
 
-// open returns the loans of a page.
+// open returns a page's entries, unpacking it if needed.
 func (u *unpacked) open(p *pendingEntryPage) []PendingEntry {
 	if p.list == nil {
 		u.admit(p)
@@ -89,7 +90,7 @@ func (u *unpacked) open(p *pendingEntryPage) []PendingEntry {
 	return p.list
 }
 
-// successor returns the loan of the next entry, if both were appended and delivered
+// successor returns the pending entry that follows l if both were appended and delivered
 // together.
 func (l *PendingEntry) successor() PendingEntry {
 	next := *l
@@ -99,8 +100,8 @@ func (l *PendingEntry) successor() PendingEntry {
 	return next
 }
 
-// appendPendingEntries appends loans as runs of successors, each run by what differs from the loan
-// before it.
+// appendPendingEntries encodes entries as runs of successors, each run as a delta from the
+// entry before it.
 func appendPendingEntries(dst []byte, list []PendingEntry) []byte {
 	dst = codec.AppendUvarint(dst, uint64(len(list)))
 	var was PendingEntry

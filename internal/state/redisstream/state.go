@@ -24,7 +24,7 @@ type State struct {
 	remembered int // messages of all producers
 
 	pages     *page.Set[pageKey]
-	touched   pageKey // the latest since the cut
+	touched   pageKey // the page last touched since the cut
 	restoring map[uint64]*Group
 }
 
@@ -87,7 +87,7 @@ func (s *State) add(p record.PartitionID, name string) *Group {
 	return g
 }
 
-// index makes a group known.
+// index adds a group to the lookup maps.
 func (s *State) index(g *Group) {
 	s.groups[g.number] = g
 	if s.byPartition[g.partition] == nil {
@@ -112,7 +112,7 @@ func (s *State) remove(g *Group) {
 	}
 }
 
-// leave ends a consumer and what it has.
+// leave deletes a consumer and its pending entries.
 func (g *Group) leave(c *Consumer) {
 	for f := (Filter{Of: c}); c.pendingEntries > 0; {
 		for _, l := range g.List(f, MaxIDs) {

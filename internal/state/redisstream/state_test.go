@@ -23,7 +23,7 @@ func (w *world) must(c Command) any {
 	return r
 }
 
-// TestPendingEntriesArePacked: a million take a few bytes each, and are still found.
+// A million pending entries take a few bytes each, and can still be looked up.
 func TestPendingEntriesArePacked(t *testing.T) {
 	const entries = 1_000_000
 	heap := func() int64 {
@@ -55,7 +55,7 @@ func TestPendingEntriesArePacked(t *testing.T) {
 	}
 }
 
-// TestOfferedEntries: a consumer gets those that others have left.
+// A Read delivers only the offered entries that other consumers have not taken.
 func TestOfferedEntries(t *testing.T) {
 	w := newWorld(t, 5)
 	c := &Read{In: In{1, "g"}, Most: 2, Entries: []Run{{ID: idAt(0), N: 5}}}
@@ -75,7 +75,7 @@ func TestWindow(t *testing.T) {
 	}
 	for _, step := range []struct {
 		now   record.LogTime
-		first int // message that is remembered
+		first int // the first message still remembered
 	}{{2 * second, 1}, {11 * second, 1}, {12 * second, 2}, {13 * second, 3}} {
 		w.s.Tick(step.now)
 		w.restart()

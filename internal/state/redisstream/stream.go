@@ -9,15 +9,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Stream is what is known of a partition beside its groups.
+// Stream is a partition's Redis state apart from its groups.
 type Stream struct {
 	Window Window
-	// Producers and Messages count what is remembered now, Added all messages that ever
-	// were, Duplicates those that came again.
+	// Producers and Messages count the currently remembered producers and messages. Added
+	// counts all messages ever remembered, and Duplicates the repeated ones.
 	Producers, Messages int
 	Added, Duplicates   int64
-	// Expires is when the stream is to be deleted, 0 for never. Expired says that this time
-	// has come, and cannot be changed any more.
+	// Expires is when the stream will be deleted, or 0 for never. Expired means that this time
+	// has passed and can no longer be changed.
 	Expires record.LogTime
 	Expired bool
 }
@@ -35,7 +35,7 @@ func (x *stream) Before(o *stream) bool {
 	return cmp.Or(cmp.Compare(x.Expires, o.Expires), cmp.Compare(x.partition, o.partition)) < 0
 }
 
-// Stream returns what is known of a partition.
+// Stream returns a partition's stream state.
 func (s *State) Stream(p record.PartitionID) Stream {
 	if x := s.streams[p]; x != nil {
 		return x.Stream
@@ -77,7 +77,7 @@ func (s *State) changeStream(p record.PartitionID) *stream {
 // that are set must hold.
 type Condition uint8
 
-// The conditions. Never is later than any time.
+// The conditions. No expiry counts as later than any time.
 const (
 	IfNone Condition = 1 << iota
 	IfSome
@@ -91,8 +91,8 @@ func (c Condition) Holds(was, at record.LogTime) bool {
 		(c&IfLater == 0 || was != 0 && at > was) && (c&IfSooner == 0 || was == 0 || at < was)
 }
 
-// Expire sets when a stream is deleted, 0 for never; it names no group. The result is 1 if
-// that was set and else 0, as an int.
+// Expire sets when a stream is deleted, 0 for never; it names no group. The result is an int: 1
+// if the time was set, otherwise 0.
 type Expire struct {
 	In
 	At record.LogTime
@@ -129,9 +129,9 @@ func (s *State) NextDeadline() (at record.LogTime, ok bool) {
 	return at, at < math.MaxInt64
 }
 
-// Tick forgets the messages whose window has passed, and returns the partitions whose time
-// to live has. The caller has those deleted; until they are dropped they are returned again
-// every second.
+// Tick forgets the messages that have left their window, and returns the partitions whose TTL
+// has expired. The caller must delete those partitions; until they are dropped, Tick returns
+// them again every second.
 func (s *State) Tick(now record.LogTime) (expired []record.PartitionID) {
 	for n := 0; n < duePerTick && s.ageing.Len() > 0 && s.ageing.First().due <= now; n++ {
 		s.prune(now, s.ageing.First())
@@ -145,7 +145,7 @@ func (s *State) Tick(now record.LogTime) (expired []record.PartitionID) {
 	return expired
 }
 
-// second is one in log time.
+// second is one second in log time.
 const second = 1000
 
 func (x *stream) appendTo(dst []byte) []byte {

@@ -17,12 +17,12 @@ type Trim struct {
 	// Least is the first entry id that stays, and Before the offset that it was found at.
 	Least  record.EntryID
 	Before record.Offset
-	// Step, if not 0, makes the trim approximate: it ends at a multiple of so many offsets,
-	// and removes at most Limit entries unless that is 0.
+	// Step, if not 0, makes the trim approximate: it ends at a multiple of Step offsets, and
+	// removes at most Limit entries unless Limit is 0.
 	Step, Limit int64
 }
 
-// TrimBy is what a Trim goes by. The numbers are logged.
+// TrimBy is the criterion of a Trim. The numbers are logged.
 type TrimBy uint8
 
 // The ways to trim.
@@ -114,8 +114,8 @@ func (t *Trim) end(log Log, e *Ends) record.Offset {
 	return to
 }
 
-// sift removes the entries below to that all groups have acknowledged. An exact trim by
-// count goes on beyond to, to make up for those that had to stay.
+// sift removes the entries below to that all groups have acknowledged. An exact trim by count
+// continues beyond to, to make up for entries that had to stay.
 func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 	e := log.Ends()
 	unread := e.End
@@ -145,7 +145,7 @@ func (t *Trim) sift(groups []*Group, log Log, to record.Offset) {
 	}
 }
 
-// nextPending returns the first offset from o on that one of the groups has lent.
+// nextPending returns the first offset at or after o that is pending in any of the groups.
 func nextPending(groups []*Group, o record.Offset) record.Offset {
 	first := record.Offset(math.MaxInt64)
 	for _, g := range groups {

@@ -13,7 +13,7 @@ import (
 
 // Result is what a command did.
 type Result struct {
-	// Created says that it did not exist before.
+	// Created means that the object did not exist before.
 	Created bool
 	// Exchange is the exchange of a DeclareExchange.
 	Exchange *Exchange
@@ -106,7 +106,7 @@ func reserved(exchange string) error {
 	return refuse(ErrReserved, "exchange name '%s' contains reserved prefix 'amq.*'", exchange)
 }
 
-// room refuses n more exchanges if they pass the limit.
+// room returns ErrTooMany if n more exchanges would exceed the limit.
 func (s *State) room(n int) error {
 	if len(s.exchanges)+n > MaxExchanges {
 		return fmt.Errorf("%w: a cluster has at most %d exchanges", ErrTooMany, MaxExchanges)
@@ -182,8 +182,8 @@ func (s *State) deleteExchange(cmd *DeleteExchange) error {
 	return nil
 }
 
-// drop deletes exchanges with their bindings, and those that lose their last
-// source binding by it.
+// drop deletes exchanges with their bindings, and then any auto-delete exchange that is left
+// without bindings.
 func (s *State) drop(list ...*Exchange) {
 	for len(list) > 0 {
 		x := list[0]
@@ -204,7 +204,7 @@ func (s *State) release(d Dest) (unused []*Exchange) {
 	for run := range runs(to.All(), func(b *Binding) ID { return b.Source }) {
 		source := run[0].Source
 		if s.exchanges[source] == nil {
-			continue // leftovers
+			continue // the source is deleted; Sweep removes its bindings
 		}
 		t := s.edit(source)
 		for _, b := range run {
@@ -233,7 +233,7 @@ func (s *State) unused(id ID) *Exchange {
 	return nil
 }
 
-// removeExchange removes an exchange. Its bindings are leftovers from then on.
+// removeExchange removes an exchange and leaves its bindings for Sweep.
 func (s *State) removeExchange(x *Exchange) {
 	s.pages.Touch(pageKey{kind: pageExchange, number: uint64(x.ID)})
 	if from := s.from[x.ID]; from.Len() > 0 {
@@ -279,7 +279,7 @@ func (s *State) Sweep(max int) (more bool) {
 	return s.left > 0
 }
 
-// finish ends a change.
+// finish completes a command: it publishes the new snapshot and sweeps some leftover bindings.
 func (s *State) finish() {
 	s.publish()
 	s.Sweep(sweptAtOnce)

@@ -43,8 +43,7 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
-// BenchmarkBind binds one more queue to an exchange that has so many, and
-// unbinds it.
+// BenchmarkBind binds and unbinds one queue on an exchange that already has n bindings.
 func BenchmarkBind(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
 		w := filled(b, n)
@@ -66,8 +65,8 @@ func BenchmarkBind(b *testing.B) {
 	}
 }
 
-// BenchmarkDelete deletes what has so many bindings: an exchange with a queue each, and
-// a queue with a key each.
+// BenchmarkDelete deletes an object with n bindings: an exchange bound to n queues, or a queue
+// bound with n keys.
 func BenchmarkDelete(b *testing.B) {
 	for _, n := range []int{3000, 30_000} {
 		for _, kind := range []string{"fanout", "direct", "topic", "headers"} {

@@ -36,7 +36,7 @@ type Binding struct {
 	weight  int     // of consistent hashing
 }
 
-// Compare orders bindings as they were made.
+// Compare orders bindings by creation.
 func (b *Binding) Compare(o *Binding) int { return cmp.Compare(b.Number, o.Number) }
 
 func (b *Binding) key() bindingKey {
@@ -72,7 +72,7 @@ func (b *Binding) interpret(k Kind) error {
 		if n := strings.Count(b.Key, "#"); n > MaxHashes {
 			err = fmt.Errorf("%w: more than %d '#' in '%s'", ErrInvalidArgument, MaxHashes, b.Key)
 		}
-	default: // the others take any
+	default: // other kinds accept any key and arguments
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func newWeight(key string) (int, error) {
 	return n, nil
 }
 
-// pattern is what a binding to a headers exchange asks for.
+// pattern is the match condition of a binding to a headers exchange.
 type pattern struct {
 	any    bool // one field suffices
 	fields []field
@@ -104,9 +104,9 @@ type field struct {
 	value Value
 }
 
-// newPattern reads the arguments of a binding: x-match says whether all of the
-// other fields must match or any, and whether those count whose names begin with
-// "x-". The default is all, without them.
+// newPattern parses a binding's arguments. x-match says whether all or any of the other fields
+// must match, and whether fields whose names start with "x-" are included. The default is all,
+// excluding those fields.
 func newPattern(args Table) (pattern, error) {
 	var p pattern
 	withX := false
@@ -138,8 +138,8 @@ func newPattern(args Table) (pattern, error) {
 
 var xPrefix = []byte("x-")
 
-// matches compares headers as RabbitMQ does: by value, whatever the type; a
-// field without a value matches whatever there is.
+// matches compares headers as RabbitMQ does: by value, regardless of type. A void field matches
+// any value.
 func (p *pattern) matches(headers Table) bool {
 	for i := range p.fields {
 		f := &p.fields[i]

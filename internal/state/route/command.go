@@ -52,7 +52,7 @@ type DeclareExchange struct {
 // does not exist is no error. ErrReserved, ErrInUse.
 type DeleteExchange struct {
 	Tenant, Name string
-	// IfUnused refuses if it is the source of a binding.
+	// IfUnused rejects the deletion if the exchange is the source of a binding.
 	IfUnused bool
 }
 
@@ -73,8 +73,8 @@ type Bind struct{ Ends }
 // ErrUnknownExchange, ErrUnknownQueue, ErrReserved.
 type Unbind struct{ Ends }
 
-// StartNode begins an incarnation of a node, which Result numbers, and deletes
-// the exchanges that lived with earlier ones.
+// StartNode starts a new incarnation of a node, returns its number in Result, and deletes the
+// non-durable exchanges of earlier incarnations.
 type StartNode struct{ Node record.NodeID }
 
 // EndSession ends a session. Package metadata then deletes its exclusive queues.

@@ -40,9 +40,8 @@ func (x *Exchange) equivalent(again *Exchange) error {
 
 func quoted(v any) string { return fmt.Sprintf("'%v'", v) }
 
-// queueArguments are the arguments that are compared when a queue is declared
-// again: RabbitMQ's, of all queue types, and our own. Others are kept and mean
-// nothing.
+// queueArguments are compared when a queue is redeclared: RabbitMQ's arguments for all queue
+// types, and Polylog's own. Other arguments are stored and ignored.
 var queueArguments = [...]string{
 	"x-queue-type", "x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key",
 	"x-dead-letter-strategy", "x-max-length", "x-max-length-bytes", "x-max-in-memory-length", "x-max-in-memory-bytes",

@@ -17,7 +17,7 @@ var (
 	ErrUnknownQueue    = errors.New("no such queue")
 	// ErrUnknownType: no exchange type of this name.
 	ErrUnknownType = errors.New("unknown exchange type")
-	// ErrReserved refuses to declare, delete or bind what is predeclared.
+	// ErrReserved rejects declaring, deleting or binding a predeclared exchange.
 	ErrReserved = errors.New("reserved")
 	// ErrInvalidName refuses a name that is empty, too long or not UTF-8.
 	ErrInvalidName = errors.New("invalid name")
@@ -29,7 +29,7 @@ var (
 	ErrUnknownPolicy = errors.New("no such policy")
 	// ErrInUse refuses to delete an exchange that is the source of a binding.
 	ErrInUse = errors.New("in use")
-	// ErrTooMany refuses what would pass a limit of limits.go.
+	// ErrTooMany rejects a command that would exceed a limit in limits.go.
 	ErrTooMany = errors.New("limit reached")
 	// ErrLocked: the queue is exclusive to another session.
 	ErrLocked = errors.New("exclusive to another session")
@@ -65,7 +65,7 @@ func (e *refusal) Unwrap() error { return e.is }
 // wraps ErrInvalidArgument.
 type UnknownSettingsError struct{ Names []string }
 
-// Error names them.
+// Error lists the unknown keys.
 func (e *UnknownSettingsError) Error() string {
 	return "not recognised as policy settings: " + strings.Join(e.Names, ", ")
 }
@@ -75,7 +75,7 @@ func (e *UnknownSettingsError) Unwrap() error { return ErrInvalidArgument }
 
 // NotFoundError identifies a missing queue or exchange.
 type NotFoundError struct {
-	// What is "queue" or "exchange", of this name and tenant.
+	// What is "queue" or "exchange"; Name and Tenant identify it.
 	What, Name, Tenant string
 }
 

@@ -83,8 +83,8 @@ type Exchange struct {
 	// Policy is the effective policy, or nil. Operator policies do not apply to
 	// exchanges.
 	Policy *Policy
-	// hashHeader is the header, and hashProperty the property, that an exchange of
-	// kind Hash looks at instead of the routing key, "" for the key.
+	// hashHeader or hashProperty names the header or property that a Hash exchange hashes
+	// instead of the routing key. Both are "" if it hashes the key.
 	hashHeader, hashProperty string
 	reach                    Reach // of kind Federation
 }
@@ -105,8 +105,7 @@ var predeclared = [...]struct {
 	{"amq.topic", Topic, false},
 }
 
-// predeclaredExchange returns predeclared exchange i of a tenant whose first one has
-// this id.
+// predeclaredExchange returns a tenant's predeclared exchange i; first is the id of exchange 0.
 func predeclaredExchange(tenant string, first ID, i int) *Exchange {
 	p := &predeclared[i]
 	return &Exchange{
@@ -115,9 +114,8 @@ func predeclaredExchange(tenant string, first ID, i int) *Exchange {
 	}
 }
 
-// Reserved reports whether a name is one that clients may not declare or delete
-// exchanges and queues by: the default exchange's, or one that begins with
-// "amq.".
+// Reserved reports whether clients may not declare or delete an exchange or queue with this
+// name: "" (the default exchange) and names that start with "amq.".
 func Reserved(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }
 
 // interpret validates type and arguments and sets the derived fields.

@@ -36,7 +36,7 @@ func FuzzCommand(f *testing.F) {
 		}
 		w := &world{}
 		s := New()
-		_, _ = s.Apply(cmd, w) // must not fall over
+		_, _ = s.Apply(cmd, w) // must not panic
 		if _, err := s.Apply(again, w); err != nil {
 			return
 		}

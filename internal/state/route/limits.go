@@ -18,7 +18,7 @@ const (
 	// bounds a policy's pattern, in bytes.
 	MaxPolicies   = 1 << 10
 	MaxPatternLen = 1024
-	// MaxTenants, MaxExchanges and MaxBindings bound a cluster.
+	// MaxTenants, MaxExchanges and MaxBindings are limits per cluster.
 	MaxTenants   = 1 << 16
 	MaxExchanges = 1 << 18
 	MaxBindings  = 1 << 22

@@ -32,7 +32,7 @@ type Found struct {
 	// first key.
 	More [][]byte
 
-	tables []*table // passed or to be passed, in this order
+	tables []*table // exchanges visited or still to visit, in order
 	walk   walk
 	lists  int
 	seen   map[Dest]struct{}
@@ -80,8 +80,8 @@ func (f *Found) add(s *Snapshot, dests []Dest) {
 	}
 }
 
-// fresh reports whether a destination was not found before. The first list has
-// each of its own only once.
+// fresh reports whether a destination has not been found before. The first list needs no check,
+// because it has no duplicates.
 func (f *Found) fresh(d Dest) bool {
 	if len(f.Dests) < manyDests {
 		return !slices.Contains(f.Dests, d)
@@ -196,7 +196,7 @@ func (s *Snapshot) through(f *Found, tenant *tenantTables, t *table, key []byte,
 	}
 }
 
-// draw chooses one of n.
+// draw returns a random index below n, or 0 without Draw.
 func (f *Found) draw(n int) int {
 	if n < 2 || f.Draw == nil {
 		return 0

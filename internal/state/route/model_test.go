@@ -19,14 +19,14 @@ type bound struct {
 	key, args    string
 }
 
-// model is what exchanges and bindings mean, said as simply as can be.
+// model is the simplest possible implementation of exchanges and bindings.
 type model struct {
 	kinds     map[string]string // exchanges
 	alternate map[string]string
 	bindings  map[bound]bool
 }
 
-// matchWords says by recursion what a pattern of a topic exchange matches.
+// matchWords is a recursive reference implementation of topic pattern matching.
 func matchWords(pattern, key []string) bool {
 	switch {
 	case len(pattern) == 0:
@@ -77,7 +77,7 @@ func (m *model) drop(exchange string) {
 	maps.DeleteFunc(m.bindings, func(b bound, _ bool) bool { return b.source == exchange || b.to && b.dest == exchange })
 }
 
-// modelTest is a state and the model that it is held against.
+// modelTest is a state and the model that it is compared with.
 type modelTest struct {
 	*world
 	m    *model
@@ -85,7 +85,7 @@ type modelTest struct {
 	olds []oldAnswer
 }
 
-// oldAnswer is what a snapshot answered once.
+// oldAnswer is an earlier routing result of a snapshot.
 type oldAnswer struct {
 	s             *Snapshot
 	exchange, key string
@@ -199,8 +199,8 @@ func (w *modelTest) check(*rapid.T) {
 	}
 }
 
-// TestAgainstModel changes a state at random, restarts it, and asks it and the
-// model where messages go. Old snapshots must go on answering as they did.
+// TestAgainstModel randomly changes and restarts a state, and compares its routing with the
+// model's. Old snapshots must keep giving the same results.
 func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := &modelTest{world: newWorld(t), rt: rt}
@@ -216,7 +216,7 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// TestLongPatterns is about time: what would take for ever by recursion.
+// TestLongPatterns matches patterns that would take exponential time with recursion.
 func TestLongPatterns(t *testing.T) {
 	w := newWorld(t)
 	w.topics["/q"] = 1
@@ -234,8 +234,8 @@ func TestLongPatterns(t *testing.T) {
 	}
 }
 
-// TestHashMovesLittle binds one more queue to a consistent hash: only what now is
-// its own has moved.
+// Binding one more queue to a consistent hash exchange moves only the keys that now go to that
+// queue.
 func TestHashMovesLittle(t *testing.T) {
 	w := newWorld(t)
 	w.apply(&DeclareExchange{Name: "h", Type: "x-consistent-hash", Durable: true})

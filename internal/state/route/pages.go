@@ -46,7 +46,7 @@ func policyPage(k policyKey) pageKey {
 	return pageKey{kind: pagePolicy, name: whose + k.tenant + "\x00" + k.name}
 }
 
-// policyKey is the reverse.
+// policyKey is the inverse of policyPage.
 func (k pageKey) policyKey() (policyKey, bool) {
 	if k.name == "" || k.name[0] > 1 {
 		return policyKey{}, false
@@ -80,7 +80,7 @@ func parsePageKey(key []byte) (pageKey, error) {
 	return pageKey{}, fmt.Errorf("%w: %q is not a page of routes", codec.ErrMalformed, key)
 }
 
-// Freeze makes the present state the cut of a checkpoint, which has no leftovers.
+// Freeze captures the current state for a checkpoint, after sweeping all leftover bindings.
 func (s *State) Freeze() {
 	s.Sweep(s.left)
 	s.pages.Freeze()
@@ -198,7 +198,7 @@ func (s *State) restoreTenant(name string, r *codec.Reader) {
 	t := &Tenant{Name: name, first: ID(r.Uvarint(math.MaxUint64 - uint64(len(predeclared)))), Info: readInfo(r)}
 	switch {
 	case r.Err() != nil:
-	case name == "" && t.first == 1: // there already
+	case name == "" && t.first == 1: // the default tenant already exists
 		s.tenants[name] = t
 	case name == "" || checkName(name) != nil || s.tenants[name] != nil || t.first == 0:
 		r.Fail("tenant %q with exchanges from %d", name, t.first)
@@ -265,7 +265,7 @@ func (s *State) Restored() error {
 	for _, p := range s.policies {
 		fresh.setPolicy(nil, p)
 	}
-	for _, t := range fresh.snapshot.tenant("").byName.All() { // which are there already
+	for _, t := range fresh.snapshot.tenant("").byName.All() { // the default tenant's predeclared exchanges
 		fresh.reassignPolicy(t, firstThat(fresh.ranked[policyList{}], t.exchange.Name, ToExchanges))
 	}
 	for _, t := range s.Tenants() {
@@ -305,7 +305,7 @@ func (s *State) Restored() error {
 	return nil
 }
 
-// restoreAll adds bindings whose exchanges are there.
+// restoreAll adds the bindings; their exchanges must already be restored.
 func (s *State) restoreAll(bindings []*Binding) error {
 	for _, b := range bindings {
 		x := s.exchanges[b.Source]

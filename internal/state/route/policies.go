@@ -20,8 +20,8 @@ type policyList struct {
 
 func (p *Policy) list() policyList { return policyList{p.Operator, p.Tenant} }
 
-// rank orders a policyList: the first policy that applies counts. Highest priority
-// first, then by name.
+// rank orders a policyList by priority, highest first, then by name. The first matching policy
+// applies.
 func (p *Policy) rank(o *Policy) int {
 	return cmp.Or(cmp.Compare(o.Priority, p.Priority), cmp.Compare(p.Name, o.Name))
 }
@@ -44,8 +44,7 @@ func (s *State) setPolicy(old, next *Policy) {
 	}
 }
 
-// Policies returns a tenant's policies, those of operators or the others, sorted
-// by name.
+// Policies returns a tenant's operator policies or user policies, sorted by name.
 func (s *State) Policies(tenant string, operator bool) []*Policy {
 	list := slices.Clone(s.ranked[policyList{operator, tenant}])
 	slices.SortFunc(list, func(a, b *Policy) int { return cmp.Compare(a.Name, b.Name) })
@@ -160,7 +159,7 @@ func (s *State) changePolicy(old, next *Policy) *QueueScope {
 		switch applies := next != nil && next.applies(x.Name, ToExchanges); {
 		case applies && (x.Policy == nil || next.rank(x.Policy) <= 0):
 			s.reassignPolicy(t, next)
-		case old != nil && x.Policy == old: // what ranks above it does not apply
+		case old != nil && x.Policy == old: // higher-ranked policies are known not to match
 			ranked := s.ranked[old.list()]
 			i, _ := slices.BinarySearchFunc(ranked, old, (*Policy).rank)
 			s.reassignPolicy(t, firstThat(ranked[i:], x.Name, ToExchanges))
@@ -193,7 +192,8 @@ func (s *State) assignPolicy(x *Exchange) {
 	x.usePolicy(firstThat(s.ranked[policyList{false, x.Tenant}], x.Name, ToExchanges))
 }
 
-// usePolicy sets the policy, and the alternate of the arguments or else of the policy.
+// usePolicy sets the policy, and takes the alternate exchange from the arguments or else from
+// the policy.
 func (x *Exchange) usePolicy(p *Policy) {
 	x.Policy = p
 	v, ok := x.Arguments.Lookup("alternate-exchange")

@@ -16,7 +16,7 @@ var (
 	governed      = []string{"a", "ab", "b", "bc"}
 )
 
-// bestPolicy says in the simplest way which policy applies.
+// bestPolicy is a reference implementation of policy selection.
 func bestPolicy(policies map[policyKey]*Policy, operator bool, name, kind string) string {
 	best := (*Policy)(nil)
 	for _, p := range policies {

@@ -38,8 +38,8 @@ const (
 	wantAnything
 )
 
-// policyKeys are the settings that a policy can have, with what they must be.
-// Operators may set those that limit something.
+// policyKeys lists the settings that a policy can have, with their value types. Operator
+// policies may set only limits.
 var policyKeys = map[string]struct {
 	want     int
 	operator bool
@@ -55,7 +55,7 @@ var policyKeys = map[string]struct {
 	"dead-letter-routing-key": {wantText, false},
 	"alternate-exchange":      {wantText, false},
 
-	// Of streams, beside max-length-bytes.
+	// Stream settings, in addition to max-length-bytes.
 	"max-age":                       {wantAge, true},
 	"stream-max-segment-size-bytes": {wantCount, false},
 

@@ -12,8 +12,8 @@ type Queue struct {
 	Durable, AutoDelete bool
 	// Exclusive says that only the owner, a session, may use it.
 	Exclusive bool
-	// Owner is the session or incarnation that the queue ends with; the zero value
-	// for one that is durable.
+	// Owner is the session or node incarnation whose end deletes the queue. It is zero for a
+	// durable queue.
 	Owner Owner
 	// Arguments are those of the declaration, byte for byte. Read only.
 	Arguments Table
@@ -70,9 +70,8 @@ func (q *Queue) Type(def string) string {
 	return def
 }
 
-// ParseQueueType reads the type that a tenant's queues are to have by default, as
-// RabbitMQ's tools and definitions write it: "" or "undefined" is none.
-// ErrInvalidArgument.
+// ParseQueueType parses a tenant's default queue type as RabbitMQ's tools and definitions write
+// it; "" and "undefined" mean none. Errors: ErrInvalidArgument.
 func ParseQueueType(s string) (string, error) {
 	switch s {
 	case "", "undefined":
@@ -87,9 +86,9 @@ func ParseQueueType(s string) (string, error) {
 	return "", refuse(ErrInvalidArgument, "unsupported queue type '%s'", s)
 }
 
-// QueueArguments returns the arguments that a queue is created with: its own and, in
-// a tenant whose queues have a type by default, the type that follows from it
-// (rabbit_amqqueue:augment_declare_args). It does not change q.
+// QueueArguments returns the arguments that a queue is created with: its own, plus x-queue-type
+// if the tenant has a default queue type (rabbit_amqqueue:augment_declare_args). It does not
+// change q.
 func (s *Snapshot) QueueArguments(tenant string, q *Queue) Table {
 	t := s.tenant(tenant)
 	if t == nil || t.queueType == "" {

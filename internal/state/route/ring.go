@@ -23,8 +23,8 @@ func (p point) Compare(o point) int {
 	return cmp.Or(cmp.Compare(p.at, o.at), cmp.Compare(p.binding, o.binding))
 }
 
-// points lists those of a binding. They depend on where it leads, not on when
-// it was made, so that unbinding and binding again changes nothing.
+// points returns a binding's points on the ring. They depend on its destination and not on its
+// creation order, so unbinding and rebinding changes nothing.
 func points(b *Binding) []point {
 	r := make([]point, 0, b.weight*pointsPerWeight)
 	var seed [24]byte
@@ -55,7 +55,7 @@ func (r *ring) of(key []byte) (Dest, bool) {
 		return Dest{}, false
 	}
 	p, ok := r.points.Seek(point{at: spread(immutable.Hash(key))})
-	if !ok { // it is a circle
+	if !ok { // wrap around
 		p = r.points.At(0)
 	}
 	return p.dest, true

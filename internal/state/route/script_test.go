@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
-// world is a state under test, beside topics that exist.
+// world is a state under test and the topics that exist.
 type world struct {
 	t      *testing.T
 	s      *State
@@ -281,7 +281,7 @@ func (w *world) page(kind string) string {
 	return out.String()
 }
 
-// restart goes on with what a checkpoint has kept, whose pages come in any
+// restart replaces the state with one restored from a checkpoint, with the pages in arbitrary
 // order.
 func (w *world) restart() {
 	before := map[string]string{}

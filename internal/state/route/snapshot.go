@@ -27,14 +27,14 @@ type tenantTables struct {
 // destSet is the destinations that a key leads to.
 type destSet = immutable.Set[Dest]
 
-// table is one exchange with the bindings that it is the source of, in the form
-// that its kind looks them up in. It never changes once it is in a snapshot.
+// table is one exchange with its outgoing bindings, indexed as its kind requires. It is
+// immutable once it is in a snapshot.
 type table struct {
 	exchange *Exchange
-	bindings int // how many
+	bindings int // number of bindings
 
 	keys    immutable.Map[string, destSet] // of kind Direct
-	all     destSet                        // if any key will do
+	all     destSet                        // for kinds that ignore the key
 	topics  *trie                          // of kind Topic
 	headers immutable.Set[*Binding]        // of kind Headers
 	ring    ring                           // of kind Hash
@@ -59,9 +59,8 @@ func (t *table) add(b *Binding) {
 	}
 }
 
-// remove takes a binding out of a table that no snapshot has yet. last says that no
-// other binding has the same destination under the same key, which is any key of a
-// fanout.
+// remove removes a binding from a table that is not in a snapshot yet. last means that no other
+// binding has the same destination and key; for a fanout, all keys count as the same.
 func (t *table) remove(b *Binding, last bool) {
 	t.bindings--
 	switch t.exchange.Kind {
@@ -99,7 +98,7 @@ func (s *Snapshot) tenant(name string) *tenantTables {
 	return t
 }
 
-// with returns the snapshot with another table of an exchange.
+// with returns a copy of the snapshot with an exchange's table replaced.
 func (s *Snapshot) with(t *table) *Snapshot {
 	next := *s
 	next.byID = s.byID.Put(immutable.HashNumber(uint64(t.exchange.ID)), t.exchange.ID, t)

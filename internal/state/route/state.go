@@ -40,11 +40,11 @@ type State struct {
 	incarnations map[record.NodeID]uint64
 	pages        *page.Set[pageKey]
 
-	// What follows is derived from the above.
+	// The following fields are derived from those above.
 	byKey map[bindingKey]*Binding
-	// ranked lists the policies in the order in which they are asked.
+	// ranked lists the policies in evaluation order.
 	ranked map[policyList][]*Policy
-	// from and to have the bindings by their ends.
+	// from and to index the bindings by source and by destination.
 	from map[ID]immutable.Set[*Binding]
 	to   map[Dest]immutable.Set[*Binding]
 	// pairs counts the bindings that share a table entry; see table.remove.
@@ -95,7 +95,7 @@ func New() *State {
 	return s
 }
 
-// Snapshot returns what routing reads, as of now.
+// Snapshot returns the current routing snapshot.
 func (s *State) Snapshot() *Snapshot { return s.snapshot }
 
 // Tenants returns the tenants, sorted by name.
@@ -121,7 +121,7 @@ func (s *State) ExchangeByID(id ID) *Exchange { return s.exchanges[id] }
 // started.
 func (s *State) Incarnation(n record.NodeID) uint64 { return s.incarnations[n] }
 
-// show makes a snapshot the present one.
+// show makes next the current snapshot.
 func (s *State) show(next *Snapshot) {
 	next.Version = s.snapshot.Version + 1
 	s.snapshot = next
@@ -148,7 +148,7 @@ func (s *State) addExchange(x *Exchange) {
 	s.show(s.snapshot.with(&table{exchange: x}))
 }
 
-// dropExchange takes out an exchange that is no end of a binding.
+// dropExchange removes an exchange without touching any bindings.
 func (s *State) dropExchange(x *Exchange) {
 	delete(s.exchanges, x.ID)
 	if delete(s.transient[x.Home], x.ID); len(s.transient[x.Home]) == 0 {
@@ -169,8 +169,8 @@ func (s *State) edit(id ID) *table {
 	return t
 }
 
-// publish makes a snapshot of what edit was called for: one, however many bindings a
-// command has added or removed.
+// publish makes the edited tables visible in the snapshot, once per command however many
+// bindings it added or removed.
 func (s *State) publish() {
 	for _, t := range s.order {
 		if s.exchanges[t.exchange.ID] != nil { // unless it was auto-deleted
@@ -200,8 +200,8 @@ func (s *State) addBinding(b *Binding) {
 	t.add(b)
 }
 
-// forget takes a binding out of all but the lists of its ends and the table of its
-// source. It reports whether it was the last of its pair.
+// forget removes a binding from all indexes except from, to and its source's table. It reports
+// whether it was the last binding of its pair.
 func (s *State) forget(b *Binding, source Kind) (last bool) {
 	s.pages.Touch(bindingPage(b.Number))
 	delete(s.bindings, b.Number)
@@ -234,7 +234,7 @@ func runs[K comparable](list iter.Seq[*Binding], end func(*Binding) K) iter.Seq[
 	}
 }
 
-// leave takes bindings out of the list of one of their ends.
+// leave removes bindings from the index of their source or destination.
 func leave[K comparable](lists map[K]immutable.Set[*Binding], end K, gone ...*Binding) {
 	list := lists[end]
 	if list.Len() > len(gone) {

@@ -12,8 +12,8 @@ const (
 	typeStream  = "stream"
 )
 
-// IsStream reports whether the queue was declared as a stream. Its arguments say so,
-// also where that is the default (Snapshot.QueueArguments).
+// IsStream reports whether the queue was declared as a stream. Its arguments include the type
+// even if it came from the tenant's default (Snapshot.QueueArguments).
 func (q *Queue) IsStream() bool { return q.Arguments.Text("x-queue-type") == typeStream }
 
 // StreamLimits is a stream's retention.
@@ -63,7 +63,7 @@ func lower(a, b int64) int64 {
 	return a
 }
 
-// units are those of ages, in seconds.
+// units maps the unit letters of ages to seconds.
 var units = map[byte]int64{'Y': 365 * 86400, 'M': 30 * 86400, 'D': 86400, 'h': 3600, 'm': 60, 's': 1}
 
 // ParseAge converts a RabbitMQ age, a positive number with a unit ("7D", "90m"), to ms.

@@ -2,8 +2,8 @@ package route
 
 import "testing"
 
-// TestLongDeletion deletes an exchange with more bindings than one command takes out,
-// and looks at what is left of them while they are swept.
+// TestLongDeletion deletes an exchange with more bindings than one command removes, and checks
+// the remaining bindings while they are swept.
 func TestLongDeletion(t *testing.T) {
 	const n = 12 * sweptAtOnce
 	for _, one := range []bool{false, true} {

@@ -46,13 +46,13 @@ var ErrMalformedTable = errors.New("malformed field table")
 type Value struct {
 	// Type is one of the types above.
 	Type byte
-	// Data is the value as it stands in the table, big endian; of text, bytes,
-	// arrays and tables without the length. It aliases the table.
+	// Data is the encoded value, big endian, without the length prefix of text, bytes, arrays
+	// and tables. It aliases the table.
 	Data []byte
 }
 
-// fixed returns the size of values of a type, -1 if a length of 4 bytes stands
-// before them; false for a type that does not exist.
+// fixed returns the size of a type's values, or -1 if they have a 4-byte length prefix. ok is
+// false for an unknown type.
 func fixed(t byte) (size int, ok bool) {
 	switch t {
 	case TypeVoid:
@@ -116,7 +116,7 @@ func cutField(b []byte) (name []byte, v Value, rest []byte, err error) {
 // nested tables and arrays included, and nested at most MaxDepth deep.
 func (t Table) Check() error { return t.check(0) }
 
-// Valid reports whether Check finds nothing.
+// Valid reports whether Check returns nil.
 func (t Table) Valid() bool { return t.Check() == nil }
 
 func (t Table) check(depth int) error {
@@ -158,8 +158,8 @@ func (v Value) check(depth int) error {
 	return nil
 }
 
-// All iterates over the fields in their order; it ends early at what is
-// malformed. Names and values alias the table.
+// All iterates over the fields in order, and stops at the first malformed one. Names and values
+// alias the table.
 func (t Table) All() func(yield func(name []byte, v Value) bool) {
 	return func(yield func([]byte, Value) bool) {
 		for b := []byte(t); len(b) > 0; {
@@ -231,8 +231,7 @@ func (v Value) Bool() (value, ok bool) {
 	return v.Type == TypeBool && v.Data[0] != 0, v.Type == TypeBool
 }
 
-// Elements iterates over the values of an array; it ends early at what is
-// malformed.
+// Elements iterates over the values of an array, and stops at the first malformed one.
 func (v Value) Elements() func(yield func(Value) bool) {
 	return func(yield func(Value) bool) {
 		for b := v.Data; v.Type == TypeArray && len(b) > 0; {
@@ -257,9 +256,9 @@ func (v Value) Float() (float64, bool) {
 	return float64(n), ok
 }
 
-// Equal compares as RabbitMQ's headers exchange does: by value, not by type.
-// Numbers equal each other whatever their widths, text equals bytes; what has
-// parts must be the same byte for byte.
+// Equal compares as RabbitMQ's headers exchange does: by value, not by type. Numbers of
+// different widths can be equal, text can equal bytes, and arrays and tables must be identical
+// byte for byte.
 func (v Value) Equal(o Value) bool {
 	if a, ok := v.Integer(); ok {
 		if b, ok := o.Integer(); ok {

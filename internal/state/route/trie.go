@@ -51,7 +51,8 @@ func (n *trie) bind(path []string, d Dest) *trie {
 	return &next
 }
 
-// unbind returns the trie without it; nil if nothing is left.
+// unbind returns the trie without the destination at the path, or nil if the trie becomes
+// empty.
 func (n *trie) unbind(path []string, d Dest) *trie {
 	if n == nil {
 		return nil
@@ -89,15 +90,15 @@ func (n *trie) orNil() *trie {
 // the time by words × nodes, however many '#' there are.
 type walk struct {
 	now, then []*trie
-	// seen is used once there are many of them.
+	// seen detects duplicates once there are manyNodes nodes.
 	seen map[*trie]struct{}
 }
 
 // manyNodes is the number of nodes from which a map is faster than a linear search.
 const manyNodes = 32
 
-// enter adds a node, unless it is there, and those that '#' reaches from it
-// without a word.
+// enter adds a node to the next set, unless present, with the nodes that '#' reaches from it
+// without consuming a word.
 func (w *walk) enter(n *trie) {
 	for ; n != nil; n = n.hash {
 		if !w.fresh(n) {
@@ -126,7 +127,7 @@ func (w *walk) fresh(n *trie) bool {
 	return true
 }
 
-// turn makes what was entered the present nodes.
+// turn makes the entered nodes the current set.
 func (w *walk) turn() {
 	w.now, w.then = w.then, w.now[:0]
 	clear(w.seen)

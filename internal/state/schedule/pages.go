@@ -25,7 +25,7 @@ func (k pageKey) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(dst, k.bucket), k.chunk)
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() {
 	s.pages.Freeze()
 	s.cut++
@@ -93,8 +93,7 @@ func (s *State) read(k uint64) (chunks []*chunk, err error) {
 	return chunks, err
 }
 
-// Err returns why a bucket could not be read: the state is then of no use any
-// more.
+// Err returns the error from reading a bucket, after which the state is unusable.
 func (s *State) Err() error { return s.err }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists)
@@ -160,7 +159,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	return nil
 }
 
-// decodePage takes a chunk's page apart.
+// decodePage decodes a chunk's page.
 func decodePage(key, value []byte) (pageKey, *chunk, error) {
 	if len(key) != 12 || len(value) == 0 || value[0] != pageVersion {
 		return pageKey{}, nil, fmt.Errorf("%w: page %x of a schedule", codec.ErrMalformed, key)
@@ -191,7 +190,7 @@ func (s *State) Restored() error {
 			return fmt.Errorf("restoring the schedule: %w", s.err)
 		}
 		for _, c := range b.chunks {
-			_ = c.each(func(e Entry) { // it was checked
+			_ = c.each(func(e Entry) { // already validated
 				if compare(e, s.fired) > 0 {
 					s.count++
 				}
