@@ -94,7 +94,7 @@ func (s fakeStore) AddRuns(_ record.ShardID, _ record.Index, runs []store.Run) {
 	}
 }
 
-func (fakeStore) SetFloor(record.ShardID, record.Index, record.PartitionID, uint8, record.Offset) {
+func (fakeStore) SetLogStart(record.ShardID, record.Index, record.PartitionID, uint8, record.Offset) {
 }
 
 func (fakeStore) SetSettled(record.ShardID, record.PartitionID, store.Settled) {}

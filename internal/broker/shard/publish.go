@@ -196,6 +196,9 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 // isRetry reports whether an idempotent producer's batch is already stored. A full queue must not
 // refuse it: the producer would take a stored batch for a failed one.
 func (p *appendProposal) isRetry(s *Shard) bool {
+	if p.publisher != nil { // only Appends have producers, and a forwarded publish has no partition
+		return false
+	}
 	h, _ := record.ParseHeader(p.batch) // validated on admission
 	if !h.HasProducer() {
 		return false
@@ -220,7 +223,7 @@ func (p *appendProposal) encodePublish(dst []byte, s *Shard) []byte {
 	dst = BeginCommand(dst, KindAppend)
 	if kept := p.selectTargets(s); len(kept) > 0 {
 		dst = appendPublish(dst, kept, &p.info, s.encodeConditions(p))
-		if settings := p.partition.settings.Load(); p.toQueue && settings != nil && settings.LogAppendTime {
+		if p.toQueue && p.partition.usesLogAppendTime() {
 			dst = append(dst, p.batch...)
 			record.SetLogAppendTime(dst[len(dst)-len(p.batch):], int64(s.encoding))
 		} else {
@@ -232,4 +235,10 @@ func (p *appendProposal) encodePublish(dst []byte, s *Shard) []byte {
 	EndCommand(dst, start)
 	extendCommand(dst, start, splicedBytes)
 	return dst
+}
+
+// usesLogAppendTime reports whether the partition's records get the time of their log entry.
+func (p *Partition) usesLogAppendTime() bool {
+	settings := p.settings.Load()
+	return settings != nil && settings.LogAppendTime
 }

@@ -39,7 +39,9 @@ func TestNoFieldLeaves(t *testing.T) {
 		kind := reflect.TypeOf(body)
 		for f := range kind.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			has = append(has, kind.Name()+"."+name+" "+strings.TrimPrefix(f.Type.String(), "*"))
+			// The list never changes, so it calls this package adminapi.
+			typ := strings.Replace(strings.TrimPrefix(f.Type.String(), "*"), "apitypes.", "adminapi.", 1)
+			has = append(has, kind.Name()+"."+name+" "+typ)
 		}
 	}
 	compat.Keep(t, "../../testkit/compat/bodies.txt", has, *rewrite)
