@@ -126,8 +126,7 @@ func TestMetadataMakesTopics(t *testing.T) {
 	r.write("a", "x")
 }
 
-// TestDeletedTopicsStayAway: a client that still asks for a topic does not have
-// it back at once, and whoever makes it on purpose has.
+// A deleted topic is not auto-created again at once, but can be created explicitly.
 func TestDeletedTopicsStayAway(t *testing.T) {
 	r := newRig(t)
 	ask := metadataRequest(8, "t")
@@ -271,8 +270,8 @@ func TestCreateTopicsRefuses(t *testing.T) {
 	}
 }
 
-// TestTopicsThatMetricsConfuse: as in Kafka, but queues may be called as they
-// like, and a topic that exists is no stranger to itself.
+// As in Kafka, topic names that differ only in . and _ collide. Queues are exempt, and a topic
+// does not collide with itself.
 func TestTopicsThatMetricsConfuse(t *testing.T) {
 	r := newRig(t)
 	r.topic("a.b", 1)
@@ -342,7 +341,7 @@ func TestDeleteTopicsAtEveryVersion(t *testing.T) {
 			t.Errorf("v%d: still there", v)
 		}
 	}
-	// A topic made anew has another id and is empty.
+	// A recreated topic has a new id and is empty.
 	id := r.topic("t", 1)
 	if got := r.fetch(fetchRequest(13, "", id, 0)); got.HighWatermark != 0 {
 		t.Errorf("%+v", got)
@@ -427,8 +426,8 @@ func TestListOffsets(t *testing.T) {
 	}
 }
 
-// TestMalformedRecordsDoNotBlindTheSearch: what is inside of a batch is not
-// looked at before it is stored, so it may be anything.
+// Records are not validated before a batch is stored, so the search by time must tolerate
+// malformed ones.
 func TestMalformedRecordsDoNotBlindTheSearch(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
@@ -697,8 +696,8 @@ func TestAlterConfigs(t *testing.T) {
 	}
 }
 
-// TestSettingsJudgedByOutcome: what MirrorMaker 2 sends for a topic of an older
-// Kafka, and what no order of changes could make sense of.
+// Config changes are validated by their combined result: MirrorMaker 2's changes for a topic of
+// an older Kafka pass, and contradictory ones fail.
 func TestSettingsJudgedByOutcome(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)

@@ -13,10 +13,9 @@ import (
 
 // TxnOffsetCommit, key 28, versions 0-5.
 //
-// Commits offsets as part of a transaction: they count once that is committed.
-// From version 3 the member and its generation are checked (KIP-447). Version 5
-// is that of producers of KIP-890, whose commit makes the group part of the
-// transaction; before, AddOffsetsToTxn does.
+// Commits offsets as part of a transaction: they take effect when it commits. From version 3
+// the member and its generation are checked (KIP-447). Version 5 (KIP-890) also adds the group
+// to the transaction; earlier versions need AddOffsetsToTxn.
 
 func txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) {
 	o := &committingInTxn{call: c, req: req, resp: kmsg.NewPtrTxnOffsetCommitResponse()}
@@ -53,8 +52,7 @@ type committingInTxn struct {
 	commit group.TxnCommit
 }
 
-// topic adds a topic to the response and what can be committed of it to the
-// command.
+// topic adds a topic to the response, and its valid partitions to the commit.
 func (o *committingInTxn) topic(t *kmsg.TxnOffsetCommitRequestTopic, refused int16) {
 	answer := kmsg.NewTxnOffsetCommitResponseTopic()
 	answer.Topic = t.Topic
@@ -85,7 +83,7 @@ func (o *committingInTxn) topic(t *kmsg.TxnOffsetCommitRequestTopic, refused int
 	}
 }
 
-// done answers for what was in the command.
+// done sets the result of the committed partitions and replies.
 func (o *committingInTxn) done(err error) {
 	code := coordinatorCode(err)
 	switch {

@@ -28,7 +28,8 @@ func updateFeatures(c *call, req *kmsg.UpdateFeaturesRequest) {
 		answer.Feature = u.Feature
 		if err := checkFeature(u); err != nil {
 			answer.ErrorCode, answer.ErrorMessage = errInvalidUpdateVersion, messageOf(err)
-			// One that fails fails all (KIP-1022), and version 2 has no results.
+			// One failed update fails them all (KIP-1022), and version 2 has no per-feature
+			// results.
 			resp.ErrorCode, resp.ErrorMessage = answer.ErrorCode, answer.ErrorMessage
 		}
 		resp.Results = append(resp.Results, answer)

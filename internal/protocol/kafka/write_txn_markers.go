@@ -9,10 +9,9 @@ import (
 
 // WriteTxnMarkers, key 27, versions 1-2.
 //
-// Ends the transactions of producers in partitions by hand: an administrator's
-// way to abort one whose coordinator does not (Admin.abortTransaction). Where the
-// producer has no transaction open nothing is written; its older epochs are shut
-// out all the same.
+// Ends producers' transactions in partitions directly, so that an administrator can abort a
+// hanging one (Admin.abortTransaction). If the producer has no open transaction nothing is
+// written, but its older epochs are still fenced.
 
 func writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
@@ -40,7 +39,7 @@ type marking struct {
 	req    *kmsg.WriteTxnMarkersRequestMarker
 	answer *kmsg.WriteTxnMarkersResponseMarker
 	parts  []*shard.Partition
-	at     []place // of parts, in the answer
+	at     []place // positions of parts in the response
 }
 
 // list fills in the answer and finds the partitions.

@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// groupDetailsTag is Polylog's own tagged field (KIP-482) of DescribeGroups, far above the
-// numbers that Kafka gives. Only a request that has the field gets it in its answer.
+// groupDetailsTag is Polylog's own tagged field (KIP-482) in DescribeGroups, far above the
+// numbers that Kafka assigns. A response has the field only if the request did.
 const groupDetailsTag = 20_556
 
-// GroupDetails is what Polylog can tell of a group beyond Kafka's fields.
+// GroupDetails holds Polylog's information about a group beyond Kafka's fields.
 type GroupDetails struct {
 	Type string `json:"type"`
 	// Epoch is the generation of a classic group.
@@ -22,7 +22,8 @@ type GroupDetails struct {
 	At     int64  `json:"at"`
 }
 
-// AddTo puts the details among tagged fields. In a request, empty ones ask for them.
+// AddTo adds the details to tagged fields. A client requests details by sending an empty
+// GroupDetails.
 func (d *GroupDetails) AddTo(tags *kmsg.Tags) {
 	if b, err := json.Marshal(d); err == nil {
 		tags.Set(groupDetailsTag, b)

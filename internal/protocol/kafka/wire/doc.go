@@ -1,5 +1,5 @@
-// Package wire is the Kafka protocol's bytes: frames and their headers, the
-// shapes of all requests that are served, and hand-written walkers and encoders
-// for the two that carry records. It appends and parses; it never touches a
-// connection. Everything else is encoded and decoded by kmsg, behind Check.
+// Package wire encodes and decodes the Kafka protocol: frames and headers, the layouts (shapes)
+// of all served requests, and hand-written parsers and encoders for the requests that carry
+// records. It does no I/O. Everything else is encoded and decoded by kmsg, after Check has
+// validated it.
 package wire

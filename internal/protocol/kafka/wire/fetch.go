@@ -2,8 +2,8 @@ package wire
 
 import "fmt"
 
-// FetchRequest walks a Fetch request, versions 4 and later, where it lies: its
-// byte slices alias the body, and nothing is allocated.
+// FetchRequest parses a Fetch request, versions 4 and later, in place: its byte slices alias
+// the body, and nothing is allocated.
 type FetchRequest struct {
 	MaxWaitMillis int32
 	MinBytes      int32
@@ -29,7 +29,7 @@ func ParseFetch(body []byte, version int16) (FetchRequest, error) {
 	r := reader{b: body}
 	f := FetchRequest{version: version, SessionEpoch: -1}
 	if version <= 14 {
-		r.int32() // replica id: followers do not come this way
+		r.int32() // replica id: followers do not use Fetch
 	}
 	f.MaxWaitMillis, f.MinBytes, f.MaxBytes = r.int32(), r.int32(), r.int32()
 	f.Isolation = r.int8()
@@ -59,8 +59,8 @@ func (f *FetchRequest) Topics() FetchWalk {
 	return beginFetchWalk(f.topics, f.version, false)
 }
 
-// Forgotten begins a walk over what the session is to forget. Only the topic
-// and the partition number of each step mean something.
+// Forgotten iterates over the partitions to remove from the session. Only the topic and the
+// partition number are set.
 func (f *FetchRequest) Forgotten() FetchWalk {
 	return beginFetchWalk(f.forgotten, f.version, true)
 }
@@ -68,8 +68,7 @@ func (f *FetchRequest) Forgotten() FetchWalk {
 // FetchWalk goes through the topics of a request, and through the partitions of
 // each, like ProduceWalk.
 type FetchWalk struct {
-	// Name and ID are those of the topic; before version 13 there is no id,
-	// from then on no name.
+	// Name identifies the topic before version 13, ID from then on.
 	Name []byte
 	ID   [16]byte
 
@@ -100,7 +99,7 @@ func beginFetchWalk(r reader, version int16, bare bool) FetchWalk {
 
 func (w *FetchWalk) flexible() bool { return w.version >= fetchFlexible }
 
-// end goes through all of the walk and returns what comes after.
+// end skips the rest of the walk and returns a reader for the following bytes.
 func (w FetchWalk) end() reader {
 	for w.NextTopic() {
 		for w.NextPartition() {
@@ -200,8 +199,7 @@ type FetchedPartition struct {
 	// Aborted lists the aborted transactions that the records overlap; nil is
 	// null, which is what read_uncommitted gets.
 	Aborted []AbortedTransaction
-	// Diverging says where the client's log and this one part (version 12),
-	// nil if they do not.
+	// Diverging is where the client's log diverges from this one (version 12), or nil.
 	Diverging *EpochEnd
 	// Leader is the hint that goes with NOT_LEADER_OR_FOLLOWER (version 12).
 	Leader Leader

@@ -105,7 +105,7 @@ func TestFetchResponseAgreesWithKmsg(t *testing.T) {
 	}
 }
 
-// plainFetch takes out of a random response what this server never says.
+// plainFetch removes from a random response the values that this server never sends.
 func plainFetch(r *kmsg.FetchResponse) {
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {
@@ -160,8 +160,8 @@ func fetchEndpointsOf(nodes []kmsg.FetchResponseBroker) (out []Endpoint) {
 	return out
 }
 
-// FuzzFetch: what the walk accepts, kmsg decodes to the same, unless it minds
-// the content of a tag that the walk skips.
+// kmsg decodes any accepted request to the same values, unless it rejects a tagged field that
+// the walk skips.
 func FuzzFetch(f *testing.F) {
 	for _, version := range []int16{4, 7, 12, 18} {
 		req := kmsg.NewPtrFetchRequest()

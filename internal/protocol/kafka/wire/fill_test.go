@@ -56,8 +56,7 @@ func fillValue(v reflect.Value, r *rand.Rand) {
 	}
 }
 
-// requests returns a function that makes a new request, by key, of every
-// request that has a shape.
+// requests returns a constructor, by key, for every request that has a shape.
 func requests() map[int16]func() kmsg.Request {
 	out := make(map[int16]func() kmsg.Request)
 	for key, s := range shapes {

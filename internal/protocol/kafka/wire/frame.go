@@ -52,8 +52,8 @@ func (f *Frame) Grow(n int) *Frame {
 	return g
 }
 
-// Abandon says that somebody may look at the frame for longer than its owner: Free
-// then leaves it to the garbage collector.
+// Abandon marks the frame as possibly still referenced, so that Free leaves it to the garbage
+// collector.
 func (f *Frame) Abandon() { f.abandoned = true }
 
 // Free gives the frame back. Nothing may alias it any more.

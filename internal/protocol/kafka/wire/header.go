@@ -40,8 +40,8 @@ type Header struct {
 	ClientID []byte
 }
 
-// Peek returns the key and version of a request, of which the first bytes are
-// enough; ok is false for less than that.
+// Peek returns a request's key and version from its first PeekSize bytes; ok is false if b is
+// shorter.
 func Peek(b []byte) (key, version int16, ok bool) {
 	if len(b) < 4 {
 		return 0, 0, false
@@ -68,9 +68,8 @@ func ParseHeader(b []byte, flexible bool) (h Header, body []byte, err error) {
 	return h, r.b, nil
 }
 
-// ParseFallbackHeader reads of a header only what no version will ever change,
-// and gives it version 0, the one in which a request of unknown version is
-// answered.
+// ParseFallbackHeader reads only the header fields common to all versions. It sets version 0,
+// in which a request of an unknown version is answered.
 func ParseFallbackHeader(b []byte) (Header, error) {
 	r := reader{b: b}
 	h := Header{Key: r.int16()}

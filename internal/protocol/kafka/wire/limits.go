@@ -13,9 +13,9 @@ const (
 	maxKeptOutput = 64 << 10
 )
 
-// frameSizes are those, in bytes, in which frame buffers are pooled; what is
-// larger is left to the garbage collector. The larger ones leave room for a
-// request around a power of two of records, which is how clients size batches.
+// frameSizes are the size classes of pooled frame buffers, in bytes; larger frames are not
+// pooled. The larger classes fit a request with a power of two of record bytes, which is how
+// clients size batches.
 var frameSizes = [...]int{
 	4 << 10, 16 << 10, 32 << 10, 68 << 10, 132 << 10, 260 << 10, 516 << 10, 1028 << 10, 1540 << 10, 2056 << 10, 3084 << 10, 4112 << 10, 6168 << 10, 8224 << 10,
 }

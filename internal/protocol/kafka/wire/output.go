@@ -5,9 +5,8 @@ import (
 	"net"
 )
 
-// Output gathers responses until they are written together. Small things are
-// appended to B; record bytes are spliced in where they lie, uncopied. It
-// belongs to one goroutine.
+// Output buffers responses for one write. Small fields are appended to B; record bytes are
+// spliced in without copying. It is not safe for concurrent use.
 type Output struct {
 	// B holds everything but the spliced bytes. Encoders append to it.
 	B []byte

@@ -6,15 +6,15 @@ import (
 	"math"
 )
 
-// ErrMalformed says that bytes are not the request they are said to be.
+// ErrMalformed reports a request that cannot be parsed.
 var ErrMalformed = errors.New("malformed request")
 
-// reader takes values off the front of b. Once b did not hold what was asked
-// for, bad is set and every further value is zero.
+// reader consumes values from the front of b. After the first failure, bad is set and every
+// further value is zero.
 type reader struct {
 	b   []byte
 	bad bool
-	// elements counts those of all arrays so far.
+	// elements is the total length of all arrays so far.
 	elements int
 }
 
@@ -75,8 +75,8 @@ func (r *reader) uvarint() uint32 {
 	return uint32(v)
 }
 
-// length takes the length of a string, bytes or array, -1 for null. Compact
-// lengths are one more than they mean.
+// length reads the length of a string, bytes or array, -1 for null. Compact lengths are encoded
+// as length + 1.
 func (r *reader) length(compact, short bool) int {
 	switch {
 	case compact:

@@ -2,8 +2,8 @@ package wire
 
 import "fmt"
 
-// ProduceRequest walks a Produce request, versions 3 and later, where it lies:
-// its byte slices alias the body, and nothing is allocated.
+// ProduceRequest parses a Produce request, versions 3 and later, in place: its byte slices
+// alias the body, and nothing is allocated.
 type ProduceRequest struct {
 	// TransactionalID is nil if the producer has none.
 	TransactionalID []byte
@@ -62,14 +62,13 @@ func (p *ProduceRequest) Topics() ProduceWalk {
 //		}
 //	}
 type ProduceWalk struct {
-	// Name and ID are those of the topic; before version 13 there is no id,
-	// from then on no name.
+	// Name identifies the topic before version 13, ID from then on.
 	Name []byte
 	ID   [16]byte
 	// Partitions is how many partitions of the topic are still to come.
 	Partitions int
-	// Partition and Records are those of the partition. Records are not
-	// looked at; nil is null.
+	// Partition and Records belong to the current partition. Records are not validated; nil is
+	// null.
 	Partition int32
 	Records   []byte
 
@@ -128,7 +127,7 @@ func (p ProduceResponse) Begin(dst []byte, topics int) []byte {
 	return appendCount(dst, topics, p.flexible())
 }
 
-// Topic begins the topic that the walk is at.
+// Topic begins the walk's current topic.
 func (p ProduceResponse) Topic(dst []byte, w *ProduceWalk) []byte {
 	if p.Version >= produceTopicIDs {
 		dst = append(dst, w.ID[:]...)

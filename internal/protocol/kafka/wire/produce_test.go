@@ -101,8 +101,8 @@ func TestProduceResponseAgreesWithKmsg(t *testing.T) {
 	}
 }
 
-// plainProduce takes out of a random response what this server never says: a
-// hint without a node, an empty text that is not null.
+// plainProduce removes from a random response the values that this server never sends: a leader
+// hint without a node, and an empty non-null string.
 func plainProduce(r *kmsg.ProduceResponse) {
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {
@@ -187,7 +187,7 @@ func TestProduceWalkAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzProduce: what the walk accepts, kmsg decodes to the same.
+// kmsg decodes any accepted request to the same values.
 func FuzzProduce(f *testing.F) {
 	for _, version := range []int16{3, 9, 13} {
 		req := kmsg.NewPtrProduceRequest()

@@ -93,7 +93,7 @@ func (w *walker) field(f *field) {
 			}
 		}
 	case '{':
-		if w.int8() != -1 && !w.bad { // as kmsg has it; Kafka writes 1
+		if w.int8() != -1 && !w.bad { // like kmsg, accept any value but -1; Kafka writes 1
 			w.fields(f.elements)
 			w.tags()
 		}
@@ -115,7 +115,7 @@ func width(kind byte) int {
 	return 0
 }
 
-// compile parses the table. A mistake in it is a mistake in the program.
+// compile parses the table, and panics if it is malformed.
 func compile(table []shapeText) (out [maxKey + 1]*shape) {
 	for _, t := range table {
 		tokens := strings.Fields(t.fields)

@@ -37,8 +37,8 @@ func shapedUpTo(key int16, req kmsg.Request) int16 {
 	return req.MaxVersion()
 }
 
-// checkOne holds the walk of one random request against the decoder: the walk
-// accepts what the encoder wrote and refuses every part of it that is cut off.
+// checkOne checks that the walk accepts a random encoded request and refuses every truncation
+// of it.
 func checkOne(t *testing.T, req kmsg.Request, key, version int16, seed uint64) {
 	t.Helper()
 	name := kmsg.NameForKey(key)
@@ -104,7 +104,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzCheck: what the walk accepts, kmsg decodes.
+// kmsg decodes any request that Check accepts.
 func FuzzCheck(f *testing.F) {
 	for key, fresh := range requests() {
 		for _, version := range []int16{0, fresh().MaxVersion()} {

@@ -1,14 +1,18 @@
 package wire
 
-// shapes says how the body of every request that kmsg decodes for us is laid
-// out, so that Check can walk it first.
+// shapes describes the body of every request that kmsg decodes, so that Check can validate it
+// first. A shape is a list of fields:
 //
-// A shape is a list of fields: 1, 2, 4, 8 stand for integers of so many bytes
-// (or a boolean), u for a uuid, s for a string, S for one that may be null, b
-// and B for bytes likewise; [ … ] is an array of structures and ( … ) one of
-// bare values; { … } is a structure that may be null. A field may be limited to versions: "3+:", "0-9:". Field by
-// field it follows Kafka's own message definitions; the tests hold it against
-// kmsg's encoders at every version.
+//	1 2 4 8  an integer of that many bytes, or a boolean
+//	u        a uuid
+//	s S      a string, a nullable string
+//	b B      bytes, nullable bytes
+//	[ … ]    an array of structures
+//	( … )    an array of bare values
+//	{ … }    a nullable structure
+//
+// A prefix limits a field to versions: "3+:", "0-9:". The shapes follow Kafka's message
+// definitions, and tests compare them with kmsg's encoders at every version.
 var shapes = compile([]shapeText{
 	{2, 6, "4 2+:1 [ s [ 4 4+:4 8 0-0:4 ] ] 10+:4"},                               // ListOffsets
 	{3, 9, "[ 10+:u 0-9:s 10+:S ] 4+:1 8-10:1 8+:1"},                              // Metadata

@@ -53,7 +53,7 @@ func (ShareFetchResponse) Partition(out *Output, a *SharedPartition) {
 // EndTopic ends a topic.
 func (ShareFetchResponse) EndTopic(out *Output) { out.B = append(out.B, 0) }
 
-// End writes what comes after the topics: the nodes that hints at leaders name.
+// End writes the end of the response: the nodes named in leader hints.
 func (ShareFetchResponse) End(out *Output, nodes []Endpoint) {
 	out.B = append(appendNodes(out.B, nodes), 0)
 }
