@@ -36,8 +36,8 @@ const (
 	disabled = "DISABLED"
 )
 
-// commitment is the one setting of an account. It is about Amazon's bills, and is only kept
-// and reported.
+// commitment is an account's only setting. It concerns Amazon's billing, and is only stored and
+// reported.
 type commitment struct {
 	Status      string         `aws:"Status"               json:"status"`
 	Started     *aws.Timestamp `aws:"StartedAt"            json:"started,omitempty"`

@@ -5,8 +5,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// operations returns the table of operations, each with what the caller must be allowed to
-// do to the stream. Readers register consumers for themselves, so that counts as consuming.
+// operations returns the table of operations, each with its required permission on the stream.
+// Readers register their own consumers, so registering needs only the consume permission.
 func (s *service) operations() []aws.Operation {
 	return []aws.Operation{
 		on(s, "AddTagsToStream", access.Alter, (*request).addTagsToStream),
@@ -52,7 +52,7 @@ func (s *service) operations() []aws.Operation {
 	}
 }
 
-// subset is what clients are told who ask for another operation.
+// subset is the explanation that clients receive for an unsupported operation.
 const subset = "Polylog has the streams of Kinesis, but neither its channels, which deliver to S3, nor its queues."
 
 // nothing is an answer without members.
@@ -60,10 +60,10 @@ type nothing struct{}
 
 // input is a request as it was decoded.
 type input interface {
-	// check notes the constraints that it breaks.
+	// check records the constraints that the request violates.
 	check(*violations)
-	// locate asks for the permission that the operation needs, and then finds what the
-	// request is about.
+	// locate checks the operation's permission, and then finds the stream or consumer that the
+	// request names.
 	locate(*request) error
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// put is the records of one request on their way into the log. It is pooled.
+// put holds the records of one request while they are appended. It is pooled.
 type put struct {
 	// outcomes are in the order of the request.
 	outcomes []outcome
@@ -21,7 +21,7 @@ type put struct {
 	pending sync.WaitGroup
 }
 
-// outcome is what became of a record.
+// outcome is the result of putting one record.
 type outcome struct {
 	sequence sequence
 	err      error
@@ -33,7 +33,7 @@ type batch struct {
 	shard.Append
 	builder record.Builder
 	shard   *topic.KinesisShard
-	entries []int // their places in the request
+	entries []int // indexes of the records in the request
 }
 
 // batchLimit returns the size of the largest batch that the topic takes.
@@ -41,13 +41,13 @@ func (s *stream) batchLimit() int {
 	return int(min(s.Settings.MaxMessageBytes, s.Settings.SegmentBytes))
 }
 
-// put appends records, and returns when each is durable or has failed. Those that meet a
-// reshard go to the new shards, in their order. The result must be released.
+// put appends records, and returns when each is durable or has failed. Records interrupted by a
+// reshard go to the new shards, in order. The result must be released.
 func (r *request) put(entries []entry) *put {
 	p := r.puts.Get().(*put)
 	p.outcomes = append(p.outcomes[:0], make([]outcome, len(entries))...)
 	for {
-		if r.stream.Writable() { // asked first, or it might become so between two batches of a shard
+		if r.stream.Writable() { // check first: becoming writable between two batches would reorder them
 			r.pack(p, entries)
 			r.send(p)
 			if p.collect() {
@@ -67,7 +67,7 @@ func (r *request) put(entries []entry) *put {
 
 func (s *service) release(p *put) { s.puts.Put(p) }
 
-// pack sorts the records that are not decided into batches.
+// pack groups the records that have no outcome yet into batches.
 func (r *request) pack(p *put, entries []entry) {
 	p.used = 0
 	clear(p.filling)
@@ -98,7 +98,7 @@ func (r *request) shardFor(e *entry) *topic.KinesisShard {
 	case r.stream.notes.Auto:
 		return l.Open[r.stream.turn.Add(1)%uint64(len(l.Open))]
 	case e.HashKey != nil:
-		k, _ := parseHashKey(e.HashKey) // admitted
+		k, _ := parseHashKey(e.HashKey) // validated by admit
 		return l.Owner(k)
 	default:
 		return l.Owner(hashOf(e.Key))
@@ -141,7 +141,7 @@ func (p *put) collect() (all bool) {
 		for n, i := range b.entries {
 			p.outcomes[i] = outcome{sequenceAt(b.shard, b.Base+record.Offset(n)+1, b.ID.Time), b.Err, true}
 		}
-		if b.Err != nil || len(b.Batch) > keptBatch { // one of unknown fate may yet be written from its memory
+		if b.Err != nil || len(b.Batch) > keptBatch { // with an unknown outcome, the log may still read it
 			b.builder, b.Batch = record.Builder{}, nil
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
 
-// violations collects the constraints of Amazon's model that a request breaks. Absent
-// members break none but required. It allocates nothing for a request that is right.
+// violations collects the constraints of Amazon's API model that a request violates. An absent
+// member violates only "required". A valid request allocates nothing.
 type violations struct {
 	all []string
 	// record, if not 0, is the number of the entry of PutRecords that is being checked.
@@ -38,7 +38,7 @@ func (v *violations) add(at, value, constraint string) {
 	}
 }
 
-// unshown spells a value that is too large for a message.
+// unshown is the show function for a value too large to quote in a message.
 func unshown() string { return "" }
 
 func quoted(s aws.Text) string { return fmt.Sprintf("'%.1024s'", s) }
@@ -49,7 +49,7 @@ func (v *violations) required(at string, present bool) {
 	}
 }
 
-// bounds checks the value or the length n of a member, which show spells.
+// bounds checks n, a member's value or length. show formats the member for the message.
 func (v *violations) bounds(at, what string, n, least, most int64, show func() string) {
 	switch {
 	case n < least:
@@ -99,7 +99,7 @@ func isName[T string | aws.Text](s T) bool {
 	return len(s) > 0
 }
 
-// decimal checks a number of up to so many digits.
+// decimal checks a number with at most the given number of digits.
 func (v *violations) decimal(at string, s aws.Text, digits int) {
 	if s == nil {
 		return
@@ -116,7 +116,7 @@ func (v *violations) oneOf(at string, s aws.Text, values ...string) {
 	}
 }
 
-// limitOf returns how many items an answer has at most, if the client has asked for a number.
+// limitOf returns the page size: the client's limit, capped at most.
 func limitOf(asked *int64, most int) int {
 	if asked == nil {
 		return most

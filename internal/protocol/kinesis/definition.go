@@ -42,9 +42,8 @@ type consumerDefinition struct {
 	labels
 }
 
-// DefinitionOf returns what Kinesis has set on a topic, nil if nothing. whole means that the
-// topic's settings are those of CreateStream, so that the definition is all that is needed
-// to create it again.
+// DefinitionOf returns a topic's Kinesis settings, nil if it has none. whole means that the
+// topic's settings are those of CreateStream, so that the definition is enough to recreate it.
 func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	var members struct{ Kinesis json.RawMessage }
 	if !isStream(t) || json.Unmarshal(t.ProtocolAttributes, &members) != nil || members.Kinesis == nil {
@@ -72,8 +71,8 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	return d, whole
 }
 
-// plan checks the definition, and returns its notes and the number of its shards. Consumers
-// are registered at now, in s since the Unix epoch.
+// plan checks the definition, and returns its attributes and shard count. Consumers are
+// registered at now, in s since the Unix epoch.
 func (d *Definition) plan(now int64) (n notes, shards int64, err error) {
 	in := createStreamInput{StreamName: aws.Text(d.Name), WarmMiBps: d.WarmMiBps, Tags: d.tagsAfter("")}
 	if d.Mode == provisioned || d.Mode != onDemand && d.Shards != 0 { // CreateStream takes no count for an on-demand stream
@@ -156,7 +155,8 @@ func (d *Definition) Create(b *broker.Broker) error {
 	return err
 }
 
-// compare returns how an existing topic differs from the definition, whose notes are wanted.
+// compare returns an error if an existing topic differs from the definition, whose attributes
+// are wanted.
 func (d *Definition) compare(t *shard.Topic, wanted *notes) error {
 	if !isStream(t) {
 		return errors.New("a queue has that name")
@@ -182,8 +182,8 @@ func (d *Definition) compare(t *shard.Topic, wanted *notes) error {
 	return nil
 }
 
-// Apply sets what only Kinesis knows on a topic that another protocol's definition has just
-// created. Partitions and retention are that definition's.
+// Apply sets the Kinesis attributes on a topic that another protocol's definition has just
+// created. That definition determines partitions and retention.
 func (d *Definition) Apply(b *broker.Broker) error {
 	t := b.Metadata.TopicOf(d.Tenant, d.Name)
 	switch {

@@ -21,7 +21,7 @@ var (
 	errDryRun          = &aws.Error{Type: "DryRunOperationException", Message: "Request would have succeeded, but DryRun flag is set."}
 )
 
-// brokerErrors says what clients are told of the errors of the broker.
+// brokerErrors maps broker errors to Kinesis errors.
 var brokerErrors = [...]struct {
 	is  error
 	say *aws.Error

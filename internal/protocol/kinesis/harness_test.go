@@ -21,8 +21,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata/shapes.txt")
 
-// client asks a service over a broker of its own. It is also the service's clock, whose
-// monotonic time moves only with skip, and its authorizer.
+// client calls a service that has its own broker. It is also the service's authorizer and
+// clock, whose monotonic time moves only with skip.
 type client struct {
 	clock.Clock
 	t       testing.TB
@@ -53,7 +53,8 @@ func (c *client) Authorize(access.Principal, access.Action, access.Resource) err
 	return nil
 }
 
-// request returns one with these members, about the stream s unless they name another.
+// request returns an HTTP request with these members, for the stream s unless they name
+// another.
 func (c *client) request(url, operation, members string) *http.Request {
 	body := strings.TrimSuffix(`{"StreamName":"s",`+members, ",") + "}"
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, url, strings.NewReader(body))

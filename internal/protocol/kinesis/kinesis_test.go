@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// FuzzSequence holds sequence numbers against their layout in hexadecimal, and package big.
+// FuzzSequence checks sequence numbers against their hexadecimal layout, using package big.
 func FuzzSequence(f *testing.F) {
 	f.Add(uint32(1_800_000_000), int64(1), uint32(1_800_000_007), uint16(17))
 	f.Add(uint32(math.MaxUint32), int64(endIndex), uint32(0), uint16(0))
@@ -84,13 +84,14 @@ func TestShardFilters(t *testing.T) {
 	check(`"FROM_TRIM_HORIZON"`, "24")
 	check(`"AT_TRIM_HORIZON"`, "24")
 
-	// A reshard forgets expired shards. A longer retention must not leave their keys without one.
+	// A reshard drops expired shards. Increasing the retention afterwards must still leave a
+	// shard for every hash key.
 	c.want("SplitShard", `"ShardToSplit":"shardId-000000000002","NewStartingHashKey":"50"`, "{}")
 	c.want("IncreaseStreamRetentionPeriod", `"RetentionPeriodHours":48`, "{}")
 	check(`"AT_TRIM_HORIZON"`, "24")
 }
 
-// TestDialogue goes through settings and refusals: each line stands on those before.
+// TestDialogue runs through settings and errors. Each step depends on the previous ones.
 func TestDialogue(t *testing.T) {
 	c := newClient(t, 3)
 	stream := `"ResourceARN":"` + streamARN + `"`
@@ -172,7 +173,7 @@ func TestAmazonsLimits(t *testing.T) {
 	c.want("GetRecords", iterator, `"Records"`)
 }
 
-// A topic of Kafka takes smaller batches than a request has.
+// A request is split if the Kafka topic's batch limit is smaller.
 func TestSmallBatches(t *testing.T) {
 	c := newClient(t, 1)
 	change := metadata.AlterTopic{Name: "s", Changes: []metadata.ConfigChange{{Name: "max.message.bytes", Value: "1000"}}}
@@ -203,7 +204,7 @@ func TestPermissions(t *testing.T) {
 	}
 }
 
-// TestShapes holds the file of shapes against the code. The module of tests compares it
+// TestShapes compares testdata/shapes.txt with the code. The test module compares that file
 // with an SDK.
 func TestShapes(t *testing.T) {
 	const path = "testdata/shapes.txt"

@@ -53,7 +53,7 @@ func (l *labels) addTags(tags []tag) error {
 	return nil
 }
 
-// tagsAfter returns the tags whose keys follow one, in their order.
+// tagsAfter returns the tags whose keys sort after the given key, in order.
 func (l *labels) tagsAfter(after string) (tags []tag) {
 	for _, key := range slices.Sorted(maps.Keys(l.Tags)) {
 		if key > after {

@@ -29,13 +29,13 @@ const (
 	// maxKeyIDLen bounds the id of a stream's encryption key, in characters.
 	maxKeyIDLen = 2048
 
-	// maxAsked is the highest limit that a list may be asked with. A page has at most
-	// shardsPerPage in ListShards, and otherwise namesPerPage.
+	// maxAsked is the highest limit that a list request may set. A page has at most
+	// shardsPerPage items in ListShards, and otherwise namesPerPage.
 	maxAsked      = 10_000
 	shardsPerPage = 1000
 	namesPerPage  = 100
 
-	// tokenLife is how long an iterator or the token of a next page is good.
+	// tokenLife is how long an iterator or a pagination token is valid.
 	tokenLife   = 5 * time.Minute
 	maxTokenLen = 512
 
@@ -45,14 +45,14 @@ const (
 	takeoverPause    = 5 * time.Second
 	heartbeat        = 5 * time.Second
 
-	// What a shard allows in a second, if its stream asks for it; see throttle.go.
+	// Per-second limits of a shard, if its stream enables them; see throttle.go.
 	putBytesRate   = 1 << 20
 	putRecordsRate = 1000
 	getBytesRate   = 2 << 20
 	getCallsRate   = 5
 )
 
-// Our own.
+// Polylog's own limits.
 const (
 	// maxOpenShards bounds one stream, so that a scaling fits in topic.MaxKinesisShards.
 	maxOpenShards = 2000
@@ -60,7 +60,8 @@ const (
 	// a record may take in a batch beside its key and data.
 	maxBatch   = 11 << 20
 	batchSlack = 32
-	// segmentSpan is its segment.ms: records outlive their retention by at most so much.
+	// segmentSpan is such a stream's segment.ms, which bounds how long records outlive their
+	// retention.
 	segmentSpan = time.Hour
 
 	// keptBatch is the largest batch whose memory is kept for the next request.
@@ -70,8 +71,8 @@ const (
 	readStep   = 512 << 10
 	eventBytes = 1 << 20
 
-	// A request that meets a change under way tries again after retryPause, for
-	// retryTimeout in all.
+	// A request that meets a stream change in progress retries every retryPause, for at most
+	// retryTimeout.
 	retryPause   = 20 * time.Millisecond
 	retryTimeout = 10 * time.Second
 

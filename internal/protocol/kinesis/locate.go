@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// arn is what the Amazon Resource Name of a stream or a consumer means:
-// arn:aws:kinesis:REGION:ACCOUNT:stream/NAME[/consumer/NAME:CREATED]. The region means nothing.
+// arn is the parsed Amazon Resource Name of a stream or a consumer:
+// arn:aws:kinesis:REGION:ACCOUNT:stream/NAME[/consumer/NAME:CREATED]. The region is ignored.
 type arn struct {
 	tenant, stream string
 	consumer       consumerID
@@ -20,7 +20,7 @@ type arn struct {
 // consumerID names a consumer; the zero value names none.
 type consumerID struct {
 	name string
-	// created is in s since the Unix epoch, 0 for whichever has the name.
+	// created is in s since the Unix epoch; 0 matches any consumer with the name.
 	created int64
 }
 
@@ -128,7 +128,7 @@ func (in *consumerRef) locate(r *request) error {
 	return in.streamRef.locate(r)
 }
 
-// find finds the stream of a name, if the caller may do to it what the operation does.
+// find checks the operation's permission on the named stream, and looks it up.
 func (r *request) find(name string) error {
 	if err := r.allowed(access.Topic, name); err != nil {
 		return err
@@ -156,8 +156,8 @@ func (r *request) noStream(name string) error {
 // consumer or the permission is gone.
 func (r *request) refresh() error { return r.find(r.stream.Name) }
 
-// isStream reports whether Kinesis' clients see a topic: it is no queue, and they can
-// spell its name.
+// isStream reports whether Kinesis clients see a topic: it is not a queue, and its name is a
+// valid stream name.
 func isStream(t *shard.Topic) bool {
 	return t != nil && t.Settings.Lease == "" && len(t.Name) <= maxNameLen && isName(t.Name)
 }

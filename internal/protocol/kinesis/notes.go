@@ -13,11 +13,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// notesVersion is that of the JSON object which the notes of a topic are.
+// attributesVersion is the version of the JSON object in a topic's protocol attributes.
 const notesVersion = 1
 
-// notes is what Kinesis alone must know of a stream (docs/format/kinesis.md). The zero
-// value is that of a topic which another protocol has made.
+// attributes holds a stream's Kinesis-specific settings (docs/format/kinesis.md). A topic
+// created by another protocol has the zero value.
 type notes struct {
 	labels
 	OnDemand bool `json:"on-demand,omitempty"`
@@ -30,7 +30,7 @@ type notes struct {
 	Consumers []consumer `json:"consumers,omitempty"` // by name
 }
 
-// labels is what both streams and consumers have.
+// labels holds the tags and resource policy of a stream or a consumer.
 type labels struct {
 	Tags   map[string]string `json:"tags,omitempty"`
 	Policy string            `json:"policy,omitempty"`
@@ -53,7 +53,7 @@ func (n *notes) consumer(id consumerID) *consumer {
 	return nil
 }
 
-// labelsOf returns those of a consumer, or if id names none, of the stream.
+// labelsOf returns a consumer's labels, or the stream's if id names no consumer.
 func (n *notes) labelsOf(id consumerID) *labels {
 	if c := n.consumer(id); c != nil {
 		return &c.labels
@@ -63,7 +63,7 @@ func (n *notes) labelsOf(id consumerID) *labels {
 
 func (n *notes) recordKiB() int64 { return cmp.Or(n.RecordKiB, defaultRecordKiB) }
 
-// decodeNotes reads our part of the notes of a topic.
+// decodeAttributes reads the Kinesis part of a topic's protocol attributes.
 func decodeNotes(b []byte) (notes, error) {
 	var all struct {
 		Version int   `json:"version"`
@@ -81,7 +81,8 @@ func decodeNotes(b []byte) (notes, error) {
 	return all.Kinesis, nil
 }
 
-// encode returns the notes of a topic with n as our part. What SQS has in them stays.
+// encode returns the protocol attributes old with n as their Kinesis part. The SQS part is
+// preserved.
 func (n *notes) encode(old []byte) ([]byte, error) {
 	var others map[string]json.RawMessage
 	if len(old) > 0 {
@@ -104,19 +105,19 @@ func (n *notes) encode(old []byte) ([]byte, error) {
 	return b, nil
 }
 
-// stream is a view of a topic with its notes decoded. All requests share it, so the notes
-// must not be written.
+// stream is a view of a topic with its attributes decoded. All requests share it, so the
+// attributes are read-only.
 type stream struct {
 	*shard.Topic
 	notes    notes
 	throttle *throttle     // nil unless the stream asks for Amazon's limits
-	turn     atomic.Uint64 // chooses the next shard under notes.Auto
+	turn     atomic.Uint64 // chooses the next shard if attributes.Auto is set
 }
 
 func streamOf(t *shard.Topic) *stream {
 	return t.ReadProtocolAttributes(shard.KinesisAttributes, func(t *shard.Topic) any {
 		s := &stream{Topic: t}
-		s.notes, _ = decodeNotes(t.ProtocolAttributes) // those of a later release count as none, and change refuses them
+		s.notes, _ = decodeNotes(t.ProtocolAttributes) // a newer format reads as empty, and change refuses it
 		if s.notes.Tags[throttleTag] == "on" {
 			s.throttle = &throttle{shards: map[int32]*allowance{}}
 		}
@@ -124,8 +125,8 @@ func streamOf(t *shard.Topic) *stream {
 	}).(*stream)
 }
 
-// change has edit change a copy of the stream's notes, and stores them. If somebody else
-// was faster, edit is called again with theirs.
+// change applies edit to a copy of the stream's attributes, and stores them. After a concurrent
+// change, edit is called again.
 func (r *request) change(edit func(*notes) error) error {
 	for {
 		t := r.stream.Topic
@@ -150,7 +151,7 @@ func (r *request) change(edit func(*notes) error) error {
 	}
 }
 
-// set is change for an edit that cannot fail, and an operation that answers nothing.
+// set is like change, for an edit that cannot fail and an operation with an empty response.
 func (r *request) set(edit func(*notes)) (*nothing, error) {
 	return &nothing{}, r.change(func(n *notes) error {
 		edit(n)

@@ -24,9 +24,9 @@ type position struct {
 	Timestamp *aws.Timestamp `aws:"Timestamp"`
 }
 
-// shard returns a shard of the stream to read. One that this node does not know may be a
-// child that another node has already told of, and KCL takes a missing shard for an ended
-// one: so that is said only by the latest lineage.
+// shard returns a shard of the stream to read. An unknown shard may be a child that another
+// node has already reported, and KCL treats a missing shard as ended. A shard is therefore
+// reported missing only after checking the latest lineage.
 func (r *request) shard(number int32) (*topic.KinesisShard, error) {
 	for number >= r.stream.Lineage().Next() {
 		next, err := broker.AwaitValue(func(done func(int32, error)) { r.Broker.Metadata.NextKinesisShard(r.stream.Topic, done) })

@@ -23,8 +23,8 @@ func (e *entry) check(v *violations) {
 	v.required("data", e.Data != nil)
 }
 
-// admit checks what depends on the stream, so that a request with one bad record puts none.
-// listed says that the records stand in a list.
+// admit runs the checks that depend on the stream, so that a request with one bad record puts
+// none. listed is set for PutRecords, whose errors name the record's number.
 func (r *request) admit(entries []entry, listed bool) error {
 	var v violations
 	most := min(r.stream.notes.recordKiB()<<10, int64(r.stream.batchLimit()-record.HeaderSize-batchSlack))
@@ -71,8 +71,9 @@ func (in *putRecordInput) check(v *violations) {
 	in.streamRef.check(v)
 }
 
-// putRecord only checks SequenceNumberForOrdering: the numbers of a key always rise. Amazon
-// takes any short one, and applications begin with 0.
+// putRecord validates SequenceNumberForOrdering and otherwise ignores it, since a key's
+// sequence numbers always increase. Amazon accepts any short number, and applications start
+// with 0.
 func (r *request) putRecord(in *putRecordInput, w *aws.Writer) error {
 	if _, ok := parseSequence(in.After); !ok && len(in.After) >= hashKeyDigits {
 		return errArgument.Say("ExclusiveMinimumSequenceNumber %s used in PutRecord on stream %s is invalid.", in.After, r.under(r.stream.Name))

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// cursor is a reader's place in a shard.
+// cursor is a reader's position in a shard.
 type cursor struct {
 	shard *topic.KinesisShard
 	// next is the offset to read from. It may lie below the shard's first.
@@ -30,10 +30,10 @@ type deliveredRecord struct {
 	Encryption string        `aws:"EncryptionType"`
 }
 
-// progress is what follows the records.
+// progress holds the response members that follow the records.
 type progress struct {
 	Behind int64 `aws:"MillisBehindLatest"`
-	// Children are there when the shard has been read to its end.
+	// Children are set once the shard has been read to its end.
 	Children []childShard `aws:"ChildShards"`
 }
 
@@ -45,11 +45,12 @@ type page struct {
 	encryption         aws.Text
 
 	count, bytes int
-	// full says that the record at next was left out, which arrived at unread or later.
+	// full is set if the record at next was left out. That record arrived at the time unread or
+	// later.
 	full   bool
 	unread int64
-	// lacks is the bytes of a batch, or of the page's first record, that the latest read had no
-	// memory for; waited those that were reserved for it.
+	// lacks is the size in bytes of a batch, or of the page's first record, that the latest
+	// read had no memory for. waited is the bytes then reserved for it.
 	lacks, waited int
 }
 
@@ -86,8 +87,8 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 	return nil
 }
 
-// readStep reads once, within the memory budget, and returns where the read ended. An empty
-// page waits for memory; any other is full without it.
+// readStep reads once, within the memory budget, and returns where the read ended. Without
+// memory, an empty page waits and any other is marked full.
 func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offset) (record.Offset, error) {
 	p.waited, p.lacks = max(p.waited, p.lacks), 0
 	size := min(readStep, (p.maxCount-p.count+1)<<10)
@@ -116,7 +117,7 @@ func (r *request) read(p *page) (progress, error) {
 		part := r.stream.Partitions[p.shard.Partition]
 		next, err := p.readStep(res, part, x.To)
 		switch {
-		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.LogStartOffset() > p.next: // retention was faster
+		case errors.Is(err, broker.ErrOffsetOutOfRange) && part.LogStartOffset() > p.next: // deleted by retention meanwhile
 			p.next = part.LogStartOffset()
 		case err != nil:
 			return progress{}, err

@@ -12,8 +12,8 @@ import (
 
 var errTooManyShards = errLimit.Say("This request would exceed the shard limit: a stream has at most %d open shards.", maxOpenShards)
 
-// reshard carries out the steps that plan makes of the stream's lineage. If somebody else
-// reshards first, plan is called again.
+// reshard executes the steps that plan derives from the stream's lineage. After a concurrent
+// reshard, plan is called again.
 func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 	for {
 		if r.stream.notes.OnDemand {
@@ -54,8 +54,8 @@ func (r *request) openShard(id aws.Text) (*topic.KinesisShard, error) {
 	}
 }
 
-// mayRest refuses to merge shards that other protocols write to: Kafka's producers would
-// fail at the partition that is left resting.
+// mayRest refuses to merge shards that other protocols write to: Kafka producers would fail on
+// the partition that is left without an open shard.
 func (r *request) mayRest(shards ...*topic.KinesisShard) error {
 	for _, s := range shards {
 		if err := r.fresh(s); err != nil {

@@ -89,13 +89,13 @@ func parseShardID(id string) (number int32, ok bool) {
 	return int32(n), err == nil
 }
 
-// sequence is what a sequence number means. It has the layout of Amazon's, 56 decimal
-// digits, so that it also sorts as a string (docs/format/kinesis.md).
+// sequence is a decoded sequence number. The encoding has Amazon's layout, 56 decimal digits,
+// so that it also sorts as a string (docs/format/kinesis.md).
 type sequence struct {
-	opened int64 // topic.Stretch.Second
+	opened int64 // topic.KinesisShard.Second
 	// index is the offset of the record plus 1; 0 begins a shard, endIndex ends it.
 	index record.Offset
-	// behind says that it is not the number of that record, but of the gap behind it.
+	// behind marks the position just after that record, rather than the record itself.
 	behind bool
 	second int64 // when the record arrived
 	shard  int32

@@ -11,11 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Options says what the service stands on.
+// Options configures the service.
 type Options struct {
 	Broker *broker.Broker
 	Access aws.Authorizer
-	// Clock ends iterators and subscriptions; default the machine's.
+	// Clock expires iterators and subscriptions; default: the system clock.
 	Clock clock.Clock
 }
 
@@ -23,7 +23,7 @@ type Options struct {
 type service struct {
 	Options
 	subscriptions subscriptions
-	// puts and reads keep the memory of a *put and a *broker.Result.
+	// puts and reads are pools of *put and *shard.Result.
 	puts, reads sync.Pool
 }
 
@@ -69,8 +69,8 @@ func (r *request) allowed(t access.Type, name string) error {
 	return nil
 }
 
-// retry waits a moment for a change of the stream that is under way, and takes the latest
-// view of it. It returns cause if the request has waited long enough.
+// retry waits briefly for a stream change in progress, and refreshes the request's view of the
+// stream. It returns cause once the request has waited too long.
 func (r *request) retry(cause error) error {
 	now := r.Clock.Mono()
 	if r.giveUp == 0 {

@@ -30,7 +30,8 @@ func (s *stream) retention() (ms int64, ok bool) {
 	return s.Settings.RetentionMs, s.Settings.Delete && s.Settings.RetentionMs >= 0
 }
 
-// retentionHours returns the retention as closely as Kinesis can say it.
+// retentionHours returns the retention in whole hours, clamped to the range that Kinesis can
+// report.
 func (s *stream) retentionHours() int64 {
 	ms, ok := s.retention()
 	if !ok {
@@ -71,7 +72,7 @@ func (r *request) setRetention(hours int64, increase bool) error {
 		return errArgument.Say(wrongWay, hours, r.stream.Name, "shorter", was, "Decrease")
 	case !increase && hours > was:
 		return errArgument.Say(wrongWay, hours, r.stream.Name, "longer", was, "Increase")
-	case increase && hours == was: // the topic may keep more than Kinesis can say
+	case increase && hours == was: // the topic's retention may exceed the reported hours
 		return nil
 	}
 	change := metadata.ConfigChange{Op: metadata.ConfigSet, Name: "retention.ms", Value: millis(time.Duration(hours) * time.Hour)}
@@ -199,7 +200,8 @@ func (in *encryptionInput) check(v *violations) {
 	in.streamRef.check(v)
 }
 
-// startEncryption only notes the key, so that tools which set one work. Nothing is encrypted.
+// startEncryption only stores the key id, so that tools which set one work. Nothing is
+// encrypted.
 func (r *request) startEncryption(in *encryptionInput) (*nothing, error) {
 	if string(in.Type) != kms {
 		return nil, errArgument.Say("The EncryptionType must be KMS.")

@@ -78,7 +78,7 @@ const (
 	atTrimHorizon   = "AT_TRIM_HORIZON"
 	fromTrimHorizon = "FROM_TRIM_HORIZON"
 	atLatest        = "AT_LATEST"
-	atTimestamp     = "AT_TIMESTAMP" // also of an iterator
+	atTimestamp     = "AT_TIMESTAMP" // also an iterator type
 	fromTimestamp   = "FROM_TIMESTAMP"
 )
 
@@ -93,8 +93,8 @@ func passes(l *topic.Lineage, s *topic.KinesisShard, filter string, at record.Lo
 	return true
 }
 
-// shardPage describes up to limit shards from where a token says, by its filter. next is
-// the first one that is left out, nil if there is none.
+// shardPage describes up to limit shards, from the token's position and with its filter. next
+// is the first shard left out, or nil.
 func (r *request) shardPage(from token, limit int) (page []shardDescription, next *topic.KinesisShard) {
 	at := max(record.LogTime(from.at), r.horizon())
 	l := r.stream.Lineage()

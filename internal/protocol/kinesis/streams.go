@@ -41,7 +41,7 @@ func (in *createStreamInput) locate(r *request) error {
 	return r.allowed(access.Topic, string(in.StreamName))
 }
 
-// plan returns the notes and the number of shards of the stream.
+// plan returns the stream's attributes and shard count.
 func (in *createStreamInput) plan() (n notes, shards int64, err error) {
 	n = notes{OnDemand: in.ShardCount == nil, Auto: string(in.Distribution) == autoDistribution, WarmMiBps: in.WarmMiBps}
 	if in.Mode != nil {
@@ -167,7 +167,7 @@ func (r *request) summaryOf(s *stream) streamSummary {
 	return streamSummary{r.namesOf(s), active, modeDetails{aws.Text(mode)}, aws.Timestamp(s.Created / 1000 * 1000)}
 }
 
-// streamFacts is what both descriptions of a stream have.
+// streamFacts holds the members common to DescribeStream and DescribeStreamSummary.
 type streamFacts struct {
 	streamSummary
 	Retention  int64             `aws:"RetentionPeriodHours"`

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// subscriptions knows who subscribed last to each shard as each consumer, at this node.
+// subscriptions holds this node's latest subscription for each shard and consumer.
 type subscriptions struct {
 	mu      sync.Mutex
 	current map[subscriptionKey]*subscription
@@ -32,8 +32,8 @@ type subscription struct {
 	replaced   chan struct{} // closed when another one takes over
 }
 
-// add makes a subscription the current one, and reports false if that is too young to be
-// replaced.
+// add makes s the current subscription. It returns false if the previous one is too recent to
+// be replaced.
 func (all *subscriptions) add(k subscriptionKey, s *subscription) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -113,8 +113,8 @@ func (r *request) subscribedTwice(s *subscription) error {
 	return errInUse.Say("Another active subscription exists for consumer %s and shard %s.", r.consumer.name, shardID(s.shard.Number))
 }
 
-// serve sends an event if one is due, or else waits for a reason to. It reports whether the
-// subscription goes on.
+// serve sends an event if one is due, and otherwise waits. It reports whether the subscription
+// continues.
 func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 	select {
 	case <-s.replaced:
@@ -138,7 +138,7 @@ func (r *request) serve(s *subscription, w *aws.Writer) (more bool, err error) {
 			return false, err
 		}
 		return r.sendEvent(s, w)
-	case s.shard.Closed != 0: // this node's replica is about to hear of it, which wakes nobody
+	case s.shard.Closed != 0: // the local replica will apply the close without a wake-up
 		timeout = retryPause
 	}
 	s.waiter.Wait([]shard.Interest{{Partition: r.stream.Partitions[s.shard.Partition], Seen: x.Stable, Stable: true}}, 1, timeout)
@@ -159,7 +159,7 @@ func (r *request) sendEvent(s *subscription, w *aws.Writer) (more bool, err erro
 		return false, err
 	}
 	if end.Children == nil {
-		// Clients go on both AT and AFTER this number, so it lies between two records.
+		// Clients resume both AT and AFTER this number, so it lies between two records.
 		q := sequenceAt(s.shard, s.next, record.LogTime(r.now()))
 		q.behind = true
 		end.Continuation = q.String()

@@ -9,18 +9,17 @@ import (
 // test how they deal with them. It is a tag because every client can set one.
 const throttleTag = "polylog.limits"
 
-// throttle counts what the shards of a stream are asked at this node. Its methods may be
-// called from any goroutine.
+// throttle tracks the usage of a stream's shards at this node. It is safe for concurrent use.
 type throttle struct {
 	mu     sync.Mutex
 	shards map[int32]*allowance
 }
 
-// allowance is that of one shard.
+// allowance holds one shard's token buckets.
 type allowance struct{ putBytes, putRecords, getBytes, getCalls bucket }
 
-// bucket is a token bucket that holds one second, kept as the time at which it is full
-// again. It may be overdrawn once, so that anything of a permitted size passes some time.
+// bucket is a token bucket with one second of capacity, stored as the time at which it is full
+// again. It may be overdrawn once, so that a request of any permitted size eventually passes.
 type bucket time.Duration
 
 func (b *bucket) empty(now time.Duration) bool { return time.Duration(*b)-now >= time.Second }
@@ -50,7 +49,7 @@ func (t *throttle) put(now time.Duration, shard int32, size int) bool {
 	return true
 }
 
-// get reports whether a shard gives an answer with records of a size, and counts it if so.
+// get reports whether a shard may return size bytes of records, and counts them if so.
 func (t *throttle) get(now time.Duration, shard int32, size int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// token is a shard iterator, or where a list goes on. The client holds all of it, so it is
-// good at any node and after a restart. It grants nothing: every request is authorized.
-// Its checksum keeps one from before the data folder was emptied from being taken for new.
+// token is a shard iterator or a pagination token. It holds all its state, so it is valid at
+// any node and after a restart. It grants nothing: every request is authorized. Its checksum
+// invalidates tokens issued before the data folder was emptied.
 type token struct {
 	issued int64 // ms since the Unix epoch
 	topic  record.TopicID
@@ -78,7 +78,7 @@ func (s *service) parseToken(kind tokenKind, text aws.Text) (t token, ok bool) {
 	return t, in.Err() == nil
 }
 
-// redeem makes a token that of the request.
+// redeem validates a token and stores it in the request.
 func (r *request) redeem(kind tokenKind, text aws.Text) error {
 	t, ok := r.parseToken(kind, text)
 	expired := r.now()-t.issued > tokenLife.Milliseconds()
@@ -98,7 +98,7 @@ func (r *request) redeem(kind tokenKind, text aws.Text) error {
 	return nil
 }
 
-// resume locates the stream of a token. streamARN is needed for one of another account.
+// resume locates a token's stream. streamARN is needed for a stream of another account.
 func (r *request) resume(kind tokenKind, text aws.Text, streamARN string) error {
 	if err := r.redeem(kind, text); err != nil {
 		return err
