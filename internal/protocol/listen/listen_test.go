@@ -118,7 +118,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	}
 }
 
-// scarce is a listener that runs out of sockets before it gives one.
+// scarce is a listener whose first accepts fail for lack of sockets.
 type scarce struct {
 	net.Listener
 	failures int
@@ -169,8 +169,8 @@ func TestShutdownDrainsAndThenAborts(t *testing.T) {
 	}
 }
 
-// TestShutdownWhileHandshaking has a client that says nothing keep neither a
-// place nor the server.
+// A client that stalls in the TLS handshake neither keeps a connection slot nor delays
+// shutdown.
 func TestShutdownWhileHandshaking(t *testing.T) {
 	files := certificates(t, vfs.NewMem())
 	g, address := gate(t, 10, false, files.config(t, false))

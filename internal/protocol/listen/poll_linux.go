@@ -69,7 +69,7 @@ func (p *poll) run(tell func(id uint64, ended bool), read func()) {
 			}
 			read()
 			if n < len(events) {
-				return false // what comes from now on wakes the runtime's poller
+				return false // later events wake the runtime's poller
 			}
 		}
 	})

@@ -126,7 +126,7 @@ type pollLoop struct {
 	last    uint64 // the last id assigned
 	closed  bool
 
-	ready   []readable // the goroutine's
+	ready   []readable // owned by the loop's goroutine
 	buf     []byte
 	singles int // consecutive polls with one ready socket
 }
@@ -142,7 +142,7 @@ func (r *pollLoop) register(w *Watch) bool {
 	r.start.Do(func() {
 		p, err := newPoll()
 		if err != nil {
-			return // connections are read in another way
+			return // connections use their own goroutines
 		}
 		r.poll, r.buf = p, make([]byte, pollBuffer)
 		go p.run(r.markReady, r.read)

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// watched is one end of a connection that a poller reads, with what take was
-// given.
+// watched is one end of a connection that a poller reads, with the bytes that take received.
 type watched struct {
 	*Watch
 	peer *net.TCPConn
@@ -17,7 +16,7 @@ type watched struct {
 
 	mu     sync.Mutex
 	got    []byte
-	alone  bool // take was told so, the last time
+	alone  bool // as passed to the last call of take
 	deny   bool // take wants the socket given back
 	behind chan struct{}
 }
@@ -62,7 +61,7 @@ func (w *watched) send(t *testing.T, b []byte) {
 	}
 }
 
-// wants waits until take was given exactly b since the last time.
+// wants waits until take has received exactly b since the last call.
 func (w *watched) wants(t *testing.T, b []byte) {
 	t.Helper()
 	late := time.After(20 * time.Second)
@@ -159,11 +158,11 @@ func TestPollerGivesBack(t *testing.T) {
 	w.wants(t, []byte("a"))
 	w.send(t, []byte("b"))
 	w.deny = false
-	w.lend(t) // what came meanwhile is told of
+	w.lend(t) // pending data triggers an event
 	w.wants(t, []byte("b"))
 	w.Reclaim()
 	w.send(t, []byte("c"))
-	other := watch(t, p) // of the same goroutine: it has seen c's coming
+	other := watch(t, p) // same goroutine, so it has seen c's event first
 	other.lend(t)
 	other.send(t, []byte("x"))
 	other.wants(t, []byte("x"))
@@ -176,8 +175,8 @@ func TestPollerGivesBack(t *testing.T) {
 	w.wants(t, []byte("c"))
 }
 
-// TestPollerSeesTheEnd: also when it came together with the last bytes, so that
-// nothing more will ever wake anybody.
+// The poller detects EOF even if it arrives with the last bytes, so that no further event
+// follows.
 func TestPollerSeesTheEnd(t *testing.T) {
 	p := NewPoller(1)
 	defer p.Close()

@@ -10,7 +10,7 @@ import (
 
 func TestShareOfOpenFiles(t *testing.T) {
 	for _, c := range []struct{ files, memory, clients, web int64 }{
-		{0, math.MaxInt64, 10_000, 10_000}, // nobody knows
+		{0, math.MaxInt64, 10_000, 10_000}, // open-file limit unknown
 		{256, math.MaxInt64, 56, 8},
 		{1024, math.MaxInt64, 546, 78},
 		{20_000, math.MaxInt64, 17_150, 2450},
@@ -27,7 +27,7 @@ func TestShareOfOpenFiles(t *testing.T) {
 	}
 }
 
-// A full room says so once, and again when there was room in between.
+// Reaching the connection limit is logged once, and again only after usage has dropped.
 func TestRoomTellsOnceThatItIsFull(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// stepper is a broker that can be helped, or not at the moment.
+// stepper is a Helper that cannot be helped while busy is set.
 type stepper struct{ busy bool }
 
 func (s *stepper) Help() bool { return !s.busy }
@@ -36,7 +36,7 @@ func staysFor(r *Runner) (reads int) {
 	return reads
 }
 
-// TestRunner: the poller runs what begins with a point, of requests of one byte.
+// Requests are one byte long, and the poller runs only the leading dots.
 func TestRunner(t *testing.T) {
 	p := NewPoller(1)
 	defer p.Close()

@@ -41,8 +41,8 @@ func NewSocket(nc net.Conn) *Socket {
 	return s
 }
 
-// Read reads as much as there is, up to len(b) bytes, perhaps nothing. The error
-// is io.EOF when the peer has ended its direction. b must not be empty.
+// Read reads up to len(b) available bytes without blocking, possibly none. It returns io.EOF
+// once the peer has closed its side. b must not be empty.
 func (s *Socket) Read(b []byte) (int, error) {
 	n, waits, err := s.in.run(s.raw, b)
 	if n == 0 && err == nil && !waits {

@@ -4,7 +4,7 @@ package listen
 
 import "net"
 
-// Socket would read and write without waiting; here no connection has one.
+// Socket is not supported on this platform.
 type Socket struct{}
 
 // NewSocket returns nil.

@@ -29,9 +29,9 @@ type subjectRule struct {
 	changeCase func(string) string
 }
 
-// ParseMapping reads rules separated by commas: DEFAULT, or
-// RULE:pattern/replacement/ with L or U behind it for lower or upper case. Within a rule
-// \/ is a slash. The first that matches counts.
+// ParseMapping reads rules separated by commas: DEFAULT, or RULE:pattern/replacement/ followed
+// by an optional L or U for lower or upper case. Within a rule \/ is a slash. The first
+// matching rule wins.
 func ParseMapping(text string) (Mapping, error) {
 	var m Mapping
 	for rest := strings.TrimSpace(text); rest != ""; {
@@ -77,7 +77,7 @@ func parseRule(text string) (r subjectRule, rest string, err error) {
 	return r, body, nil
 }
 
-// reference is $1 as Java has it: a digit, whatever follows.
+// reference matches a Java group reference such as $1: one digit, whatever follows.
 var reference = regexp.MustCompile(`\$([0-9])`)
 
 // cutSlash splits text at the first unescaped slash.

@@ -106,7 +106,7 @@ func (a *authority) config(t *testing.T, require bool) *tls.Config {
 	return config
 }
 
-// client is how a client connects that trusts the authority.
+// client returns a client configuration that trusts the authority.
 func (a *authority) client(own ...tls.Certificate) *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AddCert(a.cert)
@@ -212,8 +212,7 @@ func TestFilesAreReadAgain(t *testing.T) {
 	holds("after it was set right", "again")
 }
 
-// TestFilesSavedOnWindows: with a byte-order mark the first certificate of a file would
-// be missed, in UTF-16 each.
+// Files saved on Windows load in full, despite a byte-order mark or UTF-16.
 func TestFilesSavedOnWindows(t *testing.T) {
 	fs := vfs.NewMem()
 	a := certificates(t, fs)
