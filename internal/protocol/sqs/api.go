@@ -8,8 +8,8 @@ import (
 // action is a row of the table of operations.
 type action struct {
 	aws.Operation
-	// needs is what the caller must be allowed to do to the queue; 0: the operation asks
-	// itself, for each queue.
+	// needs is the required permission on the queue; 0 if the handler checks permissions
+	// itself.
 	needs access.Action
 }
 
@@ -58,8 +58,7 @@ func at[In, Out any, P interface {
 	})}
 }
 
-// free returns an operation that finds by itself what it is about, and asks whether the
-// caller may.
+// free returns an operation whose handler looks up its queues and checks permissions itself.
 func free[In, Out any](s *service, name string, do func(*request, *In) (*Out, error)) action {
 	return action{Operation: aws.On(name, func(c *aws.Call, in *In) (*Out, error) {
 		out, err := do(&request{Call: c, service: s, tenant: c.Caller.Tenant}, in)

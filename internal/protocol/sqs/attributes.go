@@ -18,7 +18,7 @@ import (
 
 // The attributes of a message.
 
-// traceHeader is the only attribute of the service's own that a sender can set.
+// traceHeader is the only system attribute that a sender can set.
 const traceHeader = "AWSTraceHeader"
 
 func (v *attributeValue) isBinary() bool { return isBinary(v.DataType) }
@@ -93,7 +93,8 @@ func checkNumber(name string, text []byte) error {
 	return nil
 }
 
-// nameCharacters are those of the names of queues, of attributes and of entries.
+// nameCharacters are the characters allowed in the names of queues, attributes and batch
+// entries.
 const nameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 
 // consistsOf reports whether s has no other characters than set.
@@ -108,7 +109,7 @@ func attributeNamed(name string) bool {
 		!strings.HasPrefix(low, ".") && !strings.HasSuffix(low, ".") && !strings.Contains(low, "..")
 }
 
-// isText reports whether a text has only characters that XML knows.
+// isText reports whether b has only characters that are valid in XML.
 func isText(b []byte) bool {
 	for i := 0; i < len(b); {
 		if c := b[i]; c < utf8.RuneSelf {

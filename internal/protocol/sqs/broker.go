@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Over returns the Engine that a broker is.
+// Over returns an Engine backed by b.
 func Over(b *broker.Broker) Engine { return &overBroker{b} }
 
 type overBroker struct{ b *broker.Broker }
@@ -36,8 +36,7 @@ func (e *overBroker) Queue(tenant, name string) Queue {
 	return nil
 }
 
-// usable reports whether SQS can use a queue: it outlives whoever declared it, and
-// records leave it when they are deleted.
+// usable reports whether SQS can use a queue: it must be durable, and not a stream.
 func usable(q *queues.Queue) bool {
 	if q == nil || q.IsStream() {
 		return false
@@ -88,8 +87,8 @@ func (e *overBroker) Create(tenant, name string, c *Config) (Queue, bool, error)
 	return &queue{e, a.q}, a.created, nil
 }
 
-// ask sets what the attributes of a queue ask of the engine, as far as they differ from
-// what they were: what another protocol has asked for stays.
+// ask applies to the queue settings s the attributes that differ from was. Settings that
+// another protocol has set are preserved.
 func (c *Config) ask(s *queues.QueueSettings, was *Config) {
 	if c.Created != was.Created { // it is being created
 		s.Grouped, s.Fair, s.InFlightLimit = c.FIFO(), !c.FIFO(), maxInFlight
@@ -105,7 +104,7 @@ func (c *Config) ask(s *queues.QueueSettings, was *Config) {
 	switch m := c.moving(); {
 	case m != nil:
 		s.Drain = queues.Drain{Below: m.Below, To: m.To, Rate: int32(m.Rate)}
-	case was.moving() != nil: // what is on its way still goes there
+	case was.moving() != nil: // messages in transit keep their target
 		s.Drain.Below = 0
 	}
 	if c.Attributes[redrivePolicy] == was.Attributes[redrivePolicy] {
@@ -131,8 +130,8 @@ func (q *queue) Config() *Config {
 	return c
 }
 
-// readConfig returns the *Config in the notes of a topic. Those that cannot be read are of
-// a newer version: it is as if another protocol had made the queue.
+// readConfig returns the *Config in a topic's protocol attributes. Unreadable attributes are
+// from a newer version, and are treated as if another protocol had created the queue.
 func readConfig(t *shard.Topic) any {
 	c, err := DecodeConfig(t.ProtocolAttributes)
 	if err != nil {
@@ -226,8 +225,8 @@ func (q *queue) Send(all []Outgoing) []Sent {
 	return sent
 }
 
-// delay returns for how many ms a message is held back, as broker.BatchInfo has it. Of a topic
-// that is used as a queue the broker does not know the delay.
+// delay returns a message's delay in ms, in the form of queues.BatchInfo. For a topic used as a
+// queue, the broker does not know the default delay.
 func (q *queue) delay(m *Outgoing) int64 {
 	switch {
 	case m.Delay == 0:
@@ -292,7 +291,7 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, 
 		cancel()
 		a = <-done
 	}
-	if len(a.got) > 0 { // they came when nobody waited any more
+	if len(a.got) > 0 { // they arrived after the receive had ended
 		leases := make([]queues.LeaseID, len(a.got))
 		for i := range a.got {
 			leases[i] = a.got[i].Lease
@@ -310,7 +309,7 @@ func (q *queue) Accept(leases []queues.LeaseID, strict bool) []error {
 	return errs
 }
 
-// Extend asks for all before it waits for one, so that they can share a commit.
+// Extend submits all extensions before it waits, so that they can share a commit.
 func (q *queue) Extend(all []Extension) []error {
 	errs := make([]error, len(all))
 	var left sync.WaitGroup

@@ -10,50 +10,49 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// configVersion is that of the encoding of Config.
+// configVersion is the version of Config's encoding.
 const configVersion = 1
 
-// Config is what SQS alone must know of a queue. The engine keeps it as the notes of the
-// queue (docs/format/sqs.md). The zero value is that of a queue that another protocol
-// has made.
+// Config holds a queue's SQS-specific settings, stored in its protocol attributes
+// (docs/format/sqs.md). A queue created by another protocol has the zero value.
 type Config struct {
 	Version int `json:"version"`
 	// Created and Modified are in s since the Unix epoch.
 	Created  int64 `json:"created,omitempty"`
 	Modified int64 `json:"modified,omitempty"`
-	// Attributes are those that were set, as they were set, by Amazon's names.
+	// Attributes holds the explicitly set attributes, by Amazon's names.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty"`
-	// Moves are the last moves out of the queue, the latest first.
+	// Moves are the queue's recent message move tasks, latest first.
 	Moves []Move `json:"moves,omitempty"`
-	// Kinesis is what that protocol notes of the same topic. It is kept as it is.
+	// Kinesis holds the same topic's Kinesis attributes, which are preserved unchanged.
 	Kinesis json.RawMessage `json:"kinesis,omitempty"`
 }
 
 // Move is a task that moves dead letters out of a queue.
 type Move struct {
 	ID int64 `json:"id"`
-	// Destination is the ARN of the queue they go to, "" if each goes back to where it
-	// died.
+	// Destination is the ARN of the target queue; "" redrives each message to its source queue.
 	Destination string `json:"destination,omitempty"`
-	// To is the name of the queue that they go to, as the engine needs it, Below the
-	// offset below which they go, and Before how many had left the queue before.
+	// To is the target queue's name for the engine. Only offsets less than Below are moved.
+	// Before is Progress.Left when the task started.
 	To     string        `json:"to,omitempty"`
 	Below  record.Offset `json:"below,omitempty"`
 	Before int64         `json:"before,omitempty"`
-	// Rate is how many go in a second, 0 for as many as can.
+	// Rate is in messages per second; 0 is unlimited.
 	Rate int64 `json:"rate,omitempty"`
 	// Started is in ms since the Unix epoch.
 	Started int64 `json:"started"`
 	ToMove  int64 `json:"to-move"`
-	// Ended says how it has ended, "" if it has not, and Moved how many messages went.
+	// Ended is the task's final status, "" while it runs. Moved is the number of messages
+	// moved.
 	Ended string `json:"ended,omitempty"`
 	Moved int64  `json:"moved,omitempty"`
-	// Failed is why it has failed.
+	// Failed is the failure reason.
 	Failed string `json:"failed,omitempty"`
 }
 
-// Encode returns the notes of a queue.
+// Encode returns c as a queue's protocol attributes.
 func (c *Config) Encode() ([]byte, error) {
 	c.Version = configVersion
 	b, err := json.Marshal(c)
@@ -63,7 +62,7 @@ func (c *Config) Encode() ([]byte, error) {
 	return b, nil
 }
 
-// DecodeConfig reads what Encode wrote. Nothing is the zero Config.
+// DecodeConfig reads the output of Encode. Empty input gives the zero Config.
 func DecodeConfig(b []byte) (*Config, error) {
 	c := new(Config)
 	if len(b) == 0 {
@@ -102,17 +101,16 @@ func (c *Config) Number(name string) int64 {
 	return n
 }
 
-// FIFO reports whether the queue keeps the order of each group and knows duplicates.
+// FIFO reports whether the queue orders messages by group and deduplicates them.
 func (c *Config) FIFO() bool { return c.Attributes[fifoQueue] == "true" }
 
-// Redrive returns what becomes of messages that are received too often, nil if nothing
-// does.
+// Redrive returns the queue's redrive policy, or nil.
 func (c *Config) Redrive() *RedrivePolicy {
 	p, _ := parseRedrive(c.Attributes[redrivePolicy]) // it was checked when it was set
 	return p
 }
 
-// moving returns the move under way, nil if there is none.
+// moving returns the running move task, or nil.
 func (c *Config) moving() *Move {
 	if len(c.Moves) > 0 && c.Moves[0].Ended == "" {
 		return &c.Moves[0]

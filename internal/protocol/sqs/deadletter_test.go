@@ -30,6 +30,6 @@ func TestDeadLetterKeepsItsFirstReceive(t *testing.T) {
 			t.Errorf("first received at %v, and according to %s at %v", first, queue, got)
 		}
 		c.must("ChangeMessageVisibility", url+`,"VisibilityTimeout":0,"ReceiptHandle":"`+m["ReceiptHandle"].(string)+`"}`)
-		c.must("ReceiveMessage", url+"}") // moves it on
+		c.must("ReceiveMessage", url+"}") // dead-letters the message
 	}
 }

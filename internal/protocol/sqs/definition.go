@@ -19,7 +19,7 @@ import (
 // no authorization: the caller must be allowed to import definitions.
 type Definition struct {
 	Tenant, Name string
-	// Attributes are those that were set, by Amazon's names.
+	// Attributes holds the explicitly set attributes, by Amazon's names.
 	Attributes, Tags map[string]string
 }
 

@@ -10,16 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Engine keeps the queues. The methods of an Engine and a Queue may be called from any
-// goroutine. Those that return an error block until what they do is durable; their
-// errors are the broker's, or an *aws.Error.
+// Engine stores the queues. Engine and Queue are safe for concurrent use. Methods that return
+// an error block until their effect is durable; the error is the broker's, or an *aws.Error.
 type Engine interface {
-	// Cluster returns the id of the cluster, by which receipt handles and message ids
-	// are its own.
+	// Cluster returns the cluster id, which makes receipt handles and message ids unique to the
+	// cluster.
 	Cluster() [16]byte
 	// Queue returns a queue that SQS can use, nil if there is none of this name.
 	Queue(tenant, name string) Queue
-	// Queues iterates over them, sorted by name.
+	// Queues iterates over a tenant's queues, sorted by name.
 	Queues(tenant string) iter.Seq[Queue]
 	// Create creates a queue, and the tenant if need be, unless there is one of this
 	// name already, which is returned. It refuses the name of a topic or a stream.
@@ -34,14 +33,14 @@ type Queue interface {
 	ID() record.PartitionID
 	// IsTopic reports whether it is a topic or a Kinesis stream that is consumed as a queue.
 	IsTopic() bool
-	// Config returns what SQS alone must know. It is shared: read only.
+	// Config returns the queue's SQS settings. They are shared and read-only.
 	Config() *Config
-	// Change changes it. fn gets a copy that it may change; it is called again if
-	// somebody else was faster. An error of fn is returned, and nothing happens.
+	// Change applies fn to a copy of the Config and stores it. After a concurrent change, fn is
+	// called again. If fn fails, nothing changes and its error is returned.
 	Change(fn func(*Config) error) error
 	Delete() error
-	// Purge deletes every message that was sent before, also those in flight. Of a topic it
-	// only skips those that are visible, and removes no record.
+	// Purge deletes every message sent earlier, including those in flight. For a topic it only
+	// skips the visible messages, and removes no record.
 	Purge(by *aws.Call) error
 	Counts() Counts
 	// MessageSize returns the mean bytes of the queue's messages, 0 if none is visible. It does
@@ -56,26 +55,26 @@ type Queue interface {
 	// Accept deletes messages that were received; strict refuses leases whose time has
 	// passed. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
 	Accept(leases []queues.LeaseID, strict bool) []error
-	// Extend sets new ends for leases, in order, and returns the outcome of each when all
-	// are durable: broker.ErrTooLong if a message would be invisible for longer than
-	// Amazon allows.
+	// Extend sets new deadlines for leases, in order, and returns the outcome of each when all
+	// are durable: broker.ErrTooLong if a message would be invisible for longer than Amazon
+	// allows.
 	Extend(all []Extension) []error
-	// Progress tells how the move is that the queue's Config names.
+	// Progress returns the progress of the move task in the queue's Config.
 	Progress() Progress
 }
 
-// Progress is how a queue is emptied.
+// Progress is the state of a message move task.
 type Progress struct {
 	// Next is the offset after the last message.
 	Next record.Offset
-	// Left is how many messages have gone on to other queues, ever.
+	// Left is the total number of messages that have ever moved to other queues.
 	Left int64
-	// Running says that messages are yet to be moved. Lost says that they cannot be,
-	// since there is no queue that they could go to.
+	// Running is set while messages remain to be moved. Lost is set if they cannot be, because
+	// their target queue does not exist.
 	Running, Lost bool
 }
 
-// Counts are how many messages a queue has, by what they wait for.
+// Counts are a queue's message counts by state.
 type Counts struct{ Visible, InFlight, Delayed int64 }
 
 // Outgoing is a message on its way into a queue.
@@ -83,24 +82,23 @@ type Outgoing struct {
 	Record record.Record
 	// Delay is for how many ms it is held back, negative if the queue decides.
 	Delay int64
-	// DedupKey, if it is not zero, keeps out another message with the same key for five
-	// minutes.
+	// DedupKey, if not zero, deduplicates messages with the same key for five minutes.
 	DedupKey [16]byte
 	// Client is the request that sends it, nil for the server's own messages.
 	Client shard.Client
 }
 
-// Sent is what became of it.
+// Sent is the result of sending a message.
 type Sent struct {
-	// Offset is that of the first message with its key.
+	// Offset is the message's offset; for a duplicate, the original's.
 	Offset record.Offset
 	Err    error
 }
 
-// Receive says what a receive wants.
+// Receive holds the parameters of a receive.
 type Receive struct {
 	Max int
-	// For and Wait are in ms.
+	// For is the visibility timeout and Wait the long-poll time, in ms.
 	For, Wait int64
 	// Attempt, if it is not "", names the receive: within five minutes the same one gets
 	// the same messages.
@@ -113,7 +111,7 @@ type Receive struct {
 	Arrived func(bytes int)
 }
 
-// Extension is a new end for a lease.
+// Extension is a new deadline for a lease.
 type Extension struct {
 	Lease queues.LeaseID
 	For   int64 // ms from now on; 0 ends it

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// legacy begins the codes that the older Query encoding has for most errors.
+// legacy is the prefix of most error codes in the Query protocol.
 const legacy = "AWS.SimpleQueueService."
 
 // The errors of the service. Words are Amazon's where clients are known to look at
@@ -49,8 +49,8 @@ func invalid(parameter string, value any, reason string) *aws.Error {
 	return errValue.Say("Value %v for parameter %s is invalid. Reason: %s", value, parameter, reason)
 }
 
-// ofBroker maps the errors of the broker. Others are left as they are: they are the
-// server's own trouble.
+// ofBroker maps broker errors to SQS errors. Others are returned unchanged, and reported as
+// internal failures.
 func ofBroker(err error) error {
 	for _, x := range [...]struct {
 		is  error

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// memoryEngine is an Engine without an engine: enough to test what stands above it.
+// memoryEngine is an in-memory Engine, sufficient for testing the handlers.
 type memoryEngine struct {
 	mu     sync.Mutex
 	queues map[string]*memoryQueue // by tenant and name
@@ -79,7 +79,7 @@ type memoryQueue struct {
 
 type memoryMessage struct {
 	record   record.Record
-	visible  time.Time // from when on
+	visible  time.Time // when it becomes visible
 	lease    uint64
 	attempts int32
 	deleted  bool
@@ -203,7 +203,7 @@ func (q *memoryQueue) take(spec *Receive) (got []queues.Delivery, arrived <-chan
 	return got, q.arrived
 }
 
-// of judges a lease.
+// of validates a lease and returns its message.
 func (q *memoryQueue) of(id queues.LeaseID) (*memoryMessage, error) {
 	m := q.messages[id.Offset]
 	switch {

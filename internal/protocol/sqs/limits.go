@@ -34,9 +34,9 @@ const (
 	maxMoves    = 10
 	maxMoveRate = 500 // messages per second
 
-	// pause is how long a queue rests after a purge, and a name after its queue was
-	// deleted, in s.
+	// pause is the cooldown, in s, after purging a queue or before reusing a deleted queue's
+	// name.
 	pause = 60
-	// maxPaused is of how many queues and names that is remembered.
+	// maxPaused bounds the cooldowns that are remembered.
 	maxPaused = 10_000
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Moves of dead letters back to where they came from. A move stands in the Config of the
-// queue that it empties, and in its settings, by which the engine carries it out.
+// Message move tasks redrive dead letters. A task is stored in the Config of the queue that it
+// empties, and in that queue's settings, from which the engine executes it.
 
-// How a move is, in Amazon's words.
+// The statuses of a move task, as Amazon names them.
 const (
 	moveRunning   = "RUNNING"
 	moveCompleted = "COMPLETED"
@@ -31,8 +31,7 @@ func handleOf(m *Move, source string) string {
 	return base64.StdEncoding.EncodeToString(b)
 }
 
-// source finds the queue whose messages are moved, and whether the caller may take
-// them.
+// source finds the queue whose messages are moved, and checks that the caller may consume it.
 func (r *request) source(text string) error {
 	if text == "" {
 		return missing("SourceArn")
@@ -88,8 +87,8 @@ func (r *request) startMove(in *startMoveInput) (*startMoveOutput, error) {
 	return &startMoveOutput{handleOf(&m, in.SourceArn)}, nil
 }
 
-// destination says in a move where dead letters go: without a name to where they came
-// from, which each of them knows if that was not always the same queue.
+// destination resolves a move's target. Without one, messages return to their source queue; if
+// there are several sources, each message records its own.
 func (r *request) destination(m *Move, sources []Queue) error {
 	if m.Destination == "" {
 		if len(sources) == 1 {
@@ -132,7 +131,8 @@ func (r *request) hasSource(q Queue) bool {
 	return ok && tenant == r.tenant && name == r.queue.Name()
 }
 
-// settleMove notes that the last move has ended, if it has. Nobody needs it earlier.
+// settleMove stores the final status of the last move, if it has ended. This happens lazily,
+// when a request needs it.
 func (r *request) settleMove() {
 	m := r.queue.Config().moving()
 	if m == nil {
@@ -143,7 +143,7 @@ func (r *request) settleMove() {
 		return
 	}
 	id, moved := m.ID, p.Left-m.Before
-	_ = r.queue.Change(func(c *Config) error { // if it fails the next one who asks tries again
+	_ = r.queue.Change(func(c *Config) error { // on failure the next request retries
 		if m := c.moving(); m != nil && m.ID == id {
 			if m.Ended, m.Moved = moveCompleted, moved; p.Lost {
 				m.Ended, m.Failed = moveFailed, errNoQueue.Code

@@ -7,8 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
-// pauses remembers on this node for a minute what was done. All methods may be called
-// from any goroutine.
+// pauses tracks one-minute cooldowns by key, on this node only. It is safe for concurrent use.
 type pauses struct {
 	clock clock.Clock
 	mu    sync.Mutex
@@ -17,8 +16,7 @@ type pauses struct {
 
 func newPauses(c clock.Clock) *pauses { return &pauses{clock: c, until: map[string]time.Duration{}} }
 
-// begin reports whether a minute has passed since what has this key was done, which is
-// done now.
+// begin starts a key's cooldown. It returns false if one is still running.
 func (p *pauses) begin(key string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -29,14 +27,14 @@ func (p *pauses) begin(key string) bool {
 	return true
 }
 
-// lasts reports whether the minute has not passed.
+// lasts reports whether a key's cooldown is running.
 func (p *pauses) lasts(key string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.clock.Mono() < p.until[key]
 }
 
-// add has the minute begin.
+// add starts a key's cooldown unconditionally.
 func (p *pauses) add(key string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,7 +50,7 @@ func (p *pauses) note(key string) {
 			}
 		}
 	}
-	if len(p.until) < maxPaused { // else the pause is left out
+	if len(p.until) < maxPaused { // otherwise the cooldown is skipped
 		p.until[key] = now + pause*time.Second
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// document is a policy of a queue, as AddPermission writes one. What a policy says else
-// is kept as it is.
+// document is a queue policy as AddPermission writes it. Other statements are preserved
+// unchanged.
 type document struct {
 	Version    string            `json:"Version"`
 	ID         string            `json:"Id,omitempty"`
@@ -22,7 +22,7 @@ type statement struct {
 	Resource  string               `json:"Resource"`
 }
 
-// oneOrMore is written as a string if it is one.
+// oneOrMore is a list that is encoded as a string if it has one element.
 type oneOrMore []string
 
 // MarshalJSON implements json.Marshaler.
@@ -52,7 +52,7 @@ func (d *document) labelled(label string) int {
 	})
 }
 
-// setDocument sets the policy of a queue; one that says nothing is none.
+// setDocument sets a queue's policy, or removes it if it has no statements.
 func (c *Config) setDocument(d *document) error {
 	if len(d.Statements) == 0 {
 		delete(c.Attributes, policy)

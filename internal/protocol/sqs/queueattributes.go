@@ -42,7 +42,7 @@ type queueAttr struct {
 	fallback string
 	// fifo says that only a FIFO queue has it.
 	fifo bool
-	// valid reports whether it can have a value. nil: it cannot be set.
+	// valid validates a value. It is nil for a read-only attribute.
 	valid func(string) bool
 	// canonical spells a value in the one way in which it is stored and compared. nil: it
 	// has only one spelling.
@@ -56,7 +56,7 @@ var queueAttrs = []queueAttr{
 	{name: receiveWait, fallback: "0", valid: between(0, maxWait), canonical: decimal},
 	{name: visibilityTimeout, fallback: "30", valid: between(0, maxVisibility), canonical: decimal},
 	{name: policy, valid: isJSONObject, canonical: compactJSON},
-	{name: redrivePolicy, valid: func(string) bool { return true }, canonical: canonicalRedrive}, // parseRedrive says more
+	{name: redrivePolicy, valid: func(string) bool { return true }, canonical: canonicalRedrive}, // validated by parseRedrive
 	{name: allowPolicy, valid: isAllowPolicy, canonical: compactJSON},
 	{name: masterKey, valid: func(s string) bool { return len(s) <= 2048 }},
 	{name: reusePeriod, valid: between(60, 86_400), canonical: decimal},
@@ -93,10 +93,10 @@ func oneOf(words ...string) func(string) bool {
 	return func(s string) bool { return slices.Contains(words, s) }
 }
 
-// isJSONObject reports whether s, which has no white space around it, is one.
+// isJSONObject reports whether s, which must be trimmed, is a JSON object.
 func isJSONObject(s string) bool { return strings.HasPrefix(s, "{") && json.Valid([]byte(s)) }
 
-// The canonical spellings. Each returns a value that is not valid as it is.
+// The canonical functions. Each returns an invalid value unchanged.
 
 func decimal(s string) string {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
@@ -138,8 +138,8 @@ func named(all []queueAttribute, name string) (value string, ok bool) {
 	return "", false
 }
 
-// shown returns the value that a client sees of an attribute that can be set, "" if it sees
-// none. Earlier releases stored values as they were spelled.
+// shown returns a settable attribute's value as reported to clients, "" if it is hidden.
+// Earlier releases stored values without canonicalizing them.
 func (c *Config) shown(name string) string {
 	hasKey := c.Attributes[masterKey] != ""
 	switch {
@@ -153,11 +153,11 @@ func (c *Config) shown(name string) string {
 	return canonical(name, c.Get(name))
 }
 
-// matches returns nil if the queue has the attributes with which it is created again.
+// matches returns nil if the attributes of a repeated CreateQueue equal the queue's.
 func (c *Config) matches(all []queueAttribute) error {
 	for _, a := range all {
 		have := c.shown(a.Name)
-		if a.Name == reusePeriod { // it counts also while it is not shown
+		if a.Name == reusePeriod { // compared even while it is hidden
 			have = cmp.Or(canonical(a.Name, c.Get(a.Name)), defaultReusePeriod)
 		}
 		switch row := attributeOf(a.Name); {
@@ -228,11 +228,11 @@ func (c *Config) chooseEncryption(all []queueAttribute) error {
 	return nil
 }
 
-// RedrivePolicy says what becomes of messages that are received too often.
+// RedrivePolicy dead-letters messages that are received too often.
 type RedrivePolicy struct {
 	// Target is the ARN of the queue that they go to.
 	Target string
-	// MaxReceives is how often a message is received before, 1 to 1000.
+	// MaxReceives is how often a message may be received before it is dead-lettered, 1 to 1000.
 	MaxReceives int64
 }
 
@@ -336,13 +336,12 @@ func (r *request) checkRedrive(source string, c *Config) error {
 	return r.allowed(access.Produce, target.Name())
 }
 
-// arn returns the name of a queue for all of Amazon's services.
+// arn returns a queue's ARN.
 func arn(region, tenant, name string) string {
 	return "arn:aws:sqs:" + region + ":" + aws.AccountOf(tenant) + ":" + name
 }
 
-// parseARN returns the queue that a name means. The region does not matter: there is
-// one.
+// parseARN returns the queue that an ARN names. The region is ignored.
 func parseARN(text string) (tenant, name string, ok bool) {
 	parts := strings.SplitN(text, ":", 6)
 	if len(parts) != 6 || parts[0] != "arn" || parts[2] != "sqs" || parts[4] == "" || parts[5] == "" {

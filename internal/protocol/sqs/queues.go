@@ -43,7 +43,7 @@ func nameOfLog(name string) error {
 	return errQueueExists.Say("The name %s is that of a topic or a stream, and queues share their names with those. Choose another name.", name)
 }
 
-// newConfig returns what a queue begins with.
+// newConfig returns a new queue's Config.
 func (r *request) newConfig(in *createQueueInput) (*Config, error) {
 	kind, _ := named(in.Attributes, fifoQueue)
 	isFIFO := kind == "true"
@@ -58,7 +58,7 @@ func (r *request) newConfig(in *createQueueInput) (*Config, error) {
 	}
 	now := r.now() / 1000
 	c := &Config{Created: now, Modified: now}
-	if isFIFO { // first: others are allowed only then
+	if isFIFO { // set first: FIFO-only attributes depend on it
 		c.Attributes = map[string]string{fifoQueue: "true"}
 	}
 	if err := c.set(in.Attributes, true); err != nil {
@@ -114,8 +114,8 @@ func (r *request) listSources(in *listSourcesInput) (*listSourcesOutput, error) 
 	return &listSourcesOutput{urls, token}, err
 }
 
-// list returns the URLs of the queues that are wanted and that the caller may see: a
-// page of them, which begins behind the name in a token.
+// list returns a page of URLs of the wanted queues that the caller may see, starting after the
+// name in token.
 func (r *request) list(token string, limit *int64, wanted func(Queue) bool) (urls []string, next string, err error) {
 	after, err := base64.StdEncoding.DecodeString(token)
 	if err != nil {
@@ -134,7 +134,7 @@ func (r *request) list(token string, limit *int64, wanted func(Queue) bool) (url
 			continue
 		}
 		if len(urls) == most {
-			if limit == nil { // who names no limit gets no token
+			if limit == nil { // no NextToken without MaxResults
 				return urls, "", nil
 			}
 			return urls, base64.StdEncoding.EncodeToString([]byte(last)), nil
@@ -150,7 +150,7 @@ func (r *request) setQueueAttributes(in *setQueueAttributesInput) (*none, error)
 			return err
 		}
 		c.Modified = r.now() / 1000
-		if _, set := named(in.Attributes, redrivePolicy); !set { // the target of an earlier one may be gone
+		if _, set := named(in.Attributes, redrivePolicy); !set { // an earlier policy's target may be gone
 			return nil
 		}
 		return r.checkRedrive(r.queue.Name(), c)

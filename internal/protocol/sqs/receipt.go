@@ -13,9 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A receipt handle is the id of a lease and a checksum, in base64: so it is good after
-// a restart, and nothing has to be kept for it. The checksum keeps handles from before
-// the data folder was emptied from deleting new messages.
+// A receipt handle is a lease id and a checksum, in base64, so it needs no server state and
+// survives a restart. The checksum keeps handles issued before the data folder was emptied from
+// deleting new messages.
 const (
 	receiptVersion = 1
 	receiptSum     = 8
@@ -62,8 +62,8 @@ func parseReceipt(cluster [16]byte, handle string) (id queues.LeaseID, ok bool) 
 	}, len(rest) == 0
 }
 
-// messageID returns the id of the message that was first written to a place. It is as
-// good as random, and always the same.
+// messageID derives a message's id from the partition and offset where it was first written. It
+// is deterministic but looks random.
 func messageID(cluster [16]byte, partition record.PartitionID, offset record.Offset) string {
 	b := make([]byte, 0, 32)
 	b = append(b, cluster[:]...)
@@ -71,7 +71,7 @@ func messageID(cluster [16]byte, partition record.PartitionID, offset record.Off
 	b = binary.BigEndian.AppendUint64(b, uint64(offset))
 	sum := sha256.Sum256(b)
 	id := uuid.UUID(sum[:16])
-	id[6] = id[6]&0x0f | 0x40 // as random ones look
+	id[6] = id[6]&0x0f | 0x40 // version bits of a random UUID
 	id[8] = id[8]&0x3f | 0x80
 	return id.String()
 }

@@ -67,8 +67,8 @@ func (r *request) receiveReserved(spec *Receive) (got []queues.Delivery, err err
 	return r.queue.Receive(r.Context, &now)
 }
 
-// firstReceive returns when a message was received first, in ms, as far as that is
-// known. A dead letter keeps the time, until it is moved back.
+// firstReceive returns when a message was first received, in ms, as far as is known. A dead
+// letter keeps that time until it is redriven.
 func (r *request) firstReceive(d *queues.Delivery, m *received) int64 {
 	if m.firstReceive > 0 && m.source != r.queue.Name() {
 		return m.firstReceive

@@ -27,8 +27,8 @@ const (
 	headerTypes         = record.HeaderSQSTypes
 	headerNamedTypes    = record.HeaderSQSNamedTypes
 
-	// attributeEncoding marks a body that SQS could not carry as it was, attributeKey is
-	// a key that is no group.
+	// attributeEncoding marks a body that had to be base64-encoded for SQS. attributeKey
+	// carries a record key that is not a valid group id.
 	attributeEncoding = "polylog.encoding"
 	attributeKey      = "polylog.key"
 )
@@ -84,11 +84,12 @@ type received struct {
 	body       []byte
 	attributes []messageAttribute
 	group      []byte
-	// What is said of it by the service's own attributes.
+	// The system attributes.
 	deduplication, trace, sender []byte
-	// source is the queue in which it died last, "" if it has not.
+	// source is the queue that last dead-lettered the message, or "".
 	source string
-	// firstReceive is when it was first received before that, in ms; 0 if unknown.
+	// firstReceive is when it was first received before being dead-lettered, in ms; 0 if
+	// unknown.
 	firstReceive int64
 	// partition and offset are where it was written first.
 	partition record.PartitionID
@@ -139,7 +140,7 @@ func fromRecord(r *record.Record, partition record.PartitionID) received {
 			m.sender = value
 		case headerTypes:
 			if named == nil {
-				_ = json.Unmarshal(value, &types) // what is no list is somebody else's
+				_ = json.Unmarshal(value, &types) // ignore a foreign header of that name
 			}
 		case deadletter.HeaderDeaths:
 			if deaths, err := deadletter.Deaths(r); err == nil && len(deaths) > 0 {
@@ -189,8 +190,8 @@ func (m *received) add(name, dataType string, value []byte) {
 	m.attributes = append(m.attributes, messageAttribute{name, v})
 }
 
-// foreign adds a header that another protocol has written, if SQS can name it. AMQP's
-// own are for its own readers.
+// foreign adds another protocol's header as an attribute, if its name is valid in SQS. AMQP's
+// internal headers are skipped.
 func (m *received) foreign(name string, value []byte) {
 	if len(value) == 0 || !isAttributeName(name) || strings.HasPrefix(name, "amqp.") || m.has(name) {
 		return
@@ -212,7 +213,7 @@ func isID(b []byte) bool {
 	return len(b) > 0 && len(b) <= maxIDLen && bytes.IndexFunc(b, func(r rune) bool { return r <= ' ' || r > '~' }) < 0
 }
 
-// message returns what a receive is told of a delivery.
+// message converts a delivery to the message in a ReceiveMessage response.
 func (r *request) message(d *queues.Delivery, in *receiveInput) message {
 	m := fromRecord(&d.Record, r.queue.ID())
 	cluster := r.engine.Cluster()
@@ -233,8 +234,7 @@ func (r *request) message(d *queues.Delivery, in *receiveInput) message {
 	return out
 }
 
-// systemAttributes returns what the service itself says of a message, as far as a
-// receive asks for it.
+// systemAttributes returns the system attributes that a receive asks for.
 func (r *request) systemAttributes(d *queues.Delivery, m *received, in *receiveInput) (all []queueAttribute) {
 	add := func(name, value string) {
 		if value != "" && (selected(in.AttributeNames, name) || selected(in.SystemNames, name)) {
@@ -255,7 +255,7 @@ func (r *request) systemAttributes(d *queues.Delivery, m *received, in *receiveI
 	if r.queue.Config().FIFO() {
 		add("SequenceNumber", sequenceNumber(d.Record.Offset))
 	}
-	if m.source != "" && m.source != r.queue.Name() { // else it was moved back
+	if m.source != "" && m.source != r.queue.Name() { // otherwise it was redriven
 		add("DeadLetterQueueSourceArn", arn(r.Region, r.tenant, m.source))
 	}
 	return all

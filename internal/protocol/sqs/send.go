@@ -127,8 +127,7 @@ func notID(parameter string, value []byte) error {
 	return invalid(parameter, string(value), parameter+" can only include alphanumeric and punctuation characters. 1 to 128 in length.")
 }
 
-// deduplication returns by which id a message of a FIFO queue is known, nil in another
-// queue.
+// deduplication returns a message's deduplication id, nil for a standard queue.
 func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 	c := r.queue.Config()
 	switch {
@@ -145,8 +144,8 @@ func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 	return hex.AppendEncode(nil, sum[:]), nil
 }
 
-// onceKey returns the key that keeps out a second message: within its group or within
-// the whole queue, as the queue has it.
+// deduplicationKey returns a message's deduplication key, scoped to its group or to the whole
+// queue, as configured.
 func onceKey(c *Config, group, id []byte) (key [16]byte) {
 	if c.Get(scope) != perGroup {
 		group = nil
@@ -157,7 +156,7 @@ func onceKey(c *Config, group, id []byte) (key [16]byte) {
 	return key
 }
 
-// sent returns what the sender of a message is told.
+// sent returns the response entry for a sent message.
 func (r *request) sent(e *sendEntry, o record.Offset) sentEntry {
 	x := sentEntry{
 		ID: e.ID, MessageID: messageID(r.engine.Cluster(), r.queue.ID(), o), BodyMD5: bodySum(e.Body),
@@ -191,8 +190,8 @@ func checkBatch[E any](entries []E, what string, id func(*E) string) error {
 	return nil
 }
 
-// failed says why an entry of a batch has failed, in the codes of both encodings: those
-// of Query.
+// failed returns the result of a failed batch entry. Both encodings use the Query error codes
+// here.
 func failed(id string, err error) failure {
 	e := aws.AsError(ofBroker(err))
 	return failure{ID: id, SenderFault: !e.Receiver, Code: e.QueryCode(), Message: e.Message}

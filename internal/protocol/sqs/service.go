@@ -9,19 +9,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Authorizer is the choke point that every operation passes. It returns nil if who may
-// do a to r.
+// Authorizer checks the permissions of every operation. Authorize returns nil if the principal
+// may perform action a on resource r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error
 }
 
-// Options says what the service stands on.
+// Options configures the service.
 type Options struct {
 	Engine Engine
 	Access Authorizer
 	Clock  clock.Clock
-	// Pauses has a queue refuse a purge for a minute after another, and a name a queue
-	// for a minute after the deletion of one, as Amazon does.
+	// Pauses enables Amazon's one-minute cooldowns between purges of a queue, and before a
+	// deleted queue's name can be reused.
 	Pauses bool
 }
 
@@ -52,7 +52,7 @@ func New(opts Options) aws.Service {
 type request struct {
 	*aws.Call
 	*service
-	// queue is what it is about, in a tenant; nil if that has yet to be found.
+	// queue and tenant are the request's target; queue is nil until it is looked up.
 	queue  Queue
 	tenant string
 }
@@ -67,7 +67,7 @@ func (r *request) allowed(a access.Action, name string) error {
 	return nil
 }
 
-// urlOf returns the URL of a queue, by the name that the client knows this server by.
+// urlOf returns a queue's URL, with the host name that the client used.
 func (r *request) urlOf(name string) string {
 	return r.Origin + "/" + url.PathEscape(aws.AccountOf(r.tenant)) + "/" + url.PathEscape(name)
 }
@@ -92,8 +92,8 @@ func parseURL(text, account string) (tenant, name string, ok bool) {
 	return aws.TenantOf(account), name, true
 }
 
-// find finds the queue of the request by its URL, or, if there is none, by the path
-// that was asked for, and whether the caller may do something to it.
+// find looks up the request's queue by its URL, or else by the request path, and checks the
+// permission need.
 func (r *request) find(queueURL string, need access.Action) error {
 	if queueURL == "" && r.Path != "/" {
 		queueURL = r.Path
@@ -115,7 +115,7 @@ func (r *request) find(queueURL string, need access.Action) error {
 	return nil
 }
 
-// byARN returns the queue of a name, nil if there is none.
+// byARN returns the queue that an ARN names, nil if there is none.
 func (r *request) byARN(text string) (Queue, error) {
 	tenant, name, ok := parseARN(text)
 	if !ok {

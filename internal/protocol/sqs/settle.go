@@ -23,7 +23,7 @@ func (r *request) lease(handle string) (queues.LeaseID, error) {
 
 func (r *request) deleteMessage(in *deleteMessageInput) (*none, error) {
 	id, err := r.lease(in.ReceiptHandle)
-	if errors.Is(err, errHandle) { // in other words than in a batch
+	if errors.Is(err, errHandle) { // the message differs from a batch's
 		return nil, errHandle.Say("The input receipt handle is invalid.")
 	}
 	if err != nil {
@@ -32,9 +32,8 @@ func (r *request) deleteMessage(in *deleteMessageInput) (*none, error) {
 	return new(none), r.deletion(in.ReceiptHandle, r.queue.Accept([]queues.LeaseID{id}, r.queue.Config().FIFO())[0])
 }
 
-// deletion judges the answer to the deletion of a message. One that is deleted already is
-// no error, nor is, but in a FIFO queue, a handle from before the message was received
-// again.
+// deletion maps the result of deleting a message to the client's error. An already deleted
+// message is not an error. Nor is a handle from an earlier receive, except in a FIFO queue.
 func (r *request) deletion(handle string, err error) error {
 	switch {
 	case errors.Is(err, broker.ErrSettled):
@@ -113,7 +112,8 @@ func (r *request) changeVisibilityBatch(in *changeVisibilityBatchInput) (*change
 	return out, nil
 }
 
-// extension checks a request to keep a message invisible for so many seconds from now on.
+// extension validates a request to keep a message invisible for the given number of seconds
+// from now.
 func (r *request) extension(handle string, seconds *int64) (Extension, error) {
 	if seconds == nil {
 		return Extension{}, missing(visibilityTimeout)
@@ -125,8 +125,8 @@ func (r *request) extension(handle string, seconds *int64) (Extension, error) {
 	return Extension{Lease: id, For: *seconds * 1000}, err
 }
 
-// extended judges the answer to an extension. A lease that has run out is no error. Nor
-// is one whose message another protocol's consumer has now, except in a FIFO queue.
+// extended maps the result of an extension to the client's error. An expired lease is not an
+// error. Nor is a message that another protocol's consumer now holds, except in a FIFO queue.
 func (r *request) extended(handle string, seconds int64, err error) error {
 	switch {
 	case errors.Is(err, broker.ErrTooLong):

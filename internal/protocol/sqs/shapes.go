@@ -2,12 +2,12 @@ package sqs
 
 import "github.com/polylog-mq/polylog/internal/protocol/aws"
 
-// The structures of the service's requests and answers, for both encodings (see
-// aws.Shape). Names are Amazon's, to the letter: "tags" and "queueUrls" are small.
+// The service's request and response structures, for both encodings (see aws.Shape). Names
+// match Amazon's exactly, including the lower-case "tags" and "queueUrls".
 
 type none struct{}
 
-// onQueue begins the requests about a queue.
+// onQueue is embedded in the requests that name a queue.
 type onQueue struct {
 	QueueURL string `aws:"QueueUrl"`
 }
@@ -25,8 +25,8 @@ type tag struct {
 	Value string `aws:"Value"`
 }
 
-// attributeValue is the value of an attribute of a message. Of lists Amazon has only
-// the names.
+// attributeValue is a message attribute's value. Amazon declares list values but does not
+// implement them.
 type attributeValue struct {
 	StringValue aws.Text `aws:"StringValue"`
 	BinaryValue []byte   `aws:"BinaryValue"`

@@ -34,7 +34,7 @@ func newClient(t *testing.T, opts Options) *client {
 	return &client{t, aws.New(aws.Options{Services: []aws.Service{New(opts)}, Logger: slog.New(slog.DiscardHandler)}), e}
 }
 
-// ask returns the answer, or the code of the error in Query and what it says.
+// ask returns the response, or the error's Query code and message.
 func (c *client) ask(action, request string) (answer map[string]any, code, says string) {
 	c.t.Helper()
 	r := httptest.NewRequest(http.MethodPost, "http://localhost:4566/", strings.NewReader(request))
@@ -50,7 +50,7 @@ func (c *client) ask(action, request string) (answer map[string]any, code, says 
 	return answer, code, says
 }
 
-// must fails the test if a request does.
+// must sends a request and fails the test on an error.
 func (c *client) must(action, request string) map[string]any {
 	c.t.Helper()
 	answer, code, says := c.ask(action, request)
@@ -60,7 +60,7 @@ func (c *client) must(action, request string) map[string]any {
 	return answer
 }
 
-// refused asks for what must be refused with a code, and words that are in the message.
+// refused expects a request to fail with code and a message that contains says.
 func (c *client) refused(action, request, code, says string) {
 	c.t.Helper()
 	answer, gotCode, gotSays := c.ask(action, request)
@@ -90,8 +90,7 @@ func TestRefusals(t *testing.T) {
 
 type refusal struct{ action, request, code, says string }
 
-// refusals are requests about the queues that TestRefusals has made, and how they are
-// refused.
+// refusals lists invalid requests for the queues of TestRefusals, with their expected errors.
 func refusals() []refusal {
 	long := strings.Repeat("x", 1025)
 	entries := func(n int) string {
@@ -257,7 +256,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestDuplicates: what is sent again is answered as the first time.
+// A duplicate send gets the same response as the original.
 func TestDuplicates(t *testing.T) {
 	c := newClient(t, Options{})
 	c.must("CreateQueue", `{"QueueName":"jobs.fifo","Attributes":{"FifoQueue":"true","ContentBasedDeduplication":"true","DeduplicationScope":"messageGroup"}}`)
@@ -275,7 +274,7 @@ func TestDuplicates(t *testing.T) {
 	}
 }
 
-// denier allows one thing.
+// denier allows only one action.
 type denier struct{ allows access.Action }
 
 func (d denier) Authorize(_ access.Principal, a access.Action, r access.Resource) error {
@@ -285,8 +284,7 @@ func (d denier) Authorize(_ access.Principal, a access.Action, r access.Resource
 	return access.ErrDenied
 }
 
-// TestEveryActionAsks: without the permission that its row names an operation does
-// nothing.
+// Without the permission that its row lists, an operation does nothing.
 func TestEveryActionAsks(t *testing.T) {
 	const arn = "arn:aws:sqs:us-east-1:000000000000:jobs"
 	c := newClient(t, Options{Access: denier{access.Create}})
@@ -307,7 +305,7 @@ func TestEveryActionAsks(t *testing.T) {
 	}
 }
 
-// TestShapes holds the file of shapes against the code. The module of tests compares it
+// TestShapes compares testdata/shapes.txt with the code. The test module compares that file
 // with an SDK.
 func TestShapes(t *testing.T) {
 	service := New(Options{Engine: newMemoryEngine()})

@@ -164,7 +164,8 @@ func TestMessageAttributeValidation(t *testing.T) {
 	}
 }
 
-// query asks in Query, with one header. The answer has its content type in front, and no request id.
+// query sends a Query request with one header. It returns the content type and the response,
+// without the request id.
 func (c *client) query(parameters, header, value string) string {
 	r := httptest.NewRequestWithContext(c.t.Context(), http.MethodGet, standard+"?"+parameters, nil)
 	r.RemoteAddr = "127.0.0.1:1"
