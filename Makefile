@@ -107,6 +107,10 @@ sim-planted: ## plants one bug after the other and shows that the simulator catc
 e2e: build ## real client libraries against the real binary
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./...
 
+.PHONY: screenshot
+screenshot: build ## retakes the README's picture of the console; needs Chromium
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog README_SCREENSHOT=$(CURDIR)/docs/images/console.png $(GO) test -count=1 -v ./console -run TestScreenshot
+
 suites: build ## other people's tests against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
 	cd test && $(GO) run ./suites -binary $(CURDIR)/bin/polylog $(SUITES)
 
