@@ -21,19 +21,17 @@ type redrive struct {
 	done    func(moved int64, err error)
 
 	mu     sync.Mutex
-	left   int64 // that may yet be taken
+	left   int64 // messages still to move
 	moved  int64
 	chains int
 	err    error
 }
 
-// Redrive moves messages that are ready from one queue to the end of another
-// (or of a topic, whose partition the routing key chooses or, without one, the
-// record's key), at most max (0: as many as are ready at the call), and answers
-// how many. A message is settled in the source once it is committed in the
-// target, so that a crash in between leaves it in both, never in neither.
-// Several are in flight at a time, and their order is not kept. Errors as for
-// Get and Publish.
+// Redrive moves up to max ready messages from one queue to the end of another, and answers how
+// many it moved. If max is 0, the limit is the number ready at the call. If the target is a
+// topic, TargetOf chooses the partition. A message is settled in the source once it is
+// committed in the target, so a crash in between can duplicate it but not lose it. Several are
+// in flight at a time, and their order is not kept. Errors as for Get and Publish.
 func (b *Broker) Redrive(from, to *queues.Queue, max int64, done func(moved int64, err error)) {
 	r := &redrive{b: b, from: from, to: to, session: b.Queues.OpenSession(), done: done, left: max}
 	if ready := from.Stats().Ready; max <= 0 || max > ready {
@@ -45,7 +43,7 @@ func (b *Broker) Redrive(from, to *queues.Queue, max int64, done func(moved int6
 	}
 }
 
-// next takes another message, or ends the chain.
+// next fetches another message, or ends the chain.
 func (r *redrive) next() {
 	r.mu.Lock()
 	take := r.left > 0 && r.err == nil
@@ -66,7 +64,7 @@ func (r *redrive) next() {
 	})
 }
 
-// move publishes a message, whose bytes are only lent.
+// move publishes a copy of a delivered message.
 func (r *redrive) move(d *queues.Delivery) {
 	var batch record.Builder
 	batch.Reset(record.Template(record.None))

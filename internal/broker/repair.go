@@ -11,7 +11,7 @@ import (
 // need not log it with every request.
 func IsReported(err error) bool { return store.IsReported(err) }
 
-// repairOptions tells the host what it needs to repair damaged records.
+// repairOptions returns the callbacks that the host needs to repair damaged records.
 func (b *Broker) repairOptions() replica.RepairOptions {
 	return replica.RepairOptions{
 		GroupOf: func(p record.PartitionID) (record.ShardID, bool) {

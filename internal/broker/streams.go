@@ -19,7 +19,7 @@ func (b *Broker) CreateStream(tenant, name string, done func(*shard.Topic, error
 	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
 	b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) {
 		if t := b.Metadata.TopicOf(tenant, name); t != nil {
-			done(t, nil) // perhaps a queue: then the declaration was refused
+			done(t, nil) // may be a queue, in which case the declaration was refused
 			return
 		}
 		if err == nil {
@@ -29,14 +29,14 @@ func (b *Broker) CreateStream(tenant, name string, done func(*shard.Topic, error
 	})
 }
 
-// DeleteStream deletes a topic that is no queue, and answers when its shards have dropped
-// it. ErrUnknownQueue if it has been deleted already.
+// DeleteStream deletes a topic that is not a queue, and answers when its shards have dropped
+// it. It fails with ErrUnknownQueue if the topic was already deleted.
 func (b *Broker) DeleteStream(t *shard.Topic, done func(error)) { b.Metadata.DeleteQueue(t, done) }
 
 // NewBundle returns an empty bundle of changes to one shard.
 func (b *Broker) NewBundle(id record.ShardID) *shard.Bundle { return b.node.Shard(id).NewBundle() }
 
-// AnnotateTopic is AlterQueue for the notes of any topic.
+// AnnotateTopic is AlterQueue for the protocol attributes of any topic.
 func (b *Broker) AnnotateTopic(t *shard.Topic, c *metadata.QueueChange, done func(error)) {
 	b.Metadata.AlterQueue(t, c, done)
 }

@@ -10,12 +10,12 @@ import (
 // still there to be deleted again. ErrUnknownTenant, ErrDefaultTenant, ErrProtected.
 func (b *Broker) DeleteTenant(name string, done func(error)) {
 	deleteTenant := then(done, func() {
-		// Its clients may have written more items until now.
+		// The tenant's clients may have written more items meanwhile, so delete them again.
 		b.Metadata.DeleteTenant(name, then(done, func() { b.Items.DeleteItemsOf(name, done) }))
 	})
 	b.node.ReadBarrier(record.MetadataShard, then(done, func() {
 		if name == "" || name == metadata.DefaultTenant || !b.Metadata.Tenant(name) || b.Metadata.TenantProtected(name) {
-			deleteTenant(nil) // which is refused, so the items stay
+			deleteTenant(nil) // this will be refused, so the items must stay
 			return
 		}
 		b.Items.DeleteItemsOf(name, deleteTenant)

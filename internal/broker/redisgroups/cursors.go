@@ -11,7 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Cursors are the groups of a node's shards. All methods may be called from any goroutine.
+// Cursors holds the Redis consumer groups of a node's shards. All methods may be called from
+// any goroutine.
 type Cursors struct {
 	node *shard.Node
 	// remove deletes a topic whose time to live has passed.
@@ -40,14 +41,14 @@ func (x *Cursors) CursorGroup(p *shard.Partition, name []byte) *Group {
 	return x.groups[key{p.ID(), string(name)}]
 }
 
-// component is the groups of one shard. It belongs to the shard's loop.
+// component holds the groups of one shard. It belongs to the shard's loop.
 type component struct {
 	x         *Cursors
 	shard     *shard.Shard
 	state     *redisstream.State
 	log       partitionLog   // see logOf
 	trimLog   entryLog       // see trimLogOf
-	holdUntil record.LogTime // nothing expires before
+	holdUntil record.LogTime // nothing expires before this time
 }
 
 // Kinds implements shard.Component.
@@ -81,7 +82,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	return nil
 }
 
-// publishChange tells the handle of a group what a command has changed.
+// publishChange updates a group's handle after a command.
 func (c *component) publishChange(p *shard.Partition, cmd redisstream.Command) {
 	switch x := cmd.(type) {
 	case *redisstream.Destroy:
@@ -143,7 +144,7 @@ func (c *component) Forget(id record.PartitionID) {
 	c.state.Drop(id)
 }
 
-// Tick implements shard.Component. A deletion that fails is asked for again by a later tick.
+// Tick implements shard.Component. A later tick retries a deletion that fails.
 func (c *component) Tick(e *replica.Entry) {
 	if e.Hold {
 		c.holdUntil = e.Now + holdDelay
@@ -156,7 +157,7 @@ func (c *component) Tick(e *replica.Entry) {
 	}
 }
 
-// holdDelay is how long, in ms, expiry is put off by an entry that forbids it.
+// holdDelay is how long, in ms, expiry is postponed by an entry with Hold set.
 const holdDelay = 1000
 
 // NextDeadline implements shard.Component.

@@ -11,20 +11,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Delivery asks for the next entries of a group.
+// Delivery is a consumer's request for the next entries of a group.
 type Delivery struct {
 	Consumer string
 	// Most bounds the number of entries; at least 1.
 	Most int
-	// Settled means that they need not be acknowledged.
+	// Settled means that the entries need no acknowledgement (NOACK).
 	Settled bool
-	// Each is given, before Deliver returns, the entries that the consumer may get, to be
-	// copied. It returns false if no more are wanted.
+	// Each is called, before Deliver returns, for each entry that the consumer may get, and
+	// must copy it. It returns false if no more are wanted.
 	Each func(id record.EntryID, r *record.Record) bool
-	// Done is told which of them it has got, once that is committed; none if there are
-	// none. It is called once, on any goroutine, and must not block. After cursor.ErrMoved
-	// the caller asks again. Other errors: cursor.ErrUnknown, cursor.ErrTooMany,
-	// cursor.ErrName, those of reading and of proposing.
+	// Done receives the subset of those entries that the consumer got, possibly empty, once
+	// that is committed. It is called once, on any goroutine, and must not block. After
+	// redisstream.ErrMoved the caller asks again. Other errors: redisstream.ErrUnknown,
+	// redisstream.ErrTooMany, redisstream.ErrName, and errors of reading and proposing.
 	Done func(redisstream.Taken, error)
 }
 
@@ -35,13 +35,13 @@ type distributor struct {
 	result shard.Result
 	// next is the position once the deliveries in flight are committed.
 	next redisstream.Position
-	// entrySize is about how many bytes an entry of the latest read took.
+	// entrySize is the approximate size of an entry in the latest read, in bytes.
 	entrySize int
 
-	// The loop that applies a delivery changes these; it cannot wait for mu.
+	// The remaining fields are atomic: the shard's loop changes them and cannot wait for mu.
 	inFlight atomic.Int32
-	failed   atomic.Bool // next counts on a delivery that did not happen
-	// spare is how many entries are offered beyond those asked for.
+	failed   atomic.Bool // next assumes a delivery that failed
+	// spare is how many extra entries a delivery offers, in case other nodes take some first.
 	spare atomic.Int32
 }
 
@@ -58,7 +58,7 @@ func (g *Group) Deliver(d *Delivery) {
 	k := &g.distributor
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	idle := k.inFlight.Load() == 0 // before the position, which then has all deliveries
+	idle := k.inFlight.Load() == 0 // read first, so that the position includes all deliveries
 	at := g.position.Load()
 	if at == nil {
 		d.Done(redisstream.Taken{}, redisstream.ErrUnknown)
@@ -84,7 +84,7 @@ func (g *Group) Deliver(d *Delivery) {
 	})
 }
 
-// finishDelivery notes the end of a delivery, and returns its error.
+// finishDelivery records the outcome of a delivery, and returns its error.
 func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err error) error {
 	k := &g.distributor
 	defer k.inFlight.Add(-1)
@@ -102,14 +102,14 @@ func (g *Group) finishDelivery(cmd *redisstream.Read, t redisstream.Taken, err e
 	return nil
 }
 
-// read fills a command with the entries after distributor.next, and moves that past those that are
-// asked for.
+// read fills a command with the entries after distributor.next, and advances next past the
+// requested ones.
 func (g *Group) read(cmd *redisstream.Read, d *Delivery) error {
 	k := &g.distributor
 	limit, from := g.part.LastStable(), max(k.next.Next, g.part.LogStartOffset())
 	n, want := 0, min(cmd.Most+int(k.spare.Load()), redisstream.MaxIDs)
 	each := func(id record.EntryID, r *record.Record) error {
-		if id.Compare(cmd.After) <= 0 { // the group was set to an id that was yet to come
+		if id.Compare(cmd.After) <= 0 { // the group's id was set beyond the end of the stream
 			return nil
 		}
 		cmd.Note(id, r.Offset)

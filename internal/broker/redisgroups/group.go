@@ -10,33 +10,33 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// Group is the handle of a group. It stays valid when the group is gone; its operations
-// then answer cursor.ErrUnknown. All methods may be called from any goroutine.
+// Group is the handle of a group. It stays valid after the group is deleted; its operations
+// then fail with redisstream.ErrUnknown. All methods may be called from any goroutine.
 type Group struct {
 	in        redisstream.In
 	component *component
 	part      *shard.Partition
-	position  atomic.Pointer[redisstream.Position] // nil once it is gone
+	position  atomic.Pointer[redisstream.Position] // nil once the group is deleted
 	// drained is an offset below which no entry is left to deliver.
 	drained     atomic.Int64
 	distributor distributor
 	waiters     waitList
 
 	mu sync.Mutex
-	// polls are of the consumers that have asked at this node, by name.
+	// polls holds the poll times of this node's consumers, by name.
 	polls map[string]poll
 }
 
 // poll is when a consumer last asked for entries, and when that was last logged.
 type poll struct{ at, logged record.LogTime }
 
-// pollLogInterval is how often, in ms, a consumer's empty polls are logged. Clients
-// delete consumers that seem idle, so other nodes must hear of it, but not at
-// the price of a sync for every poll.
+// pollLogInterval is how often, in ms, a consumer's empty polls are logged. Clients delete
+// consumers that seem idle, so other nodes must learn of polls, but a sync for every poll would
+// cost too much.
 const pollLogInterval = 5000
 
-// recordPoll notes that a consumer has asked for entries, and reports whether that must be
-// logged, as it must if any were found.
+// recordPoll records a consumer's poll, and reports whether it must be logged. A poll that
+// found entries is always logged.
 func (g *Group) recordPoll(consumer string, found bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -53,8 +53,8 @@ func (g *Group) recordPoll(consumer string, found bool) bool {
 	return log
 }
 
-// LastPoll returns when a consumer last asked for entries at this node, 0 if it has not.
-// That may be later than the group's state knows.
+// LastPoll returns when a consumer last asked for entries at this node, 0 if it has not. That
+// may be later than the time in the replicated state.
 func (g *Group) LastPoll(consumer string) record.LogTime {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -84,9 +84,9 @@ func (g *Group) end() {
 	g.waiters.wakeAll()
 }
 
-// ProposeCursor proposes a command, as a part of a bundle unless that is nil, and passes
-// done the result of applying it; see the commands of package cursor and cursor.Encode
-// for results and errors. done is called as by shard.Seat.
+// ProposeCursor proposes a command, as part of a bundle unless that is nil, and calls done with
+// the result of applying it; see the commands of package redisstream and redisstream.Encode for
+// results and errors. done is called as by shard.Proposer.
 func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
 	switch body, err := redisstream.Encode(c); {
 	case err != nil:
@@ -98,14 +98,14 @@ func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c rediss
 	}
 }
 
-// View is the state of a shard and the log of one of its partitions, to be read only.
+// View is a read-only view of a shard's groups and of one partition's log.
 type View struct {
 	State *redisstream.State
 	Log   redisstream.Log
 }
 
-// ViewCursors calls fn and then done, on the loop of the partition's shard. fn must keep
-// nothing of the view. cursor.ErrUnknown if the partition is gone, ErrStopped.
+// ViewCursors calls fn and then done, on the loop of the partition's shard. fn must not retain
+// any part of the view. Errors: redisstream.ErrUnknown if the partition is deleted, ErrStopped.
 func (x *Cursors) ViewCursors(p *shard.Partition, fn func(View), done func(error)) {
 	s := x.node.Shard(p.Shard())
 	if s.Closed() {

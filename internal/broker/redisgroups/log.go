@@ -6,47 +6,49 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// partitionLog is a partition as package cursor sees it. It belongs to the shard's loop.
+// partitionLog adapts a partition to redisstream.Log. It belongs to the shard's loop.
 type partitionLog struct {
 	shard *shard.Shard
 	part  *shard.Partition
 	now   record.LogTime
 }
 
-// logOf returns the log of a partition, until the next call.
+// logOf returns the log of a partition. The result is valid until the next call.
 func (c *component) logOf(now record.LogTime, p *shard.Partition) redisstream.Log {
 	c.log = partitionLog{c.shard, p, now}
 	return &c.log
 }
 
-// Ends implements cursor.Log.
+// Ends implements redisstream.Log.
 func (l *partitionLog) Ends() redisstream.Ends {
 	e := shard.EndsOf(l.part)
 	return redisstream.Ends{Start: e.LogStartOffset, End: e.High, Len: e.Len(), Added: max(int64(e.High)+e.Added, e.Len()), LastID: e.LastID, Deleted: e.Deleted}
 }
 
-// Has implements cursor.Log.
+// Has implements redisstream.Log.
 func (l *partitionLog) Has(o record.Offset) bool {
 	s := l.part.State()
 	return o >= s.LogStart() && o < s.HighWatermark() && !s.Holes().Has(o)
 }
 
-// Skip implements cursor.Log.
+// Skip implements redisstream.Log.
 func (l *partitionLog) Skip(from record.Offset, n int64) record.Offset {
 	s := l.part.State()
 	return min(s.Holes().Skip(from, n), s.HighWatermark())
 }
 
-// Trim implements cursor.Log. The log then begins with an entry, not with a hole.
+// Trim implements redisstream.Log. The log then begins with an entry, not with a deleted
+// record.
 func (l *partitionLog) Trim(to record.Offset) { l.shard.Trim(l.now, l.part, l.Skip(to, 0)) }
 
-// Delete implements cursor.Log.
+// Delete implements redisstream.Log.
 func (l *partitionLog) Delete(offsets []record.Offset, highest record.EntryID) {
 	l.shard.DeleteEntries(l.now, l.part, offsets, highest)
 }
 
-// entryLog is a partitionLog for trims, once the partition's gaps are logged: it counts only
-// entries, and ends where the gaps are no longer known.
+// entryLog is the partitionLog for trims once the partition's gaps (transaction markers and
+// aborted records) are logged. It counts only entries, and ends at the last offset whose gaps
+// are known.
 type entryLog struct{ partitionLog }
 
 // trimLogOf is logOf for a trim.
@@ -58,20 +60,20 @@ func (c *component) trimLogOf(now record.LogTime, p *shard.Partition) redisstrea
 	return &c.trimLog
 }
 
-// Ends implements cursor.Log.
+// Ends implements redisstream.Log.
 func (l *entryLog) Ends() redisstream.Ends {
 	ends, e := l.partitionLog.Ends(), l.part.State().Entries()
 	ends.End, ends.Len = e.End, e.Len()
 	return ends
 }
 
-// Skip implements cursor.Log.
+// Skip implements redisstream.Log.
 func (l *entryLog) Skip(from record.Offset, n int64) record.Offset {
 	e := l.part.State().Entries()
 	return e.Skip(from, n)
 }
 
-// Trim implements cursor.Log.
+// Trim implements redisstream.Log.
 func (l *entryLog) Trim(to record.Offset) { l.shard.Trim(l.now, l.part, l.Skip(to, 0)) }
 
 // trimmable reports whether the settings of a partition allow trimming: one that is only

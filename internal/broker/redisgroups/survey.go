@@ -22,19 +22,20 @@ func (x *Cursors) CursorPartitions() (all []*shard.Partition) {
 	return all
 }
 
-// LookAtCursors is ViewCursors for the groups of a partition, by name, and the ends of its log.
+// LookAtCursors is like ViewCursors, but passes fn the partition's groups, sorted by name, and
+// the bounds of its log.
 func (x *Cursors) LookAtCursors(p *shard.Partition, fn func(groups []*redisstream.Group, ends shard.Ends), done func(error)) {
 	x.ViewCursors(p, func(v View) { fn(v.State.Groups(p.ID()), shard.EndsOf(p)) }, done)
 }
 
-// Stream is what definitions keep of a partition's groups and settings.
+// Stream holds a partition's groups and settings, for exporting definitions.
 type Stream struct {
 	Groups []string // sorted
 	Window redisstream.Window
 }
 
-// SurveyStreams passes done the partitions that have a group or a window other than the
-// default, as far as this node has applied the logs. It visits each shard once. ErrStopped.
+// SurveyStreams calls done with the partitions that have a group or a non-default deduplication
+// window, according to this node's replicas. It visits each shard once. Error: ErrStopped.
 func (x *Cursors) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
 	var mu sync.Mutex
 	found, ids := map[*shard.Partition]Stream{}, x.node.Shards()

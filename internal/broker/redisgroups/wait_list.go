@@ -38,9 +38,9 @@ func (l *waitList) init(n *shard.Node, p *shard.Partition) {
 	})
 }
 
-// Wait puts a consumer at the end of the wait list, after Deliver has found nothing. It
-// is woken, on any goroutine, when there may be something for it; it then tries again,
-// and either leaves or calls Stay. wake must not block.
+// Wait puts a consumer at the end of the wait list, after Deliver has found nothing. wake is
+// called, on any goroutine, when entries may be available; the consumer then tries again, and
+// calls Leave or Stay. wake must not block.
 func (g *Group) Wait(wake func()) *Place {
 	p := &Place{group: g, wake: wake}
 	l := &g.waiters
@@ -100,7 +100,7 @@ func (l *waitList) arm(g *Group) {
 	l.waiter.Wait([]shard.Interest{{Partition: l.part, Seen: record.Offset(g.drained.Load()), Stable: true}}, 1, forever)
 }
 
-// forever is the timeout of a wait list's wait.
+// forever stands for no timeout.
 const forever = 100 * 365 * 24 * time.Hour
 
 // wakeAll wakes all waiters, so that they recheck the group.

@@ -16,9 +16,9 @@ type Append struct {
 	// Batch is one record batch, checked with record.Validate by the caller. It
 	// belongs to the broker until Done; the broker never writes it.
 	Batch []byte
-	// Lent avoids copying a large batch: it is written to the log from the caller's
-	// memory, reusing its checksum. That memory must then stay unchanged even after
-	// ErrUnknownFate, because the write may still happen.
+	// NoCopy avoids copying a large batch: it is written to the log from the caller's memory,
+	// reusing its checksum. That memory must then stay unchanged even after ErrUnknownFate,
+	// because the write may still happen.
 	Lent bool
 	// Conditions can make apply skip or reject the batch.
 	Conditions Conditions
@@ -131,7 +131,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 		if a.proposal.batch, err = record.Recompress(nil, a.Batch, c, settings.CompressionLevel); err != nil {
 			return err
 		}
-		// It may have grown.
+		// Recompression may have made the batch larger.
 		if err := settings.CheckSize(len(a.proposal.batch)); err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	return p.shard.node.Admit(a.proposal.Size())
 }
 
-// appendProposal is the part of an Append that the shard works on.
+// appendProposal is the internal state of an Append or a Publication.
 type appendProposal struct {
 	owner     *Append    // nil if it has a publisher
 	partition *Partition // the first target
@@ -151,7 +151,7 @@ type appendProposal struct {
 	// codec.
 	batch   []byte
 	spliced bool            // batch is logged without a copy
-	next    *appendProposal // of the same partition in the same entry
+	next    *appendProposal // next append to the same partition in this entry
 	index   int             // its index among the entry's proposals
 	toQueue bool            // see targetQueue
 

@@ -55,13 +55,13 @@ type appender struct {
 	part         *Partition // nil if it is not defined here
 	// answers is set for the first target, whose results answer the batches' proposals.
 	answers bool
-	// local is the proposal of the current batch, nil for one from elsewhere. A command with
-	// several targets has one batch.
+	// local is the proposal of the current batch, nil if another node proposed it. A command
+	// with several targets has one batch.
 	local *appendProposal
 	// pos is where the next batch lies in the stored entry.
 	pos uint32
-	// run collects the batches that were appended since the last one that was
-	// not; its Len is 0 if there are none.
+	// run collects consecutive appended batches; a skipped batch ends it. Its Len is 0 if it is
+	// empty.
 	run store.Run
 	// next is the entry id that would continue the run.
 	next record.EntryID
@@ -93,7 +93,7 @@ func (a *appender) appendAll(batches []byte) error {
 }
 
 // failMissing answers for a target that the shard does not have. A publish to a deleted queue
-// succeeds, so one to a queue that is yet to come must be told apart.
+// succeeds, but a publish to a queue that is still being created must fail.
 func (a *appender) failMissing() {
 	switch {
 	case a.local == nil:
@@ -228,7 +228,7 @@ func (s *Shard) Deliver(e *replica.Entry, t Target, batch []byte, pos uint32, by
 	return a.appendAll(batch)
 }
 
-// extendRun puts an appended batch into the run, or begins another.
+// extendRun adds an appended batch to the current run, or starts a new run.
 func (a *appender) extendRun(h *record.Header, n int, v topic.Outcome) {
 	flags := runFlags(h)
 	if a.run.Len > 0 && (a.run.Flags != flags || a.next != v.FirstID || a.run.Epoch != v.Epoch) {

@@ -9,9 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// This file decides how long a client's request may wait for the leader of a group. An
-// election is waited out, since no other request succeeds meanwhile. A network cut is not:
-// the client may have given up and continued at another node (ADR 38).
+// This file decides how long a client's request may wait for the leader of a group. A request
+// waits through an election, since no other request succeeds meanwhile. It does not wait
+// through a network partition: the client may have given up and continued at another node (ADR
+// 38).
 
 // ErrUnavailable reports that this node cannot reach a majority of its cluster. An error
 // that wraps it also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown
@@ -55,8 +56,8 @@ func (m *Member) Unavailable() bool {
 }
 
 // Overdue reports whether a client's request that has waited since the given monotonic time
-// must be dropped instead of being passed to the present leader: it is older than MaxDelay,
-// and this node has not been in contact with that leader all along.
+// must be dropped instead of being passed to the current leader: it is older than MaxDelay, and
+// this node has not been in continuous contact with that leader.
 func (m *Member) Overdue(since time.Duration) bool {
 	n, leader := m.node, m.Leader()
 	links := n.links.Load()

@@ -33,9 +33,8 @@ type incomingAwait struct {
 // from the majority for so long that it no longer routes publishes.
 const awaitTimeout = 5500 * time.Millisecond
 
-// AwaitMembers calls done when all other members of the group that this node is
-// connected to have applied an entry, or after awaitTimeout. It is called, and calls, on
-// the group's loop.
+// AwaitMembers calls done when all other connected members of the group have applied an entry,
+// or after awaitTimeout. It must be called on the group's loop, and done runs there.
 func (m *Member) AwaitMembers(i record.Index, done func()) { m.awaitNodes(m.Others(), i, done) }
 
 // awaitNodes is AwaitMembers for the given members.

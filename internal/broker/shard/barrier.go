@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Replicated reports whether other nodes can lead a group, so that this node's state of it
-// may be behind.
+// Replicated reports whether other nodes can lead a group, in which case this node's copy may
+// be behind.
 func (n *Node) Replicated(id record.ShardID) bool { return n.member(id).group.Shared() }
 
 // ReadBarrier calls done once this node has applied everything that a group had committed
@@ -22,14 +22,14 @@ func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
 	n.member(id).readBarrier(n.Clock.Mono(), done)
 }
 
-// barrierTimeout is for how long ReadBarrier asks a group that has a leader.
+// barrierTimeout is how long ReadBarrier keeps retrying while the group has a leader.
 const barrierTimeout = 10 * time.Second
 
 func (m *Member) readBarrier(since time.Duration, done func(error)) {
 	n, g := m.node, m.group
 	answered := func(err error) {
 		switch {
-		case err == nil && m.Overdue(since): // the read may precede a write
+		case err == nil && m.Overdue(since): // the caller may follow the read with a late write
 			done(UnavailableError(false))
 		case err == nil, errors.Is(err, replica.ErrStopped):
 			done(err)

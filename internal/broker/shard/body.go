@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// BodyVersion begins the body of an entry; commands follow (drawn in
-// docs/format/entry.md). Integers are little-endian.
+// BodyVersion is the first byte of an entry's body; commands follow (see docs/format/entry.md).
+// Integers are little-endian.
 const BodyVersion = 1
 
 // Kind says which part of the state machine a command is for. The
@@ -25,13 +25,14 @@ const (
 	KindGroup    Kind = 3 // group.Command
 	KindCatalog  Kind = 4 // topic.CatalogCommand, in the metadata group
 	KindTxn      Kind = 5 // txn.Command
-	KindMark     Kind = 6 // mark, for partitions
+	KindMark     Kind = 6 // Mark: enlists a producer or ends a transaction
 	KindLease    Kind = 7 // lease.Command
-	KindMove     Kind = 8 // move, of dead letters
+	KindMove     Kind = 8 // a move of dead letters
 	KindSchedule Kind = 9 // a command about scheduled messages
-	// KindSequenced is the origin header of a command that came through a lane. (10 is a PageKind.)
+	// KindSequenced is the origin header of a command that came through a proposal queue. (10
+	// is a PageKind.)
 	KindSequenced Kind = 11
-	KindCursor    Kind = 12 // cursor.Command
+	KindCursor    Kind = 12 // redisstream.Command
 	KindItem      Kind = 13 // item.Put
 	KindShare     Kind = 18 // lease.ShareCommand
 
@@ -52,7 +53,7 @@ func (k Kind) ofMetadata() bool { return k == KindCatalog || k >= KindRoute }
 const (
 	commandHeader = 5 // kind, length
 	appendHeader  = 3 // flags, number of targets
-	// TargetSize is that of a logged Target: partition, level.
+	// TargetSize is the size of an encoded Target: partition and priority.
 	TargetSize = 9
 )
 
@@ -70,13 +71,13 @@ func EndCommand(dst []byte, start int) {
 	binary.LittleEndian.PutUint32(dst[start+1:], uint32(len(dst)-start-commandHeader))
 }
 
-// extendCommand adds n bytes that follow elsewhere to the command that began at start.
+// extendCommand adds n spliced bytes to the length of the command that began at start.
 func extendCommand(dst []byte, start, n int) {
 	size := dst[start+1:]
 	binary.LittleEndian.PutUint32(size, binary.LittleEndian.Uint32(size)+uint32(n))
 }
 
-// Target is a partition, at a priority level, that an append command is for.
+// Target is a partition that an append command writes to, with the records' priority there.
 type Target struct {
 	Partition record.PartitionID
 	Priority  uint8
@@ -90,11 +91,11 @@ const (
 	appendFlags    = 1<<iota - 1
 )
 
-// BatchInfo is what apply must know of the batches of an append without reading them.
+// BatchInfo describes the batches of an append, so that Apply need not parse them.
 type BatchInfo struct {
-	TTL   int64 // ms; -1: as long as the queue allows
-	Delay int64 // ms; 0: as the queue says, -1: none
-	Bytes int64 // of the bodies of all records
+	TTL   int64 // ms; -1: the queue's TTL
+	Delay int64 // ms; 0: the queue's delay, -1: none
+	Bytes int64 // total body size of the records
 }
 
 // appendPublish appends the header of an append command that has a BatchInfo. conds
@@ -132,7 +133,7 @@ type Body struct {
 	pos int
 }
 
-// OpenBody begins a walk.
+// OpenBody returns an iterator over the commands in data.
 func OpenBody(data []byte) (Body, error) {
 	if len(data) == 0 {
 		return Body{}, fmt.Errorf("%w: it is empty", ErrBody)
@@ -161,7 +162,7 @@ func (b *Body) Next() (Kind, []byte, error) {
 	return Kind(rest[0]), rest[commandHeader : commandHeader+n], nil
 }
 
-// splitAppend takes an append command apart. Without a BatchInfo in it, f.Bytes is -1.
+// splitAppend decodes an append command. If it has no BatchInfo, f.Bytes is -1.
 func splitAppend(payload []byte) (targets targetList, f BatchInfo, conds, batches []byte, err error) {
 	f = BatchInfo{TTL: -1, Bytes: -1}
 	if len(payload) < appendHeader || payload[0] > appendFlags {

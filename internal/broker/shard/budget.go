@@ -28,7 +28,7 @@ type budget struct {
 		resume []func()
 		timer  clock.Timer
 		armed  bool
-		empty  chan struct{} // what drained returns
+		empty  chan struct{} // the channel that drained returns
 		closed bool
 	}
 }
@@ -37,8 +37,8 @@ func newBudget(limit int64, c clock.Clock, debt func() float64) *budget {
 	return &budget{clock: c, debt: debt, pause: limit / pauseDivisor, limit: limit}
 }
 
-// acquire charges n bytes; false if the limit is reached. The append that reaches it may
-// be of any size: a large one need not wait until there is no other.
+// acquire charges n bytes, and returns false if the limit was already reached. The append that
+// crosses the limit may be of any size, so that a large one need not wait for an empty budget.
 func (b *budget) acquire(n int) bool {
 	if before := b.used.Add(int64(n)) - int64(n); before >= b.limit {
 		b.release(n)
@@ -115,8 +115,8 @@ func (b *budget) check() {
 	b.wake()
 }
 
-// drained returns a channel that is closed once no bytes are in flight. Callers must
-// not call take afterwards.
+// drained returns a channel that is closed once no bytes are in flight. Callers must not call
+// acquire afterwards.
 func (b *budget) drained() <-chan struct{} {
 	b.draining.Store(true)
 	b.mu.Lock()

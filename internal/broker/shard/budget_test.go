@@ -61,7 +61,7 @@ func TestBudgetFollowsTheDebtOfTheStore(t *testing.T) {
 	if resumed != 0 {
 		t.Fatal("resumed while the debt stood")
 	}
-	debt = 0.75 // half of the room for debt is left: half of the level
+	debt = 0.75 // halfway from debtThreshold to the limit: the threshold halves
 	c.Advance(time.Second)
 	if resumed != 1 {
 		t.Fatal("nobody noticed that the debt has fallen")

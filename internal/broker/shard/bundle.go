@@ -5,17 +5,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Bundle is appends and commands for one shard that are logged as one command: a crash
-// keeps all or none of them, and nothing else is applied between them. Apply judges each by
-// itself, so one that it refuses does not undo the others. A bundle belongs to one goroutine
-// until Commit, and is not used afterwards.
+// Bundle is a set of appends and commands for one shard that are logged as one command: a crash
+// keeps all or none of them, and nothing else is applied between them. Apply evaluates each
+// part separately, so a refused part does not undo the others. A bundle belongs to one
+// goroutine until Commit, and is not used afterwards.
 type Bundle struct {
 	// Client may be set before Commit.
 	Client Client
 
 	shard *Shard
 	body  []byte
-	done  []func(result any, err error) // of each part
+	done  []func(result any, err error) // one callback per part
 	// refused is why an append was not admitted to the log.
 	refused error
 }
@@ -32,16 +32,16 @@ func (s *Shard) NewBundle() *Bundle { return &Bundle{shard: s, body: []byte{Body
 // Shard returns the shard that the bundle is for.
 func (b *Bundle) Shard() record.ShardID { return b.shard.id }
 
-// Propose adds the command of a component. done is called as by Seat.Propose, after Commit.
+// Propose adds a component's command. done is called as by Proposer.Propose, after Commit.
 func (b *Bundle) Propose(kind Kind, body []byte, done func(result any, err error)) {
 	b.body = (&Command{kind: kind, body: body}).AppendTo(b.body)
 	b.done = append(b.done, done)
 }
 
-// Append adds a copy of a batch for a partition of the shard. It is answered as by
-// Partition.AppendAnywhere, except that the caller keeps a until Append has returned. If it
-// is not admitted, as to a full disk, nothing of the bundle is: an acknowledgement must not be
-// logged without the append that it stands for.
+// Append adds a copy of a batch for a partition of the shard. The request is answered as by
+// Partition.AppendAnywhere, except that the caller must keep it valid until Append returns. If
+// the batch is not admitted, for example on a full disk, the whole bundle is refused: an
+// acknowledgement must not be logged without the append that goes with it.
 func (b *Bundle) Append(p *Partition, a *Append) {
 	if !p.prepareFor(a, true) {
 		b.refused = a.Err
@@ -62,8 +62,8 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 	})
 }
 
-// Commit sends the bundle to the shard's leader. After its parts are answered, done is
-// told whether it was applied, as by Seat.Propose.
+// Commit sends the bundle to the shard's leader. After its parts are answered, done receives
+// the bundle's outcome, as from Proposer.Propose.
 func (b *Bundle) Commit(done func(error)) {
 	if b.refused != nil {
 		b.Abandon(b.refused)
@@ -82,7 +82,7 @@ func (b *Bundle) Commit(done func(error)) {
 	})
 }
 
-// Abandon answers all parts with an error, in the place of Commit.
+// Abandon fails all parts with err. It is called instead of Commit.
 func (b *Bundle) Abandon(err error) {
 	for _, done := range b.done {
 		done(nil, err)
@@ -115,7 +115,7 @@ func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
 	return nil
 }
 
-// applyPart applies one part. Like a command from a lane, the part is not among the
+// applyPart applies one part. Like a command from a proposal queue, the part is not among the
 // entry's proposals, so a temporary proposal collects its result.
 func (s *Shard) applyPart(e *replica.Entry, kind Kind, payload []byte, end int) (partResult, error) {
 	s.locals.viaProposalQueue = true

@@ -5,22 +5,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Component is a part of a shard's state beside its partitions. Everything but
-// its construction happens on the shard's loop.
+// Component is a part of a shard's state other than its partitions. After construction it is
+// used only on the shard's loop.
 type Component interface {
-	// Kinds are those of its commands.
+	// Kinds returns the kinds of commands that the component applies.
 	Kinds() []Kind
-	// Apply carries out a command, whose payload ends at byte end of the entry's
-	// data. Results go into local, which is nil unless this node has proposed a
-	// Command. A returned error means that the command could not be read, which ends
-	// the program; refusals go into local.Err.
+	// Apply applies a command, whose payload ends at byte end of the entry's data. Results go
+	// into local, which is nil unless this node proposed the command. A returned error means
+	// that the command could not be decoded, which stops the process; refusals go into
+	// local.Err.
 	Apply(e *replica.Entry, kind Kind, payload []byte, end int, local *Command) error
 	// Tick is called after the commands of every entry; e.Hold forbids expiry.
 	Tick(e *replica.Entry)
 	NextDeadline() (record.LogTime, bool)
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
-	// Reset empties the state. Sections then names what of it goes into checkpoints,
-	// each under a kind of page.
+	// Reset empties the state. Sections then registers the parts that go into checkpoints, each
+	// under a page kind.
 	Reset()
 	Sections(add func(Kind, Section))
 }
@@ -75,6 +75,7 @@ type AppendedBatch struct {
 	First, Last record.Offset
 	Priority    uint8
 	Records     int64
-	// BatchInfo is the publisher's; Bytes counts those of a whole command with its first batch.
+	// BatchInfo comes from the publisher. Bytes for a whole command are reported with its first
+	// batch.
 	BatchInfo
 }

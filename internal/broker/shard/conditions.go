@@ -29,14 +29,14 @@ type Conditions struct {
 	// Fenced rejects the batch with ErrResharded unless the partition is in Generation.
 	Fenced     bool
 	Generation topic.Generation
-	// Message, if not zero, identifies an idempotent producer's message. If the
-	// partition remembers it, the batch is skipped and gets the original entry id.
-	// cursor.ErrTooMany.
+	// Message, if not zero, identifies an idempotent producer's message. If the partition
+	// remembers it, the batch is skipped and gets the original entry id. It may fail with
+	// redisstream.ErrTooMany.
 	Message redisstream.Message
 }
 
-// Streams is what the conditions Trim and Message need of the component that has the
-// commands of KindCursor. It is called on the shard's loop; see cursor.State.
+// Streams evaluates the conditions Trim and Message. The component for KindCursor implements
+// it. It is called on the shard's loop; see redisstream.State.
 type Streams interface {
 	Trim(now record.LogTime, p *Partition, t redisstream.Trim)
 	Duplicate(p record.PartitionID, m redisstream.Message) (record.EntryID, error)
@@ -48,16 +48,16 @@ func (s *Shard) streams() Streams { return s.owners[KindCursor].(Streams) }
 // ErrIDOrder refuses an entry id that is not above that of the last record.
 var ErrIDOrder = errors.New("the entry id is not above the last one")
 
-// ErrNoMoreIDs refuses whatever comes after the last possible entry id.
+// ErrNoMoreIDs refuses appends after the last possible entry id.
 var ErrNoMoreIDs = errors.New("the last possible entry id is taken")
 
 // The bits that say which conditions a batch has. They are logged.
 const (
 	condOnce    = 1 << iota // 16 bytes
-	condID                  // time, sequence, whether any will do
-	condTrim                // see cursor.Trim
+	condID                  // time, sequence, AnySeq
+	condTrim                // see redisstream.Trim
 	condFence               // the generation
-	condMessage             // see cursor.Message
+	condMessage             // see redisstream.Message
 	condFlags   = 1<<iota - 1
 )
 
@@ -66,13 +66,14 @@ type Answer struct {
 	// Base is the offset of its first record, Time when it was appended.
 	Base record.Offset
 	Time record.LogTime
-	// ID is that of the first record, zero for a repeat.
+	// ID is the first record's entry id, zero for a duplicate.
 	ID record.EntryID
-	// Repeat means that the result is that of an earlier batch with the same key (Conditions.Once).
+	// Repeat is set if the batch was a duplicate by Conditions.DedupKey; the result is then
+	// that of the earlier batch.
 	Repeat bool
 }
 
-// appendTo appends the conditions of a batch whose bodies have so many bytes.
+// appendTo encodes the conditions of a batch, together with the total size of its bodies.
 func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 	start := len(dst)
 	dst = codec.AppendVarint(append(dst, 0), bytes)
@@ -129,7 +130,7 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 	return t, bytes
 }
 
-// isDuplicateKey reports whether Conditions.Once marks the batch as a duplicate, and
+// isDuplicateKey reports whether Conditions.DedupKey marks the batch as a duplicate, and
 // answers it if so.
 func (a *appender) isDuplicateKey(local *appendProposal) bool {
 	if a.conds.DedupKey == (dedup.Key{}) {
@@ -166,8 +167,8 @@ func (a *appender) isDuplicateMessage(local *appendProposal) bool {
 	return true
 }
 
-// id returns the entry id that the first of n records gets by the batch's conditions,
-// zero if they leave that to the log. ErrIDOrder, ErrNoMoreIDs.
+// id returns the entry id that the conditions assign to the first of n records, or zero if the
+// log assigns it. Errors: ErrIDOrder, ErrNoMoreIDs.
 func (t *Conditions) id(last record.EntryID, n int32) (record.EntryID, error) {
 	id := t.ID
 	switch {
@@ -184,7 +185,7 @@ func (t *Conditions) id(last record.EntryID, n int32) (record.EntryID, error) {
 	return id, nil
 }
 
-// countDedupKeys tells the node how many keys the shard keeps.
+// countDedupKeys updates the node's count of deduplication keys with this shard's.
 func (s *Shard) countDedupKeys() {
 	if n := int64(s.once.Len()); n != s.dedupKeys {
 		s.node.dedupKeys.Add(n - s.dedupKeys)

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// recordingPublisher is a publisher that writes down its answer.
+// recordingPublisher is a publisher that records its answer.
 type recordingPublisher struct {
 	err error
 	n   int
@@ -19,7 +19,7 @@ type recordingPublisher struct {
 func (p *recordingPublisher) Fail(err error)   { p.err = err }
 func (p *recordingPublisher) Finish(err error) { p.err, p.n = errors.Join(p.err, err), p.n+1 }
 
-// publish makes a publication with a key, none if it is 0.
+// publish creates a publication with a deduplication key, or without one if key is 0.
 func (x *fixture) publish(id record.PartitionID, batch []byte, key byte) *Publication {
 	a := &Publication{}
 	if key != 0 {
@@ -39,7 +39,7 @@ func (x *fixture) publishAll(all ...*Publication) {
 	x.entry(batch...)
 }
 
-// TestOnceInsideAnEntry: batches with keys become one run, and a repeat ends it.
+// Batches with deduplication keys form one run within an entry, and a duplicate ends the run.
 func TestOnceInsideAnEntry(t *testing.T) {
 	x := newFixture(t)
 	b := batchOf(t, 2, -1, 0)
@@ -76,7 +76,7 @@ func TestOnceInsideAnEntry(t *testing.T) {
 	}
 }
 
-// TestOnceIsBounded: what a node keeps to know repeats has a limit.
+// The number of deduplication keys on a node is limited.
 func TestOnceIsBounded(t *testing.T) {
 	x := newFixture(t)
 	x.s.leads.Store(true)
@@ -94,8 +94,8 @@ func TestOnceIsBounded(t *testing.T) {
 	}
 }
 
-// TestConditionsOfADeletedPartition are read all the same, so that those of the next
-// target begin where they should.
+// The conditions for a deleted partition are still consumed, so that those of the next target
+// are read from the right position.
 func TestConditionsOfADeletedPartition(t *testing.T) {
 	x := newFixture(t)
 	b := batchOf(t, 1, -1, 0)

@@ -78,8 +78,8 @@ func (p *appendProposal) canChain(s *Shard) bool {
 		first.info.TTL == p.info.TTL && first.info.Delay == p.info.Delay
 }
 
-// appendHeader appends the part of an append command before its batches, which
-// are those chained from p on.
+// appendHeader appends the header of an append command for the chain of batches that starts at
+// p.
 func (p *appendProposal) appendHeader(dst []byte, s *Shard) []byte {
 	if p.publisher == nil {
 		target := Target{Partition: p.partition.id}
@@ -95,8 +95,8 @@ func (p *appendProposal) appendHeader(dst []byte, s *Shard) []byte {
 	return appendPublish(dst, p.targets, &f, s.encodeConditions(p))
 }
 
-// encodeConditions returns the logged conditions of the batches that are chained from p
-// on, nothing if there are none. They hold until the next call.
+// encodeConditions returns the encoded conditions for the chain of batches that starts at p,
+// empty if there are none. The result is valid until the next call.
 func (s *Shard) encodeConditions(p *appendProposal) []byte {
 	s.condsBuf = s.condsBuf[:0]
 	some := false
@@ -113,7 +113,7 @@ func (s *Shard) encodeConditions(p *appendProposal) []byte {
 	return s.condsBuf
 }
 
-// chain puts an append behind the others of its partition.
+// chain adds an append to the end of its partition's chain.
 func (s *Shard) chain(a *appendProposal) {
 	a.next = nil
 	c := &a.partition.chain
@@ -129,8 +129,8 @@ func (s *Shard) chain(a *appendProposal) {
 	c.last = a
 }
 
-// encodeAppends writes the chained appends, a command per partition. The first
-// batch becomes the entry's proposal number at.
+// encodeAppends encodes the chained appends, one command per partition. at is the index of the
+// first batch among the entry's proposals.
 func (s *Shard) encodeAppends(dst []byte, now record.LogTime, at int) ([]byte, int) {
 	for i, p := range s.chains {
 		start, splicedBytes := len(dst), 0

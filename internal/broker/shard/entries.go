@@ -77,7 +77,7 @@ type Ends struct {
 	// LastID is the entry id of the last record ever appended, the zero id if there was
 	// none.
 	LastID record.EntryID
-	// Holes are the individually deleted records between Floor and High.
+	// Holes are the individually deleted records between LogStartOffset and High.
 	Holes *topic.Holes
 	topic.Marks
 }

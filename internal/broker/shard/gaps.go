@@ -118,12 +118,12 @@ func (p *Partition) appendAborted(dst []record.Offset, from, to record.Offset) (
 	return dst, nil
 }
 
-// LoggedGaps returns the gaps that trims of the partition know of, nil before the first
+// LoggedGaps returns the replicated gaps, which trims take into account; nil before the first
 // Exclude.
 func (p *Partition) LoggedGaps() *topic.Gaps { return p.gaps.logged.Load() }
 
-// Exclude logs gaps of the partition; see topic.Exclude. The caller has required feature
-// level 2. done is called as by Seat.Propose.
+// Exclude logs gaps of the partition; see topic.Exclude. The caller must have required feature
+// level 2. done is called as by Proposer.Propose.
 func (p *Partition) Exclude(c *topic.Exclude, done func(error)) {
 	c.Partition = p.id
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })

@@ -20,7 +20,7 @@ func (n *Node) Handle(id record.PartitionID, s *Shard) *Partition {
 	return p
 }
 
-// ShardOf returns the shard of a partition, nil if there is no handle of it.
+// ShardOf returns the shard of a partition, nil if the partition has no handle.
 func (n *Node) ShardOf(id record.PartitionID) *Shard {
 	n.handles.Lock()
 	defer n.handles.Unlock()
@@ -66,6 +66,6 @@ func (n *Node) PublishSlots(c *topic.Catalog) {
 	n.slots.Store(&slots)
 }
 
-// Home returns the shard that a group id or transactional id hashes to. On a node that has
-// no catalog yet, that is the metadata group, whose Seat refuses the command.
+// Home returns the shard that a group id or transactional id hashes to. On a node that has no
+// catalog yet, that is the metadata group, whose Proposer refuses the command.
 func (n *Node) Home(key string) record.ShardID { return n.slots.Load()[topic.SlotOf("", key)] }

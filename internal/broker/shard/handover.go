@@ -32,8 +32,8 @@ func (n *Node) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	})
 }
 
-// heardOthers returns the other members, except those whose connection is stalled: after a cut,
-// their clients wait for the hand-over.
+// heardOthers returns the other members, except those whose connection is stalled, so that a
+// network partition does not delay the leadership transfer.
 func (m *Member) heardOthers() []record.NodeID {
 	links := m.node.links.Load()
 	return slices.DeleteFunc(m.Others(), func(n record.NodeID) bool { return links == nil || (*links).Silent(n) })

@@ -24,8 +24,7 @@ func newHealthCache(c clock.Clock, refresh func() Health) *healthCache {
 	return k
 }
 
-// get returns the node's health as it was at most maxHealthAge ago. Any
-// goroutine.
+// get returns the node's health as it was at most maxHealthAge ago. Any goroutine may call it.
 func (k *healthCache) get() *Health {
 	now, asked := int64(k.clock.Mono()), k.refreshedAt.Load()
 	if time.Duration(now-asked) >= maxHealthAge && k.refreshedAt.CompareAndSwap(asked, now) {

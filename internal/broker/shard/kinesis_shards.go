@@ -8,17 +8,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// This file is for protocols whose clients write and read stretches (topic.Stretch).
+// This file supports writing to and reading from Kinesis shards (topic.KinesisShard).
 
 var (
-	// ErrResharded refuses a batch for a stretch that is not the open one of its partition.
-	// Nothing happened: resend it with a later view of the topic.
+	// ErrResharded refuses a batch for a Kinesis shard that is not the open one of its
+	// partition. Nothing happened: resend it with a later view of the topic.
 	ErrResharded = errors.New("the stream is being resharded")
-	// ErrResting refuses a batch for a partition that has no open stretch.
+	// ErrResting refuses a batch for a partition that has no open Kinesis shard.
 	ErrResting = errors.New("the partition takes no records since its Kinesis shard was merged into another")
 )
 
-// Lineage returns the stretches of the topic.
+// Lineage returns the topic's Kinesis shards, with their splits and merges.
 func (t *Topic) Lineage() *topic.Lineage {
 	if t.Resharded != nil {
 		return t.Resharded
@@ -29,13 +29,13 @@ func (t *Topic) Lineage() *topic.Lineage {
 	return t.evenLineage.Load()
 }
 
-// Resting reports whether the partition of this number takes no records.
+// Resting reports whether a partition accepts no records because it has no open Kinesis shard.
 func (t *Topic) Resting(partition int32) bool {
 	return t.Resharded != nil && t.Resharded.Generations[partition].Resting()
 }
 
-// AppendTo is Partition.AppendAnywhere for an open stretch of the topic's lineage. It
-// sets the conditions of a. ErrResharded.
+// AppendTo is Partition.AppendAnywhere for an open Kinesis shard of the topic. It overwrites
+// a.Conditions, and may fail with ErrResharded.
 func (t *Topic) AppendTo(s *topic.KinesisShard, a *Append) {
 	if !t.Writable() {
 		a.Base, a.Err = -1, ErrResharded
@@ -46,10 +46,10 @@ func (t *Topic) AppendTo(s *topic.KinesisShard, a *Append) {
 	t.Partitions[s.Partition].AppendAnywhere(a)
 }
 
-// Writable reports whether all partitions have applied the lineage. After a restart or
-// an election a view may be shown earlier; if a child took records then, a writer with an
-// older view could still add later ones of the same key to the parent. Once true, it
-// stays so.
+// Writable reports whether all partitions have applied the lineage. After a restart or an
+// election a view may be published before that. If a child shard accepted records then, a
+// writer with an older view could still add later records of the same key to the parent. Once
+// true, it stays true.
 func (t *Topic) Writable() bool {
 	if t.Resharded == nil || t.applied.Load() {
 		return true
@@ -63,24 +63,24 @@ func (t *Topic) Writable() bool {
 	return true
 }
 
-// Extent is the part of a stretch that can be read at one moment.
+// Extent is the currently readable part of a Kinesis shard.
 type Extent struct {
 	// From and To bound the offsets, [From, To). Both are 0 if this node's replica has not
-	// come to the stretch yet.
+	// reached the Kinesis shard yet.
 	From, To record.Offset
-	// Final means that no record will be added, and that the lineage has the children.
+	// Final means that no record will be added, and that the lineage lists the child shards.
 	Final bool
-	// Stable is the LastStable that the extent was taken at, to wait with.
+	// Stable is the value of LastStable when the extent was taken, for use as Interest.Seen.
 	Stable record.Offset
 }
 
-// Extent returns what can be read of a stretch of the topic's lineage on this node.
+// Extent returns the part of a Kinesis shard that can be read on this node.
 func (t *Topic) Extent(s *topic.KinesisShard) Extent {
 	if s.Partition == topic.NoPartition {
 		return Extent{Final: true}
 	}
 	p := t.Partitions[s.Partition]
-	stable := p.LastStable() // first: a boundary is published before the records behind it
+	stable := p.LastStable() // first: a boundary is published before the records after it
 	from, end := p.boundaries.Load().Span(s.Generation())
 	if from == topic.Unbounded {
 		return Extent{Stable: stable}
@@ -89,7 +89,7 @@ func (t *Topic) Extent(s *topic.KinesisShard) Extent {
 	return Extent{From: from, To: max(from, min(stable, end)), Final: s.Closed != 0 && end <= stable, Stable: stable}
 }
 
-// LastUnfenced hands done topic.Partition.LastUnfenced, on the shard's loop.
+// LastUnfenced calls done with topic.Partition.LastUnfenced, on the shard's loop. Errors:
 // ErrUnknownPartition, ErrClosed.
 func (p *Partition) LastUnfenced(done func(record.LogTime, error)) {
 	p.Ends(func(_ Ends, err error) {
@@ -106,7 +106,7 @@ func (a *appender) checkGeneration() error {
 	switch g := a.part.state.Boundaries().Generation(); {
 	case a.conds.Fenced && a.conds.Generation != g && !fault.On(fault.SkipFence):
 		return ErrResharded
-	case !a.conds.Fenced && g.Resting() && a.answers: // a batch whose sender would not be told must not be lost
+	case !a.conds.Fenced && g.Resting() && a.answers: // a batch whose sender cannot receive the error must not be dropped
 		return ErrResting
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestLeaderAndEpochAreOfOneMoment reads them while leaders change.
+// Leader and epoch are read atomically while leaders change.
 func TestLeaderAndEpochAreOfOneMoment(t *testing.T) {
 	x := newFixture(t)
 	p := x.s.Partition(1)

@@ -44,12 +44,12 @@ func (n *Node) FeatureLevel() uint32 {
 }
 
 // RequireLevel calls done(nil) once the feature level is at least level; call it before
-// proposing a command of that level. A node on its own raises its data format and logs the
-// level first. A cluster whose upgrade is not final answers ErrUpgradeUnfinished, and so
-// does a node that cannot write its new format. Other errors are those of Seat.Propose.
+// proposing a command of that level. A single node raises its data format and logs the level
+// first. A cluster whose upgrade is not final answers ErrUpgradeUnfinished, and so does a node
+// that cannot write its new format. Other errors are those of Proposer.Propose.
 //
-// Calls are answered in their order, on any goroutine and possibly before RequireLevel
-// returns. done must not block.
+// Calls are answered in order, on any goroutine and possibly before RequireLevel returns. done
+// must not block.
 func (n *Node) RequireLevel(level uint32, done func(error)) {
 	l := &n.level
 	s := l.members.Load()
@@ -70,7 +70,7 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	}
 }
 
-// raiseLevel takes a node on its own to the program's level, and answers the waiters.
+// raiseLevel raises a single node to the program's feature level, and answers the waiters.
 func (n *Node) raiseLevel() {
 	if n.FeatureLevel() >= member.HighestLevel {
 		n.answerLevelWaiters(ErrUpgradeUnfinished)

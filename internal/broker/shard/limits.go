@@ -8,8 +8,8 @@ import (
 
 // Limits.
 const (
-	// minSpliceBytes is the size from which a lent batch is spliced instead of copied.
-	// Combining checksums costs as much as checksumming 5 KB.
+	// minSpliceBytes is the size from which a batch with Append.NoCopy is spliced instead of
+	// copied. Combining checksums costs as much as checksumming 5 KB.
 	minSpliceBytes = 8 << 10
 
 	// Connections pause at 1/pauseDivisor of the budget, so that requests already read
@@ -40,11 +40,11 @@ const (
 	// leader cannot be reached: enough for an election with a split vote.
 	leaderTimeout = 4 * time.Second
 
-	// ProposalOverhead is what a proposal is charged beside its bytes.
+	// ProposalOverhead is the budget charged per proposal in addition to its bytes.
 	ProposalOverhead = 64
 
-	// maxDedupKeys bounds a node's Conditions.Once keys, which are kept for five minutes:
-	// half a GB at about 65 bytes each, or 27,000 per second.
+	// maxDedupKeys bounds a node's deduplication keys, which are kept for five minutes: half a
+	// GB at about 65 bytes each, or 27,000 per second.
 	maxDedupKeys = 8 << 20
 
 	// maxMarkPartitions bounds the partitions that one mark of a transaction names.

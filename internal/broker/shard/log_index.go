@@ -107,7 +107,8 @@ func (s *idSet) find(id record.TopicID) (chunk, i int, found bool) {
 	return chunk, i, found
 }
 
-// from returns some of the ids from one on, beginning with the lowest. A nil set has none.
+// from returns the lowest ids that are at least id, up to the end of their chunk. A nil set has
+// none.
 func (s *idSet) from(id record.TopicID) []record.TopicID {
 	if s == nil {
 		return nil

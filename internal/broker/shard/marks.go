@@ -17,10 +17,10 @@ import (
 // state/dedup and state/topic. It is idempotent.
 type Mark struct {
 	Ends     bool
-	Commit   bool // if it ends
+	Commit   bool // used only with Ends
 	Producer int64
 	Epoch    int16
-	Number   uint64 // of the producer's transaction
+	Number   uint64 // the number of the producer's transaction
 
 	Partitions []record.PartitionID
 	// Batch is the control batch for each partition that an ending transaction wrote to.
@@ -93,8 +93,8 @@ func ControlBatch(m *Mark, coordinator record.Term, now int64) ([]byte, error) {
 	return b.AppendTo(nil)
 }
 
-// coordinatorEpoch reads what ControlBatch wrote into a marker's value; 0 where
-// there is no such value.
+// coordinatorEpoch returns the coordinator's epoch from a marker that ControlBatch built, or 0
+// if the marker has none.
 func coordinatorEpoch(batch []byte) (epoch int32, err error) {
 	err = record.Records(batch, func(r record.Record) error {
 		if len(r.Value) == 6 {
@@ -105,8 +105,8 @@ func coordinatorEpoch(batch []byte) (epoch int32, err error) {
 	return epoch, err
 }
 
-// applyMark carries out a mark, whose payload ends at byte end of the entry's
-// data. The result of a local one is an error for each partition.
+// applyMark applies a mark, whose payload ends at byte end of the entry's data. A local mark's
+// result is one error per partition.
 func (s *Shard) applyMark(e *replica.Entry, payload []byte, end int) error {
 	m, err := decodeMark(payload)
 	if err != nil {
@@ -151,8 +151,8 @@ func (s *Shard) enlist(m *Mark, p *Partition) error {
 	return err
 }
 
-// endTransaction closes a transaction in a partition: with the marker, whose
-// batch lies at pos of the stored entry, if it has written there.
+// endTransaction closes a transaction in a partition. If the transaction has written there, it
+// appends the marker, whose batch is at pos of the stored entry.
 func (s *Shard) endTransaction(e *replica.Entry, m *Mark, h *record.Header, p *Partition, pos uint32) error {
 	if known := s.producers.Epoch(p.id, m.Producer); m.Epoch < known {
 		return fmt.Errorf("%w: producer %d, a marker of epoch %d after %d", dedup.ErrFenced, m.Producer, m.Epoch, known)

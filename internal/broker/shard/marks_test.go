@@ -34,8 +34,8 @@ func FuzzDecodeMark(f *testing.F) {
 	})
 }
 
-// TestMarkerIsWrittenOnce: one body for two partitions, none for a third that was
-// not written to, and nothing more when the mark comes again.
+// One stored marker serves two partitions. A partition that was not written to gets none, and a
+// repeated mark adds nothing.
 func TestMarkerIsWrittenOnce(t *testing.T) {
 	x := newFixture(t)
 	ids := []record.PartitionID{1, 2, 3, 99}

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 )
 
-// Member is this node's part in one Raft group: what a data shard and the
-// metadata group have in common. Its methods may be called from any goroutine.
+// Member is this node's member of one Raft group: the code common to data shards and the
+// metadata group. Its methods may be called from any goroutine.
 type Member struct {
 	node *Node
 	id   record.ShardID
@@ -19,7 +19,7 @@ type Member struct {
 	group *replica.Group
 
 	leadership atomic.Pointer[leadership]
-	// leads means that this node leads and has applied everything of the terms before.
+	// leads is set if this node leads and has applied all entries of earlier terms.
 	leads atomic.Bool
 
 	proposalQueue proposalQueue
@@ -43,13 +43,14 @@ func (m *Member) init(n *Node, id record.ShardID) {
 	m.senders = dedup.NewSenders()
 }
 
-// ResetSenders clears the lanes' sequence numbers and returns their checkpoint section.
+// ResetSenders clears the proposal queues' sequence numbers and returns their checkpoint
+// section.
 func (m *Member) ResetSenders() Section {
 	m.senders = dedup.NewSenders()
 	return m.senders
 }
 
-// RestoredSenders is called once that section is restored.
+// RestoredSenders must be called once the section from ResetSenders is restored.
 func (m *Member) RestoredSenders() { m.proposalQueue.restored(m.nextSenderSeq()) }
 
 // NewMetadataMember returns the node's part in the metadata group.
@@ -74,8 +75,7 @@ func (m *Member) ID() record.ShardID { return m.id }
 // Group returns the Raft group, nil before Join.
 func (m *Member) Group() *replica.Group { return m.group }
 
-// Leads reports whether this node leads the group and has applied everything of the
-// terms before.
+// Leads reports whether this node leads the group and has applied all entries of earlier terms.
 func (m *Member) Leads() bool { return m.leads.Load() }
 
 // Leader returns the node that leads, 0 if none is known.
@@ -106,7 +106,8 @@ func (m *Member) SetLeader(self bool, leader record.NodeID, term record.Term) {
 	}
 }
 
-// Propose is Seat.Propose for a group that this node leads; ErrNotLeader otherwise.
+// Propose is Proposer.Propose without forwarding: it fails with ErrNotLeader unless this node
+// leads.
 func (m *Member) Propose(kind Kind, body []byte, done func(result any, err error)) {
 	m.ProposeWith(kind, body, nil, done)
 }
@@ -121,8 +122,8 @@ func (m *Member) ProposeWith(kind Kind, body []byte, result any, done func(resul
 	m.group.Propose(c)
 }
 
-// ProposeQuietly is Propose for a caller that calls replica.Host.Help when it has proposed
-// all it has at hand, so that its commands share one sync.
+// ProposeQuietly is Propose without waking the loop. The caller must call replica.Host.Help
+// after its last proposal, so that its commands share one sync.
 func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, err error)) {
 	c := &Command{node: m.node, kind: kind, body: body, done: done}
 	if err := m.node.Admit(c.Size()); err != nil {
@@ -132,7 +133,7 @@ func (m *Member) ProposeQuietly(kind Kind, body []byte, done func(result any, er
 	m.group.ProposeQuietly(c)
 }
 
-// ProposeOwn is Seat.ProposeOwn for a group that this node leads.
+// ProposeOwn is Proposer.ProposeOwn for a group that this node leads.
 func (m *Member) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
 	m.Submit(&Command{node: m.node, kind: kind, body: body, done: done})
 }

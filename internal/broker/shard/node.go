@@ -33,10 +33,10 @@ type NodeOptions struct {
 	Memory func() Memory
 	// Background runs tasks that may block on disk; if nil, a small goroutine pool does.
 	Background func(func())
-	// Observer, if not nil, is shown the records that pass.
+	// Observer, if not nil, is notified of the records that are stored and delivered.
 	Observer Observer
-	// Components makes the parts of a shard beside its partitions, in the order of
-	// their ticks and pages.
+	// Components creates a shard's components, in the order in which they are ticked and
+	// checkpointed.
 	Components func(*Shard) []Component
 	// Transactions coordinates the transactions that AppendIn writes to.
 	Transactions Transactions
@@ -45,16 +45,16 @@ type NodeOptions struct {
 	LeaderChanged func(id record.ShardID, self bool, leader record.NodeID)
 }
 
-// Transactions is what an append needs of the coordinator of transactions.
+// Transactions is the part of the transaction coordinator that appends use.
 type Transactions interface {
-	// Join makes partitions part of a transaction. The number is the
-	// transaction's, for the mark that enlists the producer.
+	// Join adds partitions to a transaction. done receives the transaction's number, which the
+	// mark that enlists the producer needs.
 	Join(c *txn.Add, done func(number uint64, err error))
 }
 
-// Node is what the shards of one node share: the time, the store, the budget of
-// bytes under way, and the handles of partitions and topics. Its methods may be
-// called from any goroutine.
+// Node holds the state that the shards of one node share: the clock, the store, the budget of
+// bytes in flight, and the handles of partitions and topics. Its methods may be called from any
+// goroutine.
 type Node struct {
 	NodeOptions
 
@@ -63,10 +63,10 @@ type Node struct {
 	health      *healthCache
 	closed      atomic.Bool
 	links       atomic.Pointer[Links]
-	connected   sync.Map // record.NodeID: the monotonic time since which there is a connection
+	connected   sync.Map // record.NodeID to the monotonic time at which it connected
 	incarnation atomic.Uint64
-	dedupKeys   atomic.Int64 // deduplication keys in all shards; see Conditions.Once
-	elections   atomic.Int64 // that this node has won
+	dedupKeys   atomic.Int64 // deduplication keys in all shards
+	elections   atomic.Int64 // elections won by this node
 	randMu      sync.Mutex
 	level       featureLevel
 
@@ -78,7 +78,7 @@ type Node struct {
 		byID map[record.PartitionID]*Partition
 	}
 
-	// Topics and Routes are what the metadata group has published.
+	// Topics and Routes are published by the metadata group.
 	Topics *Topics
 	Routes Routes
 }
@@ -93,7 +93,7 @@ func NewNode(o NodeOptions) *Node {
 	return n
 }
 
-// AddShards makes the state machines of shards that are not known yet.
+// AddShards creates the state machines of shards that are not known yet.
 func (n *Node) AddShards(ids []record.ShardID) {
 	for _, id := range ids {
 		if n.shards[id] == nil {
@@ -108,8 +108,8 @@ func (n *Node) Shard(id record.ShardID) *Shard { return n.shards[id] }
 // Shards returns the ids of the node's data shards, in order.
 func (n *Node) Shards() []record.ShardID { return SortedKeys(n.shards) }
 
-// Close refuses new operations with ErrStopped and returns a channel that is closed
-// once those under way are answered.
+// Close refuses new operations with ErrStopped and returns a channel that is closed once the
+// pending ones are answered.
 func (n *Node) Close() <-chan struct{} {
 	n.closed.Store(true)
 	for _, id := range n.Shards() {

@@ -9,10 +9,10 @@ type Observer interface {
 	// Stored is called on the leader for each batch that is committed. The batch's own
 	// base offset is meaningless; proposed is the time of its log entry.
 	Stored(p *Partition, batch []byte, base record.Offset, proposed record.LogTime)
-	// Fetched is called for each batch that is sent whole to a consumer, which has
-	// asked for the records from an offset on.
+	// Fetched is called for each whole batch that is sent to a consumer. from is the offset
+	// that the consumer requested.
 	Fetched(p *Partition, batch []byte, from record.Offset)
-	// Delivered is called for each record that is given singly to a consumer.
+	// Delivered is called for each record that is delivered individually to a consumer.
 	Delivered(p *Partition, r record.Record, redelivered bool)
 }
 

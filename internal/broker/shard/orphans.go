@@ -38,8 +38,8 @@ func (n *Node) DropOrphans(stored []record.PartitionID, logEnd func(record.Shard
 	}
 }
 
-// visit lets the given shards claim their partitions. replayed says that all shards visited before
-// them had applied their logs.
+// visit lets the given shards claim their partitions. replayed is set if all shards visited
+// before them had replayed their logs.
 func (o *orphanSweep) visit(shards []record.ShardID, replayed bool) {
 	n := o.node
 	switch {

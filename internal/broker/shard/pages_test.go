@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// cut takes the pages of a shard's present state into a map, one page at a
-// time as a loop with little time would, while change alters the state.
+// cut encodes a shard's current state into a map, one page at a time, and calls change between
+// pages to alter the state.
 func cut(s *Shard, into map[string][]byte, change func()) {
 	s.Freeze()
 	for done := false; !done; {
@@ -65,7 +65,7 @@ func TestCheckpointHoldsTheWholeState(t *testing.T) {
 			t.Errorf("partition %d: high %d, want %d", id, p.HighWatermark(), q.HighWatermark())
 		}
 	}
-	// Both go on in the same way.
+	// The original and the restored shard behave the same from here on.
 	x.store.runs, y.store.runs = nil, nil
 	again, next := x.propose(1, first), x.propose(1, batchOf(t, 1, 7, 3))
 	x.all(again, next)

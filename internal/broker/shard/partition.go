@@ -12,10 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Partition is the handle of one partition. It stays valid for ever; when the
-// partition has been deleted its operations answer ErrUnknownPartition. All
-// methods may be called from any goroutine and, but for reads of the log, take
-// no lock.
+// Partition is the handle of one partition. It always stays valid; once the partition is
+// deleted its operations fail with ErrUnknownPartition. All methods may be called from any
+// goroutine and, except for reads of the log, take no lock.
 type Partition struct {
 	id     record.PartitionID
 	number int32
@@ -37,9 +36,9 @@ type Partition struct {
 	topic atomic.Pointer[Topic]
 	// queue is the partition as a queue, nil before it is used as one.
 	queue atomic.Pointer[Listener]
-	// boundaries say where its stretches begin.
+	// boundaries holds the offsets at which its Kinesis shards begin.
 	boundaries atomic.Pointer[topic.Boundaries]
-	// aborted are the transactions that readers of committed data leave out.
+	// aborted are the transactions that read_committed consumers skip.
 	aborted atomic.Pointer[[]topic.Aborted]
 	// holes are the individually deleted records, nil if there never were any.
 	holes atomic.Pointer[topic.Holes]
@@ -59,7 +58,7 @@ type Partition struct {
 	// listener is notified of appends and trims; gate may refuse publishes. Both may be nil.
 	listener Listener
 	gate     Gate
-	// compacted means that the store was told how to compact it.
+	// compacted is set if the store has compaction settings for the partition.
 	compacted bool
 	// gated tells other goroutines whether gate is set.
 	gated atomic.Bool
@@ -111,21 +110,21 @@ func (p *Partition) watermark(stable bool) record.Offset {
 	return p.HighWatermark()
 }
 
-// LogStartOffset returns the first offset that is still kept (the log start offset).
+// LogStartOffset returns the first offset that is still kept.
 func (p *Partition) LogStartOffset() record.Offset { return record.Offset(p.logStart.Load()) }
 
 // Size returns the bytes of the batches that are kept.
 func (p *Partition) Size() int64 { return p.size.Load() }
 
-// Epoch returns the leader epoch of the present leader, -1 while this node does
-// not know it: before it has heard of the partition's definition or of a term.
+// Epoch returns the current leader epoch, or -1 until this node has learned the partition's
+// definition and a term.
 func (p *Partition) Epoch() record.Epoch {
 	_, epoch := p.Leadership()
 	return epoch
 }
 
-// Leadership returns Leader and Epoch of the same moment. A client that is told the old
-// leader with the new epoch takes every later word of the new leader for outdated.
+// Leadership returns Leader and Epoch atomically. A client that received the old leader with
+// the new epoch would ignore later metadata about the new leader as outdated.
 func (p *Partition) Leadership() (record.NodeID, record.Epoch) {
 	l := p.shard.leadership.Load()
 	if p.settings.Load() == nil {
@@ -148,22 +147,21 @@ func (p *Partition) Leader() record.NodeID { return p.shard.Leader() }
 // is not defined on this node. They are immutable; a later call may return new ones.
 func (p *Partition) Settings() *topic.Settings { return p.settings.Load() }
 
-// Result holds what Read found; see store.Result.
+// Result holds the batches that Read returns; see store.Result.
 type Result = store.Result
 
-// Read adds whole batches to dst, from the one that holds offset from, below
-// limit (pass HighWatermark or LastStable), until maxBytes are gathered; with
-// minOne the first batch is added even if it is larger. Base offsets and leader
-// epochs are those of the log. The first batch may begin below from. It may
-// read the disk: call it from a goroutine that may wait. dst.Release must be
-// called when the buffers were written out. Errors: ErrOffsetOutOfRange if from
-// lies outside [Floor, HighWatermark], ErrUnknownPartition, ErrDamaged,
-// ErrStorage.
+// Read adds whole batches to dst, starting with the one that holds offset from and staying
+// below limit (pass HighWatermark or LastStable), until maxBytes are gathered; with minOne the
+// first batch is added even if it is larger. Base offsets and leader epochs are those of the
+// log. The first batch may begin below from. It may read the disk: call it from a goroutine
+// that may wait. dst.Release must be called once the buffers have been written out. Errors:
+// ErrOffsetOutOfRange if from lies outside [LogStartOffset, HighWatermark],
+// ErrUnknownPartition, ErrDamaged, ErrStorage.
 func (p *Partition) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
 	if p.settings.Load() == nil {
 		return topic.ErrUnknownPartition
 	}
-	// The watermark is read first: a floor never passes it.
+	// The high watermark is read first: the log start offset never passes it.
 	high := p.HighWatermark()
 	switch {
 	case from < p.LogStartOffset() && !fault.On(fault.BelowLogStart) || from > high:
@@ -193,7 +191,7 @@ func (s *Shard) readError(err error) error {
 	return s.node.Explain(err)
 }
 
-// TimeOffset is where a timestamp was found.
+// TimeOffset is the result of a search by timestamp.
 type TimeOffset struct {
 	Offset    record.Offset // -1: no such record
 	Timestamp int64         // ms since the Unix epoch, -1 if none
@@ -233,10 +231,10 @@ func (p *Partition) find(limit record.Offset, in func(from, limit record.Offset)
 	return TimeOffset{Offset: f.Offset, Timestamp: f.Timestamp, Epoch: f.Epoch}, nil
 }
 
-// EpochEnd returns the largest leader epoch not above e that wrote records, and
-// the offset after its last one (Kafka's OffsetForLeaderEpoch); for the present
-// epoch the high watermark; (-1, -1) if e is negative or newer than that. For an
-// e older than what is remembered it returns e and the first offset known of a
+// EpochEnd implements Kafka's OffsetForLeaderEpoch: it returns the largest leader epoch not
+// above e that wrote records, and the offset after its last record. For the current epoch the
+// offset is the high watermark. It returns (-1, -1) if e is negative or newer than the current
+// epoch. If e is older than all remembered epochs, it returns e and the first known offset of a
 // later epoch.
 func (p *Partition) EpochEnd(e record.Epoch) (record.Epoch, record.Offset) {
 	current, high := p.Epoch(), p.HighWatermark()
@@ -256,8 +254,9 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 	return l.At(o)
 }
 
-// DeleteRecords raises the floor to before (-1: the high watermark) and answers
-// the new floor. ErrOffsetOutOfRange if before is above the high watermark.
+// DeleteRecords raises the log start offset to before (-1: the high watermark) and answers with
+// the new log start offset. It fails with ErrOffsetOutOfRange if before is above the high
+// watermark.
 func (p *Partition) DeleteRecords(before record.Offset, done func(floor record.Offset, err error)) {
 	c := topic.DeleteRecords{Partition: p.id, Before: before}
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
@@ -279,7 +278,7 @@ func (p *Partition) Deleted() bool { return p.dropped.Load() }
 // be visible before that: after a restart, or where the shard lags behind the metadata.
 func (p *Partition) Undefined() bool { return p.settings.Load() == nil && !p.Deleted() }
 
-// Queue returns the partition as a queue, which is made on first use.
+// Queue returns the partition as a queue, calling create on first use.
 func (p *Partition) Queue(create func() Listener) Listener {
 	if q := p.queue.Load(); q != nil {
 		return *q
@@ -322,7 +321,7 @@ func (p *Partition) publish() {
 	p.lastStable.Store(int64(visibleStable(s)))
 }
 
-// visibleWatermark returns the high watermark, or a wrong one under a planted bug.
+// visibleWatermark returns the high watermark, or a wrong one under fault injection.
 func visibleWatermark(s *topic.Partition) record.Offset {
 	switch high := s.HighWatermark(); {
 	case fault.On(fault.LowWatermark) && high > s.LogStart():
@@ -334,7 +333,7 @@ func visibleWatermark(s *topic.Partition) record.Offset {
 	}
 }
 
-// visibleStable returns the last stable offset, or a wrong one under a planted bug.
+// visibleStable returns the last stable offset, or a wrong one under fault injection.
 func visibleStable(s *topic.Partition) record.Offset {
 	stable := s.LastStable()
 	if fault.On(fault.StableAhead) && stable < s.HighWatermark() {
@@ -351,7 +350,7 @@ func (p *Partition) publishAborted() {
 	if was == nil && len(now) == 0 || was != nil && len(*was) == len(now) && (len(now) == 0 || &now[0] == &(*was)[0]) {
 		return
 	}
-	shown := now // only here, so that it escapes only here
+	shown := now // a copy, so that only this path allocates
 	p.aborted.Store(&shown)
 }
 

@@ -15,8 +15,8 @@ type Links interface {
 	// returns false if the message was not queued. It never blocks; any goroutine may
 	// call it, and body is immutable from then on.
 	Work(to record.NodeID, session uint64, stream uint32, body []byte) bool
-	// Silent reports whether nothing has arrived from a node for MaxDelay. What arrives
-	// after such a gap is not delivered; a new connection is reported instead.
+	// Silent reports whether nothing has arrived from a node for MaxDelay. Messages that arrive
+	// after such a gap are dropped, and a new connection is reported instead.
 	Silent(node record.NodeID) bool
 }
 
@@ -144,16 +144,16 @@ func (n *Node) send(to record.NodeID, id record.ShardID, x *peerMessage) bool {
 	return l != nil && (*l).Work(to, 0, uint32(id), x.appendTo(nil, id))
 }
 
-// peerMessage is a message between two members of a group: a lane and the leader, or
-// the two ends of AwaitMembers.
+// peerMessage is a message between two members of a group: between a proposal queue and the
+// leader, or for AwaitMembers.
 type peerMessage struct {
 	typ byte
-	// incarnation is the start count of the lane's node. attachment numbers the requests to
-	// open the lane, and number is a sequence number. For AwaitMembers they are the
-	// request's id and the index of the entry.
+	// incarnation is the start count of the proposal queue's node. attachment numbers the
+	// requests to open the proposal queue, and number is a sequence number. For AwaitMembers
+	// they are the request's id and the index of the entry.
 	incarnation, attachment uint64
 	number                  uint64
-	// Of a command.
+	// The remaining fields describe a command.
 	refusal refusal
 	kind    Kind
 	body    []byte
@@ -161,10 +161,10 @@ type peerMessage struct {
 
 // The kinds of messages.
 const (
-	msgProposalQueueOpen    byte = 16 + iota // which number is next?
+	msgProposalQueueOpen    byte = 16 + iota // asks for the next expected sequence number
 	msgProposalQueueNext                     // the reply to msgProposalQueueOpen
-	msgProposalQueueCommand                  // the command of this number
-	msgAwaitApplied                          // have you applied this entry?
+	msgProposalQueueCommand                  // a command with its sequence number
+	msgAwaitApplied                          // requests a reply once an entry is applied
 	msgApplied                               // the reply to msgAwaitApplied, once applied
 
 	// msgComponent is for a PeerHandler.
@@ -203,7 +203,7 @@ func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
 	return id, x, err
 }
 
-// commandMessage returns the message with a command of this node's lane.
+// commandMessage returns the message that forwards a command to the leader.
 func (l *proposalQueue) commandMessage(p *sequencedCommand) *peerMessage {
 	x := &peerMessage{typ: msgProposalQueueCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
 	if pub := p.pub; pub != nil {

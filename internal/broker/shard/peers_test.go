@@ -25,8 +25,7 @@ func TestPeerMessages(t *testing.T) {
 	}
 }
 
-// TestForwardedPublishRoundTrip: the leader logs of a batch what the node does that
-// sends it.
+// The leader logs a forwarded batch exactly as the sending node would.
 func TestForwardedPublishRoundTrip(t *testing.T) {
 	batch := testBatch(t)
 	pub := &appendProposal{batch: batch, publishState: publishState{

@@ -14,8 +14,8 @@ type PartitionProducer struct {
 	First record.Offset
 }
 
-// Producers answers with the idempotent producers that are remembered in a
-// partition, ordered by id. Any replica answers, with what it has applied.
+// Producers answers with the idempotent producers that a partition remembers, ordered by id. It
+// works on any replica, from its local state.
 func (p *Partition) Producers(done func([]PartitionProducer, error)) {
 	s := p.shard
 	if s.Closed() {

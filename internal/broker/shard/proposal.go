@@ -27,8 +27,8 @@ type Command struct {
 	// Result and Err are filled in by apply.
 	Result any
 	Err    error
-	// done is called once, on the group's loop, with what apply filled in or
-	// the reason why it was not applied.
+	// done is called once, on the group's loop, with Result and Err, or with the reason why the
+	// command was not applied.
 	done func(result any, err error)
 }
 
@@ -68,15 +68,15 @@ func AppendCommands(dst []byte, batch []replica.Proposal) []byte {
 type Locals struct {
 	order []replica.Proposal
 	next  int
-	// viaProposalQueue is set if the current command came through a lane; local is its waiting
-	// proposal on this node, if any. applied are this node's lane commands in the entry,
-	// which are answered at its end.
+	// viaProposalQueue is set if the current command came through a proposal queue; local is
+	// its waiting proposal on this node, if any. applied are the entry's commands from this
+	// node's proposal queue, which are answered at its end.
 	viaProposalQueue bool
 	local            replica.Proposal
 	applied          []*sequencedCommand
 }
 
-// Begin takes the proposals of an entry, nil for an entry from elsewhere.
+// Begin starts an entry with its proposals, which are nil if another node proposed it.
 func (l *Locals) Begin(batch []replica.Proposal) {
 	clear(l.order)
 	l.next = 0
@@ -94,11 +94,11 @@ func (l *Locals) Begin(batch []replica.Proposal) {
 	}
 }
 
-// beginSequencedCommand notes that the next command came through a lane. fresh means that it
-// will be applied.
+// beginSequencedCommand records that the next command came through a proposal queue. fresh
+// means that it will be applied.
 func (l *Locals) beginSequencedCommand(fresh bool) {
 	l.viaProposalQueue, l.local = true, nil
-	if l.next < len(l.order) { // proposed here, from any node's lane
+	if l.next < len(l.order) { // proposed here, from any node's proposal queue
 		l.order[l.next].(*sequencedCommand).skipped = !fresh
 		l.next++
 	}
@@ -123,7 +123,7 @@ func (l *Locals) checkTargets(targets int) {
 	}
 }
 
-// nextAppend returns the proposal of the next batch, nil for one from elsewhere.
+// nextAppend returns the proposal of the next batch, nil if another node proposed it.
 func (l *Locals) nextAppend() *appendProposal {
 	if l.viaProposalQueue {
 		p, _ := l.local.(*appendProposal)

@@ -46,7 +46,7 @@ func (l *proposalQueue) withdrawOverdue(from uint64) (callbacks []func()) {
 	now := l.m.node.Clock.Mono()
 	for i, p := range l.pending {
 		if now-p.since < AbandonDelay {
-			break // the rest is younger
+			break // the remaining commands are younger
 		}
 		if p.seq >= from && p.local != nil && !p.own && (l.m.Overdue(p.since) || p.client != nil && p.client.Gone()) {
 			callbacks = append(callbacks, l.withdraw(i, UnavailableError(p.sent)))

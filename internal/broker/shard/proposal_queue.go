@@ -11,11 +11,10 @@ import (
 )
 
 // proposalQueue forwards this node's commands to the leader of a replicated group, which may be
-// this node. Each command has a sequence number that is logged with it (dedup.Lanes).
-// The lane keeps a command until this node has applied it, which also yields its
-// result. After any failure, commands are resent in order and applied once, so callers
-// see a leader change only as a pause. A client's command that waits too long is withdrawn
-// (lane_expiry.go).
+// this node. Each command has a sequence number that is logged with it (dedup.Senders). The
+// queue keeps a command until this node has applied it, which also yields its result. After any
+// failure, commands are resent in order and applied once, so callers see a leader change only
+// as a pause. A client's command that waits too long is withdrawn (proposal_expiry.go).
 type proposalQueue struct {
 	m *Member
 	// used is set by the first command, so that a node without peers never takes mu.
@@ -26,10 +25,10 @@ type proposalQueue struct {
 	// number to assign.
 	pending []*sequencedCommand
 	next    uint64
-	// leader is the group's leader, 0 if unknown. requested is set while it is being asked
-	// for the sequence number it expects, open once it has answered. sent counts the
-	// pending commands sent to it, and sentBytes is their size. attachment numbers the
-	// requests to open the lane, so that stale replies are ignored.
+	// leader is the group's leader, 0 if unknown. requested is set while it is being asked for
+	// the sequence number it expects, open once it has answered. sent counts the pending
+	// commands sent to it, and sentBytes is their size. attachment numbers the requests to open
+	// the queue, so that stale replies are ignored.
 	leader     record.NodeID
 	attachment uint64
 	requested  bool
@@ -41,7 +40,7 @@ type proposalQueue struct {
 	inFlight int
 	failed   bool
 
-	// lastOpen is the latest monotonic time at which the lane was seen to be open.
+	// lastOpen is the latest monotonic time at which the queue was seen to be open.
 	lastOpen time.Duration
 
 	armed   bool
@@ -179,7 +178,7 @@ func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.local == nil && p.pub != nil {
-		p.pub.releaseInFlight() // no local proposal is left to do it
+		p.pub.releaseInFlight() // no local proposal is left to release them
 	}
 	l.inFlight--
 	l.failed = l.failed || err != nil || p.skipped
@@ -190,7 +189,8 @@ func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	l.arm()
 }
 
-// popApplied takes out a command that was applied here. It is called on the group's loop.
+// popApplied removes and returns a command that was applied here. It is called on the group's
+// loop.
 func (l *proposalQueue) popApplied(seq uint64) *sequencedCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -272,8 +272,8 @@ func (l *proposalQueue) arm() {
 	}
 }
 
-// check tries to reopen a closed lane and times out callers that have waited too long.
-// It runs on the group's loop.
+// check tries to reopen a closed queue and times out callers that have waited too long. It runs
+// on the group's loop.
 func (l *proposalQueue) check() {
 	l.mu.Lock()
 	l.armed = false
@@ -311,12 +311,13 @@ func (l *proposalQueue) close(err error) {
 	}
 }
 
-// A lane's window: at most this many commands and bytes are in flight, or one larger command.
+// A proposal queue's window: at most this many commands and bytes are in flight, or one larger
+// command.
 const (
 	proposalQueueMaxCommands = 1024
 	proposalQueueMaxBytes    = 4 << 20
-	// proposalQueueCheckInterval is how often a lane with pending commands is checked; proposalQueueTimeout is
-	// its callers' timeout while the leader can be reached.
+	// proposalQueueCheckInterval is how often a queue with pending commands is checked;
+	// proposalQueueTimeout is its callers' timeout while the leader can be reached.
 	proposalQueueCheckInterval = 250 * time.Millisecond
 	proposalQueueTimeout       = 30 * time.Second
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// remoteProposalQueue is the leader's state for another node's lane. It accepts only the next command
-// in sequence, so the log never has a gap. After a command fails, it accepts none until
-// all in flight are decided, and then tells the lane which number to resend from. The
-// group's loop owns it.
+// remoteProposalQueue is the leader's state for another node's proposal queue. It accepts only
+// the next command in sequence, so the log never has a gap. After a command fails, it accepts
+// none until all in flight are decided, and then tells the sender which number to resend from.
+// The group's loop owns it.
 type remoteProposalQueue struct {
 	from        record.NodeID
 	incarnation uint64
@@ -20,13 +20,14 @@ type remoteProposalQueue struct {
 	next        uint64
 	inFlight    int
 	failed      bool
-	replyDue    bool // the lane is owed a msgProposalQueueNext
+	replyDue    bool // a msgProposalQueueNext has yet to be sent
 }
 
-// nextSenderSeq returns the number of the next command of this node's own lane.
+// nextSenderSeq returns the sequence number that the log expects next from this node's proposal
+// queue.
 func (m *Member) nextSenderSeq() uint64 { return m.senders.Next(m.node.ID, m.node.incarnation.Load()) }
 
-// handleProposalQueueMessage handles a message from another node's lane.
+// handleProposalQueueMessage handles a message from another node's proposal queue.
 func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) {
 	v := m.remoteSenders[from]
 	if v == nil || v.incarnation != x.incarnation {
@@ -41,13 +42,13 @@ func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) 
 		v.attachment, v.replyDue = x.attachment, true
 		m.sendNext(v)
 	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue:
-		// Stale; the lane will resend it.
+		// The command is stale; its sender will resend it.
 	default:
 		m.proposeRemote(v, x)
 	}
 }
 
-// sendNext sends the next number to a lane that is owed it, once that number is certain.
+// sendNext sends a due msgProposalQueueNext, once the next sequence number is certain.
 func (m *Member) sendNext(v *remoteProposalQueue) {
 	if !v.replyDue || !m.Leads() || v.failed && v.inFlight > 0 {
 		return
@@ -59,8 +60,8 @@ func (m *Member) sendNext(v *remoteProposalQueue) {
 	m.node.send(v.from, m.id, &peerMessage{typ: msgProposalQueueNext, incarnation: v.incarnation, attachment: v.attachment, number: v.next})
 }
 
-// repeatNext tells a node's lane the next number after a new connection to that node. A
-// request to resend may have been lost with the old one, and an open lane does not ask.
+// repeatNext sends the next sequence number to a node after it has reconnected. A request to
+// resend may have been lost with the old connection, and an open proposal queue does not ask.
 func (m *Member) repeatNext(node record.NodeID) {
 	if v := m.remoteSenders[node]; v != nil && m.Leads() {
 		v.replyDue = true
@@ -121,7 +122,7 @@ func (p *sequencedCommand) decodePublish() bool {
 	return true
 }
 
-// remoteProposalDone handles the outcome of a command from another node's lane.
+// remoteProposalDone handles the outcome of a command from another node's proposal queue.
 func (m *Member) remoteProposalDone(p *sequencedCommand, err error) {
 	v := p.remote
 	v.inFlight--
@@ -133,5 +134,6 @@ func (m *Member) remoteProposalDone(p *sequencedCommand, err error) {
 	m.node.Clock.AfterFunc(proposalQueueResendDelay, func() { m.group.Post(func() { m.sendNext(v) }) })
 }
 
-// proposalQueueResendDelay is the delay before a lane is told to resend after a failed command.
+// proposalQueueResendDelay is the delay before a node is asked to resend after a failed
+// command.
 const proposalQueueResendDelay = 20 * time.Millisecond

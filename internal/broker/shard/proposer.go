@@ -18,21 +18,22 @@ type Proposer interface {
 	ProposeOwn(kind Kind, body []byte, done func(result any, err error))
 }
 
-// Proposer returns the Seat of a data shard or the metadata group.
+// Proposer returns the Proposer of a data shard or the metadata group.
 func (n *Node) Proposer(id record.ShardID) Proposer { return n.member(id).Proposer() }
 
-// Proposer returns the group's Seat. Commands that are valid only under this node's
+// Proposer returns the group's Proposer. Commands that are valid only under this node's
 // leadership must be proposed on m directly.
 func (m *Member) Proposer() Proposer { return proposer{m} }
 
 type proposer struct{ m *Member }
 
-// takes reports whether the group can apply a kind of command. One that it cannot would stop
-// every member for good. A newcomer may lead a shard before it has the catalog, and until
-// then Home names the metadata group: such a command is refused, and its sender retries.
+// takes reports whether the group can apply a kind of command. Logging a command of the wrong
+// kind would stop every member permanently. A new node may lead a shard before it has the
+// catalog, and until then Home returns the metadata group: such a command is refused, and its
+// sender retries.
 func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == record.MetadataShard) }
 
-// Propose implements Seat.
+// Propose implements Proposer.
 func (s proposer) Propose(kind Kind, body []byte, done func(result any, err error)) {
 	s.proposeFor(nil, kind, body, done)
 }
@@ -55,12 +56,12 @@ func (s proposer) proposeFor(client Client, kind Kind, body []byte, done func(re
 	s.m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, client: client})
 }
 
-// ProposeOwn implements Seat.
+// ProposeOwn implements Proposer.
 func (s proposer) ProposeOwn(kind Kind, body []byte, done func(result any, err error)) {
 	s.m.forward(kind, body, true, done)
 }
 
-// ProposeAdmitted is Seat.Propose for a command of a client's request that has passed
+// ProposeAdmitted is Proposer.Propose for a command of a client's request that has passed
 // Node.Admit as a whole.
 func (m *Member) ProposeAdmitted(kind Kind, body []byte, done func(result any, err error)) {
 	m.forward(kind, body, false, done)
@@ -81,10 +82,11 @@ func (m *Member) forward(kind Kind, body []byte, own bool, done func(result any,
 	m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, own: own})
 }
 
-// Shared reports whether commands use lanes: other nodes can lead the group and there
-// is a transport to them.
+// Shared reports whether commands go through the proposal queue: other nodes can lead the group
+// and there is a transport to them.
 func (m *Member) Shared() bool { return m.node.links.Load() != nil && m.group.Shared() }
 
-// usesProposalQueue reports whether a new command must go through the lane. After the group has shrunk
-// to this node it does until the lane is empty, or it would overtake earlier commands.
+// usesProposalQueue reports whether a new command must go through the proposal queue. After the
+// group has shrunk to this node it must until the queue is empty, or it would overtake earlier
+// commands.
 func (m *Member) usesProposalQueue() bool { return m.Shared() || m.proposalQueue.hasPending() }

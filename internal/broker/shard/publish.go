@@ -14,9 +14,9 @@ import (
 // ErrRejected reports that a queue is full and refuses publishes.
 var ErrRejected = errors.New("a queue is full")
 
-// Publication is one batch on its way into one or more partitions of one shard: Reset it,
-// Add the partitions, and Publish it. It may be pooled and used again once the publisher
-// has been answered.
+// Publication is a request to append one batch to one or more partitions of one shard: Reset
+// it, Add the partitions, and Publish it. It may be reused once the publisher has been
+// answered.
 type Publication struct {
 	// Conditions are evaluated per target.
 	Conditions Conditions
@@ -75,15 +75,16 @@ type Gate interface {
 	Rejected(batch []byte)
 }
 
-// publishState is the part of an appendProposal that only publishes, and Appends to a queue, have.
+// publishState is the part of an appendProposal that is used only by publishes and by Appends
+// to a queue.
 type publishState struct {
 	publisher Publisher // nil for an Append
 	info      BatchInfo
 	conds     Conditions
 	targets   []Target
 	result    Answer // see Publication.Answer
-	// countedBy are the gates that count its records while it is under way, and
-	// records how many there are.
+	// countedBy are the gates that count the batch as in flight, and records is its number of
+	// records.
 	countedBy []Gate
 	records   int64
 	// refused means that a target did not take the batch, refusedBy holds their gates.
@@ -91,8 +92,8 @@ type publishState struct {
 	refusedBy []Gate
 }
 
-// Publish appends the batch to its targets, of which there must be one, and logs it once.
-// Unless it returns an error, the publisher is answered after the commit. With quiet, the
+// Publish appends the batch to its targets, of which there must be at least one, and logs it
+// once. Unless it returns an error, the publisher is answered after the commit. With quiet, the
 // caller must call replica.Host.Help after its last publish.
 func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 	s, x, batch := a.first.shard, &a.proposal, a.write.batch
@@ -117,7 +118,7 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 	return nil
 }
 
-// admitPublish checks what can be checked before the log, and charges the budget.
+// admitPublish runs the checks that need no log state, and charges the budget.
 func (s *Shard) admitPublish(a *appendProposal) error {
 	if !s.Shared() && !s.leads.Load() {
 		return replica.ErrNotLeader
@@ -151,7 +152,7 @@ func (p *appendProposal) notifyGates(err error) {
 	}
 }
 
-// errUndefined refuses what is meant for a queue that its shard does not have yet.
+// errUndefined refuses a batch for a queue that its shard does not have yet.
 var errUndefined = fmt.Errorf("%w: a queue is still being created", replica.ErrBusy)
 
 // failPublish records a target's error. A deleted queue counts as success.
@@ -161,9 +162,9 @@ func (p *appendProposal) failPublish(err error) {
 	}
 }
 
-// selectTargets decides, while the entry is encoded, which targets take the batch: a
-// queue that is full and rejects does not. It is called again for the same
-// proposal if Raft dropped the entry.
+// selectTargets decides, while the entry is encoded, which targets accept the batch: all except
+// full queues that reject publishes. It is called again for the same proposal if Raft dropped
+// the entry.
 func (p *appendProposal) selectTargets(s *Shard) []Target {
 	p.releaseInFlight()
 	p.refused, p.refusedBy = false, p.refusedBy[:0]
@@ -209,7 +210,7 @@ func (p *appendProposal) isRetry(s *Shard) bool {
 	return seen.Duplicate
 }
 
-// releaseInFlight undoes the in-flight counts that accept added.
+// releaseInFlight undoes the in-flight counts that selectTargets added.
 func (p *appendProposal) releaseInFlight() {
 	for _, g := range p.countedBy {
 		g.AddInFlight(-p.records, -p.info.Bytes)
@@ -217,7 +218,7 @@ func (p *appendProposal) releaseInFlight() {
 	p.countedBy = p.countedBy[:0]
 }
 
-// encodePublish appends the command of a publish that stands alone.
+// encodePublish encodes a publish that needs its own command.
 func (p *appendProposal) encodePublish(dst []byte, s *Shard) []byte {
 	start, splicedBytes := len(dst), 0
 	dst = BeginCommand(dst, KindAppend)

@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// Routes is what routers read: exchanges, bindings and policies as the metadata group
-// has published them. Its methods may be called from any goroutine.
+// Routes holds the exchanges, bindings and policies that the metadata group has published for
+// routers. Its methods may be called from any goroutine.
 type Routes struct {
 	snapshot atomic.Pointer[route.Snapshot]
 	version  atomic.Uint64
@@ -24,7 +24,7 @@ func (r *Routes) Version() uint64 { return r.version.Load() }
 // Watch returns a channel that is closed by the next change.
 func (r *Routes) Watch() <-chan struct{} { return r.changed.Watch() }
 
-// Change counts a change.
+// Change increments the version and wakes the watchers.
 func (r *Routes) Change() {
 	r.version.Add(1)
 	r.changed.Notify()

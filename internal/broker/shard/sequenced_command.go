@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// sequencedCommand is a command sent through a lane. One instance exists on the originating
-// node and, if that does not lead, another on the leader. It implements Encodable.
+// sequencedCommand is a command sent through a proposal queue. One instance exists on the
+// originating node and, if that does not lead, another on the leader. It implements Encodable.
 type sequencedCommand struct {
 	Position
 	m                *Member
@@ -32,16 +32,17 @@ type sequencedCommand struct {
 	since time.Duration
 	sent  bool
 	own   bool
-	// client is nil if the command is wanted even after its client has disconnected.
+	// client is nil if the command should be applied even after its client has disconnected.
 	client Client
-	// remote is the leader's state for the originating lane, nil on the originating node.
+	// remote is the leader's state for the originating proposal queue, nil on the originating
+	// node.
 	remote *remoteProposalQueue
 	// skipped is set if apply skipped it as out of sequence; it is then resent.
 	skipped bool
 }
 
-// refusal is why a command was replaced by a placeholder, which keeps the lane's
-// numbers in the log gapless.
+// refusal is why a command was replaced by a placeholder, which keeps the sequence numbers in
+// the log gapless.
 type refusal uint8
 
 const (
@@ -123,7 +124,7 @@ func (p *sequencedCommand) Done(err error) {
 	p.m.remoteProposalDone(p, err)
 }
 
-// origin is the header that precedes a lane's command in the log.
+// origin is the header that precedes a sequenced command in the log.
 type origin struct {
 	node             record.NodeID
 	incarnation, seq uint64
@@ -161,7 +162,7 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 			l.setLocal(m.proposalQueue.popApplied(from.seq), from.refusal)
 		}
 		if from.refusal != accepted || !fresh {
-			l.viaProposalQueue, l.local = false, nil // the next command that is applied is not this one
+			l.viaProposalQueue, l.local = false, nil // this command is skipped, so its proposal must not be used
 		}
 		if from.refusal == accepted && !fresh {
 			if _, _, err := b.Next(); err != nil {
@@ -172,8 +173,8 @@ func (m *Member) NextCommand(b *Body, l *Locals) (k Kind, payload []byte, more b
 	return 0, nil, false, nil
 }
 
-// EndEntry is called once an entry is applied. It answers the local callers whose
-// commands went through the lane, and the other members waiting for the entry.
+// EndEntry is called once an entry is applied. It answers the local callers whose commands went
+// through the proposal queue, and the other members waiting for the entry.
 func (m *Member) EndEntry(i record.Index, l *Locals) {
 	m.replyApplied(i)
 	l.viaProposalQueue, l.local = false, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// A lane's command that is left out must not take the place of the command behind it.
+// A skipped sequenced command must not receive the result of the command after it.
 func TestCommandAfterASkippedOne(t *testing.T) {
 	for name, first := range map[string]*sequencedCommand{
 		"refused":     {from: 2, incarnation: 1, seq: 1, refusal: refusedDisk},

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// This file has the services that a shard offers its components; see dispatch.Shard.
+// This file has the services that a shard offers its components; see queues.Shard.
 
 // Expect says, on the loop, that n more functions will be posted soon; see
 // replica.Group.Expect.
@@ -38,7 +38,7 @@ func (s *Shard) ProposalDone(p replica.Proposal, err error) error {
 	return err
 }
 
-// FinishWith runs fn on the loop; the node does not close before.
+// FinishWith runs fn on the loop; closing the node waits for it.
 func (s *Shard) FinishWith(fn func()) {
 	s.node.budget.used.Add(ProposalOverhead)
 	s.group.Post(func() {
@@ -56,11 +56,11 @@ func (s *Shard) CatchUp(done func()) {
 	})
 }
 
-// Proposer returns another shard's Seat.
+// Proposer returns the proposer for another shard.
 func (s *Shard) Proposer(id record.ShardID) Proposer { return s.node.Proposer(id) }
 
-// Read adds records of a partition to dst. It adds nothing of a partition that is
-// gone. It may be called from any goroutine, so it uses none of the loop's state.
+// Read adds records of a partition to dst; a deleted partition adds nothing. It may be called
+// from any goroutine, so it uses none of the loop's state.
 func (s *Shard) Read(dst *store.Result, p *Partition, from, limit record.Offset, maxBytes int) error {
 	mark := dst.Mark()
 	err := s.node.Store.Read(dst, p.id, from, limit, maxBytes, true)

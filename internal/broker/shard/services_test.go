@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestReadBesideTheLoop reads while partitions are defined, as a queue's read-ahead does.
-// The race detector fails it if Read touches what belongs to the loop.
+// TestReadBesideTheLoop reads while partitions are being defined, as a queue's read-ahead does.
+// The race detector fails it if Read touches the loop's state.
 func TestReadBesideTheLoop(t *testing.T) {
 	x := newFixture(t)
 	p := x.s.parts[1]

@@ -20,11 +20,11 @@ type Shard struct {
 	topics    *topic.Partitions
 	producers *dedup.Table
 	once      *dedup.Keys
-	dedupKeys int64 // the size of once, as last added to Node.keys
+	dedupKeys int64 // this shard's share of Node.dedupKeys
 	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice
 	splicing bool
-	encoding record.LogTime // of the entry that is being encoded
+	encoding record.LogTime // log time of the entry being encoded
 	// components are the parts of the shard besides its partitions and producers. They are
 	// ticked and checkpointed in this order.
 	components []Component
@@ -302,7 +302,7 @@ func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term)
 	for _, c := range s.components {
 		c.LeaderChanged(self, leader, term)
 	}
-	for _, st := range s.topics.All() { // in an order that does not vary
+	for _, st := range s.topics.All() { // in a deterministic order
 		s.parts[st.ID()].waiters.wakeAll()
 	}
 	s.node.LeaderChanged(s.id, self, leader)

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// recordingStore is a store that writes down what a shard tells it.
+// recordingStore is a store that records the shard's calls.
 type recordingStore struct {
 	runs   []store.Run
 	floors map[record.PartitionID]record.Offset
@@ -90,11 +90,11 @@ type fixture struct {
 	store *recordingStore
 	now   record.LogTime
 	index record.Index
-	// body is the last entry's.
+	// body is the body of the last entry.
 	body []byte
 }
 
-// entryBase is where bodies begin in the entries of a bench.
+// entryBase is the position of the body within a fixture's entries.
 const entryBase = 10
 
 // newFixture returns a shard with partitions 1 to 3 under the default settings.
@@ -136,7 +136,7 @@ func (x *fixture) command(kind Kind, body []byte, done func(any, error)) {
 	x.entry(&Command{node: x.s.node, kind: kind, body: body, done: done})
 }
 
-// entry puts proposals through one entry.
+// entry encodes and applies proposals as one entry.
 func (x *fixture) entry(batch ...replica.Proposal) {
 	x.t.Helper()
 	x.index++
@@ -170,7 +170,7 @@ func batchOf(tb testing.TB, n int, producer int64, seq int32) []byte {
 	return batch
 }
 
-// propose makes an append that writes its answer into the result.
+// propose returns an append whose results are set when it is applied.
 func (x *fixture) propose(id record.PartitionID, batch []byte) *Append {
 	a := &Append{Batch: batch, Done: func(*Append) {}, Base: -1, LogAppendTime: -1, LogStartOffset: -1}
 	p := x.s.parts[id]
@@ -181,7 +181,7 @@ func (x *fixture) propose(id record.PartitionID, batch []byte) *Append {
 	return a
 }
 
-// all puts appends through one entry.
+// all applies appends as one entry.
 func (x *fixture) all(appends ...*Append) {
 	x.t.Helper()
 	batch := make([]replica.Proposal, len(appends))
@@ -468,8 +468,8 @@ func BenchmarkShard(b *testing.B) {
 	}
 }
 
-// A publish to a deleted queue succeeds. One to a queue that is visible before its shard has
-// it must not, wherever it stands among the targets.
+// A publish to a deleted queue succeeds. A publish to a queue that is visible before its shard
+// has it must fail, whatever its position among the targets.
 func TestPublishToAMissingQueue(t *testing.T) {
 	const present, deleted, undefined = 1, 2, 9
 	x := newFixture(t)

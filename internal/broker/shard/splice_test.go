@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestSpliceIsEncode: an entry that the log puts together is the one that Encode
-// makes, and the checksums of its parts are theirs.
+// An entry assembled from splices equals the one from Encode, and the splices have the right
+// checksums.
 func TestSpliceIsEncode(t *testing.T) {
 	x := newFixture(t)
 	var batch []replica.Proposal
@@ -24,7 +24,7 @@ func TestSpliceIsEncode(t *testing.T) {
 			a.proposal.partition.settings.Store(&topic.Settings{LogAppendTime: true})
 		}
 	}
-	for i := range 4 { // to one queue, which are chained, and to two
+	for i := range 4 { // publishes to one queue (chained) and to two
 		targets := []Target{{Partition: 1}, {Partition: 2}}[:1+i/2]
 		batch = append(batch, &appendProposal{
 			partition: x.s.parts[1], batch: batchOf(t, 1+i, -1, 0), spliced: i != 1, publishState: publishState{publisher: nopPublisher{}, targets: targets},
@@ -46,7 +46,7 @@ func TestSpliceIsEncode(t *testing.T) {
 	}
 }
 
-// nopPublisher is a publisher that does not care.
+// nopPublisher is a publisher that ignores its answer.
 type nopPublisher struct{}
 
 func (nopPublisher) Fail(error)   {}

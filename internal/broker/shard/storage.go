@@ -5,8 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Storage is what the broker needs of the node's store once it is open; see
-// store.Store for each method.
+// Storage is the part of the open store that the broker uses; see store.Store for each method.
 type Storage interface {
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
 	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)

@@ -8,9 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Topic is an immutable view of a topic: a change makes a new one. Its
-// partitions' handles stay the same. It is visible from the moment that every
-// shard concerned has applied its definition.
+// Topic is an immutable view of a topic: a change creates a new view, with the same partition
+// handles. A topic is visible once all its shards have applied its definition.
 type Topic struct {
 	// Tenant is DefaultTenant for the topics that Kafka's clients see.
 	Tenant string
@@ -25,15 +24,14 @@ type Topic struct {
 	ProtocolAttributes []byte
 	// Config holds the settings that differ from the defaults, sorted by name.
 	Config []topic.Config
-	// Settings is Config over the defaults, typed.
+	// Settings is Config merged over the defaults, in typed form.
 	Settings *topic.Settings
 	// Partitions is indexed by partition number.
 	Partitions []*Partition
-	// Attributes are those it was created with as a queue or a stream.
+	// Attributes is the encoded declaration of a queue or stream.
 	Attributes []byte
 
-	// Definition is what a queue or a stream was declared as, nil for a topic that
-	// is neither.
+	// Definition is the declaration of a queue or stream, nil for a plain topic.
 	Definition *route.Queue
 	// Hidden means that Kafka clients do not see it, or not by this name.
 	Hidden bool
@@ -49,14 +47,14 @@ type Topic struct {
 	protocolAttributes [protocolAttributesReaders]atomic.Value // ReadProtocolAttributes' cache
 }
 
-// InheritsDefaults reports whether the defaults that were set for the brokers hold for the
-// topic. They do not for queues and streams.
+// InheritsDefaults reports whether broker-wide default settings apply to the topic. They do not
+// apply to queues and streams.
 func (t *Topic) InheritsDefaults() bool { return t.Settings.Lease == "" && t.Attributes == nil }
 
-// AttributeOwner is a protocol that keeps notes on topics.
+// AttributeOwner is a protocol that stores attributes on topics.
 type AttributeOwner int
 
-// The protocols that keep notes.
+// The protocols that store attributes.
 const (
 	SQSAttributes AttributeOwner = iota
 	KinesisAttributes
@@ -64,8 +62,9 @@ const (
 	protocolAttributesReaders
 )
 
-// ReadProtocolAttributes returns the parsed notes and caches them in the view. parse is called once,
-// or a few times if the first calls race. A reader always passes the same function.
+// ReadProtocolAttributes returns the parsed attributes and caches them in the view. parse is
+// called once, or a few times if the first calls race. Each owner must always pass the same
+// function.
 func (t *Topic) ReadProtocolAttributes(by AttributeOwner, parse func(*Topic) any) any {
 	kept := &t.protocolAttributes[by]
 	if v := kept.Load(); v != nil {
@@ -92,7 +91,7 @@ func (n *Node) Show(t *Topic) {
 	n.Routes.Change()
 }
 
-// TenantKey returns a tenant's name as the state has it: "" is the default.
+// TenantKey returns a tenant's name as it is stored: "" for the default tenant.
 func TenantKey(name string) string {
 	if name == route.DefaultTenantName {
 		return ""

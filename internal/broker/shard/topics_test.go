@@ -29,7 +29,7 @@ func TestViewShowsAndHides(t *testing.T) {
 	if v.byName.get(fullName{name: "a"}) != a2 || v.byUUID.get(a1.UUID) != nil || v.byUUID.get(a2.UUID) != a2 {
 		t.Fatal("the recreated topic must take the place of the old one")
 	}
-	v.Hide(a1.UUID) // the old one's end comes late
+	v.Hide(a1.UUID) // the old topic's deletion arrives late
 	if got := names(v); !slices.Equal(got, []string{"a", "b"}) || v.count.Load() != 2 {
 		t.Fatalf("topics are %v, count %d", got, v.count.Load())
 	}
@@ -52,7 +52,7 @@ func TestViewListFollowsEveryChange(t *testing.T) {
 func TestIndexWithLongChains(t *testing.T) {
 	x := &index[int]{seed: maphash.MakeSeed()}
 	want := make([]*Topic, 5*numBuckets)
-	for generation := range 3 { // the later ones replace some, and remove some
+	for generation := range 3 { // later generations replace and remove some topics
 		for k := range want {
 			switch {
 			case k%(generation+1) != 0:

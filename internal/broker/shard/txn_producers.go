@@ -13,9 +13,8 @@ import (
 // are enlisted, and those being enlisted, with their waiting batches.
 type txnProducers struct {
 	mu     sync.Mutex
-	epochs map[int64]int16 // of the enlisted, by producer id
-	// joining are the batches of producers whose enlisting is under way, in
-	// their order.
+	epochs map[int64]int16 // of enlisted producers, by producer id
+	// joining holds, in order, the batches of producers that are being enlisted.
 	joining map[int64][]*Append
 }
 
@@ -47,7 +46,7 @@ func (w *txnProducers) reset(all []topic.Transaction) {
 	}
 }
 
-// InTransaction returns the partition as a part of a transaction.
+// InTransaction returns the partition in the form in which a transaction lists it.
 func (p *Partition) InTransaction() txn.Partition {
 	t := p.topic.Load()
 	t = cmp.Or(t.Spelled, t) // under its Kafka name

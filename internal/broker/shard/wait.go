@@ -9,11 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Waiter is a long poll: it wakes once, when enough bytes were appended to any
-// of its partitions, when one of them changes its leader, floor or existence,
-// or when its time is over. A Waiter is made once per connection or session and
-// used for one wait after the other, by one goroutine at a time. Give it up
-// with Cancel, also after it has woken: until then its partitions know it.
+// Waiter is a long poll. It wakes once: when enough bytes were appended to its partitions, when
+// one of them changes its leader or log start offset or is deleted, or on timeout. Create one
+// per connection or session and reuse it for successive waits, from one goroutine at a time.
+// Call Cancel when done, even after it has woken: until then its partitions reference it.
 type Waiter struct {
 	wake  func()
 	clock clock.Clock
@@ -22,7 +21,7 @@ type Waiter struct {
 	// generation counts the waits; its lowest bit is set while one is under way. It makes a
 	// late timer harmless.
 	generation atomic.Uint64
-	deadline   atomic.Int64 // clock.Mono at which the wait is over
+	deadline   atomic.Int64 // clock.Mono at which the wait times out
 	need       atomic.Int64 // bytes still missing
 
 	nodes []waitNode
@@ -46,7 +45,7 @@ type waitList struct {
 	n atomic.Int32
 }
 
-// Interest names a partition to wait for and how far its reader has seen.
+// Interest names a partition to wait for, and the watermark that its reader has seen.
 type Interest struct {
 	Partition *Partition
 	// Seen is the watermark that the last read was limited by. If it has moved
@@ -56,16 +55,15 @@ type Interest struct {
 	Stable bool
 }
 
-// NewWaiter returns a waiter that calls wake once per Wait that ends by itself.
-// Wake runs on a shard's loop, on a timer or inside Wait; it must not block and
-// must not call the waiter's methods.
+// NewWaiter returns a waiter that calls wake once for each Wait that is not canceled. wake runs
+// on a shard's loop, on a timer or inside Wait; it must not block and must not call the
+// waiter's methods.
 func (n *Node) NewWaiter(wake func()) *Waiter {
 	return &Waiter{wake: wake, clock: n.Clock}
 }
 
-// Wait begins to wait for need more bytes (at least 1) in the partitions, for
-// at most timeout. The previous wait must have ended. The slice stays the
-// caller's.
+// Wait starts waiting for need more bytes (at least 1) in the partitions, for at most timeout.
+// The previous wait must have ended. The slice is not retained.
 func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 	w.unlink()
 	w.need.Store(int64(max(need, 1)))

@@ -128,8 +128,8 @@ func TestCancelledWaiterStaysSilent(t *testing.T) {
 	}
 }
 
-// TestWaitersRace hunts lost and doubled wakes: a producer appends while
-// waiters come and go. Every wait must end, since its deadline is far away.
+// TestWaitersRace looks for lost and duplicate wake-ups: a producer appends while waiters come
+// and go. The timeouts are long, so a lost wake-up hangs the test.
 func TestWaitersRace(t *testing.T) {
 	const waiters, rounds = 4, 500
 	b := &Node{NodeOptions: NodeOptions{Clock: clock.System()}}

@@ -5,7 +5,7 @@ import "sync"
 // workerPool runs functions that may wait for a disk, in the order they come, in
 // at most backgroundWorkers goroutines, which exist only while there is work.
 type workerPool struct {
-	external func(func()) // if set, it runs them instead
+	external func(func()) // if set, runs the functions instead of the pool
 
 	mu      sync.Mutex
 	queue   []func()

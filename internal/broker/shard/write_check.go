@@ -57,9 +57,9 @@ func (w *write) check(p *Partition, s *topic.Settings) (err error) {
 	return err
 }
 
-// limitsSize reports whether max.message.bytes and segment.bytes apply to a write. They do
-// not to a message that is published to a declared queue or stream: its limit is that of the
-// protocol which received it, such as amqp.max-message-size.
+// limitsSize reports whether max.message.bytes and segment.bytes apply to a write. They do not
+// apply to a message published to a declared queue or stream, which has the limit of the
+// protocol that received it, such as amqp.max-message-size.
 func (p *Partition) limitsSize(s *topic.Settings, published bool) bool {
 	if !published {
 		return true
@@ -78,7 +78,7 @@ func (p *Partition) maxBodyBytes() int {
 	return t.ReadProtocolAttributes(protocolAttributesOfSizeLimit, readSizeLimit).(int)
 }
 
-// readSizeLimit reads one attribute of the notes that SQS keeps on a queue.
+// readSizeLimit reads MaximumMessageSize from a queue's SQS attributes.
 func readSizeLimit(t *Topic) any {
 	var protocolAttributes struct {
 		Attributes map[string]string `json:"attributes"`
@@ -130,8 +130,8 @@ func requireKeys(batch []byte) error {
 }
 
 // publishSettings returns the settings that a publish is checked against. While this node's
-// replica lags behind the metadata they are the topic's. It returns nil for a deleted
-// partition, which drops what is published to it.
+// replica lags behind the metadata, it returns the topic's settings. It returns nil for a
+// deleted partition, which discards publishes.
 func (p *Partition) publishSettings() *topic.Settings {
 	if s := p.settings.Load(); s != nil {
 		return s

@@ -10,16 +10,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// component is the shares of one shard.
+// component holds the shares of one shard.
 type component struct {
 	*Options
 	shard *shard.Shard
 
-	// mu guards what follows. Only the shard's loop changes the state, so it reads
-	// without mu; others reach the state through handles alone.
+	// mu guards the remaining fields. Only the shard's loop changes the state, so it reads
+	// without mu; other goroutines reach the state only through handles.
 	mu    sync.Mutex
 	state *lease.Shares
-	// handles has one for each share while this node leads, and none otherwise.
+	// handles has one handle per share while this node leads, and is empty otherwise.
 	handles map[lease.ShareKey]*handle
 	leads   bool
 }
@@ -42,7 +42,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	return nil
 }
 
-// changed lets the leader act on a share that was made, changed or dropped. mu is held.
+// changed lets the leader act on a share that was created, changed or dropped. mu is held.
 func (c *component) changed(x *lease.Share) {
 	if !c.leads {
 		return
@@ -60,7 +60,8 @@ func (c *component) changed(x *lease.Share) {
 	h.sendLetters()
 }
 
-// retire ends the handle of a share, and wakes its members to find that out. mu is held.
+// retire invalidates a share's handle, and wakes its waiting fetches so that they notice. mu is
+// held.
 func (c *component) retire(x *lease.Share) {
 	if h := c.handles[x.Key()]; h != nil {
 		delete(c.handles, x.Key())
@@ -102,8 +103,8 @@ func (c *component) Forget(p record.PartitionID) {
 	c.state.DropPartition(p, c.changed)
 }
 
-// LeaderChanged implements shard.Component. Clients acknowledge only at the node that gave
-// them a record, so a new leader ends all locks, before it takes any.
+// LeaderChanged implements shard.Component. Clients acknowledge a record only at the node that
+// delivered it, so a new leader releases all locks before it grants any.
 func (c *component) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	c.resign()
 	if !self {
@@ -112,7 +113,7 @@ func (c *component) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	all := c.state.All()
 	for _, x := range all {
 		if x.Locked() > 0 {
-			c.release(x.ID(), "", func(error) {}) // if it fails they end by time
+			c.release(x.ID(), "", func(error) {}) // if this fails, the locks time out
 		}
 	}
 	c.mu.Lock()
@@ -123,13 +124,13 @@ func (c *component) LeaderChanged(self bool, _ record.NodeID, _ record.Term) {
 	}
 }
 
-// release ends the locks of a member, or with an empty name all of a share.
+// release releases a member's locks, or all locks of the share if member is empty.
 func (c *component) release(id lease.ShareID, member string, done func(error)) {
 	cmd := lease.ReleaseLocks{Share: id, Member: member}
 	c.shard.ProposeOwn(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
 }
 
-// resign gives up what only a leader has.
+// resign discards the leader-only state.
 func (c *component) resign() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

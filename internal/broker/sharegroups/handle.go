@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// handle is what the leader keeps of a share beside its state.
+// handle is the leader's in-memory state for a share.
 type handle struct {
 	c     *component
 	id    lease.ShareID
@@ -28,18 +28,18 @@ type handle struct {
 	// The rest is guarded by c.mu.
 
 	share *lease.Share // nil once it is dropped, or this node no longer leads
-	rules rules        // of the latest request
-	// reserved is what commands under way take or skip, ascending; taking counts the
-	// records that they take.
+	rules rules        // from the latest request
+	// reserved holds the ranges that commands in flight acquire or skip, in ascending order;
+	// taking counts the records that they acquire.
 	reserved []lease.Range
 	taking   int64
-	// appends wakes the first of waiting when the log grows.
+	// appends wakes the first waiting fetch when the log grows.
 	appends *shard.Waiter
-	// sending says that dead letters are under way, stuck that their last attempt failed.
+	// sending is set during a dead-letter transfer, stuck if the last transfer failed.
 	sending, stuck bool
 }
 
-// queueSettings are those of queues over the partition, as of a version of the routes.
+// queueSettings caches the partition's queue settings for one version of the routes.
 type queueSettings struct {
 	*lease.Settings
 	version uint64
@@ -73,8 +73,8 @@ func (h *handle) free(limit record.Offset) iter.Seq[lease.Acquired] {
 	}
 }
 
-// choose returns the first ranges of free records below limit that have want records
-// together; the last one may go on beyond those. c.mu is held.
+// choose returns the first ranges of free records below limit that together hold want records;
+// the last range may hold more. c.mu is held.
 func (h *handle) choose(want int64, limit record.Offset) (chosen []lease.Range) {
 	for a := range h.free(limit) {
 		switch n := len(chosen); {
@@ -91,14 +91,14 @@ func (h *handle) choose(want int64, limit record.Offset) (chosen []lease.Range) 
 	return chosen
 }
 
-// reserve keeps the offsets of a command from other fetches. c.mu is held.
+// reserve hides a command's offsets from other fetches. c.mu is held.
 func (h *handle) reserve(cmd *lease.Exchange) {
 	h.reserved = append(append(h.reserved, cmd.Skip...), cmd.Take...)
 	slices.SortFunc(h.reserved, compareRanges)
 	h.taking += count(cmd.Take)
 }
 
-// unreserve ends what reserve began, when the command is applied or has failed.
+// unreserve undoes reserve, once the command is applied or has failed.
 func (h *handle) unreserve(cmd *lease.Exchange) {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
@@ -120,7 +120,8 @@ func count(ranges []lease.Range) (n int64) {
 	return n
 }
 
-// appendRange appends r unless it is empty, joined to the last range if it follows that.
+// appendRange appends r unless it is empty, merging it with the last range if they are
+// adjacent.
 func appendRange(ranges []lease.Range, r lease.Range) []lease.Range {
 	switch n := len(ranges); {
 	case r.Len() <= 0:

@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	// transferBytes is from how many bytes on a transfer takes no more letters.
+	// transferBytes is the size at which no more dead letters are added to a transfer.
 	transferBytes = 256 << 10
 	// transferPause is how long dead letters wait after an attempt that has failed.
 	transferPause = 500 * time.Millisecond
 )
 
-// transfer takes the oldest dead letters of a share to their targets, and then settles
-// their records. If anything fails all of it is done again.
+// transfer moves the oldest dead letters of a share to their targets, and then settles their
+// records. After any failure the whole transfer is retried.
 type transfer struct {
 	*handle
 	settings lease.ShareSettings
 	deaths   []lease.Dead
-	// records are those of the deaths that were met so far, nil for one that is gone.
+	// records caches the dead-lettered records read so far; nil marks a record that no longer
+	// exists.
 	records map[record.Offset]*record.Record
 }
 
@@ -45,7 +46,8 @@ func (h *handle) sendLetters() {
 	h.c.shard.Post(func() { h.c.Node.RunInBackground(t.run) }) // not under c.mu
 }
 
-// source returns the number by which targets know the share's letters. No partition has it.
+// source returns the pseudo partition id by which targets deduplicate the share's dead letters.
+// No real partition has it.
 func (h *handle) source() record.PartitionID {
 	return 1<<63 | record.PartitionID(h.id)<<16 | record.PartitionID(h.part.Shard())
 }
@@ -55,7 +57,7 @@ func (t *transfer) run() {
 	for size := 0; len(letters) < len(t.deaths) && size < transferBytes; {
 		l, err := t.checkedLetter(t.deaths[len(letters)])
 		if err != nil && len(letters) > 0 {
-			break // those before it can leave
+			break // the earlier letters can still be sent
 		}
 		if err != nil {
 			t.end(err)
@@ -77,7 +79,7 @@ func (t *transfer) run() {
 	})
 }
 
-// end goes on with the next transfer, or after a pause with this one.
+// end starts the next transfer or, after an error, retries this one after a pause.
 func (t *transfer) end(err error) {
 	next := func() {
 		t.c.mu.Lock()
@@ -104,14 +106,14 @@ func (t *transfer) checkedLetter(dead lease.Dead) (shard.Letter, error) {
 	return l, err
 }
 
-// letter returns the letter of a record; it has no target if there is nothing to send.
+// letter returns the dead letter for a record; it has no target if there is nothing to send.
 func (t *transfer) letter(dead lease.Dead) (shard.Letter, error) {
 	switch from := kafkaTopic(t.part); {
 	case from == nil:
 		return shard.Letter{}, topic.ErrUnknownPartition
 	case t.settings.Letters.Name != "":
 		return t.topicLetter(from, dead)
-	case !t.settings.DeadLetter: // no longer
+	case !t.settings.DeadLetter: // dead-lettering has since been turned off
 		return shard.Letter{}, nil
 	}
 	rec, err := t.record(dead.Offset)
@@ -121,8 +123,8 @@ func (t *transfer) letter(dead lease.Dead) (shard.Letter, error) {
 	return t.c.Letters.RouteLetter(t.part, &t.settings.Settings, rec, dead)
 }
 
-// topicLetter returns the letter that KIP-1191 describes. The topic must have agreed to
-// take it: who may configure a group must not be able to write to every topic by that.
+// topicLetter returns the dead letter that KIP-1191 describes. The target topic must have opted
+// in: otherwise the right to configure a group would allow writing to any topic.
 func (t *transfer) topicLetter(from *shard.Topic, dead lease.Dead) (shard.Letter, error) {
 	const consent = "errors.deadletterqueue.group.enable"
 	to := t.c.Definitions.Topic(t.settings.Letters.Name)
@@ -159,9 +161,9 @@ func (t *transfer) topicLetter(from *shard.Topic, dead lease.Dead) (shard.Letter
 	return l, err
 }
 
-// record returns a record that has died, nil if the log no longer has it or its producer
-// has sent a batch that cannot be unpacked. The other deaths of its batch are kept, so that
-// a batch is unpacked once.
+// record returns a dead-lettered record, nil if the log no longer has it or its batch cannot be
+// decoded. The batch's other dead-lettered records are cached, so that each batch is decoded
+// once.
 func (t *transfer) record(o record.Offset) (*record.Record, error) {
 	if rec, ok := t.records[o]; ok {
 		return rec, nil

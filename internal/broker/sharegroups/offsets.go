@@ -10,10 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Offset is how far a share group has come in a partition.
+// Offset is a share group's progress in a partition.
 type Offset struct {
 	Group string
-	// Topic is the partition's, under the name that Kafka's clients know.
+	// Topic is the partition's topic, under its Kafka name.
 	Topic     *shard.Topic
 	Partition *shard.Partition
 	lease.Progress
@@ -28,15 +28,15 @@ func kafkaTopic(p *shard.Partition) *shard.Topic {
 	return nil
 }
 
-// ShareOffsets answers, at any node, with the progress of a share group in all partitions
-// that it has read, by topic and partition. What was committed before the call is in it.
+// ShareOffsets answers with a share group's progress in all partitions that it has read, sorted
+// by topic and partition. It works on any node, and includes everything committed before the
+// call.
 func (x *Shares) ShareOffsets(group string, done func([]Offset, error)) {
 	x.gatherOffsets(ofGroup(group), (*shard.Shard).ConfirmLead, done)
 }
 
-// SurveyShares is ShareOffsets as far as this node has applied the logs. It needs no
-// majority, and may miss the latest commits. For the group "" it answers for all groups, in
-// one visit to each shard.
+// SurveyShares is ShareOffsets from this node's replicas. It needs no majority, and may miss
+// the latest commits. For the group "" it answers for all groups, in one visit to each shard.
 func (x *Shares) SurveyShares(group string, done func([]Offset, error)) {
 	choose := ofGroup(group)
 	if group == "" {
@@ -71,7 +71,7 @@ func (x *Shares) gatherOffsets(choose func(*lease.Shares) []*lease.Share, enter 
 	}
 }
 
-// offsets is called on the shard's loop.
+// offsets returns the progress of the given shares. It is called on the shard's loop.
 func (c *component) offsets(shares []*lease.Share) (found []Offset) {
 	for _, x := range shares {
 		p := c.shard.Partition(x.Key().Partition)
@@ -82,17 +82,17 @@ func (c *component) offsets(shares []*lease.Share) (found []Offset) {
 	return found
 }
 
-// SetShareOffset has a share group begin anew in a partition, at the nearest offset that the
-// log has, and forget its locks, counts and archive there. The caller sees to it that the
-// group exists and has no members.
+// SetShareOffset restarts a share group in a partition at start, or the nearest offset in the
+// log, and discards its locks, delivery counts and archived records there. The caller must
+// ensure that the group exists and has no members.
 func (x *Shares) SetShareOffset(group string, p *shard.Partition, start record.Offset, done func(error)) {
 	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
 	x.propose(p.Shard(), group, cmd, func(_ any, err error) { done(err) })
 }
 
-// DeleteShareOffsets has a share group forget a topic, or with nil all topics. The caller
-// sees to it that the group has no members. After an error it may have forgotten some
-// partitions.
+// DeleteShareOffsets deletes a share group's state for a topic, or for all topics if t is nil.
+// The caller must ensure that the group has no members. After an error some partitions may
+// already be deleted.
 func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(error)) {
 	ids, parts := x.opts.Node.Shards(), map[record.ShardID][]record.PartitionID{}
 	if t != nil {
@@ -107,9 +107,10 @@ func (x *Shares) DeleteShareOffsets(group string, t *shard.Topic, done func(erro
 	}
 }
 
-// RedriveShares delivers the records again that a share group has rejected or failed too
-// often, to that group alone and counted from 1, as far as their topics still have them. It
-// answers how many. After an error it may be called again: no record comes twice for that.
+// RedriveShares redelivers the records that a share group has rejected or that exceeded its
+// delivery limit, if their topics still have them. They go only to that group, with delivery
+// counts restarting at 1. It answers how many. It can be retried after an error without causing
+// duplicates.
 func (x *Shares) RedriveShares(group string, done func(int64, error)) {
 	var n atomic.Int64
 	ids := x.opts.Node.Shards()
@@ -123,7 +124,7 @@ func (x *Shares) RedriveShares(group string, done func(int64, error)) {
 	}
 }
 
-// propose sends a command about a group to a shard, whoever leads it.
+// propose sends a group's command to a shard's leader.
 func (x *Shares) propose(to record.ShardID, group string, cmd lease.ShareCommand, done func(any, error)) {
 	if err := checkGroup(group); err != nil {
 		done(nil, err)

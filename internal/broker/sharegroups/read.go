@@ -10,13 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// reading is the read of one fetch in one partition.
+// reading is the state of one fetch's read in one partition.
 type reading struct {
 	part      *shard.Partition
 	dst       *shard.Result
 	limit     record.Offset
 	committed bool
-	// want is how many records are asked for; more are taken to end with a batch, up to most.
+	// want is the requested number of records. Up to most are acquired in order to complete a
+	// batch.
 	want, most int64
 	maxBytes   int
 	// memory bounds the bytes of dst, whole batches included; 0 means no bound.
@@ -31,7 +32,7 @@ func (r *reading) readBatches(from, to record.Offset, maxBytes int, minOne bool)
 	return r.part.Read(r.dst, from, to, maxBytes, minOne)
 }
 
-// fill reads the chosen records, as far as they are wanted, and says in cmd which to take
+// fill reads the chosen records, up to the wanted number, and records in cmd which to acquire
 // and which to skip.
 func (r *reading) fill(cmd *lease.Exchange, chosen []lease.Range) error {
 	end, err := r.read(chosen)
@@ -46,7 +47,8 @@ func (r *reading) fill(cmd *lease.Exchange, chosen []lease.Range) error {
 	return nil
 }
 
-// read returns the offset below which all batches with chosen records are in dst.
+// read reads the batches of the chosen records into dst, and returns the offset up to which it
+// has read them.
 func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 	want := r.want
 	for _, c := range chosen {
@@ -66,14 +68,14 @@ func (r *reading) read(chosen []lease.Range) (end record.Offset, err error) {
 		case r.dst.More || r.dst.Oversize > 0 || r.full():
 			return end, nil
 		}
-		// The next batch reaches beyond what is wanted.
+		// The next batch extends beyond the wanted records.
 		if err := r.readBatches(end, r.limit, 1, true); err != nil {
 			return 0, err
 		}
 		if r.dst.Oversize > 0 {
 			return end, nil
 		}
-		if r.dst.Next == end { // compaction has left none
+		if r.dst.Next == end { // compaction has removed all remaining records
 			return r.limit, nil
 		}
 		if end = r.dst.Next; end < to {
@@ -103,8 +105,8 @@ func (r *reading) deliverable(from, end record.Offset) (batches []lease.Range, e
 	return batches, err
 }
 
-// divide parts the chosen offsets below end into those that lie in batches, at most so
-// many, and the others.
+// divide splits the chosen offsets below end into take, which lie in batches and number at most
+// most, and skip, which lie outside them.
 func divide(chosen, batches []lease.Range, end record.Offset, most int64) (take, skip []lease.Range) {
 	for _, c := range chosen {
 		for c.Last = min(c.Last, end-1); c.First <= c.Last && most > 0; {

@@ -15,9 +15,9 @@ type Refusal struct {
 	Reason  error
 }
 
-// ShareRefusals passes done the shares whose oldest dead letter cannot be sent. It works on
-// any node, as far as that has applied the logs. done is called on a shard's loop or on a
-// background goroutine.
+// ShareRefusals calls done with the shares whose oldest dead letter cannot be sent. It works on
+// any node, from its local replicas. done is called on a shard's loop or on a background
+// goroutine.
 func (x *Shares) ShareRefusals(done func([]Refusal)) {
 	ids := x.opts.Node.Shards()
 	found := make([][]Refusal, len(ids))

@@ -12,15 +12,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Request is what a member acknowledges and asks for. It goes through Session.Prepare and
-// Session.Exchange, then through Wait and these two again for as long as its sender likes
-// while nothing is acquired, and ends with Release. One goroutine at a time uses it.
+// Request holds a member's acknowledgements and the partitions to fetch from. Pass it to
+// Session.Prepare and then Session.Exchange. While nothing is acquired, the caller may call
+// Wait and repeat those two. Finally it must call Release. One goroutine at a time uses it.
 type Request struct {
-	// Parts are served in their order, until the limits are reached. Each has another
+	// Parts are served in order, until the limits are reached. Each is for a different
 	// partition.
 	Parts []Part
-	// MaxRecords and MaxBytes bound what is acquired. Both are exceeded to end with a
-	// whole batch, but with Exact MaxRecords is not (KIP-1206).
+	// MaxRecords and MaxBytes bound the acquired records. Both may be exceeded to complete a
+	// batch, except MaxRecords if Exact is set (KIP-1206).
 	MaxRecords, MaxBytes int
 	Exact                bool
 	// Memory, if above 0, bounds the bytes that are read, whole batches included. It must be
@@ -34,13 +34,13 @@ type Request struct {
 // Part is one partition of a Request.
 type Part struct {
 	Partition *shard.Partition
-	// Acks are carried out, all or none, by the first Exchange, which sets them to nil.
+	// Acks are applied atomically by the first Exchange, which sets them to nil.
 	Acks []lease.Ack
 	// Fetch asks for records.
 	Fetch bool
 
 	// AckErr says why the acknowledgements were refused: lease.ErrInvalidAcks,
-	// lease.ErrNotAcquired, or as Err. Nil means that they are committed.
+	// lease.ErrNotAcquired, or one of the errors of Err. Nil means that they are committed.
 	AckErr error
 	// Err says why nothing can be acquired: lease.ErrUnknownShare, lease.ErrTooManyShares,
 	// ErrUnknownPartition, and the errors of reading and of appending.
@@ -53,8 +53,8 @@ type Part struct {
 	handle *handle
 }
 
-// Release ends a wait and gives back the memory of the records. It may be called again,
-// and while an Exchange is being committed.
+// Release ends a wait and frees the memory of the records. It may be called repeatedly, and
+// while an Exchange is being committed.
 func (r *Request) Release() {
 	r.endWait()
 	for i := range r.Parts {
@@ -62,7 +62,7 @@ func (r *Request) Release() {
 	}
 }
 
-// results keeps the buffers of reads: of the many parts of a request few read anything.
+// results pools read buffers, since few of a request's many parts read anything.
 var results = sync.Pool{New: func() any { return new(shard.Result) }}
 
 func (p *Part) releaseRecords() {
@@ -73,7 +73,7 @@ func (p *Part) releaseRecords() {
 	}
 }
 
-// step is the command that an Exchange has for one part.
+// step is an Exchange's command for one part.
 type step struct {
 	part *Part
 	lease.Exchange
@@ -101,7 +101,8 @@ func (r *Request) plan(member string, config dynamic.GroupConfig) (steps []step)
 	return steps
 }
 
-// takeAcks returns the part's acknowledgements, once, unless it refuses them.
+// takeAcks removes and returns the part's acknowledgements. If they are refused it sets AckErr
+// instead.
 func (p *Part) takeAcks() []lease.Ack {
 	acks := p.Acks
 	switch p.Acks = nil; {
@@ -119,7 +120,7 @@ func (p *Part) takeAcks() []lease.Ack {
 	return acks
 }
 
-// quota is what a request may still acquire.
+// quota is the amount that a request may still acquire.
 type quota struct {
 	records int64
 	bytes   int
@@ -127,7 +128,7 @@ type quota struct {
 	exact   bool
 }
 
-// plan completes the part's command, and takes what it acquires off the quota.
+// plan completes the part's command, and subtracts the acquired records from the quota.
 func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	h := p.handle
 	r := reading{part: h.part, committed: rules.committed, most: lease.MaxAcquired, maxBytes: left.bytes, memory: left.memory}
@@ -164,8 +165,8 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 	return nil
 }
 
-// begin addresses a command to the share under the present rules, and chooses the records
-// to read. It lowers r.want to what there is room for.
+// begin addresses a command to the share under the current rules, and chooses the records to
+// read. It lowers r.want to the number of available locks.
 func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Range, error) {
 	cmd.Share, cmd.LockMs = h.id, rules.lockMs
 	h.c.mu.Lock()
@@ -177,7 +178,7 @@ func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Ra
 		cmd.Settings = new(rules.ShareSettings)
 	}
 	room := h.room()
-	if h.waiting.empty() { // else the room that the acknowledgements make is for those who wait
+	if h.waiting.empty() { // otherwise the freed locks go to the waiting members
 		room += h.share.Unlocks(cmd.Member, cmd.Acks)
 	}
 	if r.want, r.limit = min(r.want, room), rules.limit(h.part); r.want <= 0 {
@@ -186,7 +187,7 @@ func (h *handle) begin(cmd *lease.Exchange, rules rules, r *reading) ([]lease.Ra
 	return h.choose(r.want, r.limit), nil
 }
 
-// finish tells the part what has become of its command.
+// finish stores the command's result in its part.
 func (s *step) finish(result any, err error) {
 	p := s.part
 	if len(s.Take)+len(s.Skip) > 0 {

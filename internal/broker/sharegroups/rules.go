@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// rules are what holds for one share: the settings of its group over those that queues of
-// its topic have, by declaration or policy.
+// rules are the effective settings of one share: its group's settings, merged over the queue
+// settings that its topic has by declaration or policy.
 type rules struct {
 	lease.ShareSettings
 	lockMs, maxLocks int64
@@ -26,7 +26,7 @@ func rulesOf(group dynamic.GroupConfig, queue *lease.Settings) rules {
 	}
 	r.Settings = lease.DefaultSettings()
 	r.Retry, r.DeliveryLimit = queue.Retry, queue.ReturnLimit()
-	r.Retry.Attempts = 0 // DeliveryLimit has it
+	r.Retry.Attempts = 0 // already included in DeliveryLimit
 	if queue.ReceiveLimit > 0 {
 		r.DeliveryLimit = queue.ReceiveLimit - 1
 	}
@@ -43,7 +43,7 @@ func rulesOf(group dynamic.GroupConfig, queue *lease.Settings) rules {
 	return r
 }
 
-// limit returns below which offset the group may read.
+// limit returns the offset below which the group may read.
 func (r *rules) limit(p *shard.Partition) record.Offset {
 	if r.committed {
 		return p.LastStable()
@@ -56,7 +56,7 @@ func (r *rules) limit(p *shard.Partition) record.Offset {
 // must not take the rest of its batch with it.
 func (r *rules) lastChance(delivery int32) bool { return delivery > max(2, r.DeliveryLimit) }
 
-// queueSettings hands done what holds for queues over a partition, nil if that is not known.
+// queueSettings calls done with a partition's queue settings, nil if they are not known.
 func (o *Options) queueSettings(p *shard.Partition, done func(*lease.Settings)) {
 	if s := p.Settings(); s != nil && s.Lease != "" {
 		if declared, err := lease.DecodeSettings([]byte(s.Lease)); err == nil {

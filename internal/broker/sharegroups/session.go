@@ -15,19 +15,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Session is a member of a share group at this node: the locks that it takes end with it.
-// Its methods may be called from any goroutine.
+// Session is a share group member's session at this node. Closing it releases its locks. Its
+// methods may be called from any goroutine.
 type Session struct {
 	all           *Shares
 	group, member string
 
-	// mu is held while commands are proposed, so that no lock is taken behind the release.
+	// mu is held while commands are proposed, so that no lock is acquired after Close has
+	// released them.
 	mu     sync.Mutex
 	closed bool
-	used   map[*shard.Partition]lease.ShareID // where it has taken locks
+	used   map[*shard.Partition]lease.ShareID // partitions in which it has acquired locks
 }
 
-// OpenShareSession begins a session. group.ErrInvalidGroup, group.ErrUnknownMember.
+// OpenShareSession creates a session. Errors: group.ErrInvalidGroup, group.ErrUnknownMember.
 func (x *Shares) OpenShareSession(id, member string) (*Session, error) {
 	if err := checkGroup(id); err != nil {
 		return nil, err
@@ -45,9 +46,9 @@ func checkGroup(id string) error {
 	return nil
 }
 
-// Prepare finds the shares of a request, and makes those that the group fetches from for
-// the first time. It may read the disk. done is called from any goroutine, nearly always
-// before Prepare returns; failures are in the parts.
+// Prepare looks up the shares of a request, and creates those that the group fetches from for
+// the first time. It may read the disk. done is called from any goroutine, nearly always before
+// Prepare returns; failures are in the parts.
 func (s *Session) Prepare(r *Request, done func()) {
 	prepared := shard.Gather(len(r.Parts), func(error) { done() })
 	for i := range r.Parts {
@@ -86,7 +87,7 @@ func (s *Session) prepare(p *Part, mayOpen bool, done func(error)) {
 	done(nil)
 }
 
-// open makes a share, if its group has members: else a late or stray fetch would leave
+// open creates a share if its group has members. Otherwise a late or stray fetch would leave
 // state behind that belongs to no group.
 func (c *component) open(id string, p *shard.Partition, done func(error)) {
 	from, err := c.firstOffset(id, p)
@@ -104,9 +105,9 @@ func (c *component) open(id string, p *shard.Partition, done func(error)) {
 	})
 }
 
-// Exchange acknowledges and acquires what a prepared request says, and calls done, from any
-// goroutine, when that is committed or has failed; the results are in the parts. It may
-// read the disk and write the log: the caller must hold no lock, as for Broker.Help.
+// Exchange applies a prepared request's acknowledgements and acquires records. It calls done,
+// from any goroutine, when that is committed or has failed; the results are in the parts. It
+// may read the disk and write the log: the caller must hold no lock, as for Broker.Help.
 func (s *Session) Exchange(r *Request, done func()) {
 	steps := r.plan(s.member, s.all.opts.Definitions.GroupConfig(s.group))
 	r.endWait()
@@ -140,8 +141,8 @@ func (s *Session) propose(x *step, done func(error)) {
 }
 
 // Close releases the records that the member has not acknowledged, which counts as a failed
-// delivery, and calls done, from any goroutine. Where that fails, the locks end with their
-// time or with the next leader.
+// delivery, and calls done, from any goroutine. If that fails, the locks time out or are
+// released by the next leader.
 func (s *Session) Close(done func()) {
 	s.mu.Lock()
 	used := s.used

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// Definitions is what share groups need of the metadata.
+// Definitions is the part of the metadata that share groups use.
 type Definitions interface {
 	// GroupConfig returns the settings of a group.
 	GroupConfig(id string) dynamic.GroupConfig
@@ -15,27 +15,27 @@ type Definitions interface {
 	Topic(name string) *shard.Topic
 }
 
-// Policies says what holds for the queues over a topic.
+// Policies supplies a topic's queue settings.
 type Policies interface {
-	// SettingsFor hands done the settings of a partition's lease set, nil if its topic is
+	// SettingsFor calls done with the settings of a partition's lease set, nil if its topic is
 	// not known.
 	SettingsFor(p *shard.Partition, done func(*lease.Settings))
 }
 
-// Groups is what share groups need of the coordinator.
+// Groups is the part of the coordinator that share groups use.
 type Groups interface {
-	// ShareGroupActive hands done whether this node knows of a member of a share group.
+	// ShareGroupActive reports to done whether this node knows of a member of a share group.
 	ShareGroupActive(id string, done func(bool))
 }
 
-// Letters routes and moves dead letters; see dispatch.Hooks.
+// Letters routes and moves dead letters; see queues.Hooks.
 type Letters interface {
 	RouteLetter(from *shard.Partition, s *lease.Settings, rec *record.Record, dead lease.Dead) (shard.Letter, error)
 	CheckLetter(l *shard.Letter) error
 	SendLetters(source record.PartitionID, letters []shard.Letter, done func(error))
 }
 
-// Options says what share groups stand on. All of it is called from any goroutine.
+// Options holds the dependencies of share groups. They are called from any goroutine.
 type Options struct {
 	Node        *shard.Node
 	Definitions Definitions
@@ -51,7 +51,7 @@ type Shares struct {
 	shards map[record.ShardID]*component // fixed once the node is open
 }
 
-// New returns the share groups of a node, and what makes the component of each shard.
+// New returns the share groups of a node, and the constructor of each shard's component.
 func New(o Options) (*Shares, func(*shard.Shard) shard.Component) {
 	x := &Shares{opts: o, shards: map[record.ShardID]*component{}}
 	return x, func(s *shard.Shard) shard.Component {

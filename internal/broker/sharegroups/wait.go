@@ -8,15 +8,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
-// waitList is the fetches that wait for one share, the oldest first.
+// waitList holds the fetches that wait for one share, the oldest first.
 type waitList struct {
 	mu     sync.Mutex
 	places list.List // of *place
-	// woken is the one whose turn it is. No other is woken until it has tried and left.
+	// woken is the fetch that was woken last. No other is woken until it has retried and left
+	// the list.
 	woken *place
 }
 
-// place is a fetch in the list of one share.
+// place is a fetch's entry in the wait list of one share.
 type place struct {
 	handle  *handle
 	element *list.Element
@@ -52,11 +53,11 @@ func (l *waitList) remove(p *place) {
 	}
 }
 
-// forever is how long a share waits for an append.
+// forever stands for no timeout.
 const forever = 100 * 365 * 24 * time.Hour
 
-// offer wakes a waiting fetch if there is something for it, or sees to it that the next
-// append does. It is called after everything else that can give one work. c.mu is held.
+// offer wakes a waiting fetch if records are available, or arranges for the next append to do
+// so. It is called after every other event that can make records available. c.mu is held.
 func (h *handle) offer() {
 	h.appends.Cancel()
 	switch {
@@ -72,10 +73,10 @@ func (h *handle) offer() {
 	}
 }
 
-// Wait has wake called when another Exchange may acquire something, after one that has
-// not. wake may be called more than once, from any goroutine or before Wait returns, and
-// must not block. The wait ends with the next Exchange or with Release; one of them must
-// follow soon after wake, since the members behind this one are woken only then.
+// Wait arranges for wake to be called when another Exchange may acquire records, after one that
+// acquired none. wake may be called more than once, from any goroutine or before Wait returns,
+// and must not block. The wait ends with the next Exchange or with Release; one of them must
+// follow soon after wake, since the next waiting member is woken only then.
 func (r *Request) Wait(wake func()) {
 	for i := range r.Parts {
 		if p := &r.Parts[i]; p.Fetch && p.Err == nil {
@@ -86,7 +87,7 @@ func (r *Request) Wait(wake func()) {
 	}
 }
 
-// endWait leaves all lists, and passes on the turn.
+// endWait leaves all wait lists, which lets the next fetch be woken.
 func (r *Request) endWait() {
 	for _, at := range r.places {
 		at.update((*waitList).remove)
@@ -94,7 +95,7 @@ func (r *Request) endWait() {
 	r.places = r.places[:0]
 }
 
-// update enters or leaves a list.
+// update adds the entry to its wait list or removes it, and then calls offer.
 func (p *place) update(change func(*waitList, *place)) {
 	h := p.handle
 	h.c.mu.Lock()
