@@ -18,16 +18,16 @@ func basicAck(ch *channel, args []byte) error {
 }
 
 func basicNack(ch *channel, m *wire.BasicNack) error {
-	return ch.settle(m.DeliveryTag, m.Multiple, verdictOf(m.Requeue))
+	return ch.settle(m.DeliveryTag, m.Multiple, nackOutcome(m.Requeue))
 }
 
 func basicReject(ch *channel, m *wire.BasicReject) error {
-	return ch.settle(m.DeliveryTag, false, verdictOf(m.Requeue))
+	return ch.settle(m.DeliveryTag, false, nackOutcome(m.Requeue))
 }
 
-// verdictOf maps a nack's requeue flag to an outcome: a requeue that counts towards the
+// nackOutcome maps a nack's requeue flag to an outcome: a requeue that counts towards the
 // delivery limit, or a rejection.
-func verdictOf(requeue bool) queues.Outcome {
+func nackOutcome(requeue bool) queues.Outcome {
 	if requeue {
 		return queues.ReleaseCounted
 	}

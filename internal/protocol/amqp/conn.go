@@ -89,7 +89,7 @@ type conn struct {
 	writerDone    bool      // the writer has ended
 }
 
-var errAborted = errors.New("the connection was given up")
+var errAborted = errors.New("the connection was aborted")
 
 // Serve runs the connection to its end.
 func (c *conn) Serve() {

@@ -34,7 +34,7 @@ var (
 	// errClosed ends a connection normally.
 	errClosed = errors.New("closed")
 	// errSilent closes the socket after a delay, without connection.close.
-	errSilent = errors.New("refused without a word")
+	errSilent = errors.New("refused without connection.close")
 )
 
 // session is the state of a connection, without its socket. The reader owns it, unless a

@@ -8,9 +8,9 @@ import (
 )
 
 // settling collects a burst's settlements, one list per outcome.
-type settling [verdicts][]queues.LeaseID
+type settling [settleOutcomes][]queues.LeaseID
 
-const verdicts = 4
+const settleOutcomes = 4
 
 // add records a lease's outcome.
 func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }

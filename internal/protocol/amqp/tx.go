@@ -28,7 +28,7 @@ type returned struct{ exchange, key, properties, body []byte }
 type deferredSettle struct {
 	tag      uint64
 	delivery delivery
-	verdict  queues.Outcome
+	outcome  queues.Outcome
 }
 
 func txSelect(ch *channel, _ *wire.TxSelect) error {
@@ -106,7 +106,7 @@ func txCommit(ch *channel, _ *wire.TxCommit) error {
 	}
 	ch.mu.Lock()
 	for _, s := range t.settles {
-		ch.settledLocked(s.delivery, s.verdict)
+		ch.settledLocked(s.delivery, s.outcome)
 	}
 	ch.unacked.keep = false
 	ch.unacked.trim()

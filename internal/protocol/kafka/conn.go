@@ -82,7 +82,7 @@ type conn struct {
 
 var (
 	errDraining = errors.New("the server is stopping")
-	errGone     = errors.New("the connection was given up")
+	errGone     = errors.New("the connection was aborted")
 	errIdle     = errors.New("idle for too long")
 	errNoMemory = errors.New("the memory budget for answers is used up")
 )

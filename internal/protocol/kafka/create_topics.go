@@ -102,7 +102,7 @@ func (c *call) assignment(assigned []kmsg.CreateTopicsRequestTopicReplicaAssignm
 		}
 		seen[a.Partition] = true
 		if len(a.Replicas) == 0 || len(a.Replicas) != len(first) {
-			return 0, 0, fmt.Errorf("partition %d has %d replicas; all must have as many, and one at least", a.Partition, len(a.Replicas))
+			return 0, 0, fmt.Errorf("partition %d has %d replicas; all partitions must have the same number, at least one", a.Partition, len(a.Replicas))
 		}
 		if err := c.checkReplicas(a.Replicas); err != nil {
 			return 0, 0, fmt.Errorf("partition %d: %w", a.Partition, err)

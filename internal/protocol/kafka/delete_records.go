@@ -37,9 +37,9 @@ func deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 				continue
 			}
 			pending.Add(1)
-			part.DeleteRecords(record.Offset(p.Offset), func(floor record.Offset, err error) {
+			part.DeleteRecords(record.Offset(p.Offset), func(logStart record.Offset, err error) {
 				if answer.ErrorCode = codeOf(err); err == nil {
-					answer.LowWatermark = int64(floor)
+					answer.LowWatermark = int64(logStart)
 				}
 				settled()
 			})

@@ -245,18 +245,18 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 	}
 	// Read the log start offset first, so that it cannot exceed the high watermark read after
 	// it.
-	floor, stable, high := p.partition.LogStartOffset(), p.partition.LastStable(), p.partition.HighWatermark()
+	logStart, stable, high := p.partition.LogStartOffset(), p.partition.LastStable(), p.partition.HighWatermark()
 	if p.lastEpoch >= 0 {
 		if a.code = f.diverging(p); a.code != errNone {
 			return
 		}
 	}
 	from := record.Offset(p.offset)
-	if from < floor || from > high && !a.diverges {
+	if from < logStart || from > high && !a.diverges {
 		a.code, a.diverges = errOffsetOutOfRange, false
 		return
 	}
-	a.highWatermark, a.lastStable, a.logStart = int64(high), int64(stable), int64(floor)
+	a.highWatermark, a.lastStable, a.logStart = int64(high), int64(stable), int64(logStart)
 	limit := high
 	if f.committed() {
 		limit = stable

@@ -95,8 +95,8 @@ func lookUp(p *shard.Partition, timestamp int64, limit record.Offset) (shard.Tim
 	case latestTimestamp:
 		return shard.TimeOffset{Offset: limit, Timestamp: -1, Epoch: p.Epoch()}, nil
 	case earliestTimestamp, earliestLocalTimestamp:
-		floor := p.LogStartOffset()
-		return shard.TimeOffset{Offset: floor, Timestamp: -1, Epoch: p.EpochAt(floor)}, nil
+		logStart := p.LogStartOffset()
+		return shard.TimeOffset{Offset: logStart, Timestamp: -1, Epoch: p.EpochAt(logStart)}, nil
 	case maxTimestamp:
 		return p.MaxTimestamp(limit)
 	case latestTieredTimestamp, earliestPendingUpload:

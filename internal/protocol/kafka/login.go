@@ -60,7 +60,7 @@ func isLogin(key int16) bool { return key == keySASLHandshake || key == keySASLA
 func (c *call) logIn(who *identity) (lifetime int64, err error) {
 	l := &c.login
 	if l.done && who.name != c.principal.Name {
-		return 0, fmt.Errorf("a connection stays with its user: it is that of '%s'", c.principal.Name)
+		return 0, fmt.Errorf("cannot re-authenticate as another user: the connection belongs to '%s'", c.principal.Name)
 	}
 	l.done, l.dialogue, l.bare, l.until = true, nil, false, time.Time{}
 	c.principal = c.server.opts.Broker.Metadata.AccessSnapshot().LoggedIn(c.principal, who.name)
@@ -108,7 +108,7 @@ func (c *conn) identify() {
 	s := c.session
 	name, err := s.server.opts.Subjects.Name(shown)
 	if err != nil || name == "" {
-		s.server.log.Warn("a certificate names no user", "client", s.client, "error", err)
+		s.server.log.Warn("a client certificate maps to no user name", "client", s.client, "error", err)
 	}
 	s.principal = s.server.certified(s.principal, name)
 }

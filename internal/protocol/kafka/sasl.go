@@ -38,7 +38,7 @@ type dialogue interface {
 var errCredentials = errors.New("wrong name or password")
 
 // errOtherRole refuses an authorization id that is not the user's own name.
-var errOtherRole = errors.New("nobody can log in for somebody else")
+var errOtherRole = errors.New("the authorization id must be empty or the user's own name")
 
 // mechanism is a way to log in.
 type mechanism struct {

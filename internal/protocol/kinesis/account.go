@@ -21,7 +21,7 @@ type describeLimitsOutput struct {
 func (r *request) describeLimits(*anyStream) (*describeLimitsOutput, error) {
 	out := &describeLimitsOutput{ShardLimit: topic.MaxPartitions, OnDemandLimit: topic.MaxTopics}
 	for s := range r.streams {
-		if s.notes.OnDemand {
+		if s.attributes.OnDemand {
 			out.OnDemand++
 		} else {
 			out.OpenShards += int64(len(s.Lineage().Open))

@@ -95,7 +95,7 @@ func (r *request) shardFor(e *entry) *topic.KinesisShard {
 	switch l := r.stream.Lineage(); {
 	case len(l.Open) == 1:
 		return l.Open[0]
-	case r.stream.notes.Auto:
+	case r.stream.attributes.Auto:
 		return l.Open[r.stream.turn.Add(1)%uint64(len(l.Open))]
 	case e.HashKey != nil:
 		k, _ := parseHashKey(e.HashKey) // validated by admit

@@ -40,7 +40,7 @@ func (r *request) registerConsumer(in *registerConsumerInput) (*registerConsumer
 	if err := c.addTags(in.Tags); err != nil {
 		return nil, err
 	}
-	return &registerConsumerOutput{r.consumerSummary(&c)}, r.change(func(n *notes) error {
+	return &registerConsumerOutput{r.consumerSummary(&c)}, r.change(func(n *attributes) error {
 		i, exists := slices.BinarySearchFunc(n.Consumers, c, func(a, b consumer) int { return cmp.Compare(a.Name, b.Name) })
 		switch {
 		case exists:
@@ -54,7 +54,7 @@ func (r *request) registerConsumer(in *registerConsumerInput) (*registerConsumer
 }
 
 func (r *request) deregisterConsumer(*consumerRef) (*nothing, error) {
-	return r.set(func(n *notes) {
+	return r.set(func(n *attributes) {
 		n.Consumers = slices.DeleteFunc(n.Consumers, func(c consumer) bool { return c.Name == r.consumer.name })
 	})
 }
@@ -69,7 +69,7 @@ type consumerDescription struct {
 }
 
 func (r *request) describeConsumer(*consumerRef) (*describeConsumerOutput, error) {
-	return &describeConsumerOutput{consumerDescription{r.consumerSummary(r.stream.notes.consumer(r.consumer)), r.arnOf(r.stream)}}, nil
+	return &describeConsumerOutput{consumerDescription{r.consumerSummary(r.stream.attributes.consumer(r.consumer)), r.arnOf(r.stream)}}, nil
 }
 
 // pageRef is a request for a page of the shards or consumers of a stream.
@@ -113,7 +113,7 @@ func (in *listConsumersInput) locate(r *request) error { return in.locatePage(r,
 
 func (r *request) listConsumers(in *listConsumersInput) (*listConsumersOutput, error) {
 	out := new(listConsumersOutput)
-	for _, c := range r.stream.notes.Consumers {
+	for _, c := range r.stream.attributes.Consumers {
 		if c.Name <= r.token.word {
 			continue
 		}

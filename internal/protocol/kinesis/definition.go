@@ -50,7 +50,7 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 		return nil, false
 	}
 	s := streamOf(t)
-	n := &s.notes
+	n := &s.attributes
 	d = &Definition{
 		Name: t.Name, Tenant: t.Tenant, Mode: provisioned, RecordKiB: n.RecordKiB, WarmMiBps: n.WarmMiBps, KeyID: n.KeyID, Metrics: n.Metrics, labels: n.labels,
 	}
@@ -73,7 +73,7 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 
 // plan checks the definition, and returns its attributes and shard count. Consumers are
 // registered at now, in s since the Unix epoch.
-func (d *Definition) plan(now int64) (n notes, shards int64, err error) {
+func (d *Definition) plan(now int64) (n attributes, shards int64, err error) {
 	in := createStreamInput{StreamName: aws.Text(d.Name), WarmMiBps: d.WarmMiBps, Tags: d.tagsAfter("")}
 	if d.Mode == provisioned || d.Mode != onDemand && d.Shards != 0 { // CreateStream takes no count for an on-demand stream
 		in.ShardCount = new(cmp.Or(d.Shards, 1))
@@ -157,17 +157,17 @@ func (d *Definition) Create(b *broker.Broker) error {
 
 // compare returns an error if an existing topic differs from the definition, whose attributes
 // are wanted.
-func (d *Definition) compare(t *shard.Topic, wanted *notes) error {
+func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 	if !isStream(t) {
 		return errors.New("a queue has that name")
 	}
 	s := streamOf(t)
 	for i := range wanted.Consumers {
-		if c := s.notes.consumer(consumerID{name: wanted.Consumers[i].Name}); c != nil {
+		if c := s.attributes.consumer(consumerID{name: wanted.Consumers[i].Name}); c != nil {
 			wanted.Consumers[i].Created = c.Created
 		}
 	}
-	has, _ := s.notes.encode(nil) // they were stored, so they can be encoded
+	has, _ := s.attributes.encode(nil) // they were stored, so they can be encoded
 	want, err := wanted.encode(nil)
 	switch open := int64(len(t.Lineage().Open)); {
 	case err != nil:
@@ -190,7 +190,7 @@ func (d *Definition) Apply(b *broker.Broker) error {
 	case !isStream(t):
 		return errors.New("the definitions also have it as a kind of object that Kinesis cannot use")
 	case d.Shards != 0 || d.RetentionHours != 0:
-		return errors.New("the definitions also have it as a topic or stream, which says its shards and retention")
+		return errors.New("the definitions also have it as a topic or stream, which determines its shards and retention")
 	}
 	n, _, err := d.plan(clock.System().Now().Unix())
 	if err != nil {

@@ -89,7 +89,7 @@ func (r *request) addTagsToStream(in *addTagsInput) (*nothing, error) { return r
 func (r *request) tagResource(in *tagResourceInput) (*nothing, error) { return r.tag(in.Tags) }
 
 func (r *request) tag(tags []tag) (*nothing, error) {
-	return &nothing{}, r.change(func(n *notes) error { return n.labelsOf(r.consumer).addTags(tags) })
+	return &nothing{}, r.change(func(n *attributes) error { return n.labelsOf(r.consumer).addTags(tags) })
 }
 
 func (v *violations) tagKeys(keys []string) {
@@ -129,7 +129,7 @@ func (r *request) untag(keys []string) (*nothing, error) {
 	if err := checkTagText(strings.Join(keys, "")); err != nil {
 		return nil, err
 	}
-	return r.set(func(n *notes) {
+	return r.set(func(n *attributes) {
 		for _, key := range keys {
 			delete(n.labelsOf(r.consumer).Tags, key)
 		}
@@ -158,13 +158,13 @@ func (in *listStreamTagsInput) check(v *violations) {
 }
 
 func (r *request) listStreamTags(in *listStreamTagsInput) (*listStreamTagsOutput, error) {
-	tags := r.stream.notes.tagsAfter(string(in.After))
+	tags := r.stream.attributes.tagsAfter(string(in.After))
 	n := limitOf(in.Limit, len(tags))
 	return &listStreamTagsOutput{tagList{tags[:n]}, n < len(tags)}, nil
 }
 
 func (r *request) listResourceTags(*resourceRef) (*tagList, error) {
-	return &tagList{r.stream.notes.labelsOf(r.consumer).tagsAfter("")}, nil
+	return &tagList{r.stream.attributes.labelsOf(r.consumer).tagsAfter("")}, nil
 }
 
 // policy is a resource policy. It is kept and reported; permissions alone decide who may
@@ -189,16 +189,16 @@ func (r *request) putPolicy(in *putPolicyInput) (*nothing, error) {
 	if err := checkPolicy(in.Policy); err != nil {
 		return nil, err
 	}
-	return r.set(func(n *notes) { n.labelsOf(r.consumer).Policy = in.Policy })
+	return r.set(func(n *attributes) { n.labelsOf(r.consumer).Policy = in.Policy })
 }
 
 func (r *request) getPolicy(*resourceRef) (*policy, error) {
-	return &policy{cmp.Or(r.stream.notes.labelsOf(r.consumer).Policy, "{}")}, nil
+	return &policy{cmp.Or(r.stream.attributes.labelsOf(r.consumer).Policy, "{}")}, nil
 }
 
 func (r *request) deletePolicy(in *resourceRef) (*nothing, error) {
-	if r.stream.notes.labelsOf(r.consumer).Policy == "" {
+	if r.stream.attributes.labelsOf(r.consumer).Policy == "" {
 		return nil, errNotFound.Say("No resource policy found for resource ARN %s.", in.ResourceARN)
 	}
-	return r.set(func(n *notes) { n.labelsOf(r.consumer).Policy = "" })
+	return r.set(func(n *attributes) { n.labelsOf(r.consumer).Policy = "" })
 }

@@ -136,13 +136,13 @@ func (r *request) find(name string) error {
 	var t *shard.Topic
 	r.Find(func() bool {
 		t = r.Broker.Metadata.TopicOf(r.tenant, name)
-		return isStream(t) && (r.consumer.name == "" || streamOf(t).notes.consumer(r.consumer) != nil)
+		return isStream(t) && (r.consumer.name == "" || streamOf(t).attributes.consumer(r.consumer) != nil)
 	})
 	if !isStream(t) || r.stream != nil && r.stream.ID != t.ID {
 		return r.noStream(name)
 	}
 	r.stream = streamOf(t)
-	if r.consumer.name != "" && r.stream.notes.consumer(r.consumer) == nil {
+	if r.consumer.name != "" && r.stream.attributes.consumer(r.consumer) == nil {
 		return errNotFound.Say("Consumer %s, account %s not found.", r.consumer.name, aws.AccountOf(r.tenant))
 	}
 	return nil

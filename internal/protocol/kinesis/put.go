@@ -27,14 +27,14 @@ func (e *entry) check(v *violations) {
 // none. listed is set for PutRecords, whose errors name the record's number.
 func (r *request) admit(entries []entry, listed bool) error {
 	var v violations
-	most := min(r.stream.notes.recordKiB()<<10, int64(r.stream.batchLimit()-record.HeaderSize-batchSlack))
+	most := min(r.stream.attributes.recordKiB()<<10, int64(r.stream.batchLimit()-record.HeaderSize-batchSlack))
 	total := 0
 	for i := range entries {
 		e := &entries[i]
 		if listed {
 			v.record = i + 1
 		}
-		v.required("partitionKey", e.Key != nil || r.stream.notes.Auto)
+		v.required("partitionKey", e.Key != nil || r.stream.attributes.Auto)
 		v.bounds("data", "length", int64(e.size()), 0, most, unshown)
 		if _, ok := parseHashKey(e.HashKey); !ok {
 			return errArgument.Say("Invalid ExplicitHashKey. ExplicitHashKey must be in the range: [0, 2^128-1]. Specified value was %s", e.HashKey)
@@ -92,7 +92,7 @@ func (r *request) putRecord(in *putRecordInput, w *aws.Writer) error {
 	}
 	w.Begin()
 	p.outcomes[0].write(w)
-	if encryption := r.stream.notes.reportedEncryption(); encryption != nil {
+	if encryption := r.stream.attributes.reportedEncryption(); encryption != nil {
 		w.Word("EncryptionType", encryption)
 	}
 	w.End()
@@ -144,7 +144,7 @@ func (r *request) putRecords(in *putRecordsInput, w *aws.Writer) error {
 	if !slices.ContainsFunc(p.outcomes, func(o outcome) bool { return o.err == nil || errors.Is(o.err, errThroughput) }) {
 		return p.outcomes[0].err // SDKs try a failed request again, but not failed records
 	}
-	totals := putTotals{Encryption: r.stream.notes.reportedEncryption()}
+	totals := putTotals{Encryption: r.stream.attributes.reportedEncryption()}
 	w.Begin()
 	w.BeginList("Records")
 	for i := range p.outcomes {

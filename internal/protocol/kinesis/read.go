@@ -109,7 +109,7 @@ func (p *page) readStep(res *shard.Result, part *shard.Partition, to record.Offs
 func (r *request) read(p *page) (progress, error) {
 	res := r.reads.Get().(*shard.Result)
 	defer r.reads.Put(res)
-	p.encryption = r.stream.notes.reportedEncryption()
+	p.encryption = r.stream.attributes.reportedEncryption()
 	p.w.Begin()
 	p.w.BeginList("Records")
 	x := r.stream.Extent(p.shard)

@@ -16,7 +16,7 @@ var errTooManyShards = errLimit.Say("This request would exceed the shard limit: 
 // reshard, plan is called again.
 func (r *request) reshard(plan func() ([]topic.Step, error)) error {
 	for {
-		if r.stream.notes.OnDemand {
+		if r.stream.attributes.OnDemand {
 			return errValidation.Say("Request is invalid. Stream %s is in On-Demand mode.", r.under(r.stream.Name))
 		}
 		steps, err := plan()

@@ -107,7 +107,7 @@ func (in *updateModeInput) check(v *violations) {
 }
 
 func (r *request) updateMode(in *updateModeInput) (*nothing, error) {
-	return &nothing{}, r.change(func(n *notes) error {
+	return &nothing{}, r.change(func(n *attributes) error {
 		if n.OnDemand = in.Mode.onDemand(); n.Auto && !n.OnDemand {
 			return errAutoProvisioned
 		}
@@ -133,7 +133,7 @@ func (in *distributionInput) check(v *violations) {
 }
 
 func (r *request) updateDistribution(in *distributionInput) (*nothing, error) {
-	return &nothing{}, r.change(func(n *notes) error {
+	return &nothing{}, r.change(func(n *attributes) error {
 		if n.Auto = string(in.Distribution) == autoDistribution; n.Auto && !n.OnDemand {
 			return errAutoProvisioned
 		}
@@ -153,7 +153,7 @@ func (in *recordSizeInput) check(v *violations) {
 }
 
 func (r *request) updateRecordSize(in *recordSizeInput) (*nothing, error) {
-	return r.set(func(n *notes) { n.RecordKiB = *in.KiB })
+	return r.set(func(n *attributes) { n.RecordKiB = *in.KiB })
 }
 
 type warmThroughputInput struct {
@@ -180,10 +180,10 @@ func (in *warmThroughputInput) check(v *violations) {
 }
 
 func (r *request) updateWarmThroughput(in *warmThroughputInput) (*warmThroughputOutput, error) {
-	if !r.stream.notes.OnDemand {
+	if !r.stream.attributes.OnDemand {
 		return nil, errValidation.Say("Warm throughput is only for streams in ON_DEMAND mode.")
 	}
-	_, err := r.set(func(n *notes) { n.WarmMiBps = in.MiBps })
+	_, err := r.set(func(n *attributes) { n.WarmMiBps = in.MiBps })
 	return &warmThroughputOutput{r.namesOf(r.stream), warmThroughput{*in.MiBps, *in.MiBps}}, err
 }
 
@@ -206,15 +206,15 @@ func (r *request) startEncryption(in *encryptionInput) (*nothing, error) {
 	if string(in.Type) != kms {
 		return nil, errArgument.Say("The EncryptionType must be KMS.")
 	}
-	return r.set(func(n *notes) { n.KeyID = string(in.KeyID) })
+	return r.set(func(n *attributes) { n.KeyID = string(in.KeyID) })
 }
 
 func (r *request) stopEncryption(*encryptionInput) (*nothing, error) {
-	return r.set(func(n *notes) { n.KeyID = "" })
+	return r.set(func(n *attributes) { n.KeyID = "" })
 }
 
 // reportedEncryption returns the EncryptionType of records, nil if they have none.
-func (n *notes) reportedEncryption() aws.Text {
+func (n *attributes) reportedEncryption() aws.Text {
 	if n.KeyID == "" {
 		return nil
 	}
@@ -257,7 +257,7 @@ func (r *request) disableMonitoring(in *monitoringInput) (*monitoringOutput, err
 
 func (r *request) monitor(named []string, enable bool) (*monitoringOutput, error) {
 	out := &monitoringOutput{streamNames: r.namesOf(r.stream)}
-	_, err := r.set(func(n *notes) {
+	_, err := r.set(func(n *attributes) {
 		out.Current = n.Metrics
 		out.Desired = slices.DeleteFunc(slices.Clone(shardMetrics), func(m string) bool {
 			if slices.Contains(named, m) || slices.Contains(named, allMetrics) {

@@ -42,8 +42,8 @@ func (in *createStreamInput) locate(r *request) error {
 }
 
 // plan returns the stream's attributes and shard count.
-func (in *createStreamInput) plan() (n notes, shards int64, err error) {
-	n = notes{OnDemand: in.ShardCount == nil, Auto: string(in.Distribution) == autoDistribution, WarmMiBps: in.WarmMiBps}
+func (in *createStreamInput) plan() (n attributes, shards int64, err error) {
+	n = attributes{OnDemand: in.ShardCount == nil, Auto: string(in.Distribution) == autoDistribution, WarmMiBps: in.WarmMiBps}
 	if in.Mode != nil {
 		n.OnDemand = in.Mode.onDemand()
 	}
@@ -136,7 +136,7 @@ type deleteStreamInput struct {
 }
 
 func (r *request) deleteStream(in *deleteStreamInput) (*nothing, error) {
-	if len(r.stream.notes.Consumers) > 0 && !in.Enforce {
+	if len(r.stream.attributes.Consumers) > 0 && !in.Enforce {
 		return nil, errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
 	}
 	return &nothing{}, awaitTopic(func(done func([]metadata.TopicResult)) {
@@ -161,7 +161,7 @@ type streamSummary struct {
 
 func (r *request) summaryOf(s *stream) streamSummary {
 	mode := provisioned
-	if s.notes.OnDemand {
+	if s.attributes.OnDemand {
 		mode = onDemand
 	}
 	return streamSummary{r.namesOf(s), active, modeDetails{aws.Text(mode)}, aws.Timestamp(s.Created / 1000 * 1000)}
@@ -182,7 +182,7 @@ type enhancedMetrics struct {
 
 func (r *request) facts() streamFacts {
 	s := r.stream
-	f := streamFacts{r.summaryOf(s), s.retentionHours(), []enhancedMetrics{{s.notes.Metrics}}, unencrypted, s.notes.KeyID}
+	f := streamFacts{r.summaryOf(s), s.retentionHours(), []enhancedMetrics{{s.attributes.Metrics}}, unencrypted, s.attributes.KeyID}
 	if f.KeyID != "" {
 		f.Encryption = kms
 	}
@@ -230,7 +230,7 @@ type descriptionSummary struct {
 }
 
 func (r *request) describeSummary(*streamRef) (*describeSummaryOutput, error) {
-	n := &r.stream.notes
+	n := &r.stream.attributes
 	s := descriptionSummary{
 		streamFacts: r.facts(), OpenShards: int64(len(r.stream.Lineage().Open)), Consumers: int64(len(n.Consumers)), RecordKiB: n.recordKiB(),
 	}

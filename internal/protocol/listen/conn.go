@@ -63,7 +63,7 @@ func (g *Gate[C]) Serve(l net.Listener) error {
 			return nil
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS),
 			errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.ECONNABORTED):
-			g.log.Warn("no connection can be accepted for now", "error", err)
+			g.log.Warn("cannot accept connections; retrying", "error", err)
 			time.Sleep(acceptPause)
 		default:
 			return fmt.Errorf("accepting connections on %s: %w", l.Addr(), err)

@@ -51,7 +51,7 @@ type FileError struct {
 func (e *FileError) Error() string { return e.Path + ": " + e.Err.Error() }
 func (e *FileError) Unwrap() error { return e.Err }
 
-var errNoCertificate = errors.New("there is no certificate in PEM in it")
+var errNoCertificate = errors.New("it contains no PEM certificate")
 
 // TLS loads the files and returns a listener configuration for TLS 1.2 and newer. The
 // error is a *FileError. A failed reload is logged and keeps the previous

@@ -36,10 +36,10 @@ type watched struct {
 
 // state is enough of a key's state to detect a change.
 type state struct {
-	part        *shard.Partition
-	floor, high record.Offset
-	length      int64
-	version     uint64 // of a string
+	part           *shard.Partition
+	logStart, high record.Offset
+	length         int64
+	version        uint64 // of a string
 }
 
 func (s *session) stateOf(key []byte) state {
@@ -50,7 +50,7 @@ func (s *session) stateOf(key []byte) state {
 	if st == nil || st.part == nil {
 		return state{}
 	}
-	return state{part: st.part, floor: st.part.LogStartOffset(), high: st.part.HighWatermark(), length: st.part.Len()}
+	return state{part: st.part, logStart: st.part.LogStartOffset(), high: st.part.HighWatermark(), length: st.part.Len()}
 }
 
 func multi(s *session, _ [][]byte) {

@@ -30,11 +30,11 @@ func xinfoStream(s *session, args [][]byte) {
 			}
 		}
 	}
-	loans := 0
+	maxPending := 0
 	if full {
-		loans = int(min(atMost(count), maxListed))
+		maxPending = int(min(atMost(count), maxListed))
 	}
-	x, err := s.survey(st, loans)
+	x, err := s.survey(st, maxPending)
 	mark := len(s.B)
 	if err == nil {
 		err = s.describeStream(st, x, full, count)

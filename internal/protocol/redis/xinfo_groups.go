@@ -13,7 +13,7 @@ type groupInfo struct {
 	position  redisstream.Position
 	pending   int
 	consumers []consumerInfo
-	loans     []pending // the first pending entries, if requested
+	entries   []pending // the first pending entries, if requested
 	released  int
 	lag       int64
 	lagKnown  bool
@@ -24,18 +24,18 @@ type consumerInfo struct {
 	name         string
 	pending      int
 	seen, active record.LogTime
-	loans        []pending
+	entries      []pending
 }
 
 // describe copies a group's state for XINFO, with at most the given number of pending entries
 // for the group and for each consumer. left counts down the total that may still be listed.
-func (s *session) describe(st *stream, g *redisstream.Group, loans int, left *int) groupInfo {
+func (s *session) describe(st *stream, g *redisstream.Group, maxPending int, left *int) groupInfo {
 	list := func(of *redisstream.Consumer) []pending {
-		some := listPending(g, redisstream.Filter{Of: of}, min(loans, *left))
+		some := listPending(g, redisstream.Filter{Of: of}, min(maxPending, *left))
 		*left -= len(some)
 		return some
 	}
-	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), loans: list(nil)}
+	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), entries: list(nil)}
 	here := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, []byte(x.name))
 	for _, c := range g.Consumers() {
 		x.consumers = append(x.consumers, consumerInfo{c.Name(), c.Pending(), max(c.Seen(), here.LastPoll(c.Name())), c.Active(), list(c)})
@@ -52,12 +52,12 @@ type streamInfo struct {
 }
 
 // survey collects a stream's state for XINFO; see describe for the limit on pending entries.
-func (s *session) survey(st *stream, loans int) (*streamInfo, error) {
+func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 	x, left := &streamInfo{}, maxListed
 	err := s.look(st, func(v redisgroups.View) {
 		x.Ends, x.state = v.Log.Ends(), v.State.Stream(st.part.ID())
 		for _, g := range v.State.Groups(st.part.ID()) {
-			x.groups = append(x.groups, s.describe(st, g, loans, &left))
+			x.groups = append(x.groups, s.describe(st, g, maxPending, &left))
 		}
 	})
 	if err == nil {
@@ -163,8 +163,8 @@ func (s *session) writeGroupsFull(list []groupInfo) {
 		s.number("pel-count", int64(g.pending))
 		s.number("nacked-count", int64(g.released))
 		s.String("pending")
-		s.Array(len(g.loans))
-		for _, p := range g.loans {
+		s.Array(len(g.entries))
+		for _, p := range g.entries {
 			s.Array(4)
 			writeID(&s.Writer, p.ID)
 			s.String(p.consumer)
@@ -191,8 +191,8 @@ func (s *session) writeConsumerFull(c *consumerInfo) {
 	s.number("active-time", active)
 	s.number("pel-count", int64(c.pending))
 	s.String("pending")
-	s.Array(len(c.loans))
-	for _, p := range c.loans {
+	s.Array(len(c.entries))
+	for _, p := range c.entries {
 		s.Array(3)
 		writeID(&s.Writer, p.ID)
 		s.Int(int64(p.Delivered))

@@ -14,10 +14,10 @@ type pending struct {
 
 // listPending returns the first n pending entries that a filter selects, with their consumers.
 func listPending(g *redisstream.Group, f redisstream.Filter, n int) []pending {
-	loans := g.List(f, n)
-	list := make([]pending, len(loans))
-	for i := range loans {
-		list[i] = pending{loans[i], g.Owner(&loans[i])}
+	entries := g.List(f, n)
+	list := make([]pending, len(entries))
+	for i := range entries {
+		list[i] = pending{entries[i], g.Owner(&entries[i])}
 	}
 	return list
 }

@@ -130,7 +130,7 @@ func parseTimeout(b []byte) (d time.Duration, refused string) {
 }
 
 // readPosition is the position from which XREAD continues in one stream.
-type tail struct {
+type readPosition struct {
 	after id
 	// end is set for the id $ (only new entries), last for + (the last entry).
 	end, last bool
@@ -147,9 +147,9 @@ func xread(s *session, args [][]byte) {
 		s.Error(refused)
 		return
 	}
-	tails := make([]tail, len(x.keys))
-	for i := range tails {
-		c := &tails[i]
+	positions := make([]readPosition, len(x.keys))
+	for i := range positions {
+		c := &positions[i]
 		if _, ok := s.read(x.keys[i]); !ok {
 			return
 		}
@@ -172,7 +172,7 @@ func xread(s *session, args [][]byte) {
 	}
 	s.block(&x, func(w *waiting) bool {
 		answered, err := s.readStreams(&x, func(i int, count int64, full int) (int, error) {
-			n, err := s.readOn(&tails[i], x.keys[i], count, full, w)
+			n, err := s.readOn(&positions[i], x.keys[i], count, full, w)
 			return cmp.Or(n, -1), err
 		})
 		return s.failed(err) || answered
@@ -181,7 +181,7 @@ func xread(s *session, args [][]byte) {
 
 // readOn writes the entries after a read position, returns their number, and records in w what
 // to wait for. As in Redis, a blocked reader keeps waiting if its stream is deleted.
-func (s *session) readOn(c *tail, key []byte, count int64, full int, w *waiting) (n int, err error) {
+func (s *session) readOn(c *readPosition, key []byte, count int64, full int, w *waiting) (n int, err error) {
 	st, is := s.find(key)
 	if is != isStream || st.part.Settings() == nil {
 		if is == isStream { // its shard is ahead of the catalog, or behind it

@@ -118,7 +118,7 @@ func (r *request) outgoing(e *sendEntry) (m Outgoing, err error) {
 	}
 	m.Record = toRecord(e, id, header, r.Caller.Name, r.now())
 	if id != nil {
-		m.DedupKey = onceKey(c, e.GroupID, id)
+		m.DedupKey = deduplicationKey(c, e.GroupID, id)
 	}
 	return m, nil
 }
@@ -146,7 +146,7 @@ func (r *request) deduplication(e *sendEntry) ([]byte, error) {
 
 // deduplicationKey returns a message's deduplication key, scoped to its group or to the whole
 // queue, as configured.
-func onceKey(c *Config, group, id []byte) (key [16]byte) {
+func deduplicationKey(c *Config, group, id []byte) (key [16]byte) {
 	if c.Get(scope) != perGroup {
 		group = nil
 	}

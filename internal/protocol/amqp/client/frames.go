@@ -136,7 +136,7 @@ func (c *Conn) part(t wire.FrameType) (wire.Frame, error) {
 			return f, err
 		case f.Type == wire.FrameHeartbeat:
 		case f.Type != t:
-			return f, fmt.Errorf("%w: a frame of type %d within a content", wire.ErrMalformed, f.Type)
+			return f, fmt.Errorf("%w: a frame of type %d in the middle of a message", wire.ErrMalformed, f.Type)
 		default:
 			return f, nil
 		}

@@ -89,7 +89,7 @@ func ParseURI(text, vhost string) (*URI, error) {
 	}
 	query, err := url.ParseQuery(p.RawQuery)
 	if err != nil {
-		return nil, errors.New("what follows the question mark cannot be read")
+		return nil, errors.New("its query string is malformed")
 	}
 	return u, errors.Join(u.ask(query), u.secure(scheme, query))
 }
@@ -154,7 +154,7 @@ func (u *URI) secure(scheme string, query url.Values) error {
 		return fmt.Errorf("verify is '%s', not verify_peer or verify_none", verify)
 	}
 	if (u.TLS.Cert == "") != (u.TLS.Key == "") {
-		return errors.New("certfile and keyfile go together")
+		return errors.New("certfile and keyfile must both be set")
 	}
 	return nil
 }

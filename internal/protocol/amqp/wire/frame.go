@@ -44,7 +44,7 @@ const (
 // RabbitMQ.
 var (
 	ErrFrameTooLarge = errors.New("frame too large")
-	ErrFrameEnd      = errors.New("no end of frame where its length says")
+	ErrFrameEnd      = errors.New("missing frame-end byte")
 	ErrMalformed     = amqpdata.ErrMalformed
 )
 

@@ -15,7 +15,7 @@ func FromJSON(o map[string]any) (Table, error) { return tableAt(o, 0) }
 
 func tableAt(o map[string]any, depth int) (Table, error) {
 	if depth > maxDepth { // each level is copied into the one around it
-		return nil, fmt.Errorf("more than %d levels lie in each other", maxDepth)
+		return nil, fmt.Errorf("nested more than %d levels deep", maxDepth)
 	}
 	var t Table
 	for _, name := range slices.Sorted(maps.Keys(o)) {
@@ -55,7 +55,7 @@ func valueOf(v any, depth int) (Value, error) {
 		return Value{Tag: TagTable, Raw: t}, err
 	case []any:
 		if depth++; depth > maxDepth {
-			return Value{}, fmt.Errorf("more than %d levels lie in each other", maxDepth)
+			return Value{}, fmt.Errorf("nested more than %d levels deep", maxDepth)
 		}
 		var a Array
 		for _, item := range v {

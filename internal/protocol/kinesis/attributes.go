@@ -14,11 +14,11 @@ import (
 )
 
 // attributesVersion is the version of the JSON object in a topic's protocol attributes.
-const notesVersion = 1
+const attributesVersion = 1
 
 // attributes holds a stream's Kinesis-specific settings (docs/format/kinesis.md). A topic
 // created by another protocol has the zero value.
-type notes struct {
+type attributes struct {
 	labels
 	OnDemand bool `json:"on-demand,omitempty"`
 	// Auto says that records are distributed without regard to their keys.
@@ -44,7 +44,7 @@ type consumer struct {
 }
 
 // consumer returns a consumer, nil if there is none.
-func (n *notes) consumer(id consumerID) *consumer {
+func (n *attributes) consumer(id consumerID) *consumer {
 	for i := range n.Consumers {
 		if c := &n.Consumers[i]; c.Name == id.name && (id.created == 0 || id.created == c.Created) {
 			return c
@@ -54,50 +54,50 @@ func (n *notes) consumer(id consumerID) *consumer {
 }
 
 // labelsOf returns a consumer's labels, or the stream's if id names no consumer.
-func (n *notes) labelsOf(id consumerID) *labels {
+func (n *attributes) labelsOf(id consumerID) *labels {
 	if c := n.consumer(id); c != nil {
 		return &c.labels
 	}
 	return &n.labels
 }
 
-func (n *notes) recordKiB() int64 { return cmp.Or(n.RecordKiB, defaultRecordKiB) }
+func (n *attributes) recordKiB() int64 { return cmp.Or(n.RecordKiB, defaultRecordKiB) }
 
 // decodeAttributes reads the Kinesis part of a topic's protocol attributes.
-func decodeNotes(b []byte) (notes, error) {
+func decodeAttributes(b []byte) (attributes, error) {
 	var all struct {
-		Version int   `json:"version"`
-		Kinesis notes `json:"kinesis"`
+		Version int        `json:"version"`
+		Kinesis attributes `json:"kinesis"`
 	}
 	if len(b) == 0 {
-		return notes{}, nil
+		return attributes{}, nil
 	}
 	if err := json.Unmarshal(b, &all); err != nil {
-		return notes{}, fmt.Errorf("decoding the notes of a stream: %w", err)
+		return attributes{}, fmt.Errorf("decoding the attributes of a stream: %w", err)
 	}
-	if all.Version != notesVersion {
-		return notes{}, fmt.Errorf("the notes of a stream have version %d, which this program does not know", all.Version)
+	if all.Version != attributesVersion {
+		return attributes{}, fmt.Errorf("the attributes of a stream have version %d, which this program does not know", all.Version)
 	}
 	return all.Kinesis, nil
 }
 
 // encode returns the protocol attributes old with n as their Kinesis part. The SQS part is
 // preserved.
-func (n *notes) encode(old []byte) ([]byte, error) {
+func (n *attributes) encode(old []byte) ([]byte, error) {
 	var others map[string]json.RawMessage
 	if len(old) > 0 {
 		if err := json.Unmarshal(old, &others); err != nil {
-			return nil, fmt.Errorf("decoding the notes of a stream: %w", err)
+			return nil, fmt.Errorf("decoding the attributes of a stream: %w", err)
 		}
 	}
-	all := map[string]any{"version": notesVersion}
+	all := map[string]any{"version": attributesVersion}
 	for name, member := range others {
 		all[name] = member
 	}
 	all["kinesis"] = n
 	b, err := json.Marshal(all)
 	if err != nil {
-		return nil, fmt.Errorf("encoding the notes of a stream: %w", err)
+		return nil, fmt.Errorf("encoding the attributes of a stream: %w", err)
 	}
 	if len(b) > topic.MaxProtocolAttributesLen {
 		return nil, errLimit.Say("The tags and policies of a stream and its consumers have at most %d bytes together.", topic.MaxProtocolAttributesLen)
@@ -109,16 +109,16 @@ func (n *notes) encode(old []byte) ([]byte, error) {
 // attributes are read-only.
 type stream struct {
 	*shard.Topic
-	notes    notes
-	throttle *throttle     // nil unless the stream asks for Amazon's limits
-	turn     atomic.Uint64 // chooses the next shard if attributes.Auto is set
+	attributes attributes
+	throttle   *throttle     // nil unless the stream asks for Amazon's limits
+	turn       atomic.Uint64 // chooses the next shard if attributes.Auto is set
 }
 
 func streamOf(t *shard.Topic) *stream {
 	return t.ReadProtocolAttributes(shard.KinesisAttributes, func(t *shard.Topic) any {
 		s := &stream{Topic: t}
-		s.notes, _ = decodeNotes(t.ProtocolAttributes) // a newer format reads as empty, and change refuses it
-		if s.notes.Tags[throttleTag] == "on" {
+		s.attributes, _ = decodeAttributes(t.ProtocolAttributes) // a newer format reads as empty, and change refuses it
+		if s.attributes.Tags[throttleTag] == "on" {
 			s.throttle = &throttle{shards: map[int32]*allowance{}}
 		}
 		return s
@@ -127,10 +127,10 @@ func streamOf(t *shard.Topic) *stream {
 
 // change applies edit to a copy of the stream's attributes, and stores them. After a concurrent
 // change, edit is called again.
-func (r *request) change(edit func(*notes) error) error {
+func (r *request) change(edit func(*attributes) error) error {
 	for {
 		t := r.stream.Topic
-		n, err := decodeNotes(t.ProtocolAttributes)
+		n, err := decodeAttributes(t.ProtocolAttributes)
 		if err != nil {
 			return err
 		}
@@ -152,8 +152,8 @@ func (r *request) change(edit func(*notes) error) error {
 }
 
 // set is like change, for an edit that cannot fail and an operation with an empty response.
-func (r *request) set(edit func(*notes)) (*nothing, error) {
-	return &nothing{}, r.change(func(n *notes) error {
+func (r *request) set(edit func(*attributes)) (*nothing, error) {
+	return &nothing{}, r.change(func(n *attributes) error {
 		edit(n)
 		return nil
 	})
