@@ -44,16 +44,16 @@ type State struct {
 	// near holds the unfired entries of the buckets below loaded.
 	near   entryHeap
 	loaded uint64
-	// fired is the last entry that has fired: everything up to it has.
+	// fired is the last entry that has fired; all earlier entries have fired too.
 	fired Entry
 
 	pages *page.Set[pageKey]
 
-	// source reads pages of the durable checkpoint; nil: all stay in memory. err
-	// is the first error that it had.
+	// source reads pages of the durable checkpoint; if nil, all pages stay in memory. err is
+	// its first error.
 	source Source
 	err    error
-	// cut counts the cuts. warm are the buckets with chunks in memory.
+	// cut counts checkpoint cuts. warm holds the buckets with chunks in memory.
 	cut  uint32
 	warm map[uint64]struct{}
 }
@@ -120,10 +120,10 @@ func (s *State) Add(e Entry) {
 // touch must be called before a change to the nth chunk in memory.
 func (s *State) touch(k uint64, b *bucket, n int) { s.pages.Touch(pageKey{k, uint32(b.spilled + n)}) }
 
-// add appends an entry as its distance from the one before.
+// add appends an entry as a delta from the previous one.
 func (c *chunk) add(e Entry) {
 	c.packed = codec.AppendVarint(c.packed, e.At-c.last.At)
-	c.packed = codec.AppendVarint(c.packed, int64(e.Partition-c.last.Partition)) // wraps, and back again
+	c.packed = codec.AppendVarint(c.packed, int64(e.Partition-c.last.Partition)) // may wrap; decoding wraps back
 	c.packed = codec.AppendVarint(c.packed, e.Offset-c.last.Offset)
 	c.packed = append(c.packed, e.Priority)
 	c.last = e
@@ -153,7 +153,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 		return s.near[0].At, true
 	case len(s.order) == 0:
 		return 0, false
-	case s.order[0] < s.loaded: // it has run out, and is to be dropped
+	case s.order[0] < s.loaded: // the bucket is exhausted and must be dropped
 		return s.fired.At, true
 	}
 	return record.LogTime(s.order[0] * bucketSpan), true
@@ -199,7 +199,7 @@ func (s *State) unpack(k uint64) {
 	heap.Init(&s.near)
 }
 
-// sweep drops the bucket that has run out.
+// sweep drops exhausted buckets.
 func (s *State) sweep() {
 	for len(s.near) == 0 && len(s.order) > 0 && s.order[0] < s.loaded {
 		s.drop(s.order[0])
@@ -277,9 +277,8 @@ func (s *State) Take(until record.LogTime, match func(Entry) bool) (taken []Entr
 	return taken
 }
 
-// List yields the entries of a partition that have not fired, bucket by bucket:
-// about in the order of time. It unpacks what it passes, and its error is the
-// source's.
+// List yields a partition's unfired entries bucket by bucket, so roughly in time order. It
+// reads evicted chunks from the source, and returns the source's error.
 func (s *State) List(p record.PartitionID, yield func(Entry) bool) error {
 	for _, k := range s.order {
 		var found []Entry

@@ -10,15 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestAgainstModel holds a schedule against a sorted list: entries fire once, in
-// order, never early and never late, also through checkpoints and restores.
+// TestAgainstModel compares a schedule with a sorted list: entries fire once, in order and on
+// time, also across checkpoints and restores.
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModel(t, rand.New(rand.NewPCG(seed, 2)), seed%4 > 0) })
 	}
 }
 
-// pages is what a checkpoint has.
+// pages holds a checkpoint's pages.
 type pages map[string][]byte
 
 func (p pages) between(from, to []byte, yield func(key, value []byte) error) error {
@@ -45,8 +45,8 @@ func (p pages) put(key, value []byte) {
 	p[string(key)] = bytes.Clone(value)
 }
 
-// runModel runs a schedule that may let go of what is in the checkpoint, or not.
-// A cut is under way while other things happen, and durable some time later.
+// runModel runs a schedule with or without eviction of checkpointed chunks. Checkpoints are
+// written concurrently with other operations, and become durable later.
 func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 	disk, cut := pages{}, pages(nil)
 	source := Source(nil)
@@ -112,12 +112,12 @@ func runModel(t *testing.T, rng *rand.Rand, spill bool) {
 	}
 }
 
-// note notes what a cut says, deletions too.
+// note returns a function that records a cut's pages, including deletions.
 func (p pages) note() func(key, value []byte) {
 	return func(key, value []byte) { p[string(key)] = bytes.Clone(value) }
 }
 
-// take takes some entries that are due until a time, and returns what is left of the model.
+// take calls Take for entries due until a time, and returns the rest of the model.
 func take(t *testing.T, s *State, until record.LogTime, model []Entry) []Entry {
 	t.Helper()
 	match := func(e Entry) bool { return e.Partition == 1 && e.Priority > 0 }
@@ -130,7 +130,7 @@ func take(t *testing.T, s *State, until record.LogTime, model []Entry) []Entry {
 	return slices.DeleteFunc(model, func(e Entry) bool { return e.At <= until && match(e) })
 }
 
-// fire lets fire what is due, and returns what is left of the model.
+// fire fires the due entries and returns the rest of the model.
 func fire(t *testing.T, s *State, now record.LogTime, model []Entry) []Entry {
 	t.Helper()
 	var due []Entry
@@ -154,7 +154,7 @@ func fire(t *testing.T, s *State, now record.LogTime, model []Entry) []Entry {
 	return model
 }
 
-// check compares what is listed and counted.
+// check compares List and Len with the model.
 func check(t *testing.T, s *State, model []Entry) {
 	t.Helper()
 	var listed, want []Entry
@@ -227,8 +227,8 @@ func BenchmarkMonth(b *testing.B) {
 	}
 }
 
-// Far buckets leave memory with a checkpoint, and what is left does not grow with
-// their entries.
+// Future buckets are evicted at a checkpoint, and the remaining memory does not grow with their
+// entries.
 func TestFarBucketsLeaveMemory(t *testing.T) {
 	disk := pages{}
 	s := New(disk.between)
@@ -260,7 +260,7 @@ func TestFarBucketsLeaveMemory(t *testing.T) {
 	}
 }
 
-// A page that is missing or another than it was is noticed.
+// A missing or altered page is detected.
 func TestLostPagesAreNoticed(t *testing.T) {
 	for _, hurt := range []func(p pages, key string){
 		func(p pages, key string) { delete(p, key) },

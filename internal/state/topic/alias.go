@@ -45,7 +45,7 @@ func (c *Catalog) aliasFor(cmd *CreateTopic) string {
 	return alias
 }
 
-// countDerived adds n to the topics that have t's Kafka name, unless that is its own name.
+// countDerived adds n to the count of topics with t's Kafka name, unless that equals t.Name.
 func (c *Catalog) countDerived(t *Topic, n int) {
 	name := t.KafkaName()
 	if name == "" || name == t.Name {

@@ -8,12 +8,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Generation says which stretch a partition serves. It only rises: 0 for the stretch that
-// the topic was created with, twice the number of a later one, and one more once that is
-// closed and no other has taken its place.
+// Generation says which Kinesis shard a partition serves. It only increases: 0 for the Kinesis
+// shard that the topic was created with, twice the number of a later one, and one more after
+// that one is closed and until another replaces it.
 type Generation uint32
 
-// Resting reports whether the partition has no open stretch. It then takes no records.
+// Resting reports whether the partition has no open Kinesis shard. It then accepts no records.
 func (g Generation) Resting() bool { return g%2 == 1 }
 
 // Boundaries says at which offsets the generations of a partition begin. It never changes,
@@ -28,10 +28,10 @@ type boundary struct {
 	offset     record.Offset
 }
 
-// Unbounded is the offset of a boundary that the partition has not come to.
+// Unbounded is the offset of a boundary that the partition has not reached yet.
 const Unbounded record.Offset = math.MaxInt64
 
-// Generation returns the present one.
+// Generation returns the current generation.
 func (b *Boundaries) Generation() Generation {
 	if b == nil {
 		return 0
@@ -57,7 +57,7 @@ func (b *Boundaries) start(g Generation) record.Offset {
 // named its generation. Other partitions have none, and no page for it.
 type fencing struct {
 	boundaries *Boundaries
-	// unfenced is when the last batch came that named no generation, 0 if none did.
+	// unfenced is the time of the last batch that named no generation, or 0.
 	unfenced record.LogTime
 }
 
@@ -69,8 +69,8 @@ func (p *Partition) Boundaries() *Boundaries {
 	return p.fencing.boundaries
 }
 
-// LastUnfenced returns the log time of the last batch that named no generation, 0 if there
-// was none. Its producer knows nothing of stretches, and would fail if the partition rested.
+// LastUnfenced returns the log time of the last batch that named no generation, or 0. Such a
+// producer is unaware of Kinesis shards, and would fail if the partition became Resting.
 func (p *Partition) LastUnfenced() record.LogTime {
 	if p.fencing == nil {
 		return p.lastID.Time

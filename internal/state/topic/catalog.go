@@ -14,14 +14,14 @@ import (
 // ID is a topic's number.
 type ID = record.TopicID
 
-// UUID is a topic's public identity. Whoever proposes its creation draws it.
+// UUID is a topic's public id. The node that proposes the topic's creation generates it.
 type UUID [16]byte
 
 // Revision counts the changes of a catalog: every change takes the next one.
 // The first is 1.
 type Revision uint64
 
-// Slot is one of the 1,024 places that what has no home of its own hashes to.
+// Slot is one of 1,024 hash buckets that map group ids and transactional ids to shards.
 type Slot uint16
 
 // Topic is one topic, as of Revision. It never changes: a change makes a new
@@ -35,22 +35,22 @@ type Topic struct {
 	Alias string
 	// Created is the log time of the creation.
 	Created record.LogTime
-	// Revision is the last change of anything below.
+	// Revision is the catalog revision of the topic's last change.
 	Revision Revision
 	// Config holds the settings that differ from the defaults, sorted by name.
 	Config []Config
-	// Settings is Config over the defaults, typed.
+	// Settings is the parsed form of Config merged over the defaults.
 	Settings *Settings
 	// Partitions is indexed by partition number.
 	Partitions []Placement
 	// Lease is the settings of the topic's lease set, in the encoding of package
 	// lease; nil if the topic is no queue. Settings carries it to the shard.
 	Lease []byte
-	// Attributes are what a protocol keeps beside a queue or a stream, opaque; nil
-	// of a topic that is neither.
+	// Attributes are opaque data that a protocol stores with a queue or stream. They are nil
+	// for other topics.
 	Attributes []byte
-	// ProtocolAttributes are what one protocol alone must know of the topic, opaque; nil for none. It
-	// may change them, see Annotate.
+	// ProtocolAttributes are opaque data that only one protocol needs about the topic, or nil.
+	// Annotate changes them.
 	ProtocolAttributes []byte
 	// Lineage is nil until the first Reshard; see EvenLineage.
 	Lineage *Lineage
@@ -63,14 +63,14 @@ type Topic struct {
 type Placement struct {
 	ID    record.PartitionID
 	Shard record.ShardID
-	// FirstEpoch is the leader epoch that the partition begins with in its
-	// shard: 0, and after a move to another shard one above all before.
+	// FirstEpoch is the partition's first leader epoch in its shard: 0, or one above all
+	// earlier epochs after a move to another shard.
 	FirstEpoch record.Epoch
 }
 
 func (t *Topic) key() name { return name{t.Tenant, t.Name} }
 
-// Result is what a catalog command did.
+// Result is the result of a catalog command.
 type Result struct {
 	// Topic is the topic after the change (a tombstone after DeleteTopic), nil
 	// for commands that concern none.
@@ -80,8 +80,8 @@ type Result struct {
 	// FirstProducerID is the first of the block that AllocateProducerIDs asked
 	// for.
 	FirstProducerID int64
-	// Settled lists, for Confirm, the topics whose last change is now applied
-	// by every shard concerned: who waits for it can be answered.
+	// Settled lists, for Confirm, the topics whose last change all their shards have now
+	// applied, so that waiting requests can be answered.
 	Settled []*Topic
 }
 
@@ -93,15 +93,15 @@ type Catalog struct {
 	nextProducer  int64
 	shards        []shard // ascending by id
 	slots         [Slots]record.ShardID
-	defaults      []Config // of topics, where they differ from the table
+	defaults      []Config // topic defaults that differ from configDefs
 
 	topics map[ID]*Topic // tombstones included
 	pages  *page.Set[catalogPage]
 
-	// What follows is derived from the above.
-	byName     map[name]*Topic // without tombstones, as the next two
+	// The following fields are derived from those above.
+	byName     map[name]*Topic // excludes tombstones, as do the next two
 	byUUID     map[UUID]*Topic
-	folded     map[name][]*Topic // names with '.' or '_' by what they fold to
+	folded     map[name][]*Topic // names with '.' or '_', by folded name
 	derived    map[string]int    // how many topics have a Kafka name that is not their own
 	waiting    map[ID]int        // how many shards have not confirmed the last change
 	partitions int               // of all topics, tombstones included
@@ -110,11 +110,11 @@ type Catalog struct {
 	restoring restoring // between RestorePage and Restored
 }
 
-// shard is what the catalog knows of a data shard.
+// shard is the catalog's view of a data shard.
 type shard struct {
 	id         record.ShardID
-	confirmed  Revision // everything up to here is applied there
-	heard      Revision // and up to here, by what Heard was told; no part of the state
+	confirmed  Revision // the shard has applied all revisions up to this one
+	heard      Revision // like confirmed, but set by Heard; not replicated
 	partitions int      // derived
 	queue      changes  // derived
 }
@@ -153,8 +153,8 @@ func (c *Catalog) SlotShard(s Slot) record.ShardID { return c.slots[s%Slots] }
 
 var slotTable = crc32.MakeTable(crc32.Castagnoli)
 
-// SlotOf hashes a key (a group's or a transactional id) to its slot. The hash
-// is part of where data lies and never changes.
+// SlotOf hashes a group id or transactional id to its slot. The hash determines where data is
+// stored, so it must never change.
 func SlotOf(tenant, key string) Slot {
 	h := crc32.Update(0, slotTable, []byte(tenant))
 	h = crc32.Update(h, slotTable, []byte{0})
@@ -196,11 +196,10 @@ func (c *Catalog) Topics() []*Topic {
 	})
 }
 
-// CheckDistinct returns an error that wraps ErrInvalidName if a new topic's name
-// would differ from that of another topic only in '.' and '_': Kafka refuses it,
-// since metrics take the two for one. Queues are exempt: AMQP has no such rule.
-// It is for whoever proposes the command; Apply takes any, since there are logs
-// with topics that nobody has judged so.
+// CheckDistinct returns an error that wraps ErrInvalidName if a new topic's name differs from
+// another topic's only in '.' and '_'. Kafka rejects such names because they collide in
+// metrics. Queues are exempt, since AMQP has no such rule. The proposer calls it; Apply does
+// not, because existing logs contain topics that were never checked.
 func (c *Catalog) CheckDistinct(cmd *CreateTopic) error {
 	folded, ok := name{cmd.Tenant, cmd.Name}.fold()
 	if !ok || cmd.Lease != nil || cmd.Attributes != nil || c.Lookup(cmd.Tenant, cmd.Name) != nil {
@@ -241,7 +240,7 @@ func (c *Catalog) put(t *Topic) {
 	}
 }
 
-// sweepIDs drops the ids of deleted topics once they are more than the others.
+// sweepIDs drops the ids of deleted topics once they outnumber the live ones.
 func (c *Catalog) sweepIDs() {
 	if len(c.ids) > 2*len(c.byName)+64 {
 		c.ids = slices.DeleteFunc(c.ids, func(id ID) bool { t := c.topics[id]; return t == nil || t.Deleted })
@@ -283,7 +282,7 @@ func (c *Catalog) shard(id record.ShardID) *shard {
 // the lowest id among equals, so that an empty cluster is filled in turn.
 func (c *Catalog) place(n int) []Placement { return c.placeBy("", n) }
 
-// placeBy is place, but an affinity that is not empty leaves the choice to its hash.
+// placeBy is like place, but a non-empty affinity selects the shard by its hash.
 func (c *Catalog) placeBy(affinity string, n int) []Placement {
 	shards := c.shards
 	if affinity != "" {
@@ -305,7 +304,7 @@ func (c *Catalog) placeBy(affinity string, n int) []Placement {
 	return out
 }
 
-// room refuses n more partitions if they pass a limit.
+// room returns an error if n more partitions cannot be placed.
 func (c *Catalog) room(n int) error {
 	if len(c.shards) == 0 {
 		return ErrNotReady

@@ -148,7 +148,7 @@ func (c *Catalog) checkCreate(cmd *CreateTopic) error {
 	return c.room(int(cmd.Partitions))
 }
 
-// checkName judges the name, and what else distinguishes a queue.
+// checkName validates the name, and the additional rules for queues and streams.
 func (c *CreateTopic) checkName() error {
 	switch {
 	case c.Lease == nil && c.Attributes == nil:
@@ -178,7 +178,7 @@ func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {
 }
 
 func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
-	config, settings, _ := c.configured(cmd) // checked
+	config, settings, _ := c.configured(cmd) // validated by Check
 	revision := c.change()
 	c.lastTopic++
 	t := &Topic{
@@ -261,7 +261,7 @@ func (c *Catalog) annotate(cmd *Annotate) *Topic {
 	return &t
 }
 
-// touchProtocolAttributes marks the page of a topic's notes, if it has any.
+// touchProtocolAttributes marks the page of a topic's protocol attributes dirty, if it has any.
 func (c *Catalog) touchProtocolAttributes(t *Topic) {
 	if len(t.ProtocolAttributes) > 0 {
 		c.pages.Touch(catalogPage{kind: pageProtocolAttributes, topic: t.ID})
@@ -278,7 +278,7 @@ func (c *Catalog) delete(cmd *DeleteTopic) *Topic {
 	return &t
 }
 
-// altered returns what AlterConfigs makes of a topic's settings.
+// altered returns a topic's settings with an AlterConfigs applied.
 func (c *Catalog) altered(cmd *AlterConfigs) ([]Config, *Settings, error) {
 	t, err := c.existing(cmd.UUID)
 	if err != nil {
@@ -294,7 +294,7 @@ func (c *Catalog) altered(cmd *AlterConfigs) ([]Config, *Settings, error) {
 
 func (c *Catalog) alter(cmd *AlterConfigs) *Topic {
 	old := c.byUUID[cmd.UUID]
-	config, settings, _ := c.altered(cmd) // checked
+	config, settings, _ := c.altered(cmd) // validated by Check
 	if slices.Equal(config, old.Config) {
 		return old
 	}

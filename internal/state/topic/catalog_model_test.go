@@ -12,11 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// courier is a catalog and its shards, with a careless messenger between them.
+// courier is a catalog and its shards, connected by unreliable message delivery.
 type courier struct {
 	catalog, restarted *Catalog
 	shards             map[record.ShardID]*Partitions
-	defines            []sent // ever built; any may arrive, at any time
+	defines            []sent // all ever built; any may arrive at any time
 	confirms           []*Confirm
 	life               int64
 	revisions          map[ID]Revision // the last change of each topic answered as settled
@@ -53,7 +53,8 @@ func (w *courier) apply(t *rapid.T, cmd CatalogCommand) {
 	}
 }
 
-// checkSettled looks whether the shards really stand where the catalog says.
+// checkSettled verifies that the shards have applied a topic that the catalog reports as
+// settled.
 func (w *courier) checkSettled(t *rapid.T, topic *Topic) {
 	for _, p := range topic.Partitions {
 		have := w.shards[p.Shard].Lookup(p.ID)
@@ -98,7 +99,7 @@ func (w *courier) confirm(t *rapid.T) {
 	}
 }
 
-// hear tells the catalog alone, not its restarted replica, where a shard stands.
+// hear reports a shard's revision to the catalog, but not to its restarted replica.
 func (w *courier) hear(t *rapid.T) {
 	s := rapid.SampledFrom([]record.ShardID{1, 2, 5}).Draw(t, "shard")
 	for _, topic := range w.catalog.Heard(s, w.shards[s].Revision()) {
@@ -161,8 +162,7 @@ func TestCatalogAgainstCarelessMessenger(t *testing.T) {
 	})
 }
 
-// finish delivers everything, after which nobody owes anything and shards and
-// catalog agree.
+// finish delivers all pending commands, after which the shards and the catalog must agree.
 func (w *courier) finish(t *rapid.T) {
 	for _, s := range []record.ShardID{1, 2, 5} {
 		for range 100 {

@@ -24,11 +24,11 @@ type catalogPage struct {
 
 // The kinds of pages, which are part of the checkpoint's format.
 const (
-	pageRoot               = 'r' // revision, counters, shards with what they confirmed
+	pageRoot               = 'r' // revision, counters, and each shard's confirmed revision
 	pageSlots              = 's' // slot → shard
 	pageTopic              = 't' // a topic without its partitions
 	pagePlacements         = 'p' // up to partitionsPerPage partitions of a topic
-	pageProtocolAttributes = 'n' // the notes of a topic that has some
+	pageProtocolAttributes = 'n' // a topic's protocol attributes, if it has any
 	pageLineage            = 'h' // the lineage of a topic that was resharded
 	pageAlias              = 'k' // the alias of a topic that has one
 )
@@ -49,7 +49,7 @@ func (k catalogPage) appendKey(dst []byte) []byte {
 	return dst
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (c *Catalog) Freeze() { c.pages.Freeze() }
 
 // EncodePages emits pages of the cut (a nil value: the page no longer exists)
@@ -130,9 +130,9 @@ func encodeTopic(dst []byte, t *Topic) []byte {
 	return dst
 }
 
-// restoring is what waits for the last page of a checkpoint.
+// restoring holds restored pages until the last one has been read.
 type restoring struct {
-	partitions         map[ID]int // how many each topic has
+	partitions         map[ID]int // partition count by topic
 	placements         map[catalogPage][]Placement
 	protocolAttributes map[ID][]byte
 	lineages           map[ID]*Lineage
@@ -322,8 +322,8 @@ func (c *Catalog) assemble(t *Topic) error {
 	return nil
 }
 
-// owe is announce for a restored topic: to the shards that have not confirmed
-// its last change.
+// owe queues a restored topic for the shards that have not confirmed its last change; compare
+// announce.
 func (c *Catalog) owe(t *Topic) {
 	n := 0
 	for _, s := range c.shardsOf(t) {

@@ -11,8 +11,8 @@ type CatalogCommand interface {
 	catalog()
 }
 
-// Bootstrap is the first command of a cluster: it names the data shards and
-// spreads the slots over them. ErrStale the second time.
+// Bootstrap is a cluster's first command: it names the data shards and distributes the slots
+// over them. A second Bootstrap fails with ErrStale.
 type Bootstrap struct {
 	Shards []record.ShardID // ascending, without MetadataShard
 }
@@ -28,20 +28,22 @@ type CreateTopic struct {
 	// Lease, if not nil, makes the topic a queue: it has one partition, and any
 	// name of up to MaxQueueNameLen bytes. See Topic.Lease.
 	Lease []byte
-	// Attributes of a queue; see Topic.Attributes. Without Lease they make the
-	// topic a stream, with one partition and a name like a queue's too.
+	// Attributes are those of a queue; see Topic.Attributes. Without Lease they make the topic
+	// a stream, which has one partition and the naming rules of a queue.
 	Attributes []byte
-	// ProtocolAttributes are what one protocol alone must know of the topic; see Topic.Notes.
+	// ProtocolAttributes are opaque data that only one protocol needs; see
+	// Topic.ProtocolAttributes.
 	ProtocolAttributes []byte
-	// Affinity, if not empty, puts the topic into the shard of all others that have the same.
+	// Affinity, if not empty, places the topic in the same shard as all other topics with this
+	// affinity.
 	Affinity string
 	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
 	Distinct bool
 }
 
-// Annotate gives a topic other notes and, if they are not nil, other settings of its
-// lease set and other attributes, all or nothing. ErrUnknownTopic, ErrStale if the topic
-// has changed since revision After, ErrInvalidConfig for settings of what is no queue.
+// Annotate atomically replaces a topic's ProtocolAttributes and, if they are not nil, its Lease
+// settings and Attributes. Errors: ErrUnknownTopic, ErrStale if the topic has changed since
+// revision After, ErrInvalidConfig if Lease is given for a topic that is not a queue.
 type Annotate struct {
 	UUID               UUID
 	After              Revision
@@ -49,8 +51,8 @@ type Annotate struct {
 	Lease, Attributes  []byte
 }
 
-// AlterQueue gives a queue other settings of its lease set. ErrUnknownTopic,
-// ErrInvalidConfig if it is no queue.
+// AlterQueue replaces a queue's lease set settings. Errors: ErrUnknownTopic, ErrInvalidConfig
+// if the topic is not a queue.
 type AlterQueue struct {
 	UUID  UUID
 	Lease []byte
@@ -93,17 +95,16 @@ type ShardCommand interface {
 	shard()
 }
 
-// Define tells a shard how its partitions are defined. It moves the shard from
-// one revision of the catalog to a later one, carrying the latest state of
-// every topic that changed between them and has partitions there, and applies
-// only if the shard stands exactly at After: so a repeated, overtaken or late
-// one changes nothing.
+// Define updates a shard's partition definitions from one catalog revision to a later one. It
+// carries the latest state of every topic that changed in between and has partitions in the
+// shard. It applies only if the shard is exactly at revision After, so a repeated, superseded
+// or late Define changes nothing.
 type Define struct {
 	After    Revision
 	Revision Revision
 	Topics   []Definition
-	// TermIsEpoch marks a command of a log from before leader epochs began at 0:
-	// a partition that it makes has its shard's term as epoch.
+	// TermIsEpoch marks a command from an old log, written before leader epochs started at 0. A
+	// partition that it creates uses the shard's term as its epoch.
 	TermIsEpoch bool
 }
 
@@ -121,9 +122,9 @@ type Definition struct {
 // PartitionDefinition is a partition as its shard needs it.
 type PartitionDefinition struct {
 	ID record.PartitionID
-	// FirstEpoch is the lowest leader epoch that it may have from here on.
+	// FirstEpoch is the lowest leader epoch that the partition may have from now on.
 	FirstEpoch record.Epoch
-	// Generation begins at the end of its log, unless it has begun before.
+	// Generation starts at the partition's log end, unless it has already started.
 	Generation Generation
 }
 
@@ -134,14 +135,14 @@ type DeleteRecords struct {
 	Before    record.Offset
 }
 
-// SetID sets the last entry id of a partition, to go on from there. ErrStale if the log has
-// not ended At, or its last record has a higher id, which is Least.
+// SetID sets a partition's last entry id, from which later ids continue. Least is the id of the
+// log's last record. It fails with ErrStale if the log end is not At, or if ID is below Least.
 type SetID struct {
 	Partition record.PartitionID
 	At        record.Offset
 	ID, Least record.EntryID
-	Added     int64          // how many records were ever added, -1: as before
-	Deleted   record.EntryID // the highest one that was deleted by itself, zero: as before
+	Added     int64          // total records ever added; -1: unchanged
+	Deleted   record.EntryID // highest individually deleted id; zero: unchanged
 }
 
 func (*SetID) shard() {}

@@ -22,7 +22,7 @@ const (
 	kindCreateQueue         = 8 // CreateTopic with a lease set
 	kindAlterQueue          = 9
 	kindCreateStream        = 10 // CreateTopic with attributes alone
-	kindCreateNoted         = 11 // CreateTopic with notes, then one of the three others
+	kindCreateNoted         = 11 // protocol attributes, then one of the three other CreateTopic forms
 	kindAnnotate            = 12
 	kindReshard             = 14
 	kindCreatePlaced        = 20 // an affinity, then any other CreateTopic
@@ -110,10 +110,9 @@ func (c *Confirm) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(dst, c.Revision)
 }
 
-// DecodeCatalogCommand reads what AppendTo of a catalog command wrote, whatever
-// its fields hold: a client's nonsense is refused by Apply, on every replica
-// alike, and must not look like damage to the log. It allocates in proportion
-// to b and keeps nothing of it.
+// DecodeCatalogCommand decodes a catalog command without validating its fields: Apply rejects
+// invalid client input identically on every replica, and such input must not look like log
+// corruption. It allocates in proportion to b and does not retain it.
 func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	r := codec.NewReader(b)
 	var cmd CatalogCommand
@@ -183,7 +182,7 @@ func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 // readBlob reads bytes of any length that the input holds, copied, never nil.
 func readBlob(r *codec.Reader) []byte { return append([]byte{}, r.Bytes(math.MaxInt32)...) }
 
-// readSome is readBlob for bytes that are nil if there are none.
+// readSome is like readBlob, but returns nil for an empty value.
 func readSome(r *codec.Reader) []byte {
 	if b := readBlob(r); len(b) > 0 {
 		return b

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Whatever a client asks for is logged before it is judged, so it must come
-// back out of the log, and be refused by Apply.
+// Client requests are logged before they are validated, so invalid ones must decode and then be
+// rejected by Apply.
 func TestNonsenseIsRefusedByApplyNotByTheLog(t *testing.T) {
 	c := NewCatalog()
 	for _, cmd := range []CatalogCommand{

@@ -8,30 +8,28 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Compaction keeps the last record of each key. What may be compacted is
-// decided here, by ticks alone, as retention is: a function of the log and of
-// log time, the same on every member. The bytes are the store's, and every
-// member's own (docs/adr/0011-log-compaction.md).
+// Compaction keeps the last record of each key. As with retention, ticks decide here which
+// range may be compacted, from the log and log time alone, so all replicas agree. Each
+// replica's store then rewrites its own files (docs/adr/0011-log-compaction.md).
 
 // Compaction says how far a partition may be compacted. Both offsets only grow.
 type Compaction struct {
-	// Below is the dirty point: what lies at or above it stays as it was written.
-	// It is never above the last stable offset or inside the active segment, and
-	// what is younger than min.compaction.lag.ms lies above it.
+	// Below is the dirty point: records at or above it are not compacted. It is never above the
+	// last stable offset or inside the active segment, and records younger than
+	// min.compaction.lag.ms lie above it.
 	Below record.Offset
-	// Overdue is at most Below. What lies below it is older than
-	// max.compaction.lag.ms, and is to be compacted however little there is.
+	// Overdue is at most Below. Records below it are older than max.compaction.lag.ms, and must
+	// be compacted however few they are.
 	Overdue record.Offset
 	// At is when this was decided.
 	At record.LogTime
 }
 
-// Compaction returns how far the partition may be compacted: as decided last,
-// also while its topic is not compacted.
+// Compaction returns the latest compaction bounds, even if the topic is no longer compacted.
 func (p *Partition) Compaction() Compaction { return p.compaction }
 
-// compactable returns how far p may be compacted at log time now, and when time
-// alone will allow or demand more: never, if only appends can.
+// compactable returns how far p may be compacted at log time now, and when that will next
+// change through time alone (never if only appends can change it).
 func (p *Partition) compactable(now record.LogTime) (c Compaction, next record.LogTime) {
 	c, next = p.compaction, never
 	set := p.topic.settings
@@ -75,7 +73,7 @@ func later(at, ms int64) record.LogTime {
 	return record.LogTime(at + ms)
 }
 
-// compact takes over how far p may be compacted by now.
+// compact updates p's compaction bounds for the current log time.
 func (s *Partitions) compact(now record.LogTime, p *Partition, fx *Effects) {
 	c, _ := p.compactable(now)
 	if c == p.compaction {

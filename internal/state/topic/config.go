@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// The settings of a topic are written in the terms of package setting.
+// Topic settings use the types of package kafkaconfig.
 type (
 	// Config is one setting of a topic.
 	Config = kafkaconfig.Pair

@@ -196,7 +196,7 @@ func refuseZero(v string) error {
 	return nil
 }
 
-// refuseReplicas takes "*" or pairs partition:broker.
+// refuseReplicas accepts only "*" or a list of partition:broker pairs.
 func refuseReplicas(v string) error {
 	if v == "*" {
 		return nil

@@ -7,11 +7,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// The defaults of topics can be changed while the cluster runs. They hold for every topic
-// that has no value of its own, existing ones included. Queues and streams are exempt:
-// their declarations and policies say what they keep.
+// Topic defaults can be changed at run time. They apply to every topic without its own value,
+// including existing topics. Queues and streams are exempt: their declarations and policies
+// determine their retention.
 
-// inherited returns those of the defaults that hold for a topic.
+// inherited returns the defaults that apply to a topic.
 func (t *Topic) inherited(defaults []Config) []Config {
 	if t.Lease != nil || t.Attributes != nil {
 		return nil
@@ -46,8 +46,8 @@ func (c *Catalog) CheckDefaults(defaults []Config) error {
 	return nil
 }
 
-// SetDefaults replaces the defaults by some that CheckDefaults has passed, and returns
-// the topics whose effective settings have changed. It keeps the slice.
+// SetDefaults replaces the defaults, which must have passed CheckDefaults, and returns the
+// topics whose effective settings changed. It retains the slice.
 func (c *Catalog) SetDefaults(defaults []Config) (changed []*Topic) {
 	if slices.Equal(defaults, c.defaults) {
 		return nil
@@ -55,7 +55,7 @@ func (c *Catalog) SetDefaults(defaults []Config) (changed []*Topic) {
 	c.pages.Touch(rootPage)
 	c.defaults = defaults
 	for old := c.Next(0); old != nil; old = c.Next(old.ID) {
-		settings, _ := old.settingsWith(old.Config, defaults) // checked
+		settings, _ := old.settingsWith(old.Config, defaults) // validated by CheckDefaults
 		if *settings == *old.Settings {
 			continue
 		}
@@ -69,8 +69,8 @@ func (c *Catalog) SetDefaults(defaults []Config) (changed []*Topic) {
 	return changed
 }
 
-// restoreDefaults applies the defaults to a restored topic: its page may have come
-// before theirs.
+// restoreDefaults applies the defaults to a restored topic, whose page may have been read
+// before the defaults.
 func (c *Catalog) restoreDefaults(t *Topic) (err error) {
 	if len(c.defaults) > 0 && !t.Deleted {
 		t.Settings, err = t.settingsWith(t.Config, c.defaults)

@@ -7,19 +7,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Dissemination. Every change of a topic is owed to each shard that holds some
-// of its partitions. What a shard is owed is told in the order of revisions,
-// each topic once and in its present state, by Define commands that begin
-// exactly where the shard stands; so a shard needs to remember one revision to
-// be safe from repeated, overtaken and late ones.
+// Dissemination. Every change to a topic must reach each shard that holds some of its
+// partitions. Define commands deliver the pending topics in revision order, each topic once and
+// in its current state. A Define applies only at the shard's exact current revision, so that
+// one number protects the shard from repeated, superseded and late commands.
 //
-// That a shard has applied them is true as soon as it says so (Heard), and that is
-// when who waits is answered. The log learns it a little later (Confirm), by an
-// entry that is written anyway: should it get lost, the shard is told again and
-// says the same.
+// Waiting requests are answered as soon as the shard reports that it has applied a Define
+// (Heard). The metadata log records that slightly later (Confirm), in an entry that is written
+// anyway. If the Confirm is lost, the Define is resent and the shard gives the same answer.
 
-// changes is the order in which a shard is owed topics. An entry is stale when
-// its topic has changed again since: the topic then has a later entry.
+// changes queues the topic changes that a shard has not confirmed, in order. An entry is stale
+// if its topic has changed again, in which case the topic has a later entry.
 type changes struct {
 	entries []change
 	// sweepAt is the length at which stale entries are swept out.
@@ -31,7 +29,7 @@ type change struct {
 	topic    ID
 }
 
-// announce owes the latest change of t to its shards.
+// announce queues the latest change of t for its shards.
 func (c *Catalog) announce(t *Topic) {
 	n := 0
 	for i := range c.shards {
@@ -81,9 +79,9 @@ func (c *Catalog) live(e change) bool {
 	return t != nil && t.Revision == e.revision
 }
 
-// Pending returns the next Define command that shard s is owed, and false if
-// it has applied everything. It is to be sent again until Heard is told that it
-// is applied; it is idempotent. Only one should be under way per shard.
+// Pending returns the next Define for shard s, or false if the shard has applied everything.
+// The command is idempotent; resend it until Heard reports it as applied. Only one should be in
+// flight per shard.
 func (c *Catalog) Pending(s record.ShardID) (*Define, bool) {
 	sh := c.shard(s)
 	if sh == nil || len(sh.queue.entries) == 0 {
@@ -135,8 +133,8 @@ func (c *Catalog) Settled(id ID) bool {
 	return !slices.ContainsFunc(t.Partitions, func(p Placement) bool { return c.shard(p.Shard).heard < t.Revision })
 }
 
-// Unsettled returns the topics of which the log does not say that every shard has
-// applied their last change, by id. Some may be settled all the same.
+// Unsettled returns, by id, the topics whose last change is not yet confirmed in the log for
+// every shard. Some of them may already be Settled.
 func (c *Catalog) Unsettled() []*Topic {
 	topics := make([]*Topic, 0, len(c.waiting))
 	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {
@@ -145,8 +143,8 @@ func (c *Catalog) Unsettled() []*Topic {
 	return topics
 }
 
-// Heard takes a shard's word that it stands at a revision, and returns the topics
-// that are settled by that. It changes nothing that is logged or in a checkpoint.
+// Heard records a shard's report that it has reached a revision, and returns the topics that
+// became settled. It changes no logged or checkpointed state.
 func (c *Catalog) Heard(s record.ShardID, r Revision) (settled []*Topic) {
 	sh := c.shard(s)
 	before := sh.heard
@@ -162,7 +160,8 @@ func (c *Catalog) Heard(s record.ShardID, r Revision) (settled []*Topic) {
 	return settled
 }
 
-// Unconfirmed appends to dst what Heard was told and the log does not know yet.
+// Unconfirmed appends to dst a Confirm for each revision that was reported to Heard but is not
+// logged yet.
 func (c *Catalog) Unconfirmed(dst []Confirm) []Confirm {
 	for i := range c.shards {
 		if sh := &c.shards[i]; sh.heard > sh.confirmed {
@@ -172,7 +171,7 @@ func (c *Catalog) Unconfirmed(dst []Confirm) []Confirm {
 	return dst
 }
 
-// confirm makes it known to all members that a shard stands at a revision.
+// confirm applies a Confirm, so that all replicas know the shard's revision.
 func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 	sh := c.shard(cmd.Shard)
 	if cmd.Revision <= sh.confirmed {

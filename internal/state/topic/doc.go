@@ -1,20 +1,19 @@
-// Package topic is what topics and partitions mean, as pure state: (state,
-// command, log time) in, state and effects out. It holds no clock, no lock and
-// no file, and nothing in it depends on the order of a map.
+// Package topic is the pure state of topics and partitions: it takes a command and the log
+// time, and returns effects. It uses no clock, lock or file, and nothing in it depends on map
+// order.
 //
-// Two state machines share its vocabulary:
+// It contains two state machines:
 //
-//   - Catalog, in the metadata group: which topics exist, under which settings
-//     and with which partitions, where those lie, and which definitions the
+//   - Catalog, in the metadata group: the topics with their settings and
+//     partitions, the shard of each partition, and the definitions that the
 //     data shards have yet to confirm.
-//   - Partitions, in each data shard: where each partition's log begins and
-//     ends, which offset, entry id and leader epoch the next batch gets, and
-//     what retention may remove.
+//   - Partitions, in each data shard: each partition's log start and end, the
+//     offset, entry id and leader epoch of its next batch, and the records
+//     that retention may remove.
 //
-// Definitions travel from the one to the other as logged Define commands, so
-// that a shard applies its entries by its own state alone.
+// Definitions travel from the Catalog to the shards as logged Define commands, so that a shard
+// applies its entries using only its own state.
 //
-// Neither is safe for concurrent use: each belongs to the loop of its group.
-// A *Topic and a *Settings, however, never change once they exist, and may be
-// handed to any goroutine.
+// Neither is safe for concurrent use: each belongs to its Raft group's loop. A *Topic and a
+// *Settings are immutable, however, and may be passed to any goroutine.
 package topic

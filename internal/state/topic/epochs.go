@@ -18,12 +18,11 @@ type EpochStart struct {
 // be read from any goroutine.
 type Epochs []EpochStart
 
-// End returns the largest epoch not above e that wrote records, with the offset
-// after its last one (KIP-101, Kafka's OffsetForLeaderEpoch). The partition's
-// present epoch is current, and high is its high watermark: that is the end of
-// current. It returns (-1, -1) if e is negative or above current, and for an e
-// older than what is remembered e itself with the first offset of a later
-// epoch.
+// End returns the largest epoch not above e that wrote records, and the offset after its last
+// record (KIP-101, Kafka's OffsetForLeaderEpoch). current is the partition's current epoch,
+// which ends at the high watermark high. End returns (-1, -1) if e is negative or above
+// current. If e is older than all remembered epochs, it returns e and the first offset of a
+// later epoch.
 func (l Epochs) End(current record.Epoch, high record.Offset, e record.Epoch) (record.Epoch, record.Offset) {
 	if e < 0 || e > current {
 		return -1, -1
@@ -52,10 +51,9 @@ func (l Epochs) At(o record.Offset) record.Epoch {
 	return l[above-1].Epoch
 }
 
-// begin returns the ladder after epoch e wrote from offset o on; most often
-// that is l itself. Only the last maxEpochs are remembered: committed records
-// are never truncated here, so a client that asks for an older one has nothing
-// to fear from an end that is too late.
+// begin returns the list after epoch e has written from offset o on; usually that is l itself.
+// Only the last maxEpochs are kept. A client that asks for an older epoch gets an end offset
+// that is too late, which is harmless because committed records are never truncated.
 func (l Epochs) begin(e record.Epoch, o record.Offset) Epochs {
 	n := len(l)
 	if n > 0 && l[n-1].Epoch >= e {
@@ -68,7 +66,7 @@ func (l Epochs) begin(e record.Epoch, o record.Offset) Epochs {
 	return append(slices.Clip(kept), EpochStart{e, o})
 }
 
-// from returns the ladder of a log that begins at start.
+// from returns the list for a log that starts at start.
 func (l Epochs) from(start record.Offset) Epochs {
 	n := 0
 	for n+1 < len(l) && l[n+1].Start <= start {

@@ -14,7 +14,7 @@ func TestEpochsEnd(t *testing.T) {
 		end        record.Offset
 	}{
 		{-1, -1, -1},
-		{1, 1, 0}, // before what is remembered
+		{1, 1, 0}, // older than all remembered epochs
 		{2, 2, 10},
 		{4, 2, 10}, // wrote nothing
 		{5, 5, 25},
@@ -72,8 +72,8 @@ func TestEpochsFromLogStart(t *testing.T) {
 	}
 }
 
-// TestFirstEpoch: a partition's first leader epoch is 0 whatever the shard's
-// term, a move's where that is higher, and the term in logs from before.
+// A partition's first leader epoch is 0 regardless of the shard's term, or FirstEpoch after a
+// move if that is higher. In old logs it is the term.
 func TestFirstEpoch(t *testing.T) {
 	const made, later = 7, 9
 	s := NewPartitions()

@@ -6,8 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// Verdicts on commands. The text that a user should see is in the error that
-// wraps them; callers tell them apart with errors.Is.
+// Errors that commands return. Callers distinguish them with errors.Is; the wrapping error has
+// the message for users.
 var (
 	// ErrTopicExists refuses to create a topic under a name (or with a uuid)
 	// that is taken.
@@ -22,14 +22,13 @@ var (
 	// ErrInvalidConfig refuses an unknown setting, a value of the wrong type or
 	// range, or an operation that the setting's type does not have.
 	ErrInvalidConfig = kafkaconfig.ErrInvalid
-	// ErrTooMany refuses what would pass a limit of limits.go.
+	// ErrTooMany rejects a command that would exceed a limit in limits.go.
 	ErrTooMany = errors.New("limit reached")
 	// ErrNotReady refuses to place partitions while there is no data shard:
 	// Bootstrap has not been applied.
 	ErrNotReady = errors.New("the catalog has no shards yet")
-	// ErrStale means that a command was overtaken: a Define that does not
-	// continue where the shard stands, or a second Bootstrap. It changed
-	// nothing.
+	// ErrStale means that a command was superseded and changed nothing: a Define that does not
+	// start at the shard's revision, or a second Bootstrap.
 	ErrStale = errors.New("overtaken by a newer command")
 
 	// ErrUnknownPartition means that this shard has no such partition: it was

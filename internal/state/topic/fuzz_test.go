@@ -162,7 +162,7 @@ func sampleShard(f testing.TB) *Partitions {
 	return s
 }
 
-// FuzzConfigValue: a value that is taken has one form, which is taken again.
+// An accepted value has one canonical form, which is accepted too.
 func FuzzConfigValue(f *testing.F) {
 	for d := range ConfigDefs() {
 		f.Add(d.Name, d.Default)

@@ -121,8 +121,8 @@ func (e *Entries) Skip(from record.Offset, n int64) record.Offset {
 	return e.End
 }
 
-// Exclusion returns the next command that brings a partition's logged gaps up to e.End, nil
-// if they lack nothing. logged is nil if none were logged yet.
+// Exclusion returns the next command that extends a partition's logged gaps towards e.End, or
+// nil if they are complete. logged is nil if no gaps were logged yet.
 func (e *Entries) Exclusion(logged *Gaps) *Exclude {
 	if logged != nil && (logged.complete(e.Start) || logged.through >= e.End) {
 		return nil

@@ -6,8 +6,7 @@ import (
 	"math/bits"
 )
 
-// HashKey is an unsigned number of 128 bits. Records are assigned to stretches by ranges
-// of it.
+// HashKey is an unsigned 128-bit number. Each Kinesis shard covers a range of hash keys.
 type HashKey struct{ High, Low uint64 }
 
 // Compare returns -1, 0 or 1 as k is below, equal to or above o.
@@ -21,7 +20,7 @@ func (k HashKey) Previous() HashKey {
 	return HashKey{k.High - borrow, low}
 }
 
-// near reports whether two keys differ by no more than the rounding of evenRange can make them.
+// near reports whether two keys differ by no more than evenRange's rounding error.
 func (k HashKey) near(o HashKey) bool {
 	if k.Compare(o) < 0 {
 		k, o = o, k

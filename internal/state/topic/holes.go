@@ -11,11 +11,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Holes are the records of a partition that were deleted one by one: a bit each, in chunks
-// of 8,192 offsets. They never change; a deletion makes others. Nil has none.
+// Holes is a bitmap of a partition's individually deleted records, in chunks of 8,192 offsets.
+// It is immutable: a deletion creates a new Holes. nil is empty.
 type Holes struct {
 	chunks []*holeChunk // by number
-	n      int64        // from the log's start on
+	n      int64        // number of holes at or above the log start
 }
 
 type holeChunk struct {
@@ -25,7 +25,7 @@ type holeChunk struct {
 
 const holesPerChunk = 8192
 
-// Len returns how many there are from the log's start on.
+// Len returns the number of holes at or above the log start offset.
 func (h *Holes) Len() int64 {
 	if h == nil {
 		return 0
@@ -43,7 +43,7 @@ func (h *Holes) Has(o record.Offset) bool {
 	return c != nil && c.bits[i/64]>>(i%64)&1 != 0
 }
 
-// Within reports whether there are any in the offsets [from, to), or might be.
+// Within reports whether the offsets [from, to) may contain holes.
 func (h *Holes) Within(from, to record.Offset) bool {
 	if h == nil {
 		return false
@@ -53,7 +53,7 @@ func (h *Holes) Within(from, to record.Offset) bool {
 	return i < len(list) && list[i].number*holesPerChunk < uint64(to)
 }
 
-// From returns how many there are from an offset on.
+// From returns the number of holes at or above an offset.
 func (h *Holes) From(o record.Offset) (n int64) {
 	if h.Len() == 0 {
 		return 0
@@ -65,7 +65,7 @@ func (h *Holes) From(o record.Offset) (n int64) {
 	return n
 }
 
-// all yields the offsets from one on, ascending.
+// all yields the holes at or above from, in ascending order.
 func (h *Holes) all(from record.Offset) iter.Seq[record.Offset] {
 	return func(yield func(record.Offset) bool) {
 		if h == nil {
@@ -141,7 +141,7 @@ func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 	return from + record.Offset(n)
 }
 
-// dig returns the holes with those at some offsets.
+// dig returns a copy of h with the given offsets added.
 func (h *Holes) dig(offsets []record.Offset) *Holes {
 	next := &Holes{}
 	if h != nil {
@@ -152,7 +152,7 @@ func (h *Holes) dig(offsets []record.Offset) *Holes {
 		at := sort.Search(len(next.chunks), func(i int) bool { return next.chunks[i].number >= number })
 		if at == len(next.chunks) || next.chunks[at].number != number {
 			next.chunks = slices.Insert(next.chunks, at, &holeChunk{number: number})
-		} else if c := next.chunks[at]; h != nil && h.chunk(number) == c { // others look at it
+		} else if c := next.chunks[at]; h != nil && h.chunk(number) == c { // shared with older snapshots: copy it
 			own := *c
 			next.chunks[at] = &own
 		}
@@ -179,8 +179,8 @@ func (c *holeChunk) count(from record.Offset) (n int) {
 	return n
 }
 
-// DeleteEntries deletes single records, whose offsets lie within the log; highest is the
-// highest of their entry ids. Those at the beginning of the log take its start with them.
+// DeleteEntries deletes individual records, whose offsets must lie within the log; highest is
+// their highest entry id. Deleting the log's first records advances the log start offset.
 func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, fx *Effects) {
 	s.touchMarks(p)
 	if highest.Compare(p.marks.Deleted) > 0 {
@@ -194,7 +194,7 @@ func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []r
 	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }
 
-// fillHoles forgets the holes below the log's start, which was elsewhere.
+// fillHoles drops the holes below the log start offset; was is its previous value.
 func (s *Partitions) fillHoles(p *Partition, was record.Offset) {
 	if p.holes.Len() == 0 {
 		return
@@ -210,7 +210,7 @@ func (h *Holes) cut(was, start record.Offset) *Holes {
 		c := left.chunks[0]
 		left.n += int64(c.count(start) - c.count(was))
 		if (c.number+1)*holesPerChunk > uint64(start) {
-			break // a part of it is wanted
+			break // part of the chunk is still needed
 		}
 		left.chunks = left.chunks[1:]
 	}
@@ -227,15 +227,15 @@ func (s *Partitions) touchChunks(kind byte, p *Partition, h *Holes, below record
 // Holes returns the records that were deleted one by one, nil if there never were any.
 func (p *Partition) Holes() *Holes { return p.holes }
 
-// Marks are what Redis' clients may set of a log, and are told.
+// Marks are stream metadata that Redis clients can set and read.
 type Marks struct {
-	// Deleted is the highest entry id that was deleted by itself.
+	// Deleted is the highest entry id that was deleted individually.
 	Deleted record.EntryID
-	// Added is how many records more than there are offsets the log counts.
+	// Added is the count of records ever added minus the number of offsets used.
 	Added int64
 }
 
-// Marks returns them.
+// Marks returns the partition's Marks.
 func (p *Partition) Marks() Marks { return p.marks }
 
 func (s *Partitions) touchMarks(p *Partition) {
@@ -269,7 +269,7 @@ func (h *Holes) encode(dst []byte, chunk uint64, start record.Offset) ([]byte, b
 	if c == nil || c.count(start) == 0 {
 		return dst, false
 	}
-	// Stretches of zeros are many: the words that are none, each with its place.
+	// Most words are zero, so write only the nonzero ones, each with its index.
 	for i := range c.bits {
 		if b := c.bits[i]; b != 0 {
 			dst = codec.AppendUvarint(append(dst, byte(i)), b)
@@ -316,7 +316,7 @@ func (h *Holes) adopt(c *holeChunk, start record.Offset) *Holes {
 	return h
 }
 
-// adoptHoles gives the partitions of a checkpoint what it says of deleted records.
+// adoptHoles attaches the restored holes and marks to their partitions.
 func (s *Partitions) adoptHoles() {
 	for _, k := range inOrder(s.restoringHoles) {
 		if p := s.partitions[record.PartitionID(k.id)]; p != nil {

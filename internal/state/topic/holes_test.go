@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestHoles deletes records here and there, trims, and goes on from checkpoints; a set of
-// offsets says what is left.
+// TestHoles randomly deletes records, trims and restores from checkpoints, and compares the
+// result with a set of offsets.
 func TestHoles(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 9))
@@ -71,7 +71,7 @@ func TestHoles(t *testing.T) {
 	}
 }
 
-// checkHoles holds the holes of a partition against the offsets that are left.
+// checkHoles compares a partition's holes with the offsets that remain.
 func checkHoles(t *testing.T, p *Partition, live map[record.Offset]bool) {
 	h := p.Holes()
 	for o := range record.Offset(20_000) {

@@ -12,18 +12,18 @@ const (
 	MaxTenantLen = 255
 	// MaxQueueNameLen bounds the name of a queue, in bytes (AMQP's short string).
 	MaxQueueNameLen = 255
-	// MaxLeaseLen and MaxAttributesLen bound what a queue carries, in bytes.
+	// MaxLeaseLen and MaxAttributesLen bound a queue's Lease and Attributes, in bytes.
 	MaxLeaseLen      = 4096
 	MaxAttributesLen = 1 << 16
-	// MaxProtocolAttributesLen bounds the notes of a topic, in bytes.
+	// MaxProtocolAttributesLen bounds a topic's protocol attributes, in bytes.
 	MaxProtocolAttributesLen = 1 << 16
 	// MaxTopics bounds the topics of a cluster, tombstones included.
 	MaxTopics = 1 << 18
-	// MaxPartitionsPerTopic bounds one topic.
+	// MaxPartitionsPerTopic bounds the partitions of one topic.
 	MaxPartitionsPerTopic = 100_000
 	// MaxPartitions bounds the partitions of a cluster.
 	MaxPartitions = 1 << 20
-	// MaxKinesisShards bounds the open and closed stretches of a resharded topic, and
+	// MaxKinesisShards bounds the open and closed Kinesis shards of a resharded topic, and
 	// maxKinesisShardNumber their numbers.
 	MaxKinesisShards      = 1 << 14
 	maxKinesisShardNumber = 1 << 30
@@ -32,8 +32,8 @@ const (
 	// MaxProducerIDBlock bounds one allocation of producer ids.
 	MaxProducerIDBlock = 1 << 20
 
-	// Slots is the number of slots that what has no home of its own hashes to.
-	// It can never change: it is part of where data lies.
+	// Slots is the number of hash buckets for group ids and transactional ids. It can never
+	// change, because it determines where data is stored.
 	Slots = 1024
 
 	// definesPerCommand and partitionsPerCommand bound one Define command, and
@@ -63,9 +63,9 @@ const (
 	// maxEpochs bounds the leader epochs remembered by one partition.
 	maxEpochs = 256
 
-	// retentionInterval is how finely retention is judged, in ms: all deadlines
-	// are rounded up to a multiple of it, so that ten thousand partitions make
-	// few ticks. (Kafka looks every 5 minutes.)
+	// retentionInterval is the granularity of retention checks, in ms. Deadlines are rounded up
+	// to a multiple of it, so that ten thousand partitions need few ticks. (Kafka checks every
+	// 5 minutes.)
 	retentionInterval = 10_000
 	// retentionPerTick bounds the partitions that one tick looks at.
 	retentionPerTick = 1024

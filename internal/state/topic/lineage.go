@@ -8,29 +8,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// KinesisShard is what Kinesis calls a shard (a shard, here, is a Raft group): the records of
-// one partition from one offset to another, for a range of hash keys. The offsets are
-// known to the partition alone; see Boundaries and ADR 26.
+// KinesisShard is what Kinesis calls a shard (elsewhere in Polylog a shard is a Raft group): an
+// offset range of one partition that holds the records for a range of hash keys. Only the
+// partition knows the offsets; see Boundaries and ADR 26.
 type KinesisShard struct {
 	// Number is never reused within a topic. A child's is above its parents'.
 	Number int32
-	// Partition is the number of the partition, NoPartition if one Reshard opened and
-	// closed the stretch, so that it has no records.
+	// Partition is the partition number, or NoPartition if a single Reshard opened and closed
+	// the Kinesis shard, so that it has no records.
 	Partition   int32
 	First, Last HashKey
 	// Parents has one number after a split, two after a merge.
 	Parents []int32
-	// Opened and Closed are log times; Closed is 0 while the stretch is open.
+	// Opened and Closed are log times; Closed is 0 while the Kinesis shard is open.
 	Opened, Closed record.LogTime
-	// Second is Opened in seconds, but above that of each parent. Sequence numbers begin
-	// with it, so that those of a key rise from parent to child.
+	// Second is Opened in seconds, raised above each parent's Second. Sequence numbers start
+	// with it, so a key's sequence numbers increase from parent to child.
 	Second int64
 }
 
-// NoPartition is the Partition of a stretch that never had one.
+// NoPartition is the Partition of a Kinesis shard that never had one.
 const NoPartition = -1
 
-// Generation returns the generation that the partition has while the stretch is open.
+// Generation returns the partition's generation while the Kinesis shard is open.
 func (s *KinesisShard) Generation() Generation {
 	if len(s.Parents) == 0 {
 		return 0
@@ -38,18 +38,18 @@ func (s *KinesisShard) Generation() Generation {
 	return 2 * Generation(s.Number)
 }
 
-// Lineage is the stretches of a topic. It never changes, and may be handed to any
-// goroutine; nothing that it holds or returns may be written.
+// Lineage holds the Kinesis shards of a topic. It is immutable and may be passed to any
+// goroutine; callers must not modify anything that it holds or returns.
 type Lineage struct {
 	// KinesisShards are ordered by number. Closed ones are missing once they have expired.
 	KinesisShards []KinesisShard
 	// Generations is indexed by partition number.
 	Generations []Generation
-	// Open are the open stretches in the order of their keys, which they cover without gaps.
+	// Open lists the open Kinesis shards in key order. They cover all hash keys without gaps.
 	Open []*KinesisShard
 }
 
-// EvenLineage returns the lineage of a topic that was never resharded: stretch i is
+// EvenLineage returns the lineage of a topic that was never resharded: Kinesis shard i is
 // partition i, and the ranges are equal.
 func EvenLineage(partitions int, created record.LogTime) *Lineage {
 	l := &Lineage{KinesisShards: make([]KinesisShard, partitions), Generations: make([]Generation, partitions)}
@@ -72,10 +72,10 @@ func (l *Lineage) index() {
 	slices.SortFunc(l.Open, func(a, b *KinesisShard) int { return a.First.Compare(b.First) })
 }
 
-// Next returns the number that the next stretch gets.
+// Next returns the number of the next Kinesis shard.
 func (l *Lineage) Next() int32 { return l.KinesisShards[len(l.KinesisShards)-1].Number + 1 }
 
-// KinesisShard returns the stretch of a number, nil if there is none.
+// KinesisShard returns the Kinesis shard with this number, or nil.
 func (l *Lineage) KinesisShard(number int32) *KinesisShard {
 	i, ok := slices.BinarySearchFunc(l.KinesisShards, number, func(s KinesisShard, n int32) int { return cmp.Compare(s.Number, n) })
 	if !ok {
@@ -84,12 +84,12 @@ func (l *Lineage) KinesisShard(number int32) *KinesisShard {
 	return &l.KinesisShards[i]
 }
 
-// Owner returns the open stretch whose range has a key.
+// Owner returns the open Kinesis shard whose range contains a key.
 func (l *Lineage) Owner(k HashKey) *KinesisShard {
 	return l.Open[sort.Search(len(l.Open), func(i int) bool { return l.Open[i].Last.Compare(k) >= 0 })]
 }
 
-// Children returns the stretches that continue a closed one.
+// Children returns the children of a closed Kinesis shard.
 func (l *Lineage) Children(parent int32) (children []*KinesisShard) {
 	for i := range l.KinesisShards {
 		if s := &l.KinesisShards[i]; slices.Contains(s.Parents, parent) {
@@ -99,8 +99,8 @@ func (l *Lineage) Children(parent int32) (children []*KinesisShard) {
 	return children
 }
 
-// Scale returns the steps that leave n open stretches with equal ranges: it splits where
-// a new range begins inside a stretch, and merges the pieces of each range.
+// Scale returns the steps that result in n open Kinesis shards with equal ranges. It splits
+// where a new range starts inside an existing shard, and merges the pieces of each range.
 func (l *Lineage) Scale(n int) (steps []Step) {
 	next, at := l.Next(), 0
 	piece := l.Open[0].Number // what is left of Open[at]
@@ -110,7 +110,7 @@ func (l *Lineage) Scale(n int) (steps []Step) {
 		for order := -1; order < 0; {
 			taken := piece
 			if order = l.Open[at].Last.Compare(last); i < n-1 && l.Open[at].Last.near(last) {
-				order = 0 // no stretch is made for a few keys
+				order = 0 // do not create a Kinesis shard for a rounding error
 			}
 			if order > 0 {
 				first, _ := evenRange(i+1, n)

@@ -38,9 +38,8 @@ func ValidateQueueName(name string) error {
 	return nil
 }
 
-// Spelling returns the name by which Kafka's clients know a topic: its own if they can
-// spell it, else one in which a '.' stands for each character that they cannot; "" if
-// that is no name either.
+// Spelling returns the name by which Kafka clients know a topic: its name with each character
+// that Kafka forbids replaced by '.'. It returns "" if the result is still invalid.
 func Spelling(name string) string {
 	spelled := strings.Map(func(r rune) rune {
 		if notInName(r) {
@@ -61,8 +60,8 @@ func notInName(r rune) bool {
 // name identifies a topic within the cluster.
 type name struct{ tenant, name string }
 
-// fold maps the names that metrics would confuse to one; false if the name has
-// nothing to confuse.
+// fold replaces '.' with '_', so that names which collide in metrics become equal. It returns
+// false if the name contains neither character.
 func (n name) fold() (name, bool) {
 	if !strings.ContainsAny(n.name, "._") {
 		return n, false

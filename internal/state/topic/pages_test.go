@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// failer is a test of the testing package or of rapid.
+// failer is implemented by *testing.T and *rapid.T.
 type failer interface {
 	Helper()
 	Failed() bool
@@ -16,8 +16,8 @@ type failer interface {
 	Fatalf(string, ...any)
 }
 
-// cut follows one checkpoint of a state at a time: what it writes, however
-// slowly, must be the state at its instant.
+// cut tracks one checkpoint at a time. However slowly its pages are written, they must match
+// the state at the moment of the cut.
 type cut struct {
 	disk   dump
 	want   dump
@@ -127,7 +127,7 @@ func dumpShard(s *Partitions) dump {
 	return d
 }
 
-// restore gives a dump to a state in an order of chance.
+// restore loads a dump's pages into a state in random order.
 func restore(t failer, d dump, page func(key, value []byte) error, end func() error) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(d))
@@ -177,7 +177,7 @@ func checkCatalogPages(t failer, c *Catalog) {
 		}
 	}
 	for i := range c.shards {
-		o.Heard(c.shards[i].id, c.shards[i].heard) // is in no page
+		o.Heard(c.shards[i].id, c.shards[i].heard) // heard is not checkpointed
 		a, okA := c.Pending(c.shards[i].id)
 		b, okB := o.Pending(c.shards[i].id)
 		if okA != okB || !reflect.DeepEqual(a, b) || c.shards[i].partitions != o.shards[i].partitions {

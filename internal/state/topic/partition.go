@@ -16,8 +16,8 @@ type Partition struct {
 	dropped   bool
 
 	start, next record.Offset  // the log is [start, next)
-	keep        record.Offset  // of a queue: retention removes nothing from here on,
-	keepFor     int64          // and nothing below before it is as old as this, in ms; 0: it does nothing
+	keep        record.Offset  // queues only: retention removes nothing at or above this offset
+	keepFor     int64          // queues only: retention in ms below keep; 0 disables it
 	lastID      record.EntryID // of the last record ever appended
 	epochs      Epochs
 	txns        transactions
@@ -30,20 +30,20 @@ type Partition struct {
 	fencing *fencing // nil if it needs none
 
 	compaction Compaction
-	holes      *Holes // nil if no record was ever deleted by itself
+	holes      *Holes // nil if no record was ever deleted individually
 	marks      Marks
 	gaps       *Gaps // nil before the first Exclude
 
-	deadline.Place // in Partitions.due, unless it is in no hurry
+	deadline.Place // in Partitions.due while it has a deadline
 
-	due     record.LogTime // when retention or compaction looks next, if it is queued
-	touched uint32         // the cut since which it is marked as changed
+	due     record.LogTime // time of the next retention or compaction check, if queued
+	touched uint32         // the cut in which it was last marked dirty
 
 	wantSealed int // what a restore expects len(sealed) to become
 }
 
-// segment is a span of a partition that retention removes as a whole, as Kafka
-// does. It is a notion only: no file has its shape.
+// segment is an offset range that retention removes as a whole, as in Kafka. It is purely
+// logical and corresponds to no file.
 type segment struct {
 	base  record.Offset
 	bytes int64
@@ -54,7 +54,7 @@ type segment struct {
 	stamp int64
 }
 
-// Batch is what a verdict needs to know of a record batch.
+// Batch holds the fields of a record batch that Append needs.
 type Batch struct {
 	// Offsets is how many offsets the batch takes (LastOffsetDelta+1), at
 	// least 1.
@@ -70,16 +70,16 @@ type Batch struct {
 	Fenced bool
 }
 
-// Outcome is what a batch gets.
+// Outcome is the offset, leader epoch and entry id assigned to a batch.
 type Outcome struct {
 	Base    record.Offset
 	Epoch   record.Epoch
 	FirstID record.EntryID // the batch's records get consecutive sequences from it
 }
 
-// Append takes a batch into partition p, which must not be dropped, at the
-// shard's term. It allocates nothing in the steady state and cannot fail: what
-// can be refused is refused before (Settings.Check, dedup).
+// Append adds a batch to partition p, which must not be dropped, at the shard's term. It
+// allocates nothing in the steady state and cannot fail: invalid batches are rejected earlier
+// (Settings.CheckSize, Settings.CheckTimestamps, package dedup).
 func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, b Batch) Outcome {
 	s.touch(p)
 	s.noteProducer(now, p, b.Fenced)
@@ -112,8 +112,8 @@ func (s *Partitions) Append(now record.LogTime, term record.Term, p *Partition, 
 	return v
 }
 
-// nextID returns the id of the first of n records of a batch: log time, or the last id
-// plus one where log time stands still or lies behind an id that a client has chosen.
+// nextID returns the id of the first of a batch's n records: the log time, or the last id plus
+// one if log time has not advanced past the last id, which a client may have chosen.
 func nextID(last record.EntryID, now record.LogTime, n int32) record.EntryID {
 	switch {
 	case uint64(now) > uint64(last.Time):
@@ -133,8 +133,8 @@ func (p *Partition) full(set *Settings, ts int64, b Batch) bool {
 		p.next+record.Offset(b.Offsets)-1-p.active.base > math.MaxInt32
 }
 
-// rollMs is the span of time that a segment may cover: of a queue a quarter of
-// what it keeps, so that retention follows it closely.
+// rollMs returns the time span that a segment may cover. For a queue it is a quarter of the
+// retention time, so that retention is precise.
 func (p *Partition) rollMs() int64 {
 	if p.keepFor > 0 {
 		return max(p.keepFor/4, 1)
@@ -148,8 +148,8 @@ func (p *Partition) ID() record.PartitionID { return p.id }
 // Topic returns the number of the topic it belongs to.
 func (p *Partition) Topic() ID { return p.topic.id }
 
-// Settings returns the settings that the shard has applied. What it points to
-// never changes; a Define makes it point elsewhere.
+// Settings returns the settings that the shard has applied. They are immutable; a Define
+// replaces the pointer.
 func (p *Partition) Settings() *Settings { return p.topic.settings }
 
 // Dropped reports whether the partition has been dropped. It is then no part
@@ -178,7 +178,7 @@ func (p *Partition) Segments() int {
 	return len(p.sealed)
 }
 
-// Epoch returns the leader epoch that the shard's term stands for here.
+// Epoch returns the partition's leader epoch for a term of its shard.
 func (p *Partition) Epoch(term record.Term) record.Epoch {
 	return p.epochBase + record.Epoch(term)
 }

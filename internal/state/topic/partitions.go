@@ -19,8 +19,8 @@ type Partitions struct {
 	due        deadline.Queue[*Partition] // partitions with something that can expire
 
 	pages *page.Set[shardPage]
-	// cut counts the cuts, so that a partition that was touched since the last
-	// one is known without a look-up.
+	// cut counts checkpoint cuts, so that touch can tell without a map lookup whether a
+	// partition is already dirty.
 	cut uint32
 
 	// Between RestorePage and Restored.
@@ -64,15 +64,14 @@ func NewPartitions() *Partitions {
 	return s
 }
 
-// LogStart says that a partition begins at Offset now: what lies below is no
-// longer wanted.
+// LogStart reports a partition's new log start offset; records below it are no longer needed.
 type LogStart struct {
 	Partition record.PartitionID
 	Offset    record.Offset
 }
 
-// Effects collects what the outside must do after commands and ticks. The
-// caller reuses it.
+// Effects collects the changes that the caller must act on after commands and ticks. The caller
+// reuses it.
 type Effects struct {
 	Defined   []*Partition         // new, or under new settings
 	Dropped   []record.PartitionID // gone with their data
@@ -92,8 +91,8 @@ func (e *Effects) Reset() {
 	e.Defined, e.Dropped, e.LogStarts, e.Compactions = e.Defined[:0], e.Dropped[:0], e.LogStarts[:0], e.Compactions[:0]
 }
 
-// Revision returns up to which revision of the catalog this shard is defined:
-// what Confirm is to carry.
+// Revision returns the catalog revision that this shard has applied, which is the value for
+// Confirm.
 func (s *Partitions) Revision() Revision { return s.revision }
 
 // Lookup returns the partition with this id, nil if it is not defined here.
@@ -142,8 +141,8 @@ func (s *Partitions) define(now record.LogTime, term record.Term, cmd *Define, f
 	return nil
 }
 
-// defineTopic takes over what a topic is. Its partitions' leader epochs are
-// base plus the shard's term, or more.
+// defineTopic applies a topic's definition. Its partitions' leader epochs are at least base
+// plus the shard's term.
 func (s *Partitions) defineTopic(now record.LogTime, base record.Epoch, d *Definition, fx *Effects) {
 	t := s.topics[d.Topic]
 	if t != nil && d.Revision <= t.revision {
@@ -228,8 +227,7 @@ func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *E
 	return nil
 }
 
-// Trim raises the log start of a partition to o, of which a lease set says that
-// nothing below it is wanted.
+// Trim raises a partition's log start offset to o, below which its lease set needs no records.
 func (s *Partitions) Trim(now record.LogTime, p *Partition, o record.Offset, fx *Effects) {
 	if o <= p.start || o > p.next {
 		return

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// The model keeps every batch and segments them anew by Kafka's words; the
-// state is held against it.
+// The model keeps every batch and segments them by Kafka's rules. The state is compared with
+// it.
 type modelPartition struct {
 	term     record.Term    // that defined it
 	segments [][]modelBatch // the last one is active
@@ -168,7 +168,7 @@ func (w *twin) define(t *rapid.T) {
 	if d.Dropped {
 		d.Settings = nil
 	}
-	for i := range 3 { // as the catalog does, it names all there are, and new ones
+	for i := range 3 { // like the catalog, list all existing partitions and add new ones
 		id := record.PartitionID(int(topic)*10 + i)
 		if w.model[id] != nil || !d.Dropped && (i == 0 || rapid.Bool().Draw(t, "more")) {
 			d.Partitions = append(d.Partitions, PartitionDefinition{ID: id})
@@ -251,8 +251,7 @@ func (w *twin) tickNow(t *rapid.T, hold bool) {
 	}
 }
 
-// settle gives retention its time, after which nothing is left that could have
-// gone before.
+// settle advances time by retentionInterval, after which everything that was due must be gone.
 func (w *twin) settle(t *rapid.T) {
 	before := w.now
 	w.now += retentionInterval

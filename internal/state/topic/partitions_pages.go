@@ -30,7 +30,7 @@ const (
 	pageFencing    = 'g' // where the generations of a partition begin
 	pageOpen       = 'o' // the transactions under way in a partition
 	pageAborted    = 'a' // up to abortedPerPage aborted transactions of a partition
-	pageHoles      = 'h' // the deleted ones of holesPerChunk records of a partition
+	pageHoles      = 'h' // the holes among holesPerChunk offsets of a partition
 	pageMarks      = 'm' // the marks of a partition
 	pageGaps       = 'x' // how far the gaps of a partition are logged
 	pageGapOffsets = 'y' // the gaps among holesPerChunk offsets of a partition
@@ -47,7 +47,7 @@ func (k shardPage) appendKey(dst []byte) []byte {
 	return dst
 }
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *Partitions) Freeze() {
 	s.pages.Freeze()
 	s.cut++
@@ -255,8 +255,7 @@ func (s *Partitions) restoreSegments(k shardPage, r *codec.Reader) {
 	s.restoring[k] = list
 }
 
-// restoredSegments is a page of segments: the number of the first one, and
-// all.
+// restoredSegments is a page of segments, with the number of the first one.
 type restoredSegments struct {
 	first    uint64
 	segments []segment
@@ -335,7 +334,7 @@ func (p *Partition) adopt(list restoredSegments) error {
 	return nil
 }
 
-// restored checks what was read and counts what is derived.
+// restored validates a restored partition and computes its derived fields.
 func (p *Partition) restored() error {
 	if c := p.compaction; c.Below > p.next || c.Overdue > c.Below {
 		return fmt.Errorf("%w: compacted below %d and %d of %d", codec.ErrMalformed, c.Below, c.Overdue, p.next)

@@ -7,22 +7,22 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Reshard splits and merges stretches of a topic, all or nothing. ErrUnknownTopic,
-// ErrStale, ErrInvalidPartitions for a step that is impossible, ErrTooMany.
+// Reshard atomically splits and merges a topic's Kinesis shards. Errors: ErrUnknownTopic,
+// ErrStale, ErrInvalidPartitions for an impossible step, ErrTooMany.
 type Reshard struct {
 	UUID UUID
-	// Next is Lineage.Next as the proposer saw it; ErrStale if it is another by now.
-	// Steps may therefore name the children of earlier steps.
+	// Next is Lineage.Next as the proposer saw it; the command fails with ErrStale if that has
+	// changed. Steps may therefore name the children of earlier steps.
 	Next int32
-	// Expired has the stretches forgotten that were closed before this time.
+	// Expired drops the Kinesis shards that were closed before this time.
 	Expired record.LogTime
 	Steps   []Step
 }
 
 func (*Reshard) catalog() {}
 
-// Step splits an open stretch so that the second child begins At or, with Merge, merges it
-// With an adjacent one.
+// Step splits an open Kinesis shard so that the second child starts at key At. With Merge, it
+// instead merges the Kinesis shard with the adjacent one, With.
 type Step struct {
 	KinesisShard int32
 	At           HashKey
@@ -62,9 +62,9 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 	return l, c.room(len(l.Generations) - len(t.Partitions))
 }
 
-// step closes the parents of a step and adds its children. The first child of a split
-// stays on the parent's partition, that of a merge on the lower one: so partition 0 never
-// rests.
+// step closes a step's parents and adds its children. The first child of a split stays on the
+// parent's partition, and the child of a merge takes the lower partition, so partition 0 is
+// never Resting.
 func (l *Lineage) step(now record.LogTime, step Step) error {
 	child := KinesisShard{Number: l.Next(), Partition: NoPartition, Parents: []int32{step.KinesisShard}, Opened: now, Second: int64(now) / 1000}
 	if step.Merge {
@@ -108,9 +108,9 @@ func (s *KinesisShard) Precedes(o *KinesisShard) bool {
 	return o.First != HashKey{} && o.First.Previous() == s.Last
 }
 
-// place gives the open stretches without a partition a resting one or a new one, and each
-// partition its generation. It comes after all steps, so that stretches which exist only
-// between two of them take no partition.
+// place assigns a resting or new partition to each open Kinesis shard without one, and sets
+// each partition's generation. It runs after all steps, so that intermediate Kinesis shards
+// take no partition.
 func (l *Lineage) place(old *Lineage) {
 	l.Generations = slices.Clone(old.Generations)
 	for i := range l.Generations {
@@ -142,7 +142,7 @@ func (l *Lineage) place(old *Lineage) {
 func (c *Catalog) reshard(now record.LogTime, cmd *Reshard) *Topic {
 	old := c.byUUID[cmd.UUID]
 	t := *old
-	t.Lineage, _ = c.resharded(now, cmd) // checked
+	t.Lineage, _ = c.resharded(now, cmd) // validated by Check
 	t.Revision = c.change()
 	count := len(t.Lineage.Generations)
 	c.touchTopic(t.ID, len(old.Partitions), count)

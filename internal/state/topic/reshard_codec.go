@@ -98,7 +98,8 @@ func readLineage(r *codec.Reader) *Lineage {
 	return l
 }
 
-// covers reports whether every key has one open stretch, and that a partition.
+// covers reports whether every key belongs to exactly one open Kinesis shard, and each of those
+// has a partition.
 func (l *Lineage) covers() bool {
 	for i, s := range l.Open {
 		if s.Partition == NoPartition || i > 0 && !l.Open[i-1].Precedes(s) {

@@ -52,7 +52,7 @@ func (w *resharding) reshard(steps ...Step) error {
 	return err
 }
 
-// define gives the shard what it is owed, in the logged form.
+// define applies the shard's pending Define, via its logged form.
 func (w *resharding) define(t failer) {
 	owed, ok := w.catalog.Pending(1)
 	if !ok {
@@ -118,8 +118,8 @@ func TestImpossibleReshards(t *testing.T) {
 	}
 }
 
-// TestStretchesKeepTheirRecords reshards, appends, trims and restores at random. The shard
-// hears of reshards only before an append, so it often skips some.
+// This test randomly reshards, appends, trims and restores. The shard learns of reshards only
+// before an append, so it often skips some.
 func TestStretchesKeepTheirRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		most := rapid.IntRange(1, 4).Draw(t, "partitions")

@@ -8,12 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Retention removes whole segments, oldest first, as Kafka does: those whose
-// largest timestamp is older than retention.ms, and those without which the
-// partition still has retention.bytes. It is carried out by ticks alone. A
-// partition waits in a heap for the time at which its oldest segment may
-// expire; since that segment may grow meanwhile, the time is a lower bound,
-// and appends need not touch the heap.
+// Retention removes whole segments, oldest first, as Kafka does: those whose largest timestamp
+// is older than retention.ms, and those that can go without shrinking the partition below
+// retention.bytes. Only ticks apply it. A partition waits in a heap until its oldest segment
+// may expire. That segment may grow meanwhile, so the time is a lower bound, and appends need
+// not touch the heap.
 
 // NextDeadline returns the log time at which Tick has work to do, and false if
 // no partition has anything that can expire.
@@ -24,9 +23,9 @@ func (s *Partitions) NextDeadline() (record.LogTime, bool) {
 	return s.due.First().due, true
 }
 
-// Tick carries out what is due: retention by time and size, and how far
-// compaction may go, for a bounded number of partitions at a time (NextDeadline stays in the past while there are
-// more). With hold nothing is deleted, only put off.
+// Tick applies retention by time and size and advances the compaction bounds. It processes a
+// bounded number of partitions; NextDeadline stays in the past while more remain. If hold is
+// set, deletion is postponed.
 func (s *Partitions) Tick(now record.LogTime, hold bool, fx *Effects) {
 	for range retentionPerTick {
 		if s.due.Len() == 0 || s.due.First().due > now {
@@ -42,7 +41,7 @@ func (s *Partitions) Tick(now record.LogTime, hold bool, fx *Effects) {
 	}
 }
 
-// retain removes the segments of p that have had their time.
+// retain removes the segments of p that exceed its retention time or size.
 func (s *Partitions) retain(now record.LogTime, p *Partition, fx *Effects) {
 	set := p.topic.settings
 	start := p.start
@@ -62,9 +61,9 @@ func (p *Partition) oldestEnd() record.Offset {
 	return p.next
 }
 
-// Keep says of a queue that what lies below o is settled: if retention is not 0,
-// it is removed when it is as old as that, in ms. It is not part of the
-// partition's pages: the lease set says it again after a restore.
+// Keep tells a queue's partition that the records below o are settled. If retention is not 0,
+// they are removed once they are that many ms old. The values are not checkpointed: the lease
+// set supplies them again after a restore.
 func (p *Partition) Keep(o record.Offset, retention int64) { p.keep, p.keepFor = o, max(retention, 0) }
 
 // retention returns for how many ms the partition keeps records, and false if it
@@ -101,8 +100,8 @@ func (p *Partition) oversize(set *Settings) bool {
 // never is later than any log time.
 const never = record.LogTime(math.MaxInt64)
 
-// nextLook returns when a tick should look at p next: after now, and rounded
-// up so that many partitions share a tick.
+// nextLook returns when a tick should next check p: after now, and rounded up so that many
+// partitions share a tick.
 func (p *Partition) nextLook(now record.LogTime) record.LogTime {
 	set := p.topic.settings
 	c, at := p.compactable(now)
@@ -124,8 +123,8 @@ func (p *Partition) nextLook(now record.LogTime) record.LogTime {
 	return (at/retentionInterval + 1) * retentionInterval
 }
 
-// schedule makes sure that a tick looks at p in time. It never puts a look
-// off: that is for ticks, or a busy partition would never see one.
+// schedule ensures that a tick checks p in time. It never postpones a check; only ticks do
+// that, or a busy partition would never be checked.
 func (s *Partitions) schedule(now record.LogTime, p *Partition) {
 	if at := p.nextLook(now); at != never && (!p.Queued() || at < p.due) {
 		s.touch(p)
@@ -148,8 +147,8 @@ func (s *Partitions) unschedule(p *Partition) {
 	p.due = 0
 }
 
-// Before orders partitions by when they are due, then by id, so that which of
-// them a bounded tick looks at does not depend on how the queue grew.
+// Before orders partitions by deadline, then by id, so that the partitions a bounded tick
+// visits do not depend on insertion order.
 func (p *Partition) Before(o *Partition) bool {
 	return cmp.Or(cmp.Compare(p.due, o.due), cmp.Compare(p.id, o.id)) < 0
 }

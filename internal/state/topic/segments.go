@@ -13,8 +13,8 @@ func (s *Partitions) roll(p *Partition) {
 	p.active = segment{base: p.next}
 }
 
-// mergeSegments joins neighbours, so that a partition of any size has a bounded
-// number of segments; retention then follows its limits half as closely.
+// mergeSegments merges adjacent pairs of segments, so that a partition of any size has a
+// bounded number. Retention becomes half as precise.
 func (s *Partitions) mergeSegments(p *Partition) {
 	s.touchSegments(p, p.firstSealed, p.firstSealed+uint64(len(p.sealed)))
 	half := p.sealed[:0]
@@ -30,9 +30,8 @@ func (s *Partitions) mergeSegments(p *Partition) {
 	p.sealed = half
 }
 
-// removeOldest removes the first segment and returns where the log then
-// begins. Without its last segment a partition is empty, and goes on where it
-// ended.
+// removeOldest removes the first segment and returns the new log start offset. Removing the
+// last segment leaves the partition empty, with its end offset unchanged.
 func (s *Partitions) removeOldest(p *Partition) record.Offset {
 	p.bytes -= p.oldest().bytes
 	if len(p.sealed) == 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// shardWith has n partitions of one topic, under default settings but for what
-// change says.
+// shardWith returns a shard with n partitions of one topic, with the default settings modified
+// by change.
 func shardWith(tb testing.TB, n int, change func(*Settings)) (*Partitions, []*Partition) {
 	tb.Helper()
 	set := *DefaultSettings()
@@ -126,7 +126,7 @@ func TestSegmentsCheckpoint(t *testing.T) {
 	cut.whole(t)
 	fill(2 * segmentsPerPage)
 	cut.whole(t)
-	// What changes while a cut is being written is not in it.
+	// Changes made while a cut is being written do not appear in it.
 	cut.begin()
 	trim(segmentsPerPage / 3)
 	cut.step(t, 1<<30)

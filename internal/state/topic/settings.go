@@ -47,8 +47,8 @@ type Settings struct {
 	Lease string
 }
 
-// withLease returns the settings of a queue. Its lease set says what is kept,
-// and only the log how large a record can be.
+// withLease returns the settings of a queue. Its lease set controls retention, and by default
+// only the log limits the record size.
 func (s *Settings) withLease(lease []byte) *Settings {
 	if lease == nil {
 		return s
@@ -61,7 +61,7 @@ func (s *Settings) withLease(lease []byte) *Settings {
 	return &q
 }
 
-// defaultSettings is what configDefs says.
+// defaultSettings holds the defaults from configDefs.
 var defaultSettings = mustSettings()
 
 func mustSettings() *Settings {
@@ -144,9 +144,9 @@ func overDefaults(config []Config) (*Settings, error) {
 	return s, nil
 }
 
-// CheckTimestamps returns ErrInvalidTimestamp if the smallest or the largest timestamp of a
-// batch, in ms, is too far from now. A topic that stamps records itself accepts any, and so
-// does every topic -1, which is a record without one.
+// CheckTimestamps returns ErrInvalidTimestamp if a batch's smallest or largest timestamp, in
+// ms, is too far from now. A LogAppendTime topic accepts any timestamp, and every topic accepts
+// -1 (no timestamp).
 func (s *Settings) CheckTimestamps(now record.LogTime, minTimestamp, maxTimestamp int64) error {
 	if s.LogAppendTime {
 		return nil
@@ -160,7 +160,7 @@ func (s *Settings) CheckTimestamps(now record.LogTime, minTimestamp, maxTimestam
 	return nil
 }
 
-// CheckSize judges the size of a batch, in bytes: ErrTooLarge, ErrListTooLarge.
+// CheckSize validates a batch's size in bytes. Errors: ErrTooLarge, ErrListTooLarge.
 func (s *Settings) CheckSize(size int) error {
 	if size > int(s.MaxMessageBytes) {
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, s.MaxMessageBytes)
@@ -188,8 +188,8 @@ func (s *Settings) rollMs() int64 {
 	return s.SegmentMs
 }
 
-// settingsVersion begins the encoding of Settings; queueSettingsVersion that of
-// a queue's, which ends with Lease.
+// settingsVersion is the first byte of encoded Settings. A queue's settings start with
+// queueSettingsVersion instead, and end with Lease.
 const (
 	settingsVersion      = 1
 	queueSettingsVersion = 2

@@ -10,47 +10,45 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Transactions in a partition. A producer is enlisted before it writes: without
-// that its batches are refused, so that none can come after the marker that ends
-// the transaction and hold up readers for ever. From its first batch on the
-// transaction is open and the last stable offset stays below it; the marker of
-// its coordinator closes it. What aborted transactions wrote is remembered as
-// long as it is kept, for readers to leave it out.
+// Transactions in a partition. A producer must be enlisted before it writes. Its batches are
+// rejected otherwise, so that none can follow the transaction's end marker and block readers
+// forever. The transaction is open from its first batch until its coordinator's marker, and
+// holds back the last stable offset meanwhile. Aborted transactions are remembered as long as
+// their records are retained, so that readers can skip them.
 
 var (
-	// ErrNotEnlisted refuses a transactional batch of a producer that the
-	// transaction's coordinator has not announced here, and any other batch of
-	// one that it has.
+	// ErrNotEnlisted rejects a transactional batch from a producer that its coordinator has not
+	// enlisted in this partition, and a non-transactional batch from an enlisted producer.
 	ErrNotEnlisted = errors.New("the partition is not part of the producer's transaction")
 	// ErrStillOpen refuses to enlist a producer whose last transaction is not
 	// closed here.
 	ErrStillOpen = errors.New("the producer's last transaction is not closed")
 )
 
-// Transaction is one of a producer in a partition.
+// Transaction is a producer's transaction in one partition.
 type Transaction struct {
 	Producer int64
 	Epoch    int16
-	// Number is the coordinator's, of this producer's transactions.
+	// Number is the coordinator's sequence number for this producer's transactions.
 	Number uint64
 	// First is the offset of its first record, -1 before that.
 	First record.Offset
 }
 
-// Aborted is the records of a producer from First to below the marker at Last
-// that were written in a transaction which was aborted.
+// Aborted is an aborted transaction: the producer's records from First up to the marker at
+// Last.
 type Aborted struct {
 	Producer    int64
 	First, Last record.Offset
-	// Stable is the last stable offset once the marker was written: whatever
-	// was aborted later begins there or above.
+	// Stable is the last stable offset after the marker was written. Transactions that were
+	// aborted later start at or above it.
 	Stable record.Offset
 }
 
-// transactions is what a partition knows of them.
+// transactions is a partition's transaction state.
 type transactions struct {
 	enlisted map[int64]*Transaction
-	// open are those that have written, in the order of their first records.
+	// open lists the transactions that have written records, ordered by first offset.
 	open []*Transaction
 	// aborted is ordered by Last. It is only ever appended to and cut at its
 	// beginning, so that readers on other goroutines may keep what they have.
@@ -83,7 +81,7 @@ func (s *Partitions) Enlist(p *Partition, t Transaction) error {
 	return nil
 }
 
-// MayWrite judges a batch of a producer: nil or an error that wraps
+// MayWrite checks whether a producer may write a batch: nil or an error that wraps
 // ErrNotEnlisted.
 func (p *Partition) MayWrite(producer int64, epoch int16, transactional bool) error {
 	t := p.txns.enlisted[producer]
@@ -108,8 +106,8 @@ func (s *Partitions) Wrote(p *Partition, producer int64, base record.Offset) {
 	}
 }
 
-// Ends reports whether the marker of a transaction ends one here, and whether
-// that has written anything and so needs the marker in the log.
+// Ends reports whether a marker ends a transaction enlisted in this partition, and whether that
+// transaction wrote records and so needs the marker in the log.
 func (p *Partition) Ends(producer int64, epoch int16, number uint64) (enlisted, wrote bool) {
 	t := p.txns.enlisted[producer]
 	if t == nil || t.Number > number || t.Epoch > epoch {
@@ -131,7 +129,7 @@ func (s *Partitions) End(now record.LogTime, p *Partition, producer int64, commi
 	i := slices.Index(p.txns.open, t)
 	p.txns.open = slices.Delete(p.txns.open, i, i+1)
 	if p.topic.settings.Compact {
-		s.schedule(now, p) // what was open may be compacted now
+		s.schedule(now, p) // the transaction's records may be compacted now
 	}
 	if commit || marker < p.start {
 		return
@@ -181,7 +179,7 @@ func AbortedIn(dst, all []Aborted, from, limit record.Offset) []Aborted {
 	return dst
 }
 
-// trimAborted forgets those whose records are all below the log start.
+// trimAborted drops the aborted transactions that lie entirely below the log start offset.
 func (s *Partitions) trimAborted(p *Partition) {
 	x := &p.txns
 	n := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].Last >= p.start })

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// encodeOpen appends which aborted transactions other pages have, and the
-// transactions that producers are enlisted with.
+// encodeOpen appends the range of aborted transactions stored on other pages, and the enlisted
+// transactions.
 func (p *Partition) encodeOpen(dst []byte) ([]byte, bool) {
 	all, x := p.Transactions(), &p.txns
 	if len(all) == 0 && x.firstAborted == 0 && len(x.aborted) == 0 {
@@ -68,8 +68,7 @@ func readOpen(r *codec.Reader) restoredOpen {
 	return o
 }
 
-// restoredAborted is a page of aborted transactions: the number of the first one,
-// and all.
+// restoredAborted is a page of aborted transactions, with the number of the first one.
 type restoredAborted struct {
 	first uint64
 	list  []Aborted

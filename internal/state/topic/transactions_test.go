@@ -66,8 +66,8 @@ func (w *world) abortedIn(c *script.Command) string {
 	return out
 }
 
-// TestTransactionsAtRandom holds a partition against one that remembers
-// everything, while checkpoints are written slowly.
+// TestTransactionsAtRandom compares a partition with a model that remembers everything, while
+// checkpoints are written slowly.
 func TestTransactionsAtRandom(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	s := NewPartitions()

@@ -142,8 +142,7 @@ func (w *world) bootstrap(c *script.Command) string {
 	return out
 }
 
-// uuid makes a topic's uuid from its name and a number that tells its lives
-// apart.
+// uuid builds a topic's uuid from its name and an incarnation number.
 func uuid(name string, life int64) (u UUID) {
 	copy(u[:], name)
 	u[15] = byte(life)
@@ -276,7 +275,7 @@ func defineLines(cmd *Define) string {
 	return b.String()
 }
 
-// deliver gives a shard what it is owed, or a Define that was kept by pending.
+// deliver applies a shard's pending Define, or one saved earlier by the "pending" command.
 func (w *world) deliver(c *script.Command) string {
 	s := shardOf(c)
 	cmd := w.sent[c.Str("sent", "")]
@@ -454,7 +453,7 @@ func (w *world) pages(c *script.Command) string {
 	return b.String()
 }
 
-// checkpoint goes on with what a restart would restore.
+// checkpoint replaces the catalog and shards with states restored from their pages.
 func (w *world) checkpoint(*script.Command) string {
 	w.catalog = restoreCatalog(w.t, dumpCatalog(w.catalog))
 	for id, s := range w.shards {

@@ -98,8 +98,8 @@ func (s *State) fence(now record.LogTime, t *txn, fx *Effects) {
 	s.decide(now, t, PrepareAbort, fx)
 }
 
-// decide settles the fate of a transaction. Without partitions and groups it is
-// complete at once.
+// decide records a transaction's outcome. A transaction without partitions and groups completes
+// immediately.
 func (s *State) decide(now record.LogTime, t *txn, p Phase, fx *Effects) {
 	t.phase, t.updated = p, now
 	if len(t.partitions)+len(t.groups) == 0 {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A command that Check passes and Decode refuses would end every replica that
-// applies it, again at every start.
+// A command that Check accepts and Decode rejects would stop every replica that applies it,
+// again after every restart.
 func TestCheckRefusesWhatDecodeWould(t *testing.T) {
 	long := strings.Repeat("x", MaxName+1)
 	for name, c := range map[string]Command{

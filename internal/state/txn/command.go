@@ -14,9 +14,9 @@ type Command interface {
 	id() string
 }
 
-// Init begins a new incarnation of a producer (InitProducerId). It is answered
-// with the producer id and the epoch to use. A transaction under way is aborted,
-// and answered with ErrConcurrent. ErrFenced, ErrConcurrent, ErrTooMany.
+// Init starts a new incarnation of a producer (InitProducerId) and returns the producer id and
+// epoch to use. If a transaction is ongoing, Init aborts it and returns ErrConcurrent. Errors:
+// ErrFenced, ErrConcurrent, ErrTooMany.
 type Init struct {
 	ID string
 	// Timeout is the longest that a transaction may take, in ms.
@@ -25,9 +25,8 @@ type Init struct {
 	// is a new one (KIP-360).
 	Producer int64
 	Epoch    int16
-	// Spare is a producer id that was never used, for a new transactional id
-	// and for one whose epochs are used up; -1 for none, which answers
-	// ErrConcurrent if it was needed.
+	// Spare is an unused producer id, for a new transactional id or one whose epochs are
+	// exhausted. If it is -1 and an id is needed, the command fails with ErrConcurrent.
 	Spare int64
 }
 

@@ -2,7 +2,7 @@ package txn
 
 import "errors"
 
-// What a command can answer. Kafka's name of the code is in capitals.
+// Errors of commands, each with its Kafka error code in capitals.
 var (
 	// ErrFenced: PRODUCER_FENCED. Another instance of the producer has taken
 	// over, or the coordinator has aborted the transaction.

@@ -34,9 +34,9 @@ func (s *State) NextDeadline() (at record.LogTime, ok bool) {
 	return at, ok
 }
 
-// Tick aborts transactions whose time is over and forgets transactional ids that
-// were not used for seven days, a bounded number at a time; with hold none is
-// forgotten. It is to be called after the commands of every entry.
+// Tick aborts timed-out transactions and expires transactional ids that have been unused for
+// seven days, a bounded number per call. If hold is set, no id expires. It must be called after
+// the commands of every entry.
 func (s *State) Tick(now record.LogTime, hold bool, fx *Effects) {
 	if hold {
 		s.held = now + holdPause
@@ -66,8 +66,8 @@ func (s *State) firstDue(hold bool) (first *txn) {
 	return first
 }
 
-// Before orders by deadline, then by id, so that which of them a bounded tick
-// looks at does not depend on how the queue grew.
+// Before orders by deadline, then by id, so that the ids a bounded tick visits do not depend on
+// insertion order.
 func (t *txn) Before(o *txn) bool {
 	return cmp.Or(cmp.Compare(t.due, o.due), cmp.Compare(t.id, o.id)) < 0
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestDeadlinesComeInOrder: of many open transactions with deadlines of their
-// own, some of which end before, each is aborted at its time, those due at once
-// in the order of their ids, and no tick does anything before.
+// Open transactions with different deadlines are each aborted on time and never earlier, with
+// ties in id order, even if some of them end before their deadline.
 func TestDeadlinesComeInOrder(t *testing.T) {
 	type open struct {
 		id  string

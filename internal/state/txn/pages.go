@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// Freeze makes the present state the cut of a checkpoint.
+// Freeze captures the current state for a checkpoint.
 func (s *State) Freeze() { s.pages.Freeze() }
 
 // EncodePages emits pages of the cut, one per transactional id, a nil value for

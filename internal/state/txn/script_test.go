@@ -140,7 +140,7 @@ func (h *harness) apply(c Command) string {
 	return out + h.tick()
 }
 
-// tick ends an entry, and shows what follows and how things stand.
+// tick ends a log entry, and formats its effects and the resulting state.
 func (h *harness) tick() string {
 	h.s.Tick(h.now, h.hold, &h.fx)
 	var out strings.Builder
@@ -161,7 +161,7 @@ func (h *harness) tick() string {
 	return out.String()
 }
 
-// reload takes a checkpoint and holds what it restores against the state.
+// reload writes a checkpoint and compares the restored state with the current one.
 func (h *harness) reload() {
 	h.s.Freeze()
 	h.s.EncodePages(func(key, value []byte) {

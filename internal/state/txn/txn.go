@@ -12,8 +12,8 @@ import (
 // Phase is the state of a transactional id, with Kafka's numbers.
 type Phase uint8
 
-// The phases. Kafka's PrepareEpochFence is here the step from Ongoing to
-// PrepareAbort under a new epoch, which is one command.
+// The phases. Kafka's PrepareEpochFence has no phase here: one command moves from Ongoing to
+// PrepareAbort with a new epoch.
 const (
 	// Empty: no transaction yet in this incarnation of the producer.
 	Empty Phase = iota
@@ -49,16 +49,16 @@ type txn struct {
 
 	producer int64
 	epoch    int16 // -1 before the first incarnation
-	// lastEpoch is the epoch before the present one, if the client that had it
-	// may not know yet that it has got another; -1 if none.
+	// lastEpoch is the previous epoch if its client may not have learned the new one yet, or
+	// -1.
 	lastEpoch int16
 	// previous is the producer id before the present one, -1 if none.
 	previous int64
 	// next is the producer id that takes over, with epoch 0, once the decision
 	// is applied; -1 for none.
 	next int64
-	// bumps says that the present or last transaction was of a client that takes
-	// a new epoch with each.
+	// bumps means that the client of the current or last transaction takes a new epoch with
+	// every transaction.
 	bumps bool
 
 	number  uint64         // of the present or last transaction, 0 before the first
@@ -80,7 +80,7 @@ type State struct {
 	// timeouts holds the open transactions, expiries the idle ids. They are separate, so
 	// that an id whose expiry is held delays no timeout.
 	timeouts, expiries deadline.Queue[*txn]
-	held               record.LogTime // no id expires before
+	held               record.LogTime // id expiry is suspended until this time
 	pages              *page.Set[string]
 }
 
@@ -97,7 +97,7 @@ type Reply struct {
 	// Producer and Epoch are what the client is to use from now on.
 	Producer int64
 	Epoch    int16
-	// Number is that of the transaction (Add).
+	// Number is the transaction's number, in the reply to Add.
 	Number uint64
 	// Waiting says that an End was accepted and its decision is being applied:
 	// an effect tells when that is done.
