@@ -25,7 +25,7 @@ func TestScreenshot(t *testing.T) {
 	redisTraffic(t, s)
 	amqpTraffic(t, s)
 	b.reach("groups", "billing has stalled")
-	check(t, chromedp.Do(b.ctx, chromedp.EmulateViewport(1280, 720)))
+	check(t, chromedp.Do(b.ctx, chromedp.EmulateViewport(1280, 820)))
 	b.reach("", "billing")
 	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	check(t, err)
