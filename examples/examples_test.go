@@ -18,7 +18,7 @@ import (
 func TestOrders(t *testing.T) {
 	out := example(t, "orders").node("orders.js")
 	for _, want := range []string{
-		"order 1: charged 20", "order 3: charged 12", "order 2 was put aside: delivery_limit",
+		"order 1: charged 20", "order 3: charged 12", "order 2 was dead-lettered: delivery_limit",
 		strings.Repeat("order 2: cannot charge -5\n", 3),
 	} {
 		if !strings.Contains(sorted(out), sorted(want)) {
@@ -76,10 +76,10 @@ func TestJobs(t *testing.T) {
 	if err := worker.Process.Signal(os.Interrupt); err != nil {
 		t.Error(err)
 	}
-	_ = worker.Wait() // how it ends is Celery's business
+	_ = worker.Wait() // Celery's exit status is not under test
 }
 
-// sorted is a text with its lines in order: several workers print as they come.
+// sorted sorts the lines of text, because concurrent workers print in any order.
 func sorted(text string) string {
 	lines := strings.SplitAfter(text, "\n")
 	slices.Sort(lines)
@@ -120,8 +120,8 @@ func (p *program) run(name string, args ...string) string {
 	return out.String()
 }
 
-// installed returns the folder where a tool has put the example's packages, which stay
-// there for the next time.
+// installed returns the folder in which tool has installed the example's packages. The
+// folder is cached between runs.
 func (p *program) installed(tool string, install func(dir string)) string {
 	p.t.Helper()
 	if _, err := exec.LookPath(tool); err != nil {
@@ -145,7 +145,7 @@ func (p *program) installed(tool string, install func(dir string)) string {
 	return dir
 }
 
-// fetch skips the test where packages cannot be had.
+// fetch runs a download command, and skips the test if it fails.
 func (p *program) fetch(name string, args ...string) {
 	p.t.Helper()
 	if out, err := p.command(name, args...).CombinedOutput(); err != nil {

@@ -1,5 +1,5 @@
-"""Changes of a database table become records of a topic. Compaction keeps the last one of
-each key, so that a new reader finds the table as it is, however old it is.
+"""Changes of a database table become records of a topic. Compaction keeps the last record of
+each key, so that a new reader can rebuild the current table at any time.
 
     pip install -r requirements.txt
     python changes.py
@@ -17,8 +17,8 @@ KafkaAdminClient(bootstrap_servers=server).create_topics(
     [NewTopic("customers", num_partitions=1, replication_factor=1, topic_configs={"cleanup.policy": "compact"})]
 )
 
-# The database notes each change beside it, in the same transaction: none is lost and
-# none is invented.
+# Triggers record each change in the same transaction, so the recorded changes
+# match the table exactly.
 db = sqlite3.connect(":memory:")
 db.executescript("""
     CREATE TABLE customers (id INTEGER PRIMARY KEY, city TEXT);
@@ -32,10 +32,10 @@ db.executescript("""
     DELETE FROM customers WHERE id = 3;
 """)
 
-# The relay: what was acknowledged leaves the list.
+# The relay publishes each change, and deletes it once Polylog has acknowledged it.
 producer = KafkaProducer(bootstrap_servers=server, acks="all", key_serializer=str.encode)
 for seq, customer, city in db.execute("SELECT seq, id, city FROM changes ORDER BY seq").fetchall():
-    value = None if city is None else json.dumps({"city": city}).encode()  # no value: the row is gone
+    value = None if city is None else json.dumps({"city": city}).encode()  # a tombstone for a deleted row
     producer.send("customers", key=str(customer), value=value).get(timeout=30)
     db.execute("DELETE FROM changes WHERE seq = ?", (seq,))
 producer.close()

@@ -1,5 +1,5 @@
 // Command fanout has four services read one topic, each at its own pace and with its own
-// position: to add a fifth changes nothing for the others.
+// offsets: adding a fifth does not affect the others.
 //
 //	go run ./fanout
 package main
@@ -52,7 +52,7 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// read is a service: a group of its own. More members of the same group would share the
+// read runs one service as its own consumer group. Further members would share the
 // topic's partitions.
 func read(ctx context.Context, server kgo.Opt, service string) error {
 	consumer, err := kgo.NewClient(server, kgo.ConsumerGroup(service), kgo.ConsumeTopics("purchases"),

@@ -1,4 +1,4 @@
-"""What the web request does: it hands over the work and answers at once."""
+"""The web request: it enqueues the jobs and returns at once."""
 
 from tasks import thumbnail
 

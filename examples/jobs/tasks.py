@@ -10,7 +10,7 @@ import os
 from celery import Celery
 
 app = Celery("shop", broker=os.environ.get("AMQP_URL", "amqp://guest:guest@127.0.0.1:5672/%2f"))
-app.conf.task_acks_late = True  # a job is done when it has been done, not when it was taken
+app.conf.task_acks_late = True  # acknowledge a job when it finishes, not when it starts
 app.conf.worker_prefetch_multiplier = 1  # slow jobs do not wait behind each other
 
 

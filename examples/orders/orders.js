@@ -1,5 +1,5 @@
-// An order pipeline: what fails is tried again, and what goes on failing is put aside
-// with the reason, where somebody can look at it and send it back.
+// An order pipeline: a failed order is retried, and one that keeps failing is dead-lettered
+// with the reason, so that an operator can inspect and redrive it.
 //
 //   npm install && node orders.js
 const amqp = require('amqplib')
@@ -38,7 +38,7 @@ async function main() {
 
   await channel.consume('orders.failed', async (message) => {
     const [death] = message.properties.headers['x-death']
-    console.log(`order ${message.properties.messageId} was put aside: ${death.reason}`)
+    console.log(`order ${message.properties.messageId} was dead-lettered: ${death.reason}`)
     channel.ack(message)
     await channel.close() // sends the acknowledgement first
     await connection.close()

@@ -1,4 +1,4 @@
-"""A burst of requests reaches a service that bears no more than a few at once.
+"""A burst of requests is queued for a service that can handle only a few at a time.
 
     pip install -r requirements.txt
     python smoothing.py
@@ -32,7 +32,7 @@ def print_invoices(invoices):
 
 
 # The pace: the worker asks for more when it is done with the last ones. Run several to
-# go faster; a message that one of them has taken is nobody else's for 30 seconds.
+# go faster; a received message is hidden from the other workers for 30 seconds.
 printed = 0
 while printed < 100:
     messages = sqs.receive_message(QueueUrl=queue, MaxNumberOfMessages=5, WaitTimeSeconds=20).get("Messages", [])
