@@ -26,7 +26,7 @@ func (x *exchange) admit() error {
 	return nil
 }
 
-// Gone reports whether the client has disconnected. It implements broker.Client.
+// Gone reports whether the client has disconnected. It implements shard.Client.
 func (c *Call) Gone() bool { return c.exchange != nil && listen.Abandoned(c.exchange.r) }
 
 // AdmitChange waits until a shard's leader answers, and fails with ErrUnavailable if it does not

@@ -123,7 +123,7 @@ func (r *request) updateTable(in *updateTableInput) (*changeOutput, error) {
 }
 
 // deleteTable closes the table, deletes its rows, and then its definition. If it is
-// interrupted the table stays DELETING, and the client's next try goes on.
+// interrupted the table stays DELETING, and the client's retry continues.
 func (r *request) deleteTable(*tableRef) (*changeOutput, error) {
 	out, err := r.define(func(t *table) (*table, error) {
 		switch {

@@ -159,6 +159,7 @@ func (a *adding) all(code int16) {
 	a.done()
 }
 
+// rest is like all, but keeps the error codes that are already set.
 func (a *adding) rest(code int16) {
 	for i := range a.topics {
 		for j := range a.topics[i].Partitions {

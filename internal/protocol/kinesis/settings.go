@@ -25,7 +25,7 @@ const (
 
 var errAutoProvisioned = errArgument.Say("The record distribution strategy AUTO is only for streams in ON_DEMAND mode.")
 
-// retention returns for how many ms the stream keeps records; ok is false if for ever.
+// retention returns for how many ms the stream keeps records; ok is false if forever.
 func (s *stream) retention() (ms int64, ok bool) {
 	return s.Settings.RetentionMs, s.Settings.Delete && s.Settings.RetentionMs >= 0
 }

@@ -21,7 +21,7 @@ func TestMapping(t *testing.T) {
 		`RULE:^CN=(.*?)\/(.*?),.*$/$2$1/U`: "EUBILLING",
 		"RULE:^OU=(.*)$/$1/ , RULE:CN=(.*?),O=.*/a$1b/L,DEFAULT": "abilling/eub",
 		"RULE:CN=.*?/x/":             "x",
-		"RULE:^OU=(.*)$/$1/":         "", // nobody
+		"RULE:^OU=(.*)$/$1/":         "", // no rule matches
 		"RULE:^OU=(.*)$/$1/,DEFAULT": "CN=Billing/eu,O=Acme\\, Inc.,C=DE",
 	} {
 		m, err := ParseMapping(rules)

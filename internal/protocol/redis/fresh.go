@@ -39,7 +39,7 @@ func (s *session) client() shard.Client {
 	return s
 }
 
-// Gone implements broker.Client.
+// Gone implements shard.Client.
 func (s *session) Gone() bool { return s.peer.hungUp() }
 
 // admit is Broker.AdmitRequest for this connection, which ends if the client has gone.

@@ -74,7 +74,7 @@ const (
 	leastPause = 20 * time.Millisecond
 
 	// readTimeout is how long a client may take for the next readStep bytes of a command that
-	// it has begun. A connection without an unfinished command may stay idle for ever.
+	// it has begun. A connection without an unfinished command may stay idle forever.
 	readTimeout = 30 * time.Second
 	readStep    = 64 << 10
 	// writeTimeout is how long a client may take to read some of its answer.

@@ -15,7 +15,7 @@ type reads struct {
 	// count bounds the entries of each stream, maxCount those of all. No entry is added once
 	// the reply has maxSize bytes.
 	count, maxCount, maxSize int64
-	// timeout is how long to wait for entries, 0 for ever, negative: not at all.
+	// timeout is how long to wait for entries, 0 forever, negative: not at all.
 	timeout time.Duration
 	keys    [][]byte
 	ids     [][]byte

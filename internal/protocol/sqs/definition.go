@@ -91,7 +91,7 @@ func (d *Definition) Create(b *broker.Broker) error {
 	return nil
 }
 
-// Apply sets the attributes and tags, but for the redrive policy, on a queue or topic that
+// Apply sets the attributes and tags, except the redrive policy, on a queue or topic that
 // another protocol's definition has just created.
 func (d *Definition) Apply(b *broker.Broker) error {
 	r, in := d.request(b), d.input()

@@ -37,7 +37,7 @@ const (
 // queueAttr is a row of the table of the attributes of queues.
 type queueAttr struct {
 	name string
-	// fallback is the value when nobody has set one; the attribute is not shown if it is
+	// fallback is the default value; the attribute is not shown if it is
 	// "".
 	fallback string
 	// fifo says that only a FIFO queue has it.

@@ -116,7 +116,7 @@ func AppendRawContentHeader(b []byte, channel uint16, size uint64, properties []
 	return endFrame(append(b, properties...), start)
 }
 
-// beginContentHeader appends a header frame as far as its properties.
+// beginContentHeader appends a header frame up to its properties.
 func beginContentHeader(b []byte, channel uint16, size uint64) []byte {
 	b = append(beginFrame(b, FrameHeader, channel), 0, classBasic, 0, 0)
 	return binary.BigEndian.AppendUint64(b, size)
