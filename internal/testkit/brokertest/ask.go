@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Batch builds a batch of records with these values, without producer.
+// Batch builds a batch of records with these values and no producer id.
 func Batch(values ...string) []byte { return build(record.Template(record.None), values) }
 
 // Sequenced builds a batch as an idempotent producer sends it.
@@ -66,7 +66,7 @@ func (n *Node) CreateQueue(name string, change ...func(*queues.QueueSettings)) *
 	return n.Queue("", t.Name)
 }
 
-// TryCreate is Create that may fail.
+// TryCreate is like Create, but returns the error.
 func (n *Node) TryCreate(name string, partitions int32, config ...metadata.Config) (*shard.Topic, error) {
 	n.tb.Helper()
 	return n.one(func(done func([]metadata.TopicResult)) {
@@ -99,10 +99,10 @@ func (n *Node) Grow(name string, partitions int32) (*shard.Topic, error) {
 	})
 }
 
-// errNoAnswer means that the node has come to rest without answering.
+// errNoAnswer means that the node became idle without answering.
 var errNoAnswer = errors.New("no answer")
 
-// one asks about one topic.
+// one runs a request about a single topic and returns its result.
 func (n *Node) one(ask func(done func([]metadata.TopicResult))) (*shard.Topic, error) {
 	n.tb.Helper()
 	t, err := (*shard.Topic)(nil), errNoAnswer
@@ -111,8 +111,8 @@ func (n *Node) one(ask func(done func([]metadata.TopicResult))) (*shard.Topic, e
 	return t, err
 }
 
-// Begin begins an append and returns at once; the result is filled in when it
-// has been answered.
+// Begin starts an append and returns at once. The result is filled in when the append
+// completes.
 func Begin(p *shard.Partition, batch []byte) *Pending {
 	r := &Pending{}
 	r.Append = shard.Append{Batch: batch, Done: func(*shard.Append) { r.Answered = true }}
@@ -137,7 +137,7 @@ func (n *Node) Append(p *shard.Partition, batch []byte) (record.Offset, error) {
 	return r.Base, r.Err
 }
 
-// MustAppend is Append that may not fail.
+// MustAppend is like Append, but fails the test on an error.
 func (n *Node) MustAppend(p *shard.Partition, batch []byte) record.Offset {
 	n.tb.Helper()
 	base, err := n.Append(p, batch)
@@ -176,7 +176,7 @@ func ReadValues(p *shard.Partition, from record.Offset) ([]string, error) {
 			}
 			err := record.Records(batch, func(rec record.Record) error {
 				if rec.Offset < next {
-					return nil // the batch begins before what was asked for
+					return nil // the batch starts before the requested offset
 				}
 				values = append(values, string(rec.Value))
 				next = rec.Offset + 1

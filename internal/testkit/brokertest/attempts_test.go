@@ -7,13 +7,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// attempt is a Receive that can be repeated.
+// attempt gives a Receive an attempt id, so that it can be repeated.
 func attempt(name string) func(*queues.ReceiveSpec) {
 	return func(s *queues.ReceiveSpec) { s.Owner, s.Again = name, true }
 }
 
-// TestRepeatedReceive: who has not heard the answer asks again and gets the same, also of
-// the next leader.
+// A client that missed the answer repeats its receive and gets the same messages, even from the
+// next leader.
 func TestRepeatedReceive(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })
@@ -27,7 +27,7 @@ func TestRepeatedReceive(t *testing.T) {
 		t.Errorf("the lease was %v and is %v", first, l.leases["a.1"])
 	}
 	want(t, "another", *l.receive(q, 1, 300_000, attempt("y")), "b.0")
-	n.Advance(50 * time.Second) // longer than the first would have lasted
+	n.Advance(50 * time.Second) // past the first lease's original deadline
 
 	n = n.Crash(true)
 	n.Settle()

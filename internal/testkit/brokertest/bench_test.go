@@ -60,10 +60,9 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkAppend is connections that append one record at a time and wait for
-// it (window 1), or keep several under way, to 12 partitions. Of interest is
-// cpu-µs/op, what an append costs the machine, and, on a disk (TMPDIR says which),
-// the rate.
+// BenchmarkAppend simulates connections that append to 12 partitions, with one append in flight
+// (window 1) or several. The figures to watch are cpu-µs/op, the CPU cost of an append, and the
+// rate on a real disk (chosen by TMPDIR).
 func BenchmarkAppend(b *testing.B) {
 	for _, c := range []struct{ conns, window, bytes int }{{1, 1, 100}, {64, 1, 100}, {64, 5, 1000}, {8, 5, 16_000}} {
 		name := fmt.Sprintf("conns=%d/window=%d/bytes=%d", c.conns, c.window, c.bytes)

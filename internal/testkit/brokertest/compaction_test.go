@@ -15,8 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// keyed builds a batch of records of the present time: "k=v", or "k" for a
-// tombstone.
+// keyed builds a batch of records with the current timestamp: "k=v", or "k" for a tombstone.
 func (n *Node) keyed(h record.Header, records ...string) []byte {
 	var b record.Builder
 	b.Reset(h)
@@ -35,7 +34,7 @@ func (n *Node) keyed(h record.Header, records ...string) []byte {
 	return batch
 }
 
-// put appends records; those put a second later are in another segment.
+// put appends records. Records appended a second later go to another segment.
 func (n *Node) put(p *shard.Partition, records ...string) {
 	n.tb.Helper()
 	n.MustAppend(p, n.keyed(record.Template(record.Zstd), records...))
@@ -48,7 +47,7 @@ func (n *Node) roll(p *shard.Partition) {
 	n.put(p, "roll=")
 }
 
-// compact lets the next tick pass and compacts what is due.
+// compact advances past the next tick and runs the compactions that are due.
 func (n *Node) compact() {
 	n.tb.Helper()
 	n.Advance(11 * time.Second)
@@ -66,7 +65,7 @@ func (n *Node) compact() {
 	}
 }
 
-// log shows the records of a partition, but those that roll segments.
+// log formats a partition's records, except those written by roll.
 func (n *Node) log(p *shard.Partition) string {
 	n.tb.Helper()
 	var out []string
@@ -152,7 +151,7 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	if e, o := p.EpochEnd(p.Epoch()); e != p.Epoch() || o != 9 {
 		t.Errorf("epoch %d ends at %d", e, o)
 	}
-	for range 2 { // what no checkpoint covers comes back, but never less than the last
+	for range 2 { // uncheckpointed compaction is undone, but the last record stays
 		n = n.Crash(true)
 		n.Settle()
 		p = n.Metadata.Topic("t").Partitions[0]
@@ -171,7 +170,7 @@ func TestCompactionLag(t *testing.T) {
 	n.Advance(time.Minute)
 	n.compact()
 	n.want(p, "after it", "1:a=2")
-	// A change counts at once.
+	// A change of settings takes effect at once.
 	n.put(p, "a=3")
 	n.roll(p)
 	n.compact()
@@ -210,7 +209,7 @@ func TestTombstonesGoInTheEnd(t *testing.T) {
 	n.put(p, "a=1", "b=1")
 	n.put(p, "a", "c=1")
 	n.roll(p)
-	n.Advance(2 * time.Hour) // counts from the first compaction only
+	n.Advance(2 * time.Hour) // the time runs only from the first compaction
 	n.compact()
 	n.want(p, "compacted once", "1:b=1 2:a 3:c=1")
 	n.Advance(30 * time.Minute)
@@ -327,8 +326,8 @@ func TestCompactionAndTransactions(t *testing.T) {
 	n.roll(p)
 	n.compact()
 	n.want(p, "a commit replaced", "3:b=2 5:marker 8:marker 9:a=4")
-	// The next compaction finds a marker without a transaction, the one after its
-	// time removes it. That of the abort stays.
+	// The next compaction finds a commit marker without records, and the first compaction after
+	// its retention removes it. The abort marker stays.
 	for range 2 {
 		n.put(p, "b=2")
 		n.roll(p)
@@ -336,7 +335,7 @@ func TestCompactionAndTransactions(t *testing.T) {
 		n.Advance(2 * time.Hour)
 	}
 	n.want(p, "in the end", "5:marker 9:a=4 13:b=2")
-	// The same producers go on.
+	// The same producers continue writing.
 	write(x, 0, "c=1")
 	end(x, true)
 	n.roll(p)
@@ -347,8 +346,8 @@ func TestCompactionAndTransactions(t *testing.T) {
 	}
 }
 
-// A compacted topic that is consumed as a queue delivers what is left, and keeps
-// the rest until it is settled.
+// A compacted topic that is consumed as a queue delivers the records that survived compaction,
+// and keeps unsettled records until they are settled.
 func TestACompactedTopicAsQueue(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.compacted()

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// producer is an idempotent producer of one partition that sends again what was
-// not acknowledged, as clients do.
+// producer is an idempotent producer for one partition. Like a real client, it resends
+// unacknowledged batches.
 type producer struct {
 	id       int64
 	topic    string
@@ -41,7 +41,7 @@ func (p *producer) send(n *Node, count int) {
 	p.inFlight = append(p.inFlight, s)
 }
 
-// harvest takes what was answered; answers come in order.
+// harvest collects the answered batches; answers arrive in order.
 func (p *producer) harvest(t *testing.T) {
 	t.Helper()
 	for len(p.inFlight) > 0 && p.inFlight[0].Answered {
@@ -56,16 +56,15 @@ func (p *producer) harvest(t *testing.T) {
 	}
 }
 
-// resend sends again, in order, what the crash left unanswered.
+// resend resends, in order, the batches that a crash left unanswered.
 func (p *producer) resend(n *Node) {
 	for _, s := range p.inFlight {
 		s.Pending = Begin(p.handle(n), Sequenced(p.id, 0, s.seq, s.values...))
 	}
 }
 
-// TestPowerCuts lets idempotent producers write through one power cut after the
-// other, at random steps: nothing acknowledged is lost, nothing is doubled, and
-// every record stays where it was acknowledged.
+// TestPowerCuts runs idempotent producers through repeated power cuts at random steps. No
+// acknowledged record is lost, duplicated or moved to another offset.
 func TestPowerCuts(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { powerCuts(t, seed) })
@@ -113,7 +112,7 @@ func powerCuts(t *testing.T, seed uint64) {
 	checkOnce(t, n, producers)
 }
 
-// checkAcked looks up everything acknowledged where it was acknowledged.
+// checkAcked checks that every acknowledged record is at its acknowledged offset.
 func checkAcked(t *testing.T, n *Node, producers []*producer) {
 	t.Helper()
 	for _, p := range producers {
@@ -126,7 +125,7 @@ func checkAcked(t *testing.T, n *Node, producers []*producer) {
 	}
 }
 
-// checkOnce counts every value that was ever sent.
+// checkOnce checks that every value sent is stored exactly once.
 func checkOnce(t *testing.T, n *Node, producers []*producer) {
 	t.Helper()
 	count, sent := map[string]int{}, 0

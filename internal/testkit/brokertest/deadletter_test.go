@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// deadTo lets a queue dead-letter to another through the default exchange.
+// deadTo makes a queue dead-letter to the named queue through the default exchange.
 func deadTo(name string, more ...func(*queues.QueueSettings)) func(*queues.QueueSettings) {
 	return func(s *queues.QueueSettings) {
 		s.DeadLetter, s.DeadLetterKey = true, name
@@ -121,7 +121,8 @@ func TestDeadLettersGoRoundUntilNobodyRejectsThem(t *testing.T) {
 		n.Advance(2 * time.Second)
 	}
 	want(t, "counted", history(t, n, q), "x wait/expired/3/wait work/rejected/3/work")
-	// Without a rejection on the way a record is dropped where it would come again.
+	// A dead-letter cycle that contains no rejection drops the record when it would re-enter a
+	// queue.
 	loop := n.CreateQueue("loop", deadTo("loop", func(s *queues.QueueSettings) { s.MessageTTL = 1000 }))
 	mustPublish(t, n, loop, "y")
 	n.Advance(5 * time.Second)
@@ -146,7 +147,7 @@ func TestDeadLettersSurvive(t *testing.T) {
 		n = n.Crash(true)
 		n.Settle()
 		n.Advance(time.Second)
-		// What the crash undid is rejected again.
+		// Reject again the records whose rejection was lost in the crash.
 		w = work(t, n, n.Queue("", name), nil)
 		w.settle(queues.Reject, 0, len(w.leases))
 		n.Advance(time.Second)
@@ -171,7 +172,7 @@ func TestRefusedPublishIsDeadLettered(t *testing.T) {
 	want(t, "refused", history(t, n, dead), "b q/maxlen/1/q")
 }
 
-// TestDeadLetterKeepsTheRecord looks at the bytes.
+// TestDeadLetterKeepsTheRecord checks the bytes of a dead-lettered record.
 func TestDeadLetterKeepsTheRecord(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("dead")
@@ -210,9 +211,8 @@ func TestDeadLetterKeepsTheRecord(t *testing.T) {
 	want(t, "the letter", got, `77 key value amqp.exchange="" amqp.routing-key="dead" other="" ex[rk]`)
 }
 
-// TestLettersToATopicArriveOnce: a topic that nobody consumes as a queue
-// remembers what has come to it, so that a move whose answer is lost with the
-// leader is not made twice.
+// A topic that is not consumed as a queue still deduplicates dead letters, so that a move whose
+// answer is lost in a leader change does not happen twice.
 func TestLettersToATopicArriveOnce(t *testing.T) {
 	for steps := range 24 {
 		n := Start(t, Options{Seed: uint64(steps + 1)})
@@ -232,7 +232,7 @@ func TestLettersToATopicArriveOnce(t *testing.T) {
 		n = n.Crash(true)
 		n.Settle()
 		n.Advance(time.Second)
-		w = work(t, n, n.Queue("", name), nil) // what the crash undid is rejected again
+		w = work(t, n, n.Queue("", name), nil) // redo the rejections lost in the crash
 		w.settle(queues.Reject, 0, len(w.leases))
 		n.Advance(time.Second)
 		p := n.Broker.Metadata.Topic("events").Partitions[0]
@@ -240,9 +240,9 @@ func TestLettersToATopicArriveOnce(t *testing.T) {
 	}
 }
 
-// TestPoliciesForTopicsThatWorkersDrain: a policy made before or after the first
-// worker counts, a restart keeps it, and without it a rejected record just goes.
-// The topic itself keeps everything.
+// A policy applies to a topic consumed as a queue, whether it was created before or after the
+// first consumer, and after a restart. Without the policy a rejected record is discarded. The
+// topic itself keeps all records.
 func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("dead")
@@ -266,10 +266,10 @@ func TestPoliciesForTopicsThatWorkersDrain(t *testing.T) {
 	reject(0, "b")
 	reject(1, "c")
 	want(t, "under a policy", history(t, n, n.Queue("", "dead")), "b events/rejected/1/events, c events/rejected/1/events")
-	n.Advance(time.Second) // what nobody waits for is logged a little later
+	n.Advance(time.Second) // settles with no waiter are logged after a delay
 	n = n.Crash(false)
 	n.Settle()
-	n.Advance(time.Minute) // the policy's expiry is no business of a topic
+	n.Advance(time.Minute) // the policy's expiry does not apply to a topic
 	reject(0, "d")
 	want(t, "after a crash", history(t, n, n.Queue("", "dead")), "d events/rejected/1/events")
 	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy("/", "p", false, done) }); err != nil {

@@ -13,9 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// TestStoredDefaultsAreNotDeclared opens queues as data format 1 stored them: the
-// default delivery limit of quorum queues of that time was written as if it had been
-// declared.
+// TestStoredDefaultsAreNotDeclared opens queues stored in data format 1, which recorded the
+// default delivery limit of quorum queues as if the client had declared it.
 func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	quorum := route.AppendText(nil, "x-queue-type", "quorum")
@@ -52,7 +51,7 @@ func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	limit("declared", 20)
 }
 
-// TestConsumerTimeoutOfTheServer is that of queues that have none of their own.
+// The server's consumer timeout applies to queues that do not set their own.
 func TestConsumerTimeoutOfTheServer(t *testing.T) {
 	n := Start(t, Options{Broker: func(o *broker.Options) { o.ConsumerTimeout = 30 * time.Minute }})
 	q := n.MustDeclare("q")
@@ -70,8 +69,8 @@ func TestConsumerTimeoutOfTheServer(t *testing.T) {
 	}
 }
 
-// TestDeclaredOverflow counts more than a policy, also if it is the default one, except
-// that quorum queues have the policy's.
+// A declared overflow setting overrides a policy, even if it equals the default. On quorum
+// queues the policy wins.
 func TestDeclaredOverflow(t *testing.T) {
 	n := Start(t, Options{})
 	head := route.AppendText(nil, "x-overflow", "drop-head")
@@ -100,8 +99,8 @@ func TestDeclaredOverflow(t *testing.T) {
 	overflows("2 0 2")
 }
 
-// TestDeliveryLimitOfPolicies holds for quorum queues alone; what else their policies say
-// holds for all.
+// A policy's delivery limit applies only to quorum queues; its other settings apply to all
+// queues.
 func TestDeliveryLimitOfPolicies(t *testing.T) {
 	n := Start(t, Options{})
 	quorum := route.AppendText(nil, "x-queue-type", "quorum")
@@ -131,8 +130,8 @@ func TestDeliveryLimitOfPolicies(t *testing.T) {
 	}
 }
 
-// TestNewAfterARestart: only what somebody had comes flagged as redelivered after a
-// restart, and after a crash what is published later is new all the same.
+// After a restart, only messages that had been delivered are flagged as redelivered. Messages
+// published after a crash are not flagged either.
 func TestNewAfterARestart(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")

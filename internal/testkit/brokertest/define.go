@@ -18,8 +18,7 @@ func (n *Node) Declare(s broker.QueueSpec) (q *queues.Queue, created bool, err e
 	return q, created, err
 }
 
-// MustDeclare is Declare of a durable queue of the default tenant that may not
-// fail.
+// MustDeclare declares a durable queue in the default tenant, and fails the test on an error.
 func (n *Node) MustDeclare(name string) *queues.Queue {
 	n.tb.Helper()
 	q, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true})
@@ -29,7 +28,7 @@ func (n *Node) MustDeclare(name string) *queues.Queue {
 	return q
 }
 
-// Ask calls what answers with an error, and waits for it.
+// Ask starts an asynchronous operation, waits for it and returns its error.
 func (n *Node) Ask(ask func(done func(error))) error {
 	n.tb.Helper()
 	err := errNoAnswer

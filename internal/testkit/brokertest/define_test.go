@@ -74,7 +74,7 @@ func TestDeclareBindRoute(t *testing.T) {
 			{"amq.fanout", "kern.x.y", "q1"},
 			{"", "naïve queue/2", "naïve queue/2"},
 		} {
-			for range 2 { // found, and remembered
+			for range 2 { // first computed, then cached
 				if got := targets(t, r, c.exchange, c.key); got != c.want {
 					t.Errorf("%s/%s leads to %q, want %q", c.exchange, c.key, got, c.want)
 				}
@@ -321,7 +321,7 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 	}
 }
 
-// TestRouterAllocatesNothing is about keys that it knows.
+// Routing a cached key does not allocate.
 func TestRouterAllocatesNothing(t *testing.T) {
 	n := Start(t, Options{})
 	n.MustDeclare("q")
@@ -339,7 +339,7 @@ func TestRouterAllocatesNothing(t *testing.T) {
 	}
 }
 
-// consume begins to consume a queue, for a session, and takes nothing.
+// consume starts a consumer on a session that takes no deliveries.
 func consume(t *testing.T, n *Node, q *queues.Queue, s *queues.Session) *queues.Consumer {
 	t.Helper()
 	var c *queues.Consumer
@@ -540,8 +540,8 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// TestLimitOfQueuesCountsAfterARestart has three queues when it ends, one of them
-// made by tidy.
+// The limit on queues still applies after a restart. The test ends with three queues, one of
+// them created by Node.tidy.
 func TestLimitOfQueuesCountsAfterARestart(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	n.MustDeclare("a")

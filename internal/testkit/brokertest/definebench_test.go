@@ -10,8 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// BenchmarkDeclare declares one queue after the other in a node that has so many
-// already.
+// BenchmarkDeclare declares queues one by one on a node that already has many queues.
 func BenchmarkDeclare(b *testing.B) {
 	for _, have := range []int{1000, 10_000, 100_000} {
 		n := Start(b, Options{FS: vfs.NewMem(), Broker: func(o *broker.Options) { o.InFlight = 1 << 30 }})

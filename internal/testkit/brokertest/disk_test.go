@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// gauge is a file system that says of itself how full it is.
+// gauge is a file system that reports a configurable amount of free space.
 type gauge struct {
 	vfs.FS
 	free uint64
@@ -35,7 +35,7 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 	n.MustAppend(p, Batch("before", "kept"))
 
 	disk.free = 1 << 20
-	n.Advance(2 * time.Second) // the disk is not looked at all the time
+	n.Advance(2 * time.Second) // free space is polled at intervals
 	if _, err := n.Append(p, Batch("refused")); !errors.Is(err, broker.ErrDiskFull) {
 		t.Errorf("an append to a full disk: %v", err)
 	}
@@ -56,7 +56,7 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 	}
 
 	disk.free = 50 << 30
-	n.Advance(2 * time.Second) // the disk is not looked at all the time
+	n.Advance(2 * time.Second) // free space is polled at intervals
 	if base := n.MustAppend(p, Batch("after")); base != 2 {
 		t.Errorf("base %d after the disk has room again", base)
 	}
@@ -68,7 +68,7 @@ func TestLowMemoryRefusesProducesOnly(t *testing.T) {
 	p := n.Create("t", 1).Partitions[0]
 	n.MustAppend(p, Batch("before"))
 	memory.Low = true
-	n.Advance(time.Second) // the broker does not ask all the time
+	n.Advance(time.Second) // memory is polled at intervals
 	if _, err := n.Append(p, Batch("refused")); !errors.Is(err, broker.ErrMemoryLow) {
 		t.Errorf("an append with little memory: %v", err)
 	}
@@ -81,9 +81,8 @@ func TestLowMemoryRefusesProducesOnly(t *testing.T) {
 	}
 }
 
-// TestFailedSyncEndsAcknowledging lets a sync of the WAL fail: what was under
-// way is not acknowledged, nothing is from then on, and what had been
-// acknowledged is there after a restart.
+// After a failed WAL sync, neither in-flight nor later appends are acknowledged. Records
+// acknowledged earlier survive a restart.
 func TestFailedSyncEndsAcknowledging(t *testing.T) {
 	mem := crashfs.New()
 	broken := false

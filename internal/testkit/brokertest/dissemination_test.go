@@ -7,9 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 )
 
-// TestDeclaringIsTwoCommits declares queues one after the other: the catalog's
-// entry and the shard's are written, and what the shard has applied goes with the
-// next one, or by itself a little later.
+// Declaring a queue takes two commits: the catalog's entry and the shard's. The shard's
+// confirmation is logged with the next declaration, or on its own a little later.
 func TestDeclaringIsTwoCommits(t *testing.T) {
 	n := Start(t, Options{})
 	log := n.Store.Stats().Appends.Load
@@ -26,9 +25,8 @@ func TestDeclaringIsTwoCommits(t *testing.T) {
 	}
 }
 
-// TestAnsweredQueuesOutliveACrash cuts the power when a declaration and a deletion
-// have just been answered, and the log does not know yet that shards have applied
-// them.
+// TestAnsweredQueuesOutliveACrash cuts the power just after a declaration and a deletion were
+// answered, before the log records that the shards have applied them.
 func TestAnsweredQueuesOutliveACrash(t *testing.T) {
 	n := Start(t, Options{})
 	old, deleted := n.MustDeclare("old"), errNoAnswer

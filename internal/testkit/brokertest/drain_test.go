@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// drained declares a queue with records m0 to m(records-1), of which the last two come
-// after those that are to leave, and has it drained.
+// drained declares a queue with records m0 to m(records-1), and starts a drain that covers all
+// but the last two.
 func drained(t *testing.T, n *Node, records int, change func(*queues.QueueSettings)) *queues.Queue {
 	t.Helper()
 	settings := queues.DefaultQueueSettings()
@@ -31,8 +31,8 @@ func drained(t *testing.T, n *Node, records int, change func(*queues.QueueSettin
 	return q
 }
 
-// TestDrain: records leave for another queue once and in their order, also when the power
-// fails over and over.
+// A drain moves records to another queue exactly once and in order, even across repeated power
+// cuts.
 func TestDrain(t *testing.T) {
 	n := Start(t, Options{})
 	n.CreateQueue("to")
@@ -66,7 +66,8 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// TestDrainBack: each record goes back to where it died; a queue that is gone stops that.
+// A redrive returns each record to the queue that dead-lettered it, and stops if that queue is
+// gone.
 func TestDrainBack(t *testing.T) {
 	n := Start(t, Options{})
 	for _, name := range []string{"a", "b"} {
@@ -113,7 +114,7 @@ func TestDrainBack(t *testing.T) {
 	}
 }
 
-// TestDelayOfTheQueue holds for whoever does not say otherwise.
+// A queue's delay applies to messages that do not set their own.
 func TestDelayOfTheQueue(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Delay = 5000 })
@@ -133,7 +134,7 @@ func TestDelayOfTheQueue(t *testing.T) {
 	want(t, "after 9 s", *l.receive(q, 10, 60_000, nil), "long")
 }
 
-// TestFirstReceive is remembered when the record is received again.
+// The time of a record's first receive is kept when it is received again.
 func TestFirstReceive(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -157,8 +158,8 @@ func TestFirstReceive(t *testing.T) {
 	}
 }
 
-// TestFirstReceiveOfDeadLetter survives restarts before the record reaches the receive limit,
-// and while its target refuses it.
+// The time of a record's first receive survives restarts, both before the record reaches the
+// receive limit and while its dead-letter target refuses it.
 func TestFirstReceiveOfDeadLetter(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	n.CreateQueue("dead")

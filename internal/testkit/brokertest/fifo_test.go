@@ -41,8 +41,8 @@ func TestReceiveStaysWithOneGroup(t *testing.T) {
 	want(t, "the rest", *l.receive(q, 10, 60_000, nil), "c.1 a.2")
 }
 
-// A receive for 0 ms must not get a record twice, although its lease expires while the
-// receive looks far ahead for more of the group.
+// A receive with a 0 ms lease must not get a record twice, although the lease expires while the
+// receive scans far ahead for more records of the group.
 func TestReceiveLooksAheadOnce(t *testing.T) {
 	q, l := startFIFO(t, nil)
 	keyed(t, l.n, q, "a.0")
@@ -180,7 +180,8 @@ type fifoModel struct {
 	lent   map[string]bool
 }
 
-// receive takes the groups whose first message waits, each up to its next one in flight.
+// receive returns the messages of each group whose first message is ready, up to the group's
+// next in-flight message.
 func (m *fifoModel) receive(most int) (got []string) {
 	seen := map[byte]bool{}
 	for i, first := range m.values {

@@ -23,7 +23,7 @@ type joining struct {
 	wait    *coordinator.GroupWait
 }
 
-// join begins a join; member is "" for a new one.
+// join starts a JoinGroup; member is "" for a new member.
 func (n *Node) join(id, member string, change ...func(*group.Join)) *joining {
 	j := &group.Join{
 		Group: id, Member: member, ClientID: "client", ClientHost: "/127.0.0.1", SessionTimeout: 10_000,
@@ -70,7 +70,7 @@ func (n *Node) commit(id, member string, generation int32, topic *shard.Topic, o
 	return err
 }
 
-// committed returns what is committed for partition 0 of a topic.
+// committed returns a group's committed offset for partition 0 of a topic.
 func (n *Node) committed(id string, topic *shard.Topic) record.Offset {
 	n.tb.Helper()
 	found := record.Offset(-2)
@@ -98,7 +98,7 @@ func (n *Node) describe(id string) group.Description {
 	return d
 }
 
-// member joins and syncs a group of its own making until it is stable.
+// member creates a group by joining it, and syncs until the group is stable.
 func (n *Node) member(id string) string {
 	n.tb.Helper()
 	j := n.join(id, "")
@@ -130,7 +130,7 @@ func TestGroupSurvivesARestart(t *testing.T) {
 		} else {
 			n = n.Restart()
 		}
-		n.Advance(9 * time.Second) // a full session begins with the new leader
+		n.Advance(9 * time.Second) // a new leader restarts the session timeout
 		wantErr(t, "heartbeat", n.heartbeat("g", a, 1), nil)
 		if o := n.committed("g", n.Metadata.Topic("t")); o != 42 {
 			t.Fatalf("committed offset %d after restart %d", o, i)
@@ -140,7 +140,7 @@ func TestGroupSurvivesARestart(t *testing.T) {
 	if d := n.describe("g"); d.Phase != group.Stable || d.Generation != 1 {
 		t.Errorf("%v generation %d", d.Phase, d.Generation)
 	}
-	n = n.Restart() // and the new leader watches over who does not come back
+	n = n.Restart() // the new leader expires members that do not return
 	n.Advance(10 * time.Second)
 	if d := n.describe("g"); d.Phase != group.Empty {
 		t.Errorf("%v, and the member is dead", d.Phase)
@@ -157,7 +157,7 @@ func TestSessionOfADeadMemberEnds(t *testing.T) {
 	}
 	n.sync("g", b.Member, 2)
 	n.sync("g", a, 2)
-	for range 10 { // b is dead, a is well
+	for range 10 { // b is silent, a keeps heartbeating
 		wantErr(t, "heartbeat", n.heartbeat("g", a, 2), nil)
 		n.Advance(900 * time.Millisecond)
 	}
@@ -183,7 +183,7 @@ func TestHeartbeatsKeepAMember(t *testing.T) {
 		t.Errorf("the group is %v", d.Phase)
 	}
 	if _, ok := n.Clock.Next(); ok {
-		n.Advance(24 * time.Hour) // nothing is left to watch
+		n.Advance(24 * time.Hour) // no member is left to expire
 	}
 	if d := n.describe("g"); d.Phase != group.Dead {
 		t.Errorf("a group without members and offsets is %v a day later", d.Phase)
@@ -201,7 +201,7 @@ func TestCommitsKeepAMember(t *testing.T) {
 	wantErr(t, "heartbeat", n.heartbeat("g", a, 1), nil)
 }
 
-// TestWaitingMembersAreAlive: who waits for the others sends no heartbeats.
+// A member that waits in a rebalance sends no heartbeats, and must not expire.
 func TestWaitingMembersAreAlive(t *testing.T) {
 	n := Start(t, Options{})
 	a := n.member("g")
@@ -220,7 +220,7 @@ func TestWaitingMembersAreAlive(t *testing.T) {
 	wantErr(t, "heartbeat", n.heartbeat("g", a, 1), group.ErrUnknownMember)
 }
 
-// TestLostJoin: the connection of a member that has not been told its id closes.
+// A member's connection closes before it receives its member id.
 func TestLostJoin(t *testing.T) {
 	n := Start(t, Options{})
 	a := n.member("g")
@@ -236,7 +236,7 @@ func TestLostJoin(t *testing.T) {
 		t.Errorf("%+v, %+v, lost %d", again, waiting, lost.answers)
 	}
 
-	// One that knows its id has a session to come back in.
+	// A member that knows its id can reconnect within its session timeout.
 	n.sync("g", waiting.Member, 2)
 	n.sync("g", a, 2)
 	third := n.join("g", "")
@@ -329,8 +329,8 @@ func TestMemberIDs(t *testing.T) {
 	wantErr(t, "no group", n.heartbeat("", "m", 1), group.ErrInvalidGroup)
 }
 
-// TestDeletedTopicTakesItsOffsets, also those committed while it went, and those
-// that a leader finds when it begins.
+// Deleting a topic deletes its offsets, including those committed during the deletion and those
+// that a new leader finds.
 func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 	n := Start(t, Options{})
 	old, other := n.Create("t", 1), n.Create("u", 1)
@@ -472,8 +472,8 @@ func TestGroupSettingsTakeEffect(t *testing.T) {
 	}
 }
 
-// consumer is a member that does as clients do: it joins, syncs, heartbeats,
-// and after every error joins again.
+// consumer is a member that behaves like a real client: it joins, syncs and heartbeats, and
+// rejoins after every error.
 type consumer struct {
 	member     string
 	generation int32 // -1: has to join
@@ -483,7 +483,7 @@ type consumer struct {
 	asked      bool
 }
 
-// step does what the last answers ask for, and forgets what a crash has left
+// step sends the request that the last answers call for, and forgets requests that a crash left
 // unanswered.
 func (c *consumer) step(t *testing.T, n *Node) {
 	t.Helper()
@@ -526,8 +526,8 @@ func (c *consumer) step(t *testing.T, n *Node) {
 	}
 }
 
-// TestRebalancesThroughCrashes: members come, go and crash with the power of the
-// node; in the end all are in one generation, each with its own assignment.
+// Members join, leave and crash while the node loses power. In the end all are in one
+// generation, each with its own assignment.
 func TestRebalancesThroughCrashes(t *testing.T) {
 	for seed := range uint64(10) {
 		rng := rand.New(rand.NewPCG(seed, 3))
@@ -539,7 +539,7 @@ func TestRebalancesThroughCrashes(t *testing.T) {
 			case k < 5:
 				n = n.Crash(true)
 				n.Settle()
-				for _, m := range members { // whatever was under way is lost
+				for _, m := range members { // requests in flight are lost
 					m.asked = m.asked || m.join != nil || m.sync != nil
 					m.join, m.sync = nil, nil
 				}

@@ -43,7 +43,7 @@ func TestItemsAreLimited(t *testing.T) {
 	}
 	used, _ := n.Items.ItemMemory()
 
-	// The folder holds more than the limit allows, and the alarm is on.
+	// Restart with more stored items than the limit allows, and with the memory alarm on.
 	memory = shard.Memory{Limit: 8 * 2 * size, Low: true}
 	n = n.Restart()
 	if restored, _ := n.Items.ItemMemory(); restored != used {

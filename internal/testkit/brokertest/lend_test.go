@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// lent is what receives and claims have got, by value.
+// lent tracks the leases from receives and claims, keyed by record value.
 type lent struct {
 	t      *testing.T
 	n      *Node
@@ -24,8 +24,8 @@ func lending(t *testing.T, n *Node) *lent {
 	return &lent{t: t, n: n, leases: map[string]queues.LeaseID{}}
 }
 
-// describe notes the leases and says what was got: a value, "*" if it was
-// redelivered, and how often it was given back.
+// describe records the leases and formats the deliveries: each value, "*" if it was
+// redelivered, and how often it was released.
 func (l *lent) describe(ds []queues.Delivery) string {
 	var got []string
 	for _, d := range ds {
@@ -45,7 +45,8 @@ func (l *lent) describe(ds []queues.Delivery) string {
 	return strings.Join(got, " ")
 }
 
-// receive receives and returns what it got: "waits" if it has no answer yet.
+// receive starts a receive and returns its formatted result, which is "waits" until it is
+// answered.
 func (l *lent) receive(q *queues.Queue, most int, ms int64, change func(*queues.ReceiveSpec)) *string {
 	l.t.Helper()
 	out := "waits"
@@ -62,7 +63,7 @@ func (l *lent) receive(q *queues.Queue, most int, ms int64, change func(*queues.
 	return &out
 }
 
-// answers describes what was answered for each lease.
+// answers formats the result of a request for each lease.
 func (l *lent) answers(ask func([]queues.LeaseID, func([]error, error)), values ...string) string {
 	l.t.Helper()
 	var ids []queues.LeaseID
@@ -154,7 +155,7 @@ func TestReceiveWaits(t *testing.T) {
 	want(t, "deleted", *d, broker.ErrUnknownQueue.Error())
 }
 
-// TestReceiveForNoTime: what is received for 0 ms can be read, and is there for the next.
+// A message received with a 0 ms lease is delivered, and is available to the next receive.
 func TestReceiveForNoTime(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -167,8 +168,8 @@ func TestReceiveForNoTime(t *testing.T) {
 	want(t, "nobody has them", counts(q), "ready 2 unacked 0")
 }
 
-// TestReceivesStandInLineWithConsumers: neither starves the other, and a single active
-// consumer is alone.
+// Receives and consumers do not starve each other, but a single active consumer excludes
+// receives.
 func TestReceivesStandInLineWithConsumers(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -202,8 +203,8 @@ func TestReceivesStandInLineWithConsumers(t *testing.T) {
 	want(t, "once it has gone", *early+" "+*late, "m0* waits")
 }
 
-// TestReceiveLimit: what would be received too often becomes a dead letter, as long as
-// there is a queue for it, and may have come from there before.
+// A message that exceeds the receive limit is dead-lettered, provided that the target queue
+// exists, even if the message came from that queue.
 func TestReceiveLimit(t *testing.T) {
 	n := Start(t, Options{})
 	limit := func(to string) func(*queues.QueueSettings) {
@@ -227,8 +228,7 @@ func TestReceiveLimit(t *testing.T) {
 	want(t, "and nowhere else", counts(q)+", "+counts(dead), "ready 0 unacked 1, ready 0 unacked 0")
 }
 
-// TestAge: a queue drops what has waited too long, by its present setting, and makes no
-// dead letters of it.
+// A queue drops messages older than its current maximum age, without dead-lettering them.
 func TestAge(t *testing.T) {
 	n := Start(t, Options{})
 	dead := n.CreateQueue("dead")
@@ -254,7 +254,7 @@ func TestAge(t *testing.T) {
 	want(t, "nothing is left", *l.receive(q, 10, 1000, nil)+counts(q)+", "+counts(dead), "ready 0 unacked 0, ready 0 unacked 0")
 }
 
-// TestDeletedWhileLent: who deletes records deletes those that somebody has, too.
+// Deleting records also deletes those that are leased.
 func TestDeletedWhileLent(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -294,7 +294,7 @@ func TestReceiveIsCancelled(t *testing.T) {
 	cancel()
 	cancel()
 	mustPublish(t, n, q, "m0")
-	cancel = begin() // it has the record, and not handed over yet
+	cancel = begin() // the record is leased, but not delivered yet
 	for q.Stats().Delivered == 0 && n.Step() {
 	}
 	cancel()
@@ -418,8 +418,8 @@ func TestMessageGroups(t *testing.T) {
 	want(t, "in order again", *l.receive(q, 3, 500, nil), "a.1*1 a.2* d.1*1")
 }
 
-// TestManyInAGroup: what waits behind one message is bounded, and so is what it
-// costs to look.
+// The number of messages waiting behind one message of a group is bounded, and so is the cost
+// of scanning them.
 func TestManyInAGroup(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })

@@ -7,8 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// A node on its own stays at level 1 and format 1 until something needs more. It then
-// answers all callers in order, and keeps both over a crash and a checkpoint.
+// A standalone node stays at feature level 1 and data format 1 until a feature needs more. It
+// then answers all waiting callers in order, and keeps the new level and format across a crash
+// and a checkpoint.
 func TestLevelOfASingleNode(t *testing.T) {
 	n := Start(t, Options{})
 	n.MustAppend(n.Create("orders", 1).Partitions[0], Batch("a"))

@@ -15,9 +15,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestManyGoroutines runs a node with all its goroutines, as a server does, for
-// the race detector: producers, readers that poll, and topics that come and go
-// under them. Every producer's records must arrive at its reader in order.
+// TestManyGoroutines runs a node with all its goroutines, as a server does, for the race
+// detector: producers and polling readers work while topics are created and deleted. Every
+// producer's records must reach its reader in order.
 func TestManyGoroutines(t *testing.T) {
 	br := live(t, vfs.NewMem(), "data")
 	const producers, records = 6, 300
@@ -90,7 +90,7 @@ func produceLive(t *testing.T, p *shard.Partition, id, records int) {
 	}
 }
 
-// pollLive reads what the producer writes as it comes.
+// pollLive reads a producer's records as they arrive.
 func pollLive(t *testing.T, br *broker.Broker, p *shard.Partition, id, records int) {
 	t.Helper()
 	woken := make(chan struct{}, 1)

@@ -1,7 +1,6 @@
-// Package brokertest runs a whole node (store, Raft groups, broker) in the
-// goroutine of a test, on an in-memory file system that can lose what was not
-// synced and on a clock that stands still until it is told otherwise. Nothing
-// happens but in Settle and Advance, so that every run is the same.
+// Package brokertest runs a whole node (store, Raft groups, broker) in the goroutine of a test,
+// on a virtual clock and an in-memory file system that can lose unsynced data. The node works
+// only during Settle and Advance, so every run is deterministic.
 package brokertest
 
 import (
@@ -19,19 +18,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// Options says how a node differs from the usual. The zero value is fine.
+// Options configures a test node. The zero value gives the defaults.
 type Options struct {
-	// FS and Clock are new ones if nil. A wrapped FS (to inject errors) must
-	// be given together with Mem, the crashable one below it.
+	// FS and Clock are created if nil. If FS is a wrapper that injects errors, Mem must be the
+	// crashable file system below it.
 	FS    vfs.FS
 	Mem   *crashfs.FS
 	Clock *clock.Virtual
-	// Seed is that of everything random. Default 1.
+	// Seed seeds all random sources. Default 1.
 	Seed uint64
-	// Store and Broker change the options of the parts.
+	// Store and Broker adjust the options of the store and the broker.
 	Store  func(*store.Options)
 	Broker func(*broker.Options)
-	// Logger sees what the parts log; the default discards it.
+	// Logger receives the node's log; the default discards it.
 	Logger *slog.Logger
 }
 
@@ -42,17 +41,17 @@ type Node struct {
 	Host  *replica.Host
 	Clock *clock.Virtual
 	Mem   *crashfs.FS
-	// Failed is what the host called fatal, nil if nothing was.
+	// Failed is the fatal error that the host reported, or nil.
 	Failed error
 
 	tb   testing.TB
 	opts Options
 	rng  *rand.Rand
-	// halted says that nothing of the node runs any more.
+	// halted is set once the node has stopped.
 	halted bool
 }
 
-// maxSteps bounds what Settle does: a node that never comes to rest is broken.
+// maxSteps bounds the steps of Settle: a node that never becomes idle is broken.
 const maxSteps = 1_000_000
 
 // Start opens a node and lets it become ready.
@@ -71,7 +70,7 @@ func Start(tb testing.TB, o Options) *Node {
 	return n
 }
 
-// Open opens a node and does no step of it.
+// Open opens a node without running any step.
 func Open(tb testing.TB, o Options) (*Node, error) {
 	tb.Helper()
 	if o.Mem == nil {
@@ -110,7 +109,7 @@ func Open(tb testing.TB, o Options) (*Node, error) {
 	return n, err
 }
 
-// random returns a source of random bytes of its own.
+// random returns a new, independent source of random bytes.
 func (n *Node) random() *rand.ChaCha8 {
 	var seed [32]byte
 	for i := range seed {
@@ -119,7 +118,7 @@ func (n *Node) random() *rand.ChaCha8 {
 	return rand.NewChaCha8(seed)
 }
 
-// Step does one piece of every part's work and reports whether there was any.
+// Step runs one step of each component and reports whether any had work.
 func (n *Node) Step() bool {
 	did := false
 	for i := range n.Host.Loops() {
@@ -141,7 +140,7 @@ func (n *Node) Settle() {
 	n.tb.Fatalf("the node is still busy after %d steps", maxSteps)
 }
 
-// Advance lets time pass, settling whenever something comes due.
+// Advance advances the clock by d, and calls Settle whenever a timer fires.
 func (n *Node) Advance(d time.Duration) {
 	n.tb.Helper()
 	end := n.Clock.Mono() + d
@@ -157,8 +156,7 @@ func (n *Node) Advance(d time.Duration) {
 	n.Settle()
 }
 
-// Halt ends the node where it stands, as kill -9 does, and leaves its files to
-// the next one.
+// Halt stops the node abruptly, as kill -9 does, and keeps its files for the next start.
 func (n *Node) Halt() {
 	if n.halted {
 		return
@@ -170,7 +168,7 @@ func (n *Node) Halt() {
 	}
 }
 
-// Stop ends the node as SIGTERM does.
+// Stop shuts the node down gracefully, as SIGTERM does.
 func (n *Node) Stop() {
 	n.tb.Helper()
 	drained := n.Drain()
@@ -183,9 +181,9 @@ func (n *Node) Stop() {
 	n.Halt()
 }
 
-// Crash cuts the power: it returns a new node, not yet ready, on what was
-// synced of this one's files and, if unsynced says so, on any part of the rest.
-// The old node must not be used any more.
+// Crash simulates a power cut. It returns a new node, not yet ready, on this node's synced
+// data, plus a random part of the unsynced data if unsynced is set. The old node must not be
+// used afterwards.
 func (n *Node) Crash(unsynced bool) *Node {
 	n.tb.Helper()
 	o := n.opts

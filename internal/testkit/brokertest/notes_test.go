@@ -14,8 +14,7 @@ func changed(n *Node, q *queues.Queue, c metadata.QueueChange) error {
 	return n.Ask(func(done func(error)) { n.AlterQueue(q, &c, done) })
 }
 
-// TestNotes: what a protocol keeps beside a queue changes with its settings, in one
-// step, and outlives a crash.
+// A queue's protocol attributes change atomically with its settings, and survive a crash.
 func TestNotes(t *testing.T) {
 	n := Start(t, Options{})
 	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
@@ -49,7 +48,7 @@ func TestNotes(t *testing.T) {
 		t.Errorf("after a crash: notes %q, at most %d messages, created at %d", got.ProtocolAttributes, q.Settings().MaxLength, got.Created)
 	}
 
-	// Policies hold over what the queue itself asks for, and leave that alone.
+	// A policy overrides the queue's own settings without modifying them.
 	n.putPolicy("p", "^jobs$", 3)
 	if got := q.Settings().MaxLength; got != 3 || q.OwnSettings().MaxLength != 7 {
 		t.Errorf("under a policy: at most %d messages, of its own %d", got, q.OwnSettings().MaxLength)
@@ -60,7 +59,7 @@ func TestNotes(t *testing.T) {
 		t.Errorf("%v: at most %d messages, notes %q", err, q.Settings().MaxLength, q.Topic().ProtocolAttributes)
 	}
 
-	// A topic can have notes too, but no settings of a queue.
+	// A topic can have protocol attributes too, but no queue settings.
 	n.Create("log", 1)
 	log := n.Queue("", "log")
 	if err := changed(n, log, metadata.QueueChange{Settings: &s}); !errors.Is(err, broker.ErrNotQueue) {

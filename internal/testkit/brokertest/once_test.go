@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
-// once publishes a batch with a key.
+// publishWithKey publishes a batch with a deduplication key.
 func once(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.Answer {
 	t.Helper()
 	p := &queues.Publish{Batch: Batch(value), Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: int64(len(value))}, Done: func(*queues.Publish) {}}
@@ -21,8 +21,8 @@ func once(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.
 	return p.Answer
 }
 
-// TestOnceSurvives: a crash between a message and its answer, and one after a checkpoint,
-// leave the repeat out.
+// Deduplication survives a crash between a publish and its answer, and a crash after a
+// checkpoint.
 func TestOnceSurvives(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")

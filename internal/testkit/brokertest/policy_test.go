@@ -20,8 +20,8 @@ func (n *Node) putPolicy(name, pattern string, maxLength int64) {
 	}
 }
 
-// TestManyPoliciesLeaveTurnsToOthers gives 500 queues a policy beside 1,000 others:
-// half a million patterns would be matched in one turn of the loop.
+// With 500 queues and 1,000 policies, a new policy needs half a million pattern matches. They
+// must not all run in one turn of the event loop.
 func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	n := Start(t, Options{FS: vfs.NewMem(), Broker: func(o *broker.Options) { o.InFlight = 1 << 30 }})
 	for i := range 500 {
@@ -57,8 +57,7 @@ func TestManyPoliciesLeaveTurnsToOthers(t *testing.T) {
 	}
 }
 
-// TestPolicyMadeWhileAQueueIsDeclared declares a queue so many turns after the policy
-// was asked for: wherever the policy has got to, the queue obeys it.
+// A queue obeys a new policy, however many loop turns after the policy request it is declared.
 func TestPolicyMadeWhileAQueueIsDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	for turns := range 8 {

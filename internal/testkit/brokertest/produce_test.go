@@ -32,7 +32,7 @@ func TestProduceAndRead(t *testing.T) {
 	if base := n.MustAppend(b, Batch("b0")); base != 0 {
 		t.Errorf("base %d", base)
 	}
-	// What arrives together shares an entry.
+	// Appends that arrive together share one log entry.
 	pending := []*Pending{Begin(a, Batch("a2")), Begin(b, Batch("b1", "b2")), Begin(a, Batch("a3", "a4"))}
 	n.Settle()
 	for i, want := range []record.Offset{2, 1, 3} {
@@ -214,7 +214,7 @@ func lastHeader(t *testing.T, p *shard.Partition) (last record.Header) {
 	return last
 }
 
-// TestSettingsHoldLive: a change of settings counts from the next batch on.
+// A change of settings applies from the next batch on.
 func TestSettingsHoldLive(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1).Partitions[0]

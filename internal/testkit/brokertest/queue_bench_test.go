@@ -15,15 +15,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestQueueCurves prints what a queue costs by its backlog: the curves of issue 7.
-// It runs if POLYLOG_CURVES names the largest backlog (10000000), since that takes
-// minutes and memory for the files.
+// TestQueueCurves prints how a queue's cost depends on its backlog. It runs only if
+// POLYLOG_CURVES is set to the largest backlog (such as 10000000), since it takes minutes and
+// memory for the files.
 //
 //	POLYLOG_CURVES=1000000 go test ./internal/testkit/brokertest -run TestQueueCurves -v
 //
-// The node's clients and loops share one goroutine, on the real disk. The figures
-// are processor time, of everything from Publish and Consume to their answers; the
-// records of a burst of 250 share their commits.
+// The node's clients and loops share one goroutine, on the real disk. The figures are CPU time
+// from Publish and Consume to their answers; each burst of 250 records shares its commits.
 func TestQueueCurves(t *testing.T) {
 	largest, err := strconv.Atoi(os.Getenv("POLYLOG_CURVES"))
 	if err != nil {
@@ -90,8 +89,8 @@ func batchOf(n int) []byte {
 	return batch
 }
 
-// fill publishes a backlog; with keep, it is consumed and settled again but for
-// one record in keep.
+// fill publishes a backlog of n records. If keep is set, it then consumes and settles all but
+// one in keep.
 func (c *curve) fill(n, keep int) {
 	batch := batchOf(1000)
 	for range n / 1000 {

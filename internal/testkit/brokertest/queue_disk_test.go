@@ -16,9 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// TestQueueDisk prints what a queue takes on the disk while messages go through
-// it and some are never settled. Like TestQueueCurves it runs if POLYLOG_CURVES
-// says how many.
+// TestQueueDisk prints a queue's disk usage while messages pass through it and some are never
+// settled. It runs only if POLYLOG_CURVES is set to the number of messages.
 func TestQueueDisk(t *testing.T) {
 	all, err := strconv.Atoi(os.Getenv("POLYLOG_CURVES"))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// TestLargeMessage: a message that no file of the log has room for gets one of its
-// own, if the disk has room, and is there after a crash like any other.
+// A message larger than a WAL file gets its own file if the disk has room, and survives a
+// crash.
 func TestLargeMessage(t *testing.T) {
 	n := Start(t, Options{}) // with files of 1 MiB
 	q := n.CreateQueue("q")

@@ -292,7 +292,7 @@ func TestQueueRetention(t *testing.T) {
 		}
 		n.Advance(20 * time.Minute)
 	}
-	wantValues(t, n, q.Partition(), 0, values(0, 10)...) // leased, so nothing goes
+	wantValues(t, n, q.Partition(), 0, values(0, 10)...) // leased records are not removed
 	w.settle(queues.Accept, 0, len(w.leases))
 	want(t, "settled", counts(q), "ready 0 unacked 0")
 	n.Advance(time.Minute)
@@ -353,14 +353,14 @@ func TestQueueSmoothsDeliveries(t *testing.T) {
 	}
 }
 
-// TestSettlesShareReports settles records one by one: they are logged together a
-// little later, at once if somebody waits for it, and before the broker closes.
+// Individual settles are logged together after a short delay, at once if a caller waits for
+// them, and before the broker closes.
 func TestSettlesShareReports(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
 	mustPublish(t, n, q, values(0, 10)...)
 	w := work(t, n, q, nil)
-	n.Advance(time.Second) // the log learns late, too, that the queue is there
+	n.Advance(time.Second) // let the queue's creation be logged first
 	log := n.Store.Stats().Appends.Load
 	accept := func(i int) {
 		t.Helper()
@@ -393,7 +393,7 @@ func TestSettlesShareReports(t *testing.T) {
 	want(t, "after a stop", work(t, n, n.Queue("", "q"), nil).take(), "m7* m8* m9*")
 }
 
-// A queue is hungry while a consumer waits for records that there are not.
+// A queue reports unused credit while a consumer is waiting and no record is ready.
 func TestQueueHungry(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -423,8 +423,8 @@ func TestQueueHungry(t *testing.T) {
 	look("without consumers", false)
 }
 
-// TestQueueBehind lets a queue fall behind: publishers are to give way while its
-// consumers take something and what waits can still be kept in memory.
+// When a queue falls behind, publishers are throttled as long as its consumers make progress
+// and the backlog still fits in memory.
 func TestQueueBehind(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
@@ -483,8 +483,8 @@ func TestConsumerTimeout(t *testing.T) {
 	want(t, "to the other", good.take(), "b c a*")
 }
 
-// TestColdQueue reads a backlog that has left memory: beside the loop, and only
-// then.
+// A backlog that is no longer cached is read from disk off the event loop; cached records are
+// not.
 func TestColdQueue(t *testing.T) {
 	reads := 0
 	var waiting []func()
@@ -493,7 +493,7 @@ func TestColdQueue(t *testing.T) {
 		Broker: func(o *broker.Options) { o.Background = func(f func()) { reads++; waiting = append(waiting, f) } },
 	})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxPriority = 1 })
-	const records = 2000 // of each level several pieces, which are read ahead
+	const records = 2000 // several read-ahead pieces per priority
 	for i := range records {
 		body := fmt.Sprintf("%d%s", i, strings.Repeat("x", 2000))
 		if err := publish(t, n, queues.BatchInfo{Priority: uint8(i % 2)}, Batch(body), q); err != nil {
@@ -576,8 +576,7 @@ func TestQueuesOfTenantsShareAShard(t *testing.T) {
 	}
 }
 
-// TestQueueGivesWhatHasLeftMemory reads records of what is in memory, and gives some
-// of them when that has moved on: what was read stays as it is until it is given.
+// Records read from the cache and delivered only after their eviction are still intact.
 func TestQueueGivesWhatHasLeftMemory(t *testing.T) {
 	n := Start(t, Options{Store: func(o *store.Options) { o.WALFileSize, o.TailBytes = 256<<10, 128<<10 }})
 	q := n.CreateQueue("q", func(*queues.QueueSettings) {})

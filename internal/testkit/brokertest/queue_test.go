@@ -23,7 +23,7 @@ func publish(t *testing.T, n *Node, facts queues.BatchInfo, batch []byte, target
 	return p.Err
 }
 
-// TestPublishAnswersTheOffset of the first record in the first queue.
+// A publish returns the offset of its first record in the first target queue.
 func TestPublishAnswersTheOffset(t *testing.T) {
 	n := Start(t, Options{})
 	a, b := n.CreateQueue("a"), n.CreateQueue("b")
@@ -50,7 +50,7 @@ func mustPublish(t *testing.T, n *Node, q *queues.Queue, values ...string) {
 	}
 }
 
-// worker is a consumer that notes what it gets.
+// worker is a consumer that records its deliveries.
 type worker struct {
 	t        *testing.T
 	n        *Node
@@ -98,7 +98,7 @@ func (w *worker) deliver(ds []queues.Delivery) {
 	}
 }
 
-// take returns what was delivered since the last time.
+// take returns the deliveries since the previous call.
 func (w *worker) take() string {
 	got := strings.Join(w.got, " ")
 	w.got = nil
@@ -188,7 +188,7 @@ func TestQueueGivesBackInOrder(t *testing.T) {
 	b.consumer.Grant(10)
 	n.Settle()
 	want(t, "in their order", b.take(), "m0* m2* m3*")
-	// A late verdict of the ended session is nobody's.
+	// A late settle from the closed session is ignored.
 	n.Broker.Queues.Settle(a.session, queues.Accept, a.leases, nil)
 	n.Settle()
 	want(t, "late", counts(q), "ready 0 unacked 4")

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
 )
 
-// TestAQueueResumesAfterAReadError although no publish or settle wakes it.
+// A queue resumes delivery after a read error, even if no publish or settle wakes it.
 func TestAQueueResumesAfterAReadError(t *testing.T) {
 	var failing atomic.Bool
 	mem := crashfs.New()

@@ -100,8 +100,8 @@ func TestDeleteRecords(t *testing.T) {
 	}
 }
 
-// TestLeapOfTheClockExpiresNothing sets the wall clock forward by a month while
-// the node is down: log time steps, and retention waits.
+// The wall clock jumps forward by a month while the node is down. Log time jumps too, but
+// retention does not delete records at once.
 func TestLeapOfTheClockExpiresNothing(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1, metadata.Config{Name: "retention.ms", Value: "600000"},

@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Running returns a broker that runs on goroutines of its own, by the machine's clock and
-// in memory, until the test ends: for callers that block. It allows everybody everything.
+// Running returns an in-memory broker that runs on its own goroutines and the real clock until
+// the test ends. It is for callers that block. Authorization is disabled.
 func Running(tb testing.TB) *broker.Broker {
 	tb.Helper()
 	quiet := slog.New(slog.DiscardHandler)

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 )
 
-// delayed publishes a record that is held back.
+// delayed publishes a record with a delivery delay.
 func delayed(t *testing.T, n *Node, q *queues.Queue, value string, d time.Duration, more ...func(*queues.BatchInfo)) {
 	t.Helper()
 	f := queues.BatchInfo{Delay: d.Milliseconds()}
@@ -138,8 +138,8 @@ func TestRetryWithBackoff(t *testing.T) {
 	want(t, "then it dies", history(t, n, dead), "x q/delivery_limit/1/q")
 }
 
-// What is scheduled far ahead lies in checkpoints alone, and comes in time all the
-// same, also through crashes.
+// Messages scheduled far ahead are stored only in checkpoints, and are still delivered on time,
+// even across crashes.
 func TestFarSchedulesComeBackFromCheckpoints(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	q := n.CreateQueue("q")

@@ -19,10 +19,10 @@ func small(o *store.Options) {
 	o.Rewriting = store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 24 << 10}
 }
 
-// body is the number of a record and a filler of a kilobyte.
+// body returns a record's number followed by a kilobyte of filler.
 func body(i int) string { return fmt.Sprintf("m%d ", i) + strings.Repeat("x", 1000) }
 
-// feed publishes records from to below to, some to a batch.
+// feed publishes the records numbered [from, to), five per batch.
 func feed(t *testing.T, n *Node, facts queues.BatchInfo, from, to int, targets ...*queues.Queue) {
 	t.Helper()
 	for i := from; i < to; i += 5 {
@@ -37,8 +37,8 @@ func feed(t *testing.T, n *Node, facts queues.BatchInfo, from, to int, targets .
 	}
 }
 
-// tidy lets checkpoints be made and files be rewritten until nothing more comes
-// of it; some other traffic takes the files out of memory.
+// tidy runs checkpoints and rewrites until no work is left. Traffic on another queue evicts the
+// files from the cache.
 func (n *Node) tidy(t *testing.T) {
 	t.Helper()
 	other := n.CreateQueue(fmt.Sprint("other", n.Clock.Now().UnixNano()))
@@ -47,7 +47,7 @@ func (n *Node) tidy(t *testing.T) {
 		for range 40 {
 			mustPublish(t, n, other, strings.Repeat("y", 4000))
 		}
-		n.Advance(time.Second) // what was consumed is logged a little later
+		n.Advance(time.Second) // settles are logged after a delay
 		for {
 			did, err := n.Store.Rewrite(1 << 20)
 			if err != nil {
@@ -61,7 +61,8 @@ func (n *Node) tidy(t *testing.T) {
 	}
 }
 
-// numbers returns which records of feed a partition has, from an offset on.
+// numbers returns the numbers of the records from feed that a partition holds, from an offset
+// on.
 func (n *Node) numbers(t *testing.T, p *shard.Partition, from record.Offset) (got []int) {
 	t.Helper()
 	for _, v := range n.Values(p, from) {
@@ -74,7 +75,7 @@ func (n *Node) numbers(t *testing.T, p *shard.Partition, from record.Offset) (go
 	return got
 }
 
-// keep makes a list of the numbers below n for which keep is true.
+// kept returns the numbers below n for which keep is true.
 func kept(n int, keep func(i int) bool) (list []int) {
 	for i := range n {
 		if keep(i) {
@@ -94,7 +95,7 @@ func (w *worker) numbers() (got []int) {
 	return got
 }
 
-// acceptBut settles all that was delivered but for some.
+// acceptBut accepts all deliveries except those for which stuck is true.
 func (w *worker) acceptBut(stuck func(i int) bool) {
 	w.t.Helper()
 	var ids []queues.LeaseID
@@ -113,8 +114,8 @@ func (w *worker) acceptBut(stuck func(i int) bool) {
 	w.n.Settle()
 }
 
-// What is settled leaves the disk although a record before it is stuck, and what
-// is not stays, also through restarts and a replay from the start.
+// Settled records are removed from disk even if an earlier record is stuck. Unsettled records
+// survive restarts and a full replay.
 func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 	for _, every := range []int{1 << 20, 97, 7} {
 		t.Run(fmt.Sprint("one in ", every), func(t *testing.T) {
@@ -157,8 +158,8 @@ func TestStuckRecordsDoNotPinTheDisk(t *testing.T) {
 	}
 }
 
-// Records that were given back, died, are scheduled or have another priority are
-// not settled.
+// Records that were released, are being dead-lettered, are scheduled or have another priority
+// are not settled, and stay on disk.
 func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) {
@@ -173,7 +174,7 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 		feed(t, n, f, i, i+5, q)
 	}
 	w := work(t, n, q, nil)
-	// In the order of delivery: priorities are not that of the numbers.
+	// These are in delivery order, which follows priority and not record number.
 	numbers := w.numbers()
 	var back []int
 	var accept, release []queues.LeaseID
@@ -206,7 +207,8 @@ func TestWhatIsNotSettledStaysOnTheDisk(t *testing.T) {
 	n.Halt()
 }
 
-// A queue with a retention, and a topic that is consumed as a queue, keep all.
+// A queue with a retention, and a topic that is consumed as a queue, keep their settled
+// records.
 func TestSettledRecordsThatAreRetainedStay(t *testing.T) {
 	n := Start(t, Options{Store: small})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Retention = time.Hour.Milliseconds() })

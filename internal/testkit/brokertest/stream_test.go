@@ -24,8 +24,8 @@ func stream(t *testing.T, n *Node, name string, args route.Table) *queues.Queue 
 	return q
 }
 
-// TestStreamKeepsWhatItsAgeAllows: a stream is a topic to everybody, forgets what
-// is too old, and is still a stream after a crash.
+// A stream is visible as a topic, drops records older than its maximum age, and is still a
+// stream after a crash.
 func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	n := Start(t, Options{})
 	q := stream(t, n, "s", route.AppendText(nil, "x-max-age", "1h"))
@@ -54,8 +54,8 @@ func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	}
 }
 
-// TestStreamObeysPolicies: sizes of declaration and policy, of which the lower one
-// counts, while the policy is there; and nobody else changes them.
+// While a policy applies, a stream uses the lower of its declared limit and the policy's. Other
+// requests cannot change the limits.
 func TestStreamObeysPolicies(t *testing.T) {
 	n := Start(t, Options{})
 	stream(t, n, "s", route.AppendText(route.AppendInteger(nil, "x-max-length-bytes", 50_000_000), "x-max-age", "30D"))
@@ -106,8 +106,8 @@ func TestStreamObeysPolicies(t *testing.T) {
 	check("afterwards", "50000000", "2592000000")
 }
 
-// TestStreamsAreDeclared: what a stream must be, and that a topic can be declared
-// as one.
+// TestStreamsAreDeclared checks the requirements for declaring a stream, and that a topic can
+// be declared as one.
 func TestStreamsAreDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	args := route.AppendText(nil, "x-queue-type", "stream")

@@ -200,7 +200,7 @@ func TestDefinitionsReachTheShardsWhateverHappens(t *testing.T) {
 	}
 }
 
-// partitions iterates over those of several topics, nil ones left out.
+// partitions iterates over the partitions of several topics, skipping nil topics.
 func partitions(topics ...*shard.Topic) func(func(*shard.Partition) bool) {
 	return func(yield func(*shard.Partition) bool) {
 		for _, t := range topics {
@@ -285,9 +285,9 @@ func TestAFreshClusterKeepsItsIdentity(t *testing.T) {
 	}
 }
 
-// TestDefinitionsAreSentAgain fills the queue of the only shard after one, two,
-// ... steps of a topic's creation, until it is the definition that finds no
-// room, as the log tells.
+// TestDefinitionsAreSentAgain fills the only shard's proposal queue after 1, 2, ... steps of a
+// topic's creation, until the log shows that the topic's definition was refused for lack of
+// room.
 func TestDefinitionsAreSentAgain(t *testing.T) {
 	var fill [][]byte
 	for size := 1_000_000; size > 0; size /= 10 {
@@ -297,7 +297,7 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	for steps := 1; !strings.Contains(log.String(), "sent again"); steps++ {
 		n := Start(t, Options{
-			FS:     vfs.NewMem(), // nothing is cut here, and remembering what could be takes time
+			FS:     vfs.NewMem(), // no crash here, and crashfs is slower
 			Logger: logger,
 			Store:  func(o *store.Options) { o.WALFileSize = 8 << 20 },
 			Broker: func(o *broker.Options) { o.Shards, o.InFlight = 1, 1<<30 },
@@ -311,7 +311,7 @@ func TestDefinitionsAreSentAgain(t *testing.T) {
 		if answered {
 			t.Fatal("the definition always found room: the test shows nothing")
 		}
-		for _, batch := range fill { // more than a shard holds, to its last byte
+		for _, batch := range fill { // fill the shard's proposal queue to the last byte
 			for range 40 {
 				Begin(p, batch)
 			}

@@ -33,7 +33,7 @@ func (n *Node) transactor(id string) *transactor {
 	return x
 }
 
-// init begins an incarnation.
+// init initializes the producer, which starts a new epoch.
 func (n *Node) init(x *transactor) error {
 	err := errNoAnswer
 	n.Groups.InitTransactions(&txn.Init{ID: x.id, Timeout: 60_000, Producer: -1, Epoch: -1}, func(r txn.Reply, e error) {
@@ -92,7 +92,7 @@ func (n *Node) offset(id string, topicID record.TopicID) group.Offset {
 	return found[0]
 }
 
-// stable reads what a reader of committed data sees of a partition.
+// stable returns the values that a read_committed consumer sees in a partition.
 func (n *Node) stable(p *shard.Partition) (values []string) {
 	n.tb.Helper()
 	limit := p.LastStable()
@@ -132,7 +132,7 @@ func (n *Node) stable(p *shard.Partition) (values []string) {
 	return values
 }
 
-// must settles and fails unless all were appended.
+// must waits for the appends, and fails the test unless all succeeded.
 func (n *Node) must(all ...*Pending) {
 	n.tb.Helper()
 	n.Settle()
@@ -148,7 +148,8 @@ func TestTransactions(t *testing.T) {
 	p := n.Create("t", 1).Partitions[0]
 	x, y := n.transactor("x"), n.transactor("y")
 	n.MustAppend(p, Batch("plain"))
-	// Two of one producer before it is enlisted: they keep their order.
+	// Two batches of one producer, sent before the partition is added to its transaction, keep
+	// their order.
 	n.must(x.write(p, 0, "x0"), x.write(p, 1, "x1"), y.write(p, 0, "y0"))
 	n.MustAppend(p, Batch("after"))
 	if p.LastStable() != 1 || p.HighWatermark() != 5 {
@@ -186,7 +187,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// TestWritesOutsideOfTransactions: what could hang a reader for ever is refused.
+// Writes that could block a read_committed consumer forever are refused.
 func TestWritesOutsideOfTransactions(t *testing.T) {
 	n := Start(t, Options{})
 	p := n.Create("t", 1).Partitions[0]
@@ -242,7 +243,7 @@ func TestATransactionTimesOut(t *testing.T) {
 	}
 }
 
-// TestOffsetsInTransactions: they count when their transaction commits.
+// Offsets committed in a transaction take effect when the transaction commits.
 func TestOffsetsInTransactions(t *testing.T) {
 	n := Start(t, Options{})
 	id := n.Create("t", 1).ID
@@ -272,7 +273,7 @@ func TestOffsetsInTransactions(t *testing.T) {
 	}
 }
 
-// TestADeletedTopicEndsNoTransaction: the rest of it is committed.
+// Deleting a topic does not abort a transaction: its other writes are committed.
 func TestADeletedTopicEndsNoTransaction(t *testing.T) {
 	n := Start(t, Options{})
 	n.Create("gone", 3)
@@ -289,9 +290,9 @@ func TestADeletedTopicEndsNoTransaction(t *testing.T) {
 	}
 }
 
-// TestPowerCutsInTransactions cuts the power after every step of the end of a
-// transaction over all shards, and once more while it is made good. Afterwards all
-// partitions and the group agree, and what was answered holds.
+// TestPowerCutsInTransactions cuts the power after every step of ending a transaction that
+// spans all shards, and again during recovery. Afterwards all partitions and the group agree,
+// and any answered outcome holds.
 func TestPowerCutsInTransactions(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		for steps := 0; ; steps++ {
@@ -305,7 +306,7 @@ func TestPowerCutsInTransactions(t *testing.T) {
 	}
 }
 
-// cutInTransaction reports whether the power was cut before the node was at rest.
+// cutInTransaction reports whether the power was cut before the node became idle.
 func cutInTransaction(t *testing.T, commit bool, steps int) (more bool) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(uint64(steps), 3))
@@ -331,7 +332,7 @@ func cutInTransaction(t *testing.T, commit bool, steps int) (more bool) {
 	}
 	n = n.Crash(true)
 	n.Settle()
-	n.Advance(2 * time.Minute) // a decision that was lost: the transaction times out
+	n.Advance(2 * time.Minute) // if the decision was lost, the transaction times out
 	outcome := len(n.stable(n.Metadata.Topic("t").Partitions[0])) > 0
 	if e.answered && (e.err != nil || outcome != commit) {
 		t.Errorf("after %d steps: answered %v, wanted %v, outcome %v", steps, e.err, commit, outcome)

@@ -1,8 +1,8 @@
-// Package compat keeps what programs are written against (test-only): commands, flags,
-// settings, requests and the versions of protocols. What a release has had stays.
+// Package compat guards the interfaces that users' programs depend on (test-only): commands,
+// flags, settings, requests and protocol versions. Anything that was released must stay.
 //
-// The lists beside this file are written by tests of the packages that own the things.
-// They begin with what commit e10f93a had, and only grow.
+// The lists beside this file are written by the tests of the packages that own each interface.
+// They start from commit e10f93a, and only grow.
 package compat
 
 import (
@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// Keep fails if something is gone that the list in a file has, or is there and not in
-// the list. With add it puts what is new into the list; it never takes a line out.
+// Keep fails the test if has lacks an item listed in the file at path, or has an unlisted item.
+// With add, it adds new items to the file instead; it never removes a line.
 func Keep(t testing.TB, path string, has []string, add bool) {
 	t.Helper()
 	text, err := os.ReadFile(path)

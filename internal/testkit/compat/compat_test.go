@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// failures gathers what a test would fail with.
+// failures collects a test's failure messages.
 type failures struct {
 	testing.TB
 	said []string

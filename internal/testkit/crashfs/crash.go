@@ -31,16 +31,16 @@ func (fs *FS) Kill() *FS {
 	return c
 }
 
-// style is how a crash treats what was not synced.
+// style selects which unsynced data survives a crash.
 type style int
 
 const (
-	nothing   style = iota // survives
-	all                    // of it survives
-	beginning              // of every write
+	nothing   style = iota // no unsynced data survives
+	all                    // all of it survives
+	beginning              // a prefix of every write survives
 	end
 	pieces
-	mixture // of the above
+	mixture // a random style for each write
 	styles
 )
 
@@ -49,8 +49,7 @@ type tearing struct {
 	style style
 }
 
-// node returns what is left of a file or directory. A file keeps its identity
-// under all its names.
+// node returns a file or directory as it is after the crash. Hard links to a file stay linked.
 func (t *tearing) node(n *node, seen map[*node]*node) *node {
 	if c := seen[n]; c != nil {
 		return c
@@ -87,7 +86,7 @@ func (t *tearing) moves(n int) int {
 	return t.rng.IntN(n + 1)
 }
 
-// write puts into data what survives of a write.
+// write applies the surviving part of a write to data.
 func (t *tearing) write(w write, data []byte) []byte {
 	s, n := t.style, len(w.data)
 	if s == mixture {
@@ -135,8 +134,8 @@ func (n *node) clone(seen map[*node]*node) *node {
 	return c
 }
 
-// Damage changes what a file holds, on disk as well, and panics if there is no
-// such file.
+// Damage changes a file's contents, including its synced copy. It panics if there is no such
+// file.
 func (fs *FS) Damage(name string, change func(data []byte) []byte) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

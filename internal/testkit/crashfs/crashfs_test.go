@@ -40,7 +40,7 @@ func syncDir(fs vfs.FS, name string) {
 	must(0, d.Close())
 }
 
-// show lists a directory with what is in its files.
+// show lists a directory's files with their contents.
 func show(fs vfs.FS, dir string) string {
 	var b strings.Builder
 	for _, name := range must(fs.List(dir)) {
@@ -85,7 +85,7 @@ func TestWhatACrashMayLeave(t *testing.T) {
 				names += name
 			}
 		}
-		if !slices.Contains([]string{"a", "ab", "ac", "c"}, names) { // the moves in their order
+		if !slices.Contains([]string{"a", "ab", "ac", "c"}, names) { // only a prefix of the changes may survive
 			t.Errorf("a crash leaves the names %q", names)
 		}
 	}
@@ -189,7 +189,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestPebbleSurvives runs Pebble through crashes: what it calls durable is.
+// TestPebbleSurvives runs Pebble through crashes: its synced writes must survive.
 func TestPebbleSurvives(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rng(seed)

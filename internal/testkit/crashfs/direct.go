@@ -12,10 +12,10 @@ import (
 // underlying file, so that a test can crash between them. Unaligned access is refused.
 type Direct struct{ vfs.FS }
 
-// directPage is what everything must be a multiple of.
+// directPage is the required alignment of offsets, lengths and buffers.
 const directPage = 4096
 
-// OpenDirect opens a file, a new one if there is none.
+// OpenDirect opens a file, creating it if it is missing.
 func (d Direct) OpenDirect(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.OpenReadWrite(name, c)
 	if err != nil {
@@ -24,7 +24,7 @@ func (d Direct) OpenDirect(name string, c vfs.DiskWriteCategory) (vfs.File, erro
 	return direct{f, name}, nil
 }
 
-// OpenDirectRead opens a file that is there.
+// OpenDirectRead opens an existing file.
 func (d Direct) OpenDirectRead(name string) (vfs.File, error) {
 	f, err := d.Open(name)
 	if err != nil {
@@ -41,7 +41,7 @@ type direct struct {
 	name string
 }
 
-// check refuses what a disk would.
+// check refuses unaligned access, as real direct I/O does.
 func (f direct) check(p []byte, off int64) error {
 	at := uintptr(unsafe.Pointer(unsafe.SliceData(p)))
 	if off%directPage != 0 || len(p)%directPage != 0 || at%directPage != 0 {

@@ -29,7 +29,7 @@ type FS struct {
 	root     *node
 	locks    map[string]bool
 	quota    int64
-	hidden   bool // the quota is one of SetHiddenQuota
+	hidden   bool // the quota was set by SetHiddenQuota
 	pages    int64
 	failSync bool
 }
@@ -38,19 +38,19 @@ var _ vfs.FS = (*FS)(nil)
 
 // node is a file or a directory.
 type node struct {
-	// Of a directory: its names, those a crash leaves for certain, and the
-	// changes in between.
+	// For a directory: its current entries, its synced entries, and the changes between the
+	// two.
 	names, durable map[string]*node
 	moves          []move
 
-	// Of a file, likewise.
+	// For a file: its current contents, its synced contents, and the writes between the two.
 	data, synced []byte
 	writes       []write
 	reserved     int64 // bytes allocated beyond data
 }
 
-// move is a change of names: a file made (no from), renamed, or removed (no
-// to).
+// move is a change to a directory: a file created (from is empty), renamed, or removed (to is
+// empty).
 type move struct {
 	from, to string
 	n        *node
@@ -97,16 +97,15 @@ func (fs *FS) SetHiddenQuota(bytes int64) {
 	fs.quota, fs.hidden = bytes, true
 }
 
-// WholePages makes WriteAt refuse what does not begin and end on a multiple of
-// size, as a disk does without a page cache before it.
+// WholePages makes WriteAt refuse writes that are not aligned to size, as direct I/O does.
 func (fs *FS) WholePages(size int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.pages = size
 }
 
-// FailSyncs makes every sync of a file fail and, as the kernel does, forget
-// that there is anything to write.
+// FailSyncs makes every file sync fail and, as the kernel does, marks the unsynced data as
+// clean.
 func (fs *FS) FailSyncs(on bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -125,8 +124,8 @@ func split(name string) (dirs []string, last string) {
 	return parts[:len(parts)-1], parts[len(parts)-1]
 }
 
-// dir returns the directory that holds the name, and the name in it; the name
-// is empty for the root. fs.mu is held here and in all that take names.
+// dir returns the directory that contains name, and name's last element, which is empty for the
+// root. Like all helpers that take a name, it requires fs.mu.
 func (fs *FS) dir(name string) (*node, string, error) {
 	dirs, last := split(name)
 	d := fs.root
@@ -149,7 +148,7 @@ func (fs *FS) find(name string) (*node, error) {
 	return nil, os.ErrNotExist
 }
 
-// Create makes a new file, in place of one of that name.
+// Create creates a file, replacing any file of that name.
 func (fs *FS) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -200,7 +199,7 @@ func (fs *FS) open(name string) (vfs.File, error) {
 	return &file{fs: fs, n: n, name: path.Base(name)}, nil
 }
 
-// OpenReadWrite opens a file, a new one if there is none.
+// OpenReadWrite opens a file, creating it if it is missing.
 func (fs *FS) OpenReadWrite(name string, _ vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -232,7 +231,7 @@ func (fs *FS) Remove(name string) error {
 	return nil
 }
 
-// RemoveAll removes whatever has the name.
+// RemoveAll removes the named file or directory tree.
 func (fs *FS) RemoveAll(name string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -279,7 +278,7 @@ func (fs *FS) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (vfs.File,
 	return fs.open(to)
 }
 
-// MkdirAll makes a directory and those above it.
+// MkdirAll creates a directory and its missing parents.
 func (fs *FS) MkdirAll(name string, _ os.FileMode) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -364,7 +363,7 @@ func (fs *FS) PathDir(p string) string { return path.Dir(p) }
 // Unwrap returns nil: there is nothing below.
 func (fs *FS) Unwrap() vfs.FS { return nil }
 
-// GetDiskUsage reports the quota, or a large disk if there is none that it knows.
+// GetDiskUsage reports the quota, or a large disk if the quota is unset or hidden.
 func (fs *FS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

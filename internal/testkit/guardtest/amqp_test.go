@@ -21,13 +21,14 @@ var amqpProtocol = protocol{
 		}
 	},
 	refusal: regexp.MustCompile(`(?s)^channel.close .*ACCESS_REFUSED - access to`),
-	// These concern only the connection and what was delivered to it.
+	// These methods affect only the client's own connection and deliveries.
 	open: regexp.MustCompile(`^((connection|channel|access|confirm|tx)\..*|basic\.(qos|cancel.*|ack|nack|reject|recover.*))$`),
 }
 
 const frameMax = 128 << 10
 
-// amqpEnd follows each request, so that methods without an answer get one.
+// amqpEnd is sent after each request, so that the test gets a reply even for methods that have
+// none.
 var amqpEnd = wire.AppendMethod(nil, 1, &wire.BasicQos{})
 
 func amqpLogIn(c net.Conn, user, password string) string {

@@ -32,12 +32,12 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 		{&httpProtocol, "form", "401", asking(httpRequest("POST /login", "Content-Type: application/x-www-form-urlencoded\r\n", "user=root&password="+guess))},
 	}
 	for _, c := range cases {
-		began := time.Now() // for a lower bound only, which no busy machine can break
+		began := time.Now() // checked only as a lower bound, so load cannot break it
 		answer := c.logIn(n.connect(c.protocol, ""), root, guess)
 		if took := time.Since(began); !strings.Contains(answer, c.answer) || strings.Contains(answer, guess) || took < 100*time.Millisecond {
 			t.Errorf("%s %s, after %v: %.300q", c.name, c.mechanism, took, answer)
 		}
-		_ = n.connect(c.protocol, root).Close() // nobody is locked out
+		_ = n.connect(c.protocol, root).Close() // the user is not locked out
 	}
 	log := n.auditLog()
 	for _, c := range cases {

@@ -30,8 +30,8 @@ const (
 	shardID   = "shardId-000000000000"
 )
 
-// awsValues are valid values of the fields for which neither the topic's name nor 1 is, since
-// services validate a request before they authorize it. An empty one is left out.
+// awsValues holds valid values for the fields where neither the topic's name nor 1 is valid.
+// Services validate a request before they authorize it. A field with an empty value is omitted.
 var awsValues = map[string]string{
 	"QueueUrl": queue, "QueueName": queue, "SourceArn": queueARN, "DestinationArn": queueARN, "QueueOwnerAWSAccountId": aws.DefaultAccount,
 	"TaskHandle": base64.StdEncoding.EncodeToString([]byte(`{"taskId":"1","sourceArn":"` + queueARN + `"}`)),
@@ -111,7 +111,7 @@ type awsFiller struct {
 	values     map[string]string   // see awsValues
 	structures map[string][]string // their members, as "Name type"
 	oversize   string              // the path of the one field that is made large
-	fields     map[string]bool     // collects the paths of all
+	fields     map[string]bool     // collects all field paths
 }
 
 func (f *awsFiller) json(path, kind string) string {

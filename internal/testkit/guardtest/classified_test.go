@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// onlyLooks matches the operations that by their name only look.
+// onlyLooks matches the operations whose names show that they are read-only.
 var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console) GET |redis \w+ HELP$)`)
 
 // sparesRecords lists the other operations that neither write records nor remove any, by
@@ -51,8 +51,8 @@ var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|b
 	`federation-links|global-parameters|groups|permissions|rebalance|rules|settings|shovels|tokens|topic-permissions|user-limits|users|` +
 	`vhost-limits|definitions)(/|$)|(PUT|DELETE) /(v1|api)/exchanges/|PUT /(v1|api)/(queues|tenants|vhosts)/|DELETE /api/parameters/|.*/protection$)`)
 
-// testedElsewhere are operations that write or remove records by way of something that the
-// tables here cover, with the reason.
+// testedElsewhere maps operations that write or remove records only indirectly, through a path
+// that the tables here cover, to an explanation.
 var testedElsewhere = map[string]string{
 	"kafka ShareFetch":                                  "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
 	"kafka ShareAcknowledge":                            "as ShareFetch",

@@ -51,7 +51,7 @@ func httpOperations(n *node, user string) (all []operation) {
 	login := basic(user, password)
 	for _, pattern := range append(n.promised("http"), n.promised("management")...) {
 		if user == powerless && monitoring.MatchString(pattern) {
-			continue // loopback is never asked to log in here; package admin tests other addresses
+			continue // loopback needs no login here; the web tests cover other addresses
 		}
 		pattern = strings.NewReplacer("{$}", "", "{vhost}", "%2F", "{kind}", "q").Replace(pattern)
 		route := wildcard.ReplaceAllString(pattern, n.or(queue))
@@ -61,7 +61,8 @@ func httpOperations(n *node, user string) (all []operation) {
 			"numbers": httpRequest(route+"?page=1&page_size="+large+"&count="+large+"&limit="+large+"&lengths_incr=1&lengths_age="+large, login,
 				`{"count":`+large+`,"ackmode":"ack_requeue_true","encoding":"auto"}`),
 		}}
-		// A GET would be answered in full before its body is looked at, so it stalls in its headers.
+		// A GET is answered before its body is read, so this request stalls in its headers
+		// instead.
 		op.unfinished = []byte(route + " HTTP/1.1\r\n" + login)
 		if strings.HasPrefix(route, "P") { // PUT and POST
 			op.unfinished = unfinished(httpRequest(route, login, "{"))

@@ -64,7 +64,7 @@ func kafkaAnswer(c net.Conn, request []byte) string {
 	return fmt.Sprintf("%+v %q", resp, frame)
 }
 
-// kafkaOperations uses the newest version of each.
+// kafkaOperations returns a request for each Kafka API, in its newest version.
 func kafkaOperations(n *node, user string) (all []operation) {
 	names, newest := map[int16]string{}, map[int16]int16{}
 	for _, line := range n.promised("kafka") {
@@ -80,7 +80,7 @@ func kafkaOperations(n *node, user string) (all []operation) {
 		build := func(oversize string) []byte {
 			req := kmsg.RequestForKey(key)
 			(&kafkaFiller{n.or(wide), user, n.Broker().Metadata.Topic(n.or(wide)).UUID, oversize, fields}).fill("", reflect.ValueOf(req).Elem())
-			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok { // by name, and not the topic whose id the others use
+			if d, ok := req.(*kmsg.DeleteTopicsRequest); ok { // delete by name, sparing the topic that other requests use
 				for i := range d.Topics {
 					d.Topics[i] = kmsg.DeleteTopicsRequestTopic{Topic: new(n.or(queue))}
 				}
@@ -103,25 +103,25 @@ func kafkaOperations(n *node, user string) (all []operation) {
 	return all
 }
 
-// kafkaFiller fills a request so that it names one of everything.
+// kafkaFiller fills every field of a request, with one element per list.
 type kafkaFiller struct {
 	name     string
-	group    string // each user has its own, so that one walk does not meet the members of another
+	group    string // one per user, so that walks do not share members
 	topicID  [16]byte
 	oversize string          // the path of the one field that is made large
-	fields   map[string]bool // collects the paths of all
+	fields   map[string]bool // collects all field paths
 }
 
 func (f *kafkaFiller) fill(path string, v reflect.Value) {
 	f.fields[path] = true
 	large := path == f.oversize
 	switch name := path[strings.LastIndex(path, ".")+1:]; {
-	case name == "UnknownTags", strings.HasSuffix(name, "Millis"): // nothing waits
+	case name == "UnknownTags", strings.HasSuffix(name, "Millis"): // leave zero, so that no request waits
 	case name == "Acks":
 		v.SetInt(-1)
 	case name == "ResourceType":
 		v.SetInt(int64(kmsg.ConfigResourceTypeTopic))
-	case name == "ConfigNames" && !large: // none asks for all
+	case name == "ConfigNames" && !large: // an empty list selects all settings
 	case v.Type() == reflect.TypeOf(f.topicID):
 		v.Set(reflect.ValueOf(f.topicID))
 	case v.Kind() == reflect.Struct:

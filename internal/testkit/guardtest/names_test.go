@@ -40,7 +40,7 @@ func namedQueue(name string) named {
 	return named{name, name, "", func(n *node) { n.define("PUT /v1/queues/"+name, `{"durable":true}`) }}
 }
 
-// namedStream has a name that Kafka cannot spell.
+// namedStream returns a stream whose name is not a valid Kafka topic name.
 func namedStream(name string) named {
 	return named{"acct:" + name, "acct." + name, "", func(n *node) {
 		n.await(func(done func(error)) {
@@ -112,8 +112,8 @@ func (n *node) addUser(name string, rules ...access.Rule) {
 	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(rules, done) })
 }
 
-// creates matches the operations that may create an object, which only the name used can allow,
-// and which no rule on a partition concerns.
+// creates matches the operations that may create an object. Only a rule on the name in the
+// request can allow them, and rules on a partition do not affect them.
 var creates = regexp.MustCompile(`^(CreateTopics|queue\.declare|sqs:CreateQueue|kinesis:CreateStream|PUT /api/queues/[^/]*/[^/]*)$`)
 
 // TestEveryNameOfAnObject runs every operation on objects that have several names. A rule on any
@@ -137,7 +137,7 @@ func TestEveryNameOfAnObject(t *testing.T) {
 						continue
 					}
 					w.compare(name, true, denied)
-					if name != o.partition { // which allows only that partition, and only as a Redis key
+					if name != o.partition { // that rule allows only the partition's Redis key
 						w.compare(name, false, allowed)
 					}
 				}

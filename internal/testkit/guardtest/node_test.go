@@ -19,11 +19,13 @@ import (
 )
 
 const (
-	// Both users have the same password, and an access key of their name with it as its secret.
+	// Both users have the same password. Each has an access key whose id is the user name and
+	// whose secret is that password.
 	root      = "root"
 	powerless = "powerless"
 	password  = "open-sesame"
-	// Requests name topic, wide and queue. No request names hidden, so no answer to powerless may.
+	// Requests refer to topic, wide and queue. No request refers to hidden, so no answer to the
+	// user powerless may mention it.
 	topic  = "orders"
 	wide   = "clicks" // has many partitions, so that describing it takes memory
 	queue  = "jobs"
@@ -108,7 +110,7 @@ func (n *node) await(call func(done func(error))) {
 	}
 }
 
-// state shows what no refused request may change.
+// state returns a summary of the state that a refused request must not change.
 func (n *node) state() string {
 	shown := map[string]string{"users": fmt.Sprintf("%p", n.Broker().Metadata.UserSnapshot())}
 	for _, name := range []string{topic, wide, queue} {
@@ -158,7 +160,8 @@ func (n *node) ask(p *protocol, c *net.TCPConn, request []byte) string {
 	return answer
 }
 
-// promised returns a list of internal/testkit/compat, which tests keep equal to a protocol's table.
+// promised returns a list from internal/testkit/compat. Other tests keep it equal to the
+// protocol's table of operations.
 func (n *node) promised(list string) []string {
 	n.t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "compat", list+".txt"))

@@ -21,10 +21,10 @@ import (
 
 // objectKind is a kind of object that holds records, with its restrictions.
 type objectKind struct {
-	name   string // also the beginning of its objects' names
+	name   string // also the prefix of its objects' names
 	create func(n *node, name string)
 	class  objectClass
-	// refuses is what a record must not be, "" if anything is accepted.
+	// refuses names the kind of testRecord that the object rejects, "" if it accepts all.
 	refuses string
 }
 
@@ -32,11 +32,11 @@ type objectKind struct {
 type objectClass uint8
 
 const (
-	aQueue       objectClass = 1 << iota // of AMQP or SQS
-	aStream                              // of AMQP or Redis
-	aTopic                               // of one partition: Kafka's, or a Kinesis stream of one shard
-	aCompacted                           // such a topic that is compacted
-	aPartitioned                         // a topic or Kinesis stream with several
+	aQueue       objectClass = 1 << iota // an AMQP or SQS queue
+	aStream                              // an AMQP or Redis stream
+	aTopic                               // a Kafka topic or Kinesis stream with one partition
+	aCompacted                           // a compacted topic with one partition
+	aPartitioned                         // a topic or Kinesis stream with several partitions
 
 	onePartitionLogs = aStream | aTopic | aCompacted
 	allLogs          = onePartitionLogs | aPartitioned
@@ -126,7 +126,8 @@ func (n *node) recordsIn(name string) (count int) {
 	return count
 }
 
-// until waits for something that the server does in the background and announces to nobody.
+// until polls for a condition that the server reaches in the background, without a
+// notification.
 func (n *node) until(what string, holds func() bool) {
 	n.t.Helper()
 	tick, late := time.NewTicker(5*time.Millisecond), time.After(patience)
@@ -140,7 +141,7 @@ func (n *node) until(what string, holds func() bool) {
 	}
 }
 
-// The following send one request as root, and return the answer as text.
+// Each of the following helpers sends one request as root, and returns the answer as text.
 
 func (n *node) askKafka(version int16, req kmsg.Request) string {
 	req.SetVersion(version)

@@ -75,7 +75,8 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 	valid("the last credential deleted", 0)
 }
 
-// Each credential replaces the password that the user had, but not the other credential.
+// Each of two simultaneous credentials replaces the user's old password, but not the other
+// credential.
 func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
 	n := start(t)
 	b := n.Broker()

@@ -36,7 +36,7 @@ func (n *node) produce(target string, batch []byte) string {
 	}}})
 }
 
-// A queue takes as many messages of 10 bytes from each protocol.
+// A queue's length limits admit the same number of 10-byte messages from every protocol.
 func TestLengthLimitsHoldForEveryWriter(t *testing.T) {
 	n, r := start(t), testRecord("plain")
 	r.Value = bytes.Repeat([]byte("v"), 10)

@@ -90,9 +90,10 @@ var readers = []*reader{
 	{&httpProtocol, "GET /messages", logs, waitInLiveTail, regexp.MustCompile(`(^|\r\n)0\r\n\r\n$`)}, // the last chunk
 }
 
-// waitInKafka sends a request that waits. Nothing shows that it does, so a Produce follows it on
-// the connection: that takes a commit, and the first request only a turn of the writer. If the
-// first is still late, it is merely judged by the new rights from the start.
+// waitInKafka sends a long-polling request. The wait cannot be observed, so a Produce follows
+// on the same connection as a marker: it needs a commit, which takes longer than starting the
+// first request. If the first request is still late, it is simply authorized with the new
+// rights.
 func (n *node) waitInKafka(c net.Conn, user string, req kmsg.Request) func() string {
 	n.define("POST /v1/rules", `[{"principal":%q,"operation":"write","resource":"topic","name":%q}]`, user, topic)
 	marker := n.Broker().Metadata.Topic(topic).Partitions[0]
@@ -159,7 +160,7 @@ func waitBlocked(command string) func(*node, net.Conn, string, named) func() str
 
 func waitInLongPoll(n *node, c net.Conn, user string, o named) func() string {
 	_, _ = c.Write(awsRequest(&sqsService, "ReceiveMessage", `{"QueueUrl":"`+o.own+`","WaitTimeSeconds":20}`, user, password))
-	n.eventually("the receive waits", func() bool { // which only its goroutine shows
+	n.eventually("the receive waits", func() bool { // visible only in the goroutine dump
 		var stacks strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
 		return strings.Contains(stacks.String(), "sqs.(*queue).Receive")

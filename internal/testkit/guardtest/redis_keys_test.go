@@ -30,7 +30,7 @@ func TestPartitionKeyOfATopicWithOnePartition(t *testing.T) {
 	n := start(t)
 	n.wantAnswers(
 		"XADD orders:{0} * a 1", "$", "XLEN orders", ":1", "DEL orders:{0}", "-ERR", "XLEN orders:{0}", ":1",
-		"XADD plain * a 1", "$", "XLEN plain:{0}", ":0", // beside a Redis stream it is another key
+		"XADD plain * a 1", "$", "XLEN plain:{0}", ":0", // for a Redis stream, this is a separate key
 		"XADD older:{0} * a 1", "$", "SET value:{0} v", "+OK",
 	)
 	n.createTopic("older", 1)

@@ -22,7 +22,7 @@ var redisProtocol = protocol{
 		text, _ := io.ReadAll(c)
 		return string(text)
 	},
-	// Nothing but errors, and NOPERM among them.
+	// A refusal consists only of errors, at least one of them NOPERM.
 	refusal: regexp.MustCompile(`^(-.*\n)*-NOPERM .*\n(-.*\n)*$`),
 	// These concern the connection or the server's version, or list only permitted keys.
 	open: regexp.MustCompile(`^(AUTH|HELLO|PING|ECHO|QUIT|RESET|SELECT|READONLY|READWRITE|MULTI|EXEC|DISCARD|UNWATCH|WAIT.*|` +

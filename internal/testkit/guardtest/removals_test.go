@@ -16,9 +16,9 @@ import (
 // removal is an operation that can destroy records: by deleting an object or its records,
 // or by shortening how long it keeps them.
 type removal struct {
-	// covers are the operations that it stands for; the first one names it.
+	// covers lists the operations that this removal tests; the first is its name.
 	covers []string
-	// harms are the objects that lose records by it. It must leave all others whole.
+	// harms selects the object classes that lose records. All other objects must stay intact.
 	harms objectClass
 	do    func(n *node, name string) (answer string)
 }
@@ -132,7 +132,7 @@ var removals = []removal{
 	consoleRemoval(allObjects&^aCompacted, "/empty-topic"),
 }
 
-// keepsFor returns for how many ms an object keeps records at most.
+// keepsFor returns an object's retention in ms.
 func (n *node) keepsFor(name string) int64 {
 	t, forever := n.Broker().Metadata.TopicOf("", name), int64(1<<62)
 	switch {
@@ -180,7 +180,7 @@ func TestRemovalsSpareOtherKinds(t *testing.T) {
 		maps.DeleteFunc(toHarm, func(_ string, harmed func() bool) bool { return harmed() })
 		return len(toHarm) == 0
 	})
-	for what, harmed := range whole { // last, so that what happens in the background has happened
+	for what, harmed := range whole { // checked last, so that background removals have finished
 		if harmed() {
 			t.Errorf("records are lost by %s", what)
 		}
@@ -202,7 +202,7 @@ func TestCreateRefusesTheNameOfAnotherKind(t *testing.T) {
 	}
 }
 
-// A topic that SQS clients consume can be purged for them.
+// Purging a topic through SQS affects only its queue consumers.
 func TestPurgeOfATopicIsForItsQueueConsumers(t *testing.T) {
 	n := start(t)
 	n.seed(topic, testRecord("plain"))

@@ -15,13 +15,13 @@ import (
 // reader is an operation that waits for messages.
 type reader struct {
 	protocol *protocol
-	// name is that of the operation, and after a comma that of a variant.
+	// name is the operation's name, optionally followed by a comma and a variant.
 	name    string
 	objects []func(name string) named
 	// wait sends the request on c, and returns once it has been authorized. next reads more of the
 	// answer; nil reads bytes as they come.
 	wait func(n *node, c net.Conn, user string, o named) (next func() string)
-	// refused matches the end of a reader that has lost its right.
+	// refused matches the last response to a reader that has lost its permission.
 	refused *regexp.Regexp
 }
 
@@ -133,7 +133,7 @@ func (n *node) readUntil(c net.Conn, text string) {
 	}
 }
 
-// eventually waits until something holds that no event announces.
+// eventually polls until a condition holds.
 func (n *node) eventually(what string, holds func() bool) {
 	n.t.Helper()
 	often := time.NewTicker(2 * time.Millisecond)

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// protocol is how the walks speak to one listener.
+// protocol describes how the tests talk to one listener.
 type protocol struct {
 	name string
-	// operations returns all that are served, with requests made as user.
+	// operations returns all served operations, with requests from the given user.
 	operations func(n *node, user string) []operation
 	// logIn prepares a new connection; nil if each request carries its credentials.
 	logIn func(n *node, c net.Conn, user string)

@@ -19,21 +19,22 @@ import (
 // writeWay is one way in which a record gets into an object.
 type writeWay struct {
 	name string
-	// covers are the operations that it stands for, in TestOperationsAreClassified.
+	// covers lists the operations that this path tests; see TestOperationsAreClassified.
 	covers []string
-	// reaches are the objects that it can name.
+	// reaches selects the object classes that this path can write to.
 	reaches objectClass
 	// keyed means that the record keeps its key, dated that it keeps its timestamp.
 	keyed, dated bool
-	// write reports whether the write was acknowledged. It fails the test if the refusal does
-	// not say why, or if a refused message is gone from where it was.
+	// write reports whether the write was acknowledged. It fails the test if a refusal gives no
+	// reason, or if a refused message has disappeared from its source.
 	write func(n *node, target string, r record.Record) bool
 }
 
-// refusedWrite is in every refusal of the one check.
+// refusedWrite appears in every refusal from the write check that all protocols share.
 const refusedWrite = "refuses the write"
 
-// acknowledged tells a success from a refusal by the check; any other answer fails the test.
+// acknowledged reports whether an answer is a success or a refusal by the write check. Any
+// other answer fails the test.
 func (n *node) acknowledged(answer, success string, refusals ...string) bool {
 	n.t.Helper()
 	for _, refusal := range append(refusals, refusedWrite) {
@@ -79,7 +80,7 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.askAWS("sqs:SendMessageBatch", `{"QueueUrl":%q,"Entries":[{"Id":"1",%s}]}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"scheduled", nil, sqsReaches, true, false, func(n *node, target string, r record.Record) bool {
-		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic can hold records back once it is consumed as a queue
+		n.askAWS("sqs:ReceiveMessage", `{"QueueUrl":%q}`, target) // a topic supports delays once it is consumed as a queue
 		return n.acknowledged(n.askAWS("sqs:SendMessage", `{"QueueUrl":%q,"DelaySeconds":900,%s}`, target, sqsMessage(r)), "MessageId", sqsTooLarge)
 	}},
 	{"Kinesis", []string{"aws kinesis:PutRecord"}, allLogs, true, false, func(n *node, target string, r record.Record) bool {
@@ -159,8 +160,8 @@ func amqpMessages(target string, bodies ...[]byte) (frames []byte) {
 	return frames
 }
 
-// publishConfirmed sends publishes in confirm mode. It returns "confirmed" once the one
-// with the number last is, or why the channel was closed.
+// publishConfirmed sends publishes in confirm mode. It returns "confirmed" once publish number
+// last is confirmed, or else the reason why the channel was closed.
 func (n *node) publishConfirmed(frames []byte, last uint64) string {
 	c := n.connect(&amqpProtocol, root)
 	defer c.Close()
@@ -198,8 +199,8 @@ func sqsMessage(r record.Record) string {
 	return fmt.Sprintf(`"MessageBody":%q,"MessageGroupId":%q`, r.Value, r.Key)
 }
 
-// kinesisRecord returns the fields of a record. For one without a key it changes the stream
-// to the distribution that needs none.
+// kinesisRecord returns a record's JSON fields. For a record without a key, it switches the
+// stream to the distribution that needs no key.
 func (n *node) kinesisRecord(target string, r record.Record) string {
 	data := fmt.Sprintf(`"Data":%q`, base64.StdEncoding.EncodeToString(r.Value))
 	if r.Key != nil {
@@ -334,7 +335,8 @@ func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 	}
 }
 
-// A refusal must not leave those that arrived in the source too: the next attempt would repeat them.
+// After a refusal, the messages that did arrive must be gone from the source, or the next
+// attempt would duplicate them.
 func TestConsoleRedriveKeepsOnlyWhatIsRefused(t *testing.T) {
 	n := start(t)
 	topicWith(1, "max.message.bytes", "2000")(n, "small")

@@ -1,7 +1,6 @@
-// Package script runs the state machines' test scripts (test-only): a file is
-// a list of commands, each followed by a line "----" and the output that is
-// expected of it, ended by an empty line. Run with -rewrite to accept what the
-// code says now, and read the difference.
+// Package script runs the state machines' test scripts (test-only). A file is a list of
+// commands, each followed by a line "----", the expected output and an empty line. Run with
+// -rewrite to accept the current output, and review the diff.
 package script
 
 import (
@@ -19,10 +18,10 @@ var rewrite = flag.Bool("rewrite", false, "write the present output into the tes
 // Command is one step of a script: a name and its arguments, `name a b k=v`
 // on the first line, and any lines below it.
 type Command struct {
-	Line  int    // of the file, from 1
-	Text  string // the first line as it is
+	Line  int    // line number in the file, from 1
+	Text  string // the first line, verbatim
 	Name  string
-	Args  []string          // without "="
+	Args  []string          // arguments without "="
 	Named map[string]string // from k=v
 	Body  []string
 }
@@ -49,9 +48,9 @@ func (c *Command) Int(name string, def int64) int64 {
 	return n
 }
 
-// Run executes every script that matches pattern (testdata/*.txt), each as a
-// subtest. The function start is called once per script and returns what
-// executes one command and returns its output.
+// Run executes every script that matches pattern (testdata/*.txt), each as a subtest. start is
+// called once per script, and returns the function that executes one command and returns its
+// output.
 func Run(t *testing.T, pattern string, start func(t *testing.T) func(c *Command) string) {
 	t.Helper()
 	paths, err := filepath.Glob(pattern)
@@ -118,8 +117,8 @@ func parse(line int, input []string) *Command {
 	return c
 }
 
-// Section holds what stands in a document between the lines "<!-- name" and
-// "<!-- end" against got, or puts it there.
+// Section compares got with a document's text between the lines "<!-- name" and "<!-- end".
+// With -rewrite, it replaces that text instead.
 func Section(t *testing.T, path, name, got string) {
 	t.Helper()
 	data, err := os.ReadFile(path)

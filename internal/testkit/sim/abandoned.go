@@ -84,8 +84,8 @@ func (w *world) cutOff(n *node, lasts time.Duration) {
 	}
 }
 
-// abandonWrites sends a write to a node that is cut off, a follower or the leader, for cuts
-// that end before and after the node gives up by itself.
+// abandonWrites sends a write to an isolated follower or leader. Some partitions end before the
+// node's own timeout, and some after it.
 func (w *world) abandonWrites() {
 	r := w.newRegister()
 	for i, lasts := range []time.Duration{3 * time.Second, 4500 * time.Millisecond, 8 * time.Second, 8 * time.Second} {
@@ -108,8 +108,8 @@ func (w *world) abandonWrites() {
 }
 
 // abandonCommit has a transactional producer send its offsets to a former coordinator, whose
-// connection to the present one is slow. The producer soon gives up, and is in its next
-// transaction when that connection delivers.
+// connection to the current coordinator is slow. The producer times out, and is already in its
+// next transaction when the old request arrives.
 func (w *world) abandonCommit() {
 	r := w.newRegister()
 	s := &incarnation{x: &txnProducer{w: w, id: registerGroup, timeout: 300 * time.Millisecond}}

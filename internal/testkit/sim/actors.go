@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// makeActors makes the clients; the first one makes the topics and lets the
-// others begin.
+// makeActors creates the clients. The first client creates the topics and then starts the
+// others.
 func (w *world) makeActors() {
 	plans := w.topicPlans()
 	first := &topicCreator{w: w, todo: plans}
 	w.actors = append(w.actors, first)
 	pick := func(i int) (*topicPlan, int32) {
-		t := plans[i%3] // the topics that anybody may write to
+		t := plans[i%3] // the topics shared by all producers
 		return t, w.clients.Int32N(t.partitions)
 	}
 	for i := range w.o.Producers + w.o.Plain {
@@ -71,7 +71,7 @@ func (w *world) makeActors() {
 	first.begin()
 }
 
-// makeQueueActors makes those who work with queues.
+// makeQueueActors creates the queue clients.
 func (w *world) makeQueueActors() {
 	w.queues = newQueueHistory(w)
 	if w.o.Queues == 0 {
@@ -82,7 +82,7 @@ func (w *world) makeQueueActors() {
 	for i, p := range w.queues.plans {
 		for j := range 2 {
 			name := fmt.Sprintf("%s-%d", p.name, j)
-			if j == 0 || p.keys == 0 { // one at a time takes its time
+			if j == 0 || p.keys == 0 { // queues with message groups drain slowly
 				w.actors = append(w.actors, &publisher{w: w, queue: p, number: 2*i + j})
 			}
 			if p.lends > 0 {

@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// admin creates and deletes topics, again and again under the same few names,
-// writes into them, and deletes records of the topic that may lose some.
+// admin repeatedly creates and deletes topics under a few names and writes to them. It also
+// deletes records of the topic short.
 type admin struct {
 	w      *world
 	name   string
 	short  *topicPlan
-	own    *producer // the records that it writes
+	own    *producer // the sender of admin's records
 	ending bool
 }
 
@@ -25,7 +25,7 @@ func (a *admin) begin()       { a.w.after(around(a.w.clients, 2*time.Second), a.
 func (a *admin) finish()      { a.ending = true }
 func (a *admin) busy() string { return "" }
 
-// adminTopics is how many names there are.
+// adminTopics is the number of topic names that admins use.
 const adminTopics = 3
 
 func (a *admin) tick() {
@@ -67,7 +67,7 @@ func (a *admin) remove(name string) {
 	})
 }
 
-// change asks the controller for a change that op stands for.
+// change sends a topic change to a random node, and records its outcome in op.
 func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.TopicResult))) {
 	w := a.w
 	w.ask(w.randomNode(), 8*time.Second, func(b *broker.Broker, reply func(func())) {
@@ -86,8 +86,8 @@ func (a *admin) change(op *operation, do func(*broker.Broker, func([]metadata.To
 				case is(err, broker.ErrUnknownTopic) && op.kind == deleteOp:
 					w.linear.end(op, true)
 				case is(err, broker.ErrUnknownTopic, broker.ErrUnknownFate, broker.ErrStorage):
-					// A created topic that is gone before all shards have it: it was
-					// created, and nobody knows when it was not any more.
+					// A topic may be deleted before all shards have it. It was then created,
+					// but the time of its deletion is unknown.
 				case isTransient(err):
 					w.linear.end(op, false)
 				default:
@@ -113,8 +113,8 @@ func (a *admin) alter(name string) {
 	}, func() {})
 }
 
-// write appends a record to a topic that may not be there, or not for long, and
-// reads it all.
+// write appends a record to a topic that may not exist or may soon be deleted, and reads the
+// whole partition.
 func (a *admin) write(name string) {
 	w := a.w
 	n := w.findLeader(name, 0)
@@ -156,7 +156,7 @@ func (a *admin) write(name string) {
 	}, func() {})
 }
 
-// deleteRecords raises the floor of the short topic.
+// deleteRecords raises the log start offset of the topic short.
 func (a *admin) deleteRecords() {
 	w := a.w
 	n := w.findLeader(a.short.name, 0)

@@ -11,15 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// Campaign is many runs, seed after seed.
+// Campaign is a series of runs with consecutive seeds.
 type Campaign struct {
 	First uint64
-	// Seeds is how many there are, 0 for as many as fit into For (real time).
+	// Seeds is the number of seeds; 0 runs as many as fit into For (real time).
 	Seeds uint64
 	For   time.Duration
-	// Nodes is 1 or 3, 0 for each seed with both.
+	// Nodes is 1 or 3; 0 runs each seed with both sizes.
 	Nodes  int
-	Safety time.Duration // 0: that of Derive
+	Safety time.Duration // 0: the default from Derive
 	// Twice runs everything twice and compares.
 	Twice bool
 	// Clusters skips the runs that never have more than one node.
@@ -29,10 +29,10 @@ type Campaign struct {
 	Out       io.Writer
 }
 
-// Summary is what a campaign has shown.
+// Summary holds the results of a campaign.
 type Summary struct {
 	Runs int
-	// Counted is how many of them met their floors of coverage.
+	// Counted is the number of runs that reached the minimum coverage.
 	Counted  int
 	Virtual  time.Duration
 	CPU      time.Duration
@@ -44,7 +44,7 @@ type Summary struct {
 	single, growing, three time.Duration
 }
 
-// Speed is virtual time per time of one core.
+// Speed returns the ratio of virtual time to CPU time.
 func (s *Summary) Speed() float64 { return float64(s.Virtual) / float64(max(s.CPU, 1)) }
 
 // Run carries the campaign out.
@@ -85,8 +85,7 @@ func (c Campaign) Run() Summary {
 	return s
 }
 
-// compare makes it a failure that a second run had another trace, if it could be
-// repeated.
+// compare fails the result if a second run of a repeatable seed had a different trace.
 func (r *Result) compare(o Options, again Result) {
 	if again.Trace != r.Trace && !(r.Unrepeatable && again.Unrepeatable) {
 		r.Failure = &Failure{Options: o, At: r.Virtual, Err: fmt.Errorf("one run has the trace %x, another %x", r.Trace, again.Trace)}
@@ -130,7 +129,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// String sums up, for people.
+// String returns a human-readable summary.
 func (s *Summary) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d runs, %d of them counted; %.1f simulated hours in %v of one core: %.0f times real time\n",
@@ -169,8 +168,8 @@ func (s *Summary) Undercovered() string {
 	return ""
 }
 
-// Shrink leaves out faults, one after the other, as long as the run fails all
-// the same, and returns the smallest failure that it has found.
+// Shrink removes faults one by one as long as the run still fails, and returns the smallest
+// failure found.
 func Shrink(f *Failure, out io.Writer) *Failure {
 	best := f
 	try := func(o Options) bool {
@@ -205,8 +204,9 @@ type Caught struct {
 	Failure *Failure
 }
 
-// Plant plants one bug and looks for it: with the first seed, in the scenarios, then with the
-// other seeds, each with 1 and 3 nodes. A run counts only if it passes without the bug.
+// Plant enables one planted bug and tries to detect it: with the first seed, in the scenarios,
+// then with the other seeds, each with 1 and 3 nodes. A failing run counts as a detection only
+// if it passes without the bug.
 func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	catches := func(by string, run func() Result) bool {
 		fault.Plant(b)

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// begin makes the cluster, its clients and the plan of its faults.
+// begin creates the cluster, its clients and the fault schedule.
 func (w *world) begin() error {
 	w.note("%v", w.o)
 	for i := range w.o.Nodes {
@@ -48,8 +48,7 @@ func (w *world) every(d time.Duration, f func()) {
 	})
 }
 
-// makeGenesis takes the first state of a cluster from a node that begins one
-// alone.
+// makeGenesis captures a cluster's initial state from a freshly bootstrapped single node.
 func (w *world) makeGenesis() error {
 	s, err := store.Open(store.Options{FS: newDisk(), Dir: "data", WALFileSize: w.o.WALFile, Salt: w.seeded(), Clock: w.clock})
 	if err != nil {
@@ -77,8 +76,8 @@ func (w *world) makeGenesis() error {
 	return nil
 }
 
-// bootstrap prepares an empty store: that of a founding member with the cluster's first
-// state, that of a newcomer with its identity alone.
+// bootstrap prepares an empty store. A founding member gets the cluster's initial state; a
+// joining node gets only its identity.
 func (n *node) bootstrap() error {
 	if _, ok := n.store.Meta(); ok {
 		return nil
@@ -131,8 +130,8 @@ func (w *world) alive(f func(n *node)) {
 	}
 }
 
-// leader returns the node that leads a group in the highest term, nil if none
-// says so.
+// leader returns the node that leads a group in the highest term, nil if no node claims to
+// lead.
 func (w *world) leader(g record.ShardID) *node {
 	var found *node
 	var newest record.Term
@@ -210,16 +209,15 @@ func (w *world) heal() {
 
 // actor is a simulated client.
 type actor interface {
-	// begin lets it work.
+	// begin starts the client.
 	begin()
 	// finish tells it to complete its requests and start no more.
 	finish()
-	// busy says what it still waits for, "" for nothing.
+	// busy describes what the client is still waiting for, "" if nothing.
 	busy() string
 }
 
-// quiescent reports whether, after healing, everybody is answered and the nodes
-// agree.
+// quiescent reports whether, after healing, all requests are answered and the nodes agree.
 func (w *world) quiescent() bool { return w.unfinished() == "" }
 
 func (w *world) unfinished() string {
@@ -263,8 +261,9 @@ func (w *world) noteGroups() {
 	})
 }
 
-// undecided says where a transaction is open. Its producer may have been answered:
-// a decision that takes long is answered once it stands.
+// undecided describes a partition with an open transaction, "" if there is none. The producer
+// may already have its answer, because a slow commit or abort is answered as soon as the
+// decision is durable.
 func (w *world) undecided() (where string) {
 	w.alive(func(n *node) {
 		for t := range n.broker.Metadata.Topics() {
@@ -289,13 +288,13 @@ type call struct {
 // clientLatency is how long a request or an answer travels.
 const clientLatency = time.Millisecond
 
-// ask sends a request to a node: do runs there and answers by calling reply
-// with what to run at the client. If no answer comes in time, or the node goes
-// down, lost runs instead: the outcome is unknown.
+// ask sends a request to a node. do runs on the node, and answers by passing reply a function
+// to run at the client. If no answer arrives in time, or the node goes down, lost runs instead:
+// the outcome is unknown.
 func (w *world) ask(n *node, timeout time.Duration, do func(b *broker.Broker, reply func(func())), lost func()) {
 	c := &call{w: w, lost: lost}
-	// The way takes as long for every request, so that those of one client
-	// arrive in order, as on a connection.
+	// Every request has the same latency, so one client's requests arrive in order, as on a
+	// connection.
 	w.after(clientLatency, func() {
 		if n == nil || n.down || !n.listens() || c.over {
 			w.after(upTo(w.clients, 20*time.Millisecond), c.lose)

@@ -8,18 +8,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// keys is how many there are in a compacted topic. Only a few of them are written
-// at a time, so that the last record of a key gets old.
+// keys is the number of keys in a compacted topic. Only a few are written at a time, so that
+// the last record of a key gets old.
 const (
 	keys       = 40
 	keysAtOnce = 5
 	keysChange = 5 * time.Second
 )
 
-// idHeader is where a record that has no value has its id.
+// idHeader is the header that carries the id of a record without a value.
 const idHeader = "id"
 
-// mark puts its id into a record.
+// mark stores an id in a record.
 func mark(r *record.Record, id uint64) {
 	if len(r.Value) >= 8 {
 		binary.BigEndian.PutUint64(r.Value, id)
@@ -50,8 +50,8 @@ func (w *world) sendKeyed(id uint64, r *record.Record) {
 	}
 }
 
-// missing looks at offsets that compaction is to have removed: what is known of
-// them must have been old enough.
+// missing checks offsets that compaction has removed: each known record there must have been
+// old enough.
 func (w *world) missing(l *partitionLog, n *node, from, to record.Offset) {
 	for o := from; o < to && int(o) < len(l.cells) && w.failure == nil; o++ {
 		c := l.cells[o]
@@ -66,7 +66,8 @@ func (w *world) missing(l *partitionLog, n *node, from, to record.Offset) {
 	}
 }
 
-// txnOutcome is how a record's transaction has ended; one of none counts as committed.
+// txnOutcome returns the outcome of a record's transaction; a non-transactional record counts
+// as committed.
 func (s *sent) txnOutcome() txnOutcome {
 	if s.txn == nil {
 		return committed
@@ -74,9 +75,9 @@ func (s *sent) txnOutcome() txnOutcome {
 	return s.txn.txnOutcome
 }
 
-// verifyCompacted looks at what a node has kept of a compacted partition: of every
-// key the last record, unless that is an old tombstone, and then nothing of the
-// key.
+// verifyCompacted checks that a node has kept the last record of every key of a compacted
+// partition. If that record is an expired tombstone that was removed, no record of the key may
+// remain.
 func (w *world) verifyCompacted(n *node, l *partitionLog, floor, high record.Offset, all []byte) {
 	have, last := map[record.Offset]bool{}, map[string]record.Offset{}
 	err := record.Walk(all, func(b []byte, _ record.Header) error {
@@ -115,8 +116,8 @@ func (w *world) verifyCompacted(n *node, l *partitionLog, floor, high record.Off
 	}
 }
 
-// mayBeReplaced reports whether a later record of a key is part of a transaction
-// whose fate nobody has seen.
+// mayBeReplaced reports whether a later record of a key belongs to a transaction with an
+// unknown outcome.
 func (w *world) mayBeReplaced(l *partitionLog, o, high record.Offset, key string) bool {
 	for o++; o < high && int(o) < len(l.cells); o++ {
 		if c := l.cells[o]; c.id != 0 && c.id != marker && w.records[c.id-1].key == key && w.records[c.id-1].txnOutcome() == undecided {

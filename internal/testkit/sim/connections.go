@@ -11,7 +11,7 @@ import (
 type connection struct {
 	w        *world
 	from, to record.NodeID
-	// ends are the processes that it joins; session is 0 while there is none.
+	// ends are the two connected processes; session is 0 while disconnected.
 	ends    [2]*process
 	session uint64
 	latest  time.Duration // when the latest message arrives
@@ -23,8 +23,8 @@ type connection struct {
 // proxyTimeout is how long a leader keeps the leases of a node that it has no connection to.
 const proxyTimeout = 5 * time.Second
 
-// silent reports whether, since a time, some node was disconnected from this one long enough
-// to revoke its leases.
+// silent reports whether, since the given time, some node was disconnected from this one long
+// enough to revoke its leases.
 func (n *node) silent(since time.Duration) bool {
 	now := n.w.clock.Mono()
 	for _, o := range n.w.nodes {
@@ -59,7 +59,7 @@ func (p *process) connect(to record.NodeID) *connection {
 		w.connections[key] = x
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
-	if x.session != 0 && x.ends[0] != p { // of an earlier life
+	if x.session != 0 && x.ends[0] != p { // the session of a previous process
 		x.session = 0
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
@@ -88,7 +88,7 @@ func (p *process) Silent(node record.NodeID) bool {
 	return x == nil || x.session == 0 || x.broken()
 }
 
-// arrive delivers a message, unless the connection breaks with it.
+// arrive delivers a message, or breaks the connection instead.
 func (x *connection) arrive(session uint64, body []byte) {
 	switch {
 	case session != x.session:
@@ -103,7 +103,7 @@ func (x *connection) arrive(session uint64, body []byte) {
 	}
 }
 
-// reset ends the connection with all that is in flight, and redials within a time.
+// reset drops the connection and its in-flight messages, and redials within the given time.
 func (x *connection) reset(within time.Duration) {
 	x.session, x.lost = 0, x.w.clock.Mono()
 	x.tell(0)
@@ -115,7 +115,7 @@ func (x *connection) broken() bool {
 	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over()
 }
 
-// tell reports a new session to the sender, or with 0 its end.
+// tell notifies the sender of a new session, or with 0 that the session has ended.
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
 	if p := x.ends[0]; p != nil {
@@ -123,7 +123,7 @@ func (x *connection) tell(session uint64) {
 	}
 }
 
-// dial tries to connect, until it can.
+// dial retries until it is connected.
 func (x *connection) dial() {
 	a, b := x.w.node(x.from), x.w.node(x.to)
 	if a == nil || b == nil {

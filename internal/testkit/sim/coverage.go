@@ -13,29 +13,29 @@ type Coverage struct {
 	Acked, Unknown, Refused, Read int // records
 	Resent                        int // batches
 	Commits, Rebalances           int
-	Handovers                     int // of partitions, in the group that changes its protocol
-	Changes                       int // of topics
+	Handovers                     int // partition handovers in the mixed-protocol group
+	Changes                       int // topic changes
 	TxnsCommitted, TxnsAborted    int
 	Zombies, Fenced               int // incarnations of transactional producers
-	LeftOut                       int // records of aborted transactions, by readers of committed data
-	Reshards, Rerouted            int // and the puts that met one
-	Jobs, Reclaimed               int // entries of streams: acknowledged; delivered again
-	Fuzzed                        int // commands of careless clients
+	LeftOut                       int // aborted records skipped by read_committed readers
+	Reshards, Rerouted            int // reshards, and puts that a reshard rerouted
+	Jobs, Reclaimed               int // stream entries acknowledged, and redelivered
+	Fuzzed                        int // invalid commands from fuzzers
 	Faults, Crashes               int
-	Elections                     int // terms that were led or tried
-	Snapshots, Installs           int // whose pages were sent to the last; that were installed
+	Elections                     int // terms with a leader or a candidate
+	Snapshots, Installs           int // snapshots fully sent, and installed
 	Checkpoints, Rewrites, Freed  int
 	Aged                          int // records removed for their age
 	Compacted                     int // offsets that readers found compacted away
-	Settled                       int // bytes of settled messages that rewrites left behind
-	Replacements                  int // of members
-	RolledBack                    int // disks
+	Settled                       int // bytes of settled messages dropped by rewrites
+	Replacements                  int // members replaced
+	RolledBack                    int // disks restored from an old copy
 	Growths                       int // from one node to three and back
-	Rejoins                       int // of nodes that had left, without their data
-	Delivered, Lent, Cancelled    int // messages of queues
+	Rejoins                       int // nodes that left and returned without their data
+	Delivered, Lent, Cancelled    int // queue messages
 	Shared                        int // deliveries to the share group
 	Messages, Lost                int
-	Forwarded                     int // between brokers
+	Forwarded                     int // messages between brokers
 
 	terms map[record.ShardID]record.Term
 }
@@ -50,7 +50,7 @@ func (c *Coverage) sawTerm(g record.ShardID, t record.Term) {
 	}
 }
 
-// collect takes the counters of a process that ends.
+// collect adds the counters of a process that is ending.
 func (c *Coverage) collect(p *process) {
 	s := p.store.Stats()
 	c.Checkpoints += int(s.Checkpoints.Load())
@@ -60,15 +60,15 @@ func (c *Coverage) collect(p *process) {
 	c.Installs += int(p.host.Installed())
 }
 
-// counter is one of the numbers, and how many a campaign has to have met in a run,
-// on average: in one of 1 and in one of 3 nodes.
+// counter is one coverage counter, with the minimum average per run that a campaign must reach
+// with one node and with three.
 type counter struct {
 	name       string
 	n          *int
 	one, three float64
 }
 
-// counters lists the numbers by name.
+// counters lists the counters with their names and minimums.
 func (c *Coverage) counters() []counter {
 	return []counter{
 		{"acked", &c.Acked, 500, 500},
@@ -135,10 +135,11 @@ func (c Coverage) String() string {
 	return b.String()
 }
 
-// minAckedPerMinute is the floor of a run: one that did less does not count.
+// minAckedPerMinute is the minimum throughput for a run to count toward coverage.
 const minAckedPerMinute = 20
 
-// Short says why a run did too little to count, "" if it counts. Muted runs need no faults.
+// Short returns why a run did too little to count toward coverage, or "". Runs with
+// Options.Mute need no faults.
 func (c Coverage) Short(o Options) string {
 	switch {
 	case c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
@@ -151,7 +152,8 @@ func (c Coverage) Short(o Options) string {
 	return ""
 }
 
-// Undercovered names an event that was too rare in so many runs, "" if there is none.
+// Undercovered names an event that was too rare for the given number of runs, "" if there is
+// none.
 func (c Coverage) Undercovered(nodes, runs int) string {
 	for _, f := range c.counters() {
 		least := f.one

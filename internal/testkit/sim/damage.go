@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// scrub is a node's background work against damage for one second.
+// scrub runs one second's worth of a node's scrubbing and repair work.
 func (w *world) scrub(n *node) {
 	n.store.Scrub()
 	damage := n.store.Damage()
@@ -25,13 +25,13 @@ func (w *world) scrub(n *node) {
 	for range 8 {
 		_, _ = n.store.Rewrite(1 << 20)
 	}
-	if len(w.nodes) > 1 { // members may be asked for records once the upgrade is final
+	if len(w.nodes) > 1 { // repair from peers needs feature level 2
 		n.broker.RequireLevel(membership.Level2, func(error) {})
 	}
 }
 
-// unrepaired names a node whose flipped bits are not repaired yet. A node that is whole
-// again loses its excuse: from then on it must pass every check.
+// unrepaired names a node whose flipped bits are not repaired yet. Once repaired, a node is no
+// longer exempt from any check.
 func (w *world) unrepaired() (what string) {
 	w.alive(func(n *node) {
 		if !n.damaged || len(w.nodes) == 1 {
@@ -49,15 +49,15 @@ func (w *world) unrepaired() (what string) {
 		}
 		if n.damaged = len(damage) > 0; n.damaged {
 			what = fmt.Sprintf("node %d has not repaired %+v", n.id, damage[0])
-		} else { // the clients were asked while it had its excuse
+		} else { // the clients were polled while it was still exempt
 			what = fmt.Sprintf("node %d has only just been repaired", n.id)
 		}
 	})
 	return what
 }
 
-// writeBackSeals syncs the sealed WAL files of a directory, as the kernel does in time. The
-// product never syncs a seal, so they would not count as being at rest.
+// writeBackSeals syncs the sealed WAL files of a directory, as the kernel eventually does. The
+// server never syncs a seal, so flip would otherwise skip these files as still being written.
 func (d *directory) writeBackSeals() {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(d.now)), func(name string) bool { return !strings.HasSuffix(name, ".wal") })
 	for _, name := range names[:max(len(names)-1, 0)] {

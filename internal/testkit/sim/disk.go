@@ -18,34 +18,32 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// disk is a file system in memory that knows what of it was synced, so that a
-// power cut can be had at any operation. A sync costs what was written since
-// the last one, whatever the size of the file. Directories are durable from the
-// start; the names in them only once the directory was synced, and a crash
-// keeps a prefix of the changes since, as a journal does.
+// disk is an in-memory file system that tracks which data was synced, so that a power cut can
+// be simulated at any operation. The cost of a sync depends on the bytes written since the last
+// one, not on the file's size. Directories are durable from the start, but their entries only
+// after a directory sync; a crash keeps a prefix of the later changes, as a journal does.
 //
-// It stands beside crashfs, which tears by the byte and keeps a list of writes that
-// every crash plays back: here every operation can be met with, and a run has
-// thousands of crashes of disks that hold megabytes.
+// It is separate from crashfs, which tears writes by the byte and replays a list of writes at
+// every crash. Here every operation can be intercepted, and a run can afford thousands of
+// crashes of disks that hold megabytes.
 //
-// Everything of the product but Pebble calls it from the simulator's goroutine;
-// Pebble has goroutines of its own, hence the lock.
+// Only Pebble calls it from goroutines other than the simulator's, hence the lock.
 type disk struct {
 	mu    sync.Mutex
 	dirs  map[string]*directory
 	locks map[string]bool
-	// used leaves out Pebble's files: when its goroutines write is not decided
-	// by the seed.
+	// used excludes Pebble's files, because the timing of its writes does not follow from the
+	// seed.
 	used int64
-	// capacity is what fits; 0 is without end.
+	// capacity is the disk's size in bytes; 0 means unlimited.
 	capacity int64
-	// before is called ahead of every operation on a file, without the lock;
-	// its error is the operation's.
+	// before is called before every file operation, without the lock. If it returns an error,
+	// the operation fails with it.
 	before func(op diskOp, name string) error
 }
 
-// pebbleDir is in the path of every file that is Pebble's, and, with a slash at its
-// end, in that of their folder.
+// pebbleDir occurs in the path of every Pebble file, and in the path of Pebble's folder once a
+// slash is appended.
 const pebbleDir = "/checkpoint/"
 
 // diskOp is a kind of operation.
@@ -63,11 +61,11 @@ type directory struct {
 	log         []nameChange
 }
 
-// nameChange binds a name to a file, or to none; a rename is two at once.
+// nameChange binds a name to a file, or unbinds it. A rename is two changes applied atomically.
 type nameChange struct {
 	name string
 	file *inode
-	more bool // the next one belongs to it
+	more bool // atomic with the next change
 }
 
 func newDisk() *disk {
@@ -78,9 +76,9 @@ func newDirectory() *directory {
 	return &directory{now: map[string]*inode{}, synced: map[string]*inode{}}
 }
 
-// crash returns the disk as a power cut at this moment leaves it: everything
-// synced, and each unsynced sector with a chance. The source of chance is one
-// per file, so that what Pebble's goroutines do beside has no influence.
+// crash returns the disk after a power cut now: all synced data, and each unsynced sector with
+// the given probability. Each file has its own random source, so that Pebble's concurrent
+// writes do not affect other files.
 func (d *disk) crash(seed uint64, chance float64) *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,8 +112,8 @@ func (d *disk) crash(seed uint64, chance float64) *disk {
 	return out
 }
 
-// killed returns the disk as the end of the process alone leaves it: with all that
-// was written, and what was not synced may still be lost.
+// killed returns the disk after a process kill: all written data is present, but unsynced data
+// stays unsynced.
 func (d *disk) killed() *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -146,8 +144,8 @@ func (d *disk) killed() *disk {
 	return out
 }
 
-// wipe forgets everything: a Pebble that has failed is never closed, and holds its
-// disk for ever.
+// wipe frees all files, because a failed Pebble is never closed and would keep its disk in
+// memory forever.
 func (d *disk) wipe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -175,7 +173,7 @@ func clean(name string) (dir, base string) {
 
 func notExist(op, name string) error { return &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist} }
 
-// change changes names in a directory, together.
+// change applies changes to a directory's names atomically.
 func (d *disk) change(dir *directory, cs ...nameChange) {
 	for i := range cs {
 		cs[i].more = i+1 < len(cs)
@@ -395,8 +393,8 @@ func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // Unwrap implements vfs.FS.
 func (d *disk) Unwrap() vfs.FS { return nil }
 
-// flip inverts one bit of a file that is at rest: of those whose path contains
-// part and that hold something, one that rng chooses. It returns what it hit.
+// flip inverts one bit of a random file that is fully synced, not all zeros, and has part in
+// its path. It returns the file and the byte's position.
 func (d *disk) flip(rng *rand.Rand, part string) (name string, at int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -76,7 +76,7 @@ func (h *file) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// Preallocate implements vfs.File: it takes the room and leaves the size.
+// Preallocate implements vfs.File: it reserves space without changing the file's size.
 func (h *file) Preallocate(off, length int64) error {
 	if err := h.d.ask(opWrite, h.name); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// elections checks Raft's messages: nobody votes twice in a term, and no term has two
+// elections checks Raft's messages: no member votes twice in a term, and no term has two
 // leaders.
 type elections struct {
 	w       *world
@@ -33,7 +33,7 @@ func (e *elections) init(w *world) {
 	e.w, e.votes, e.leaders = w, map[ballot]uint64{}, map[term]record.NodeID{}
 }
 
-// sent looks at a message on its way out.
+// sent checks an outgoing message.
 func (e *elections) sent(n *node, g record.ShardID, m *raftpb.Message) {
 	t := term{g, m.GetTerm()}
 	switch m.GetType() {

@@ -8,15 +8,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// expiresAfter is how long the queue of a expiryClient may be unused.
+// expiresAfter is how long an expiryClient's queue may be unused.
 const expiresAfter = 40 * time.Second
 
-// expiryClient declares a queue that expires and keeps using it at its leader, of which the
-// other nodes see nothing. It must not be deleted.
+// expiryClient declares an expiring queue and keeps using it at its leader, invisibly to the
+// other nodes. The queue must not be deleted.
 type expiryClient struct {
 	w *world
-	// used is when it was last used, 0 before it is declared. neglected says that there
-	// was a pause so long that it may have expired.
+	// used is when the queue was last used, 0 before it is declared. neglected is set after a
+	// pause so long that the queue may have expired.
 	used      time.Duration
 	neglected bool
 }

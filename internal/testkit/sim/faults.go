@@ -49,8 +49,8 @@ func (k faultKind) String() string {
 	}[k]
 }
 
-// plannedFault is a fault of the schedule. That is drawn before the run, so dropping one
-// fault does not change the others.
+// plannedFault is one fault of the schedule. The schedule is drawn before the run, so dropping
+// one fault does not change the others.
 type plannedFault struct {
 	number int
 	kind   faultKind
@@ -224,7 +224,7 @@ func (n *node) cutAt(k int, least diskOp) {
 	}
 }
 
-// failDisk lets the next write or sync of one of the places on the disk fail.
+// failDisk makes the next write or sync of the WAL, the segments or the checkpoint fail.
 func (n *node) failDisk(f *plannedFault) {
 	part := []string{"/wal/", "/segment/", pebbleDir}[f.a%3]
 	want := []diskOp{opWrite, opSync}[f.b%2]
@@ -283,7 +283,7 @@ func (n *node) failOpening(k int) {
 	}
 }
 
-// flipBit flips a bit on the node's disk. One node at most is ever damaged.
+// flipBit flips a bit on the node's disk. At most one node is ever damaged.
 func (n *node) flipBit() bool {
 	if n.w.planned != nil || n.w.o.Grows {
 		return false
@@ -312,7 +312,7 @@ func (w *world) transfer(to record.NodeID) {
 	}
 }
 
-// drain has a node hand over all that it leads, and then restarts it.
+// drain has a node hand over all groups that it leads, and then restarts it.
 func (w *world) drain(n *node, down time.Duration) {
 	p, left := n.process, w.o.Shards+1
 	restart := func() {
@@ -332,9 +332,9 @@ func (w *world) drain(n *node, down time.Duration) {
 	}
 }
 
-// stall delays what other brokers send to a node by up to 3 s, without loss. Mostly the node
-// is then paused with all that unread while every group gets another leader, so that it
-// wakes up to deliveries of leaders that have been deposed.
+// stall delays other brokers' messages to a node by up to 3 s, without loss. Usually the node
+// is then paused with those messages unread while every group changes its leader, so that it
+// wakes up to deliveries from deposed leaders.
 func (w *world) stall(f *plannedFault, n *node) {
 	p, delay := n.process, f.lasts/2
 	n.stalled = w.clock.Mono() + delay
@@ -359,8 +359,8 @@ func (w *world) stall(f *plannedFault, n *node) {
 	})
 }
 
-// lag keeps one group's messages from a node, mostly the metadata's, and lets that node lead
-// the other groups: it then acts on state of different ages.
+// lag blocks one group's messages to a node, usually the metadata group's, and makes that node
+// lead the other groups. The node then acts on a mix of current and stale state.
 func (w *world) lag(f *plannedFault, n *node) {
 	g := record.MetadataShard
 	if f.b%3 == 0 {
@@ -385,8 +385,8 @@ func (w *world) strictConsumer() *node {
 // stallPause is long enough for a new leader to deliver without the paused node.
 const stallPause = 3 * time.Second
 
-// disturb notes that a new leader may fail to adopt leases during a fault of this length
-// and for proxyTimeout after it.
+// disturb records that a new leader may fail to adopt leases during a fault of this length and
+// for proxyTimeout after it.
 func (w *world) disturb(lasts time.Duration) {
 	w.disturbed = max(w.disturbed, w.clock.Mono()+lasts+proxyTimeout)
 }

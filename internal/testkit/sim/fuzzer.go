@@ -62,8 +62,8 @@ func (c *fuzzer) name() string {
 	return all[c.w.clients.IntN(len(all))]
 }
 
-// records sends well-formed batches from odd producers, at odd times, to a
-// topic of its own.
+// records sends well-formed batches with extreme producer ids and timestamps to the fuzzer's
+// own topic.
 func (c *fuzzer) records(b *broker.Broker) {
 	p := partitionAt(b, "junk", 0)
 	if p == nil {
@@ -82,7 +82,7 @@ func (c *fuzzer) records(b *broker.Broker) {
 		return
 	}
 	if _, err := record.Validate(batch, record.Checks{Produced: true}); err != nil {
-		return // a protocol would not let it through
+		return // the protocol layer would reject it
 	}
 	p.Append(&shard.Append{Batch: batch, Done: func(*shard.Append) {}})
 	p.DeleteRecords(record.Offset(c.odd()), func(record.Offset, error) {})

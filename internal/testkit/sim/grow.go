@@ -7,12 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// A cluster of one node gets two more, which all get a vote at the same time, and
-// later becomes one again, while clients work and faults happen. A single member leads
-// without Raft, and with it again as soon as others come (internal/replica/alone.go).
-// Now and then a newcomer dies for good on the way: that must stop nobody.
-// In half of the runs the nodes that left return once, without their data and under new
-// Raft ids, while messages for their former replicas may still be in flight.
+// In this file a single node grows to three, with both new nodes becoming voters at once, and
+// later shrinks to one again, under client load and faults. A single member leads without Raft,
+// and switches back to Raft when others join (internal/replica/alone.go). Sometimes a joining
+// node is lost permanently, which must not block the cluster. In half of the runs the removed
+// nodes rejoin once, without their data and under new Raft ids, while messages for their former
+// replicas may still be in flight.
 
 // grow adds two nodes.
 func (w *world) grow() {
@@ -46,7 +46,7 @@ func (w *world) loseNewcomer(g *replica.Group, n *node) {
 	})
 }
 
-// grown has the cluster shrink after a while, to any of its nodes.
+// grown schedules the cluster to shrink to a random one of its nodes.
 func (w *world) grown() {
 	w.after(around(w.faults, 20*time.Second), func() {
 		last := w.nodes[w.faults.IntN(len(w.nodes))]

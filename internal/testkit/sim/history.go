@@ -7,9 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// history is what the clients know: every record that was ever sent, and where
-// it was seen. Anomalies are reported when they are seen; losses at the end,
-// by verify.
+// history is the clients' view: every record ever sent, and where it was seen. Anomalies are
+// reported at once; verify reports losses at the end.
 type history struct {
 	w       *world
 	records []sent // by id
@@ -24,18 +23,18 @@ type history struct {
 type outcome uint8
 
 const (
-	pending outcome = iota // on its way, or nobody knows
+	pending outcome = iota // in flight, or outcome unknown
 	acked
-	refused // it was said that nothing happened
+	refused // rejected: definitely not written
 )
 
 // sent is a record as its sender knows it.
 type sent struct {
 	producer *producer
-	order    int // within the stream
+	order    int // position among its producer's records
 	state    outcome
 	part     record.PartitionID
-	txn      *transaction  // nil if it is of none
+	txn      *transaction  // nil if not transactional
 	at       time.Duration // when it was sent, its timestamp
 	key      string        // in a compacted topic
 	delete   bool          // a tombstone
@@ -49,26 +48,26 @@ type partitionLog struct {
 	number int32 // among the topic's partitions
 	name   string
 	cells  []cell
-	// high is the highest watermark that a leader has shown, or that an
-	// acknowledgement implies, and the leader epoch of that leader.
+	// high is the largest high watermark that a leader has reported or an acknowledgement
+	// implies; epoch is that leader's epoch.
 	high  record.Offset
 	epoch record.Epoch
-	// deleted is how far clients have asked to delete records.
+	// deleted is the offset below which clients have asked to delete records.
 	deleted record.Offset
-	// aged is how far it was looked at what was removed for its age.
+	// aged is the offset up to which removals by age have been checked.
 	aged record.Offset
-	// gone says that somebody may have deleted the topic.
+	// gone is set if a client may have deleted the topic.
 	gone bool
 }
 
-// cell is an offset: the record there, as id+1, or marker, and on the first record
-// of a batch the batch's size.
+// cell describes one offset: id is the record's id+1, or marker; size is the batch's size, set
+// on its first record.
 type cell struct {
 	id   uint64
 	size int32
 }
 
-// marker stands where a transaction was ended.
+// marker is the cell id of a transaction marker.
 const marker = ^uint64(0)
 
 func (h *history) init(w *world) {
@@ -77,7 +76,7 @@ func (h *history) init(w *world) {
 	h.groups.init()
 }
 
-// log returns what is known of a partition.
+// log returns a partition's history, creating it if needed.
 func (h *history) log(id record.PartitionID, t *topicPlan, number int32) *partitionLog {
 	l := h.logs[id]
 	if l == nil {
@@ -88,14 +87,14 @@ func (h *history) log(id record.PartitionID, t *topicPlan, number int32) *partit
 	return l
 }
 
-// send notes a record on its way and returns its id.
+// send registers a new record and returns its id.
 func (h *history) send(s *producer) uint64 {
 	h.records = append(h.records, sent{producer: s, order: s.records, at: h.w.clock.Mono(), offset: -1})
 	s.records++
 	return uint64(len(h.records) - 1)
 }
 
-// ends notes that a marker is at an offset.
+// ends records that a transaction marker is at an offset.
 func (h *history) ends(l *partitionLog, o record.Offset, how string) {
 	l.grow(o)
 	if c := &l.cells[o]; c.id != 0 && c.id != marker {
@@ -115,7 +114,8 @@ func (l *partitionLog) grow(o record.Offset) {
 	}
 }
 
-// at notes that a record is at an offset, as how says.
+// at records that a record was seen at an offset; how describes the observation in failure
+// messages.
 func (h *history) at(l *partitionLog, o record.Offset, id uint64, how string) {
 	if id >= uint64(len(h.records)) {
 		h.w.fail("%s: record %d at offset %d of %s was never sent", how, id, o, l.name)
@@ -136,15 +136,15 @@ func (h *history) at(l *partitionLog, o record.Offset, id uint64, how string) {
 	r.part, r.offset = l.id, o
 }
 
-// batchSize notes how large the batch at an offset is.
+// batchSize records the size of the batch at an offset.
 func (l *partitionLog) batchSize(o record.Offset, size int) {
 	if int(o) < len(l.cells) {
 		l.cells[o].size = int32(size)
 	}
 }
 
-// leaderHigh notes the watermark that a leader has: it may not lie below what
-// leaders of earlier epochs had, nor go back.
+// leaderHigh records a leader's high watermark, which must not be below any seen in the same or
+// an earlier epoch.
 func (h *history) leaderHigh(l *partitionLog, n *node, epoch record.Epoch, high record.Offset) {
 	if epoch >= l.epoch && high < l.high {
 		h.w.fail("node %d leads %s in epoch %d with high watermark %d, after epoch %d had %d", n.id, l.name, epoch, high, l.epoch, l.high)
@@ -156,7 +156,7 @@ func (h *history) leaderHigh(l *partitionLog, n *node, epoch record.Epoch, high 
 	l.epoch = max(l.epoch, epoch)
 }
 
-// floor checks the floor that a node shows against what retention allows.
+// logStart checks a node's log start offset against the topic's retention.
 func (h *history) floor(l *partitionLog, n *node, floor, high record.Offset) {
 	if floor <= l.deleted || l.gone {
 		return
@@ -185,8 +185,8 @@ func (h *history) floor(l *partitionLog, n *node, floor, high record.Offset) {
 	}
 }
 
-// aged checks what was removed for its age against how old it can be: the clocks of
-// leaders decide that, which may be ahead.
+// aged checks that records removed by age were old enough, allowing for leaders whose clocks
+// are ahead.
 func (h *history) aged(l *partitionLog, n *node, floor record.Offset) {
 	now := h.w.clock.Mono() + h.w.fastest
 	for ; l.aged < floor && int(l.aged) < len(l.cells); l.aged++ {

@@ -25,7 +25,7 @@ type inode struct {
 
 type span struct{ from, to int }
 
-// size is the room that the file takes.
+// size returns the disk space that the file takes.
 func (f *inode) size() int64 {
 	if f.uncounted {
 		return 0

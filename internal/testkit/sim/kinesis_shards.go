@@ -16,20 +16,20 @@ const (
 	keysPerPutter  = 4
 )
 
-// resharding does to a topic what Kinesis' clients do: it splits and merges stretches while
-// its putters write to them at any node. It knows what they were told.
+// resharding simulates Kinesis clients: it splits and merges a topic's Kinesis shards while its
+// putters write to them at any node. It records the answers that they receive.
 type resharding struct {
 	w      *world
 	ending bool
 	asking int
 	puts   []put
-	// next is the highest Lineage.Next that a reshard was answered with.
+	// next is the highest Lineage.Next returned by a reshard.
 	next int32
-	// ends has the offsets at which some node has said that a stretch ends for good.
+	// ends holds the final end offset of each closed Kinesis shard, as reported by any node.
 	ends map[int32]record.Offset
 }
 
-// put is a record, whose value is its place among the puts.
+// put is a record whose value is its index in resharding.puts.
 type put struct {
 	key            topic.HashKey
 	acked, refused bool
@@ -40,7 +40,8 @@ type put struct {
 // putter writes one record at a time under keys of its own.
 type putter struct {
 	keys [keysPerPutter]topic.HashKey
-	// views are kept until a put is refused, like that of a request which is slow.
+	// views caches each broker's topic snapshot until a put is refused, to imitate slow
+	// requests.
 	views map[*broker.Broker]*shard.Topic
 }
 
@@ -68,7 +69,7 @@ func (r *resharding) busy() string {
 		if t == nil {
 			return
 		}
-		if !t.Writable() || next != 0 && next != t.Lineage().Next() { // one whose client gave up may come late
+		if !t.Writable() || next != 0 && next != t.Lineage().Next() { // an abandoned reshard may take effect late
 			why = "a reshard has not reached all partitions and nodes"
 		}
 		next = t.Lineage().Next()
@@ -76,8 +77,8 @@ func (r *resharding) busy() string {
 	return why
 }
 
-// repeat asks any node again and again, each time after the answer and a pause. What do
-// replies runs at the client.
+// repeat sends requests to random nodes in a loop, pausing after each answer. The function that
+// do passes to reply runs at the client.
 func (r *resharding) repeat(pause time.Duration, do func(b *broker.Broker, reply func(func()))) {
 	again := func() {
 		r.asking--
@@ -115,7 +116,8 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 	})
 }
 
-// sawEnds checks that a stretch which has ended does so at one offset, always and everywhere.
+// sawEnds checks that a closed Kinesis shard has the same end offset on every node and at all
+// times.
 func (r *resharding) sawEnds(t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
@@ -130,7 +132,7 @@ func (r *resharding) sawEnds(t *shard.Topic) {
 }
 
 func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
-	if len(p.views) > len(r.w.nodes) { // some are of processes that have ended
+	if len(p.views) > len(r.w.nodes) { // drop the views of dead processes
 		clear(p.views)
 	}
 	if p.views[b] == nil {
@@ -182,8 +184,8 @@ func (r *resharding) verify() {
 	})
 }
 
-// verifyRecords reads parents before their children. Each record must be in the stretch that
-// it was put to, and those of a key that were acknowledged in order.
+// verifyRecords reads parent shards before their children. Each record must be in the Kinesis
+// shard that it was put to, and a key's acknowledged records must be in order.
 func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 	found, last := make([]bool, len(r.puts)), map[topic.HashKey]int{}
 	for _, s := range t.Lineage().KinesisShards {

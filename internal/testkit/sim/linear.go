@@ -20,17 +20,17 @@ type linear struct {
 	acks map[string]record.Offset // the largest commit answered, by object
 }
 
-// operation is one call. An operation whose outcome nobody knows ends never and
-// may or may not have happened; one that did not happen is left out.
+// operation is one call. An operation with an unknown outcome never ends, and may or may not
+// have happened. An operation known not to have happened is ignored.
 type operation struct {
 	object     string
 	kind       opKind
 	value      record.Offset // committed or fetched; for topics unused
 	exists     bool          // for topics: the answer was that the topic exists
-	from, to   time.Duration // to 0: not answered
+	from, to   time.Duration // to is 0 if unanswered
 	happened   bool
-	atLeast    record.Offset // what had been committed when a fetch began
-	attributed int           // index, as a client id of its own
+	atLeast    record.Offset // the committed offset when a fetch began
+	attributed int           // the operation's index, used as a unique client id
 }
 
 type opKind uint8
@@ -40,7 +40,8 @@ const (
 	fetchOp
 	createOp
 	deleteOp
-	// joinOp was answered with a generation, acceptOp was taken as of one.
+	// joinOp is a join that returned a generation; acceptOp is a request that was accepted in a
+	// generation.
 	joinOp
 	acceptOp
 )
@@ -72,16 +73,15 @@ func (l *linear) fetch(group string, part int32) *operation {
 	return op
 }
 
-// generation begins an operation on the generation of a group; unless it is
-// answered it says nothing.
+// generation starts an operation on a group's generation. It is ignored unless it is answered.
 func (l *linear) generation(group string, kind opKind, generation int32) *operation {
 	op := l.begin("generation of "+group, kind)
 	op.value = record.Offset(generation)
 	return op
 }
 
-// fetched ends a fetch. Members read on from what is committed, and those of old
-// generations are refused, so the offset only grows.
+// fetched ends an offset fetch. The offset must never decrease, because members continue from
+// the committed offset and commits of old generations are refused.
 func (l *linear) fetched(op *operation, o record.Offset) {
 	op.value = o
 	l.end(op, true)
@@ -90,7 +90,7 @@ func (l *linear) fetched(op *operation, o record.Offset) {
 	}
 }
 
-// end says whether an operation has happened.
+// end completes an operation and records whether it took effect.
 func (l *linear) end(op *operation, happened bool) {
 	op.to, op.happened = l.w.clock.Mono(), happened
 	if op.kind == commitOp && happened {
@@ -101,7 +101,7 @@ func (l *linear) end(op *operation, happened bool) {
 	}
 }
 
-// searchTime is how long, in real time, an order is looked for at most.
+// searchTime is the real-time limit on the search for a linearization.
 const searchTime = 2 * time.Second
 
 // verify looks for an order of the operations on each object that explains all
@@ -130,7 +130,7 @@ func (l *linear) verify() {
 	}
 }
 
-// objectModel is an offset, the generation of a group, or a topic as 1 (exists) or
+// objectModel models one object: an offset, a group's generation, or a topic as 1 (exists) or
 // 0.
 var objectModel = (&porcupine.NondeterministicModel{
 	Init: func() []any { return []any{record.Offset(-1)} },

@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// member is a consumer of a group: it joins, gets partitions, reads them on from
-// where the group stands and commits, and now and then leaves or dies.
+// member is a consumer in a group: it joins, gets partitions, reads from the committed offsets
+// and commits. Occasionally it leaves or crashes.
 type member struct {
 	w      *world
 	name   string
@@ -22,23 +22,23 @@ type member struct {
 	topic  *topicPlan
 	id     string
 	static string // instance id, "" for a dynamic member
-	at     *node  // the coordinator, as far as it knows
+	at     *node  // the last known coordinator
 
 	generation int32
-	mine       []int32 // partitions, once it has an assignment
+	mine       []int32 // the assigned partitions
 	pos        map[int32]record.Offset
 	joined     bool
-	asleep     bool // until a rejoin that is set already
+	asleep     bool // a rejoin is already scheduled
 	ending     bool
 	beats      int
-	stalled    time.Duration // until when it does nothing, believing itself well
+	stalled    time.Duration // frozen until this time, without noticing
 }
 
 func (m *member) begin()       { m.w.after(around(m.w.clients, time.Second), m.join) }
 func (m *member) finish()      { m.ending = true }
 func (m *member) busy() string { return "" }
 
-// coordinator returns whom the member asks.
+// coordinator returns the node that the member takes for its coordinator.
 func (m *member) coordinator() *node {
 	if n := m.w.randomNode(); m.at == nil && !n.down && !n.paused {
 		if c, err := n.broker.CoordinatorNode(m.group); err == nil {
@@ -48,7 +48,7 @@ func (m *member) coordinator() *node {
 	return m.at
 }
 
-// later joins again after a while. With forget the member has no id any more.
+// later schedules a rejoin. With forget, the member drops its id.
 func (m *member) later(d time.Duration, forget bool) {
 	m.joined, m.mine, m.at = false, nil, nil
 	if forget {
@@ -89,7 +89,7 @@ func (m *member) join() {
 	})
 }
 
-// isJoined takes the answer to a join.
+// isJoined handles the answer to a join.
 func (m *member) isJoined(r group.JoinReply, known int32, op *operation) {
 	m.w.note("%s: joins as %q: generation %d, leader %q, %v", m.name, r.Member, r.Generation, r.Leader, r.Err)
 	switch {
@@ -107,7 +107,7 @@ func (m *member) isJoined(r group.JoinReply, known int32, op *operation) {
 	}
 }
 
-// refused takes an answer that sends the member back to the beginning.
+// refused handles an error that makes the member rejoin.
 func (m *member) refused(err error, doing string) {
 	switch {
 	case isTransient(err), is(err, group.ErrRebalanceInProgress, group.ErrIllegalGeneration):
@@ -119,7 +119,7 @@ func (m *member) refused(err error, doing string) {
 	}
 }
 
-// sync asks for the assignment; the leader of the group makes that of all.
+// sync asks for the assignment. The group leader also computes the assignments of all members.
 func (m *member) sync(r group.JoinReply) {
 	s := &group.Sync{Group: m.group, Member: m.id, Instance: m.static, Generation: m.generation}
 	if r.Leader == r.Member && !r.SkipAssignment {
@@ -147,7 +147,7 @@ func (m *member) sync(r group.JoinReply) {
 	})
 }
 
-// assign deals the partitions out.
+// assign distributes the partitions round-robin.
 func assign(all []group.JoinMember, partitions int32) (out []group.Assignment) {
 	for i, m := range all {
 		a := group.Assignment{Member: m.Member}
@@ -159,7 +159,7 @@ func assign(all []group.JoinMember, partitions int32) (out []group.Assignment) {
 	return out
 }
 
-// assigned begins to consume.
+// assigned starts consuming the assigned partitions.
 func (m *member) assigned(data []byte) {
 	m.mine, m.pos, m.joined = nil, map[int32]record.Offset{}, true
 	for ; len(data) >= 4; data = data[4:] {
@@ -228,7 +228,7 @@ func (m *member) leave() {
 	m.later(4*time.Second, true)
 }
 
-// consume reads a piece of a partition and commits how far it got.
+// consume reads part of a partition and commits its position.
 func (m *member) consume(part int32) {
 	pos, ok := m.pos[part]
 	if !ok {
@@ -312,8 +312,8 @@ func (w *world) committed(id string, t *topicPlan, part int32, n *node, then fun
 	}, func() { w.linear.end(op, false) })
 }
 
-// watcher asks all nodes in turn what a group has committed: only the leader may
-// answer, and only with what is true.
+// watcher asks all nodes for a group's committed offsets. Only the leader may answer, and never
+// with a stale offset.
 type watcher struct {
 	w      *world
 	topic  *topicPlan
@@ -371,8 +371,8 @@ func (s *groupSeen) at(generation int32) *generationSeen {
 	return gs
 }
 
-// joined notes a generation that a member was told of; known is the newest one
-// that anybody knew of when it asked.
+// joined records the generation that a join returned. known is the newest generation that any
+// member had seen when the join was sent.
 func (g *groupHistory) joined(id string, r group.JoinReply, known int32) {
 	s := g.of(id)
 	if r.Generation < known {
@@ -386,7 +386,8 @@ func (g *groupHistory) joined(id string, r group.JoinReply, known int32) {
 	gs.leader = who(r.Leader)
 }
 
-// assigned notes who owns what: nothing has two owners in one generation.
+// assigned records a member's partitions, and checks that no partition has two owners in one
+// generation.
 func (g *groupHistory) assigned(id string, generation int32, member string, parts []int32) {
 	gs, who := g.of(id).at(generation), who(member)
 	for _, p := range slices.Sorted(slices.Values(parts)) {
@@ -397,8 +398,8 @@ func (g *groupHistory) assigned(id string, generation int32, member string, part
 	}
 }
 
-// who returns whom a member id stands for: a static member that comes back gets
-// a new id and its old place in the same generation.
+// who returns the stable identity behind a member id: a returning static member gets a new id,
+// but keeps its place in the same generation.
 func who(member string) string {
 	if strings.HasPrefix(member, staticPrefix) {
 		return member[:max(0, len(member)-len("-00000000-0000-0000-0000-000000000000"))]
@@ -406,6 +407,5 @@ func who(member string) string {
 	return member
 }
 
-// staticPrefix begins the instance ids of static members, and so their member
-// ids.
+// staticPrefix is the prefix of static members' instance ids, and so of their member ids.
 const staticPrefix = "static-"

@@ -82,7 +82,7 @@ func scriptedWorld(seed uint64) *world {
 	return newWorld(o)
 }
 
-// script runs the operations that a seed decides and returns what is read back.
+// script runs the operations that a seed determines and returns the data read back.
 func (w *world) script(seed uint64) (string, error) {
 	s := &scripted{w: w, rng: rand.New(rand.NewPCG(seed, 5)), left: 250, floor: map[string]record.Offset{}, seq: map[string]int32{}}
 	w.variant.cast = func() {
@@ -162,7 +162,7 @@ func (s *scripted) next() {
 	}
 }
 
-// try asks the leader of a shard until the operation succeeds.
+// try retries an operation at a shard's leader until it succeeds.
 func (s *scripted) try(g record.ShardID, do func(*broker.Broker, func(error)), then func()) {
 	s.tryAt(func() *node { return s.w.leader(g) }, do, then)
 }
@@ -210,7 +210,7 @@ func (s *scripted) append(topic string, part int32, shardID record.ShardID) {
 	}, func() { s.seq[key] += count })
 }
 
-// trim deletes some records that are there for sure.
+// trim deletes some records that are known to exist.
 func (s *scripted) trim(topic string, part int32, shard record.ShardID) {
 	key := fmt.Sprintf("%s/%d", topic, part)
 	before := s.floor[key] + record.Offset(s.rng.Int64N(int64(record.Offset(s.seq[key])-s.floor[key])/8+1))

@@ -19,23 +19,24 @@ import (
 // KIP-848 at each of their starts, so that it is converted back and forth.
 const mixedGroup = "mixed"
 
-// mixedMembers are the members of that group, and the checker of what they are allowed to do.
+// mixedMembers holds the members of mixedGroup and checks their ownership of partitions.
 type mixedMembers struct {
 	w       *world
 	topic   *topicPlan
 	members []*mixedMember
-	// tenures are those with an accepted commit that no other has followed, by partition.
+	// tenures lists, by partition, the tenures that have an accepted commit and no successor
+	// yet.
 	tenures       map[int32][]*tenure
 	ending, ended bool
 }
 
-// tenure is a stretch of time in which a member believes that it owns a partition. The
-// accepted commits of two tenures must not interleave: the partition would have had two
-// owners. That holds whatever clocks and old leaders make members believe.
+// tenure is a period in which a member believes that it owns a partition. The accepted commits
+// of two tenures must not interleave, or the partition would have had two owners. This check
+// holds regardless of clock skew and stale leaders.
 type tenure struct {
 	member    string
 	committed bool
-	successor string // who has committed after it
+	successor string // the member that committed next
 }
 
 func newMixedMembers(w *world, t *topicPlan) *mixedMembers {
@@ -100,11 +101,11 @@ type mixedMember struct {
 	id           string
 	epoch        int32 // or generation; 0: it has to join
 	owned        map[int32]*tenure
-	reported     bool // the coordinator knows what it owns
+	reported     bool // the coordinator knows the member's partitions
 	beaten       time.Duration
 }
 
-// restart begins another life of the process after a while.
+// restart restarts the member's process after a delay.
 func (m *mixedMember) restart() {
 	m.starts++
 	m.classic, m.id, m.epoch, m.owned = m.w.clients.IntN(2) == 0, "", 0, nil
@@ -133,7 +134,8 @@ func (m *mixedMember) step() {
 	}
 }
 
-// ask sends a request to the coordinator. Its answer is an error, or else what to do next.
+// ask sends a request to the coordinator. do answers with an error, or with the function to run
+// next.
 func (m *mixedMember) ask(do func(b *broker.Broker, t *shard.Topic, answer func(err error, then func()))) {
 	var at *node
 	if n := m.w.randomNode(); !n.down && !n.paused {
@@ -168,7 +170,7 @@ func (m *mixedMember) refused(err error) {
 	m.pause()
 }
 
-// own takes an assignment.
+// own adopts an assignment.
 func (m *mixedMember) own(parts []int32) {
 	m.w.note("%s: has %v at %d, classic: %v", m.name, parts, m.epoch, m.classic)
 	before := m.owned

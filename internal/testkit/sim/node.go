@@ -26,17 +26,17 @@ type node struct {
 	w    *world
 	id   record.NodeID
 	disk *disk
-	skew time.Duration // of its wall clock
+	skew time.Duration // wall clock offset
 	*process
 
 	down   bool
 	lost   string // why it can never start again; "" if it can
 	paused bool
-	// cutOpening cuts the power at so many operations of the next start.
+	// cutOpening, if not 0, cuts the power at that disk operation of the next start.
 	cutOpening int
-	// badOpening lets one read of the next start fail, the one of this number.
+	// badOpening, if not 0, makes the read with that number fail during the next start.
 	badOpening int
-	// votes lets the node's power be cut right after the next vote it casts.
+	// votes, if set, cuts the node's power right after its next vote.
 	votes bool
 	slow  time.Duration // added to every sync
 	// mayFail is set if disk errors were injected since the node started, damaged if
@@ -45,20 +45,20 @@ type node struct {
 	lazy             bool // it neither rewrites nor compacts until it finds damage
 	touched          bool
 	lives            int
-	// acknowledged is the latest term in which it took entries of the metadata group, and
-	// rolledBack says that its disk is an old copy.
+	// acknowledged is the latest term in which the node acknowledged entries of the metadata
+	// group. rolledBack is set if its disk is an old copy.
 	acknowledged record.Term
 	rolledBack   bool
-	// diverged says that it has committed entries which the majority has forgotten.
+	// diverged is set if the node has committed entries that the majority has lost.
 	diverged bool
 	// joins lists the data shards if the node began empty, and is nil for a founding member.
 	joins    []record.ShardID
 	listened bool // see listens
 	// revision counts how often a node of this id has left and returned without its data.
 	revision uint32
-	// stalled is the time until which connections to it deliver nothing.
+	// stalled is the time until which connections to the node deliver nothing.
 	stalled time.Duration
-	// deafTo lists the groups whose Raft messages do not reach it.
+	// deafTo lists the groups whose Raft messages do not reach the node.
 	deafTo []record.ShardID
 }
 
@@ -73,19 +73,19 @@ type process struct {
 	// does afterwards is ignored. left is the disk as of that moment.
 	dead bool
 	left *disk
-	// ended says that it has closed its store.
+	// ended is set once the process has closed its store.
 	ended bool
-	// failed is what the host called fatal.
+	// failed is the fatal error that the host reported.
 	failed   error
 	flushing bool
 	working  bool
-	// deferred is what came due or was asked while the node was paused,
-	// arrived what other nodes have sent meanwhile.
+	// While the node is paused, deferred queues its timers and client requests, and arrived
+	// queues messages from other nodes.
 	deferred, arrived []func()
 	calls             []*call
 }
 
-// start opens the node on what its disk has.
+// start starts a process on the node's disk.
 func (n *node) start() error {
 	n.lives++
 	p := &process{n: n, life: n.lives}
@@ -152,7 +152,7 @@ func (n *node) start() error {
 	return nil
 }
 
-// logs puts what a node logs into the trace.
+// logs writes a node's log output to the trace.
 type logs struct{ n *node }
 
 func (l logs) Write(p []byte) (int, error) {
@@ -173,8 +173,7 @@ func (n *node) touch() {
 // maxSteps bounds a node's steps at one instant, to detect livelock.
 const maxSteps = 100_000
 
-// work does all the node can do at this moment; what takes time becomes an
-// event.
+// work runs all of the node's immediate work; work that takes time is scheduled as an event.
 func (n *node) work() {
 	if n.down || n.paused {
 		return
@@ -235,8 +234,7 @@ func (p *process) flushLater() {
 	})
 }
 
-// later runs f unless the process has ended by then; a paused one runs it when
-// it goes on.
+// later runs f after d, unless the process has ended. A paused process runs it on resuming.
 func (p *process) later(d time.Duration, f func()) {
 	p.n.w.after(d, func() { p.run(f) })
 }
@@ -254,7 +252,7 @@ func (p *process) run(f func()) {
 
 func (p *process) over() bool { return p.dead || p.n.process != p || p.n.down }
 
-// crash ends the process and leaves the node with a disk.
+// crash ends the process and replaces the node's disk with left.
 func (n *node) crash(left *disk) {
 	if n.down {
 		return
@@ -269,7 +267,7 @@ func (n *node) crash(left *disk) {
 	}
 }
 
-// close ends the process; what it still does has no effect on anybody.
+// close ends the process; anything that it does while closing has no effect.
 func (n *node) close() {
 	if n.down || n.process == nil || n.host == nil {
 		return
@@ -277,11 +275,11 @@ func (n *node) close() {
 	n.down, n.dead = true, true
 	n.disk.before = nil
 	n.w.cover.collect(n.process)
-	_ = n.end() // what a crash leaves is looked at by the next start
+	_ = n.end() // the next start checks the crashed disk
 	n.disk.wipe()
 }
 
-// end closes what the process has open, once.
+// end closes the process's host and store, once.
 func (p *process) end() error {
 	if p.ended {
 		return nil
@@ -331,7 +329,7 @@ func (n *node) restart() {
 	}
 }
 
-// resume lets a paused node go on.
+// resume resumes a paused node.
 func (n *node) resume() {
 	if !n.paused {
 		return
@@ -418,8 +416,8 @@ func received(m replica.Message) replica.Message {
 	return m
 }
 
-// Of the messages between nodes lateFraction arrive up to maxLateness late, when nobody
-// waits for them any more and the node that sent them may be another.
+// A fraction lateFraction of messages between nodes arrives up to maxLateness late, when the
+// receiver no longer expects them and the sender may have restarted.
 const (
 	lateFraction = 0.002
 	maxLateness  = 15 * time.Second
@@ -447,8 +445,8 @@ func (w *world) node(id record.NodeID) *node {
 // maxReplacements is how many nodes may ever join a cluster.
 const maxReplacements = 16
 
-// members lists all nodes that there are and will be: brokers have no way yet to
-// hear of new ones.
+// members lists all current and future nodes, because the simulated brokers cannot learn of new
+// ones.
 func (w *world) members() []broker.Node {
 	all := make([]broker.Node, len(w.nodes)+maxReplacements)
 	for i := range all {

@@ -9,37 +9,37 @@ import (
 	"time"
 )
 
-// Options determine a run. All but the first few follow from the seed, see Derive,
-// and any of them can be set afterwards: a run is a function of its options.
+// Options fully determine a run. Derive computes all but the first few from the seed, and any
+// of them can be overridden.
 type Options struct {
 	Seed uint64
 	// Nodes is 1 or 3.
 	Nodes int
-	// Safety is the virtual time of the phase with faults; Liveness is how long
-	// the healed cluster may take to answer everybody and agree.
+	// Safety is the virtual duration of the phase with faults. Liveness is how long the healed
+	// cluster may take to answer all requests and converge.
 	Safety, Liveness time.Duration
 	// Drop lists the faults of the plan, by number, that are left out; Mute
 	// leaves out all of them.
 	Drop []int
 	Mute bool
-	// Trace receives what happens, readably; nil for nobody.
+	// Trace receives a readable log of events; it may be nil.
 	Trace io.Writer
 	// scenario names the scenario, if the run is one.
 	scenario string
 
-	// What the seed decides.
+	// The fields below are derived from the seed.
 
 	Shards          int
 	WALFile         int64
 	Tail            int64
 	Cache           int64 // the limit of the cache of recent records, beyond Tail
 	Checkpoint      int64 // bytes of WAL between checkpoints
-	GroupBytes      int64 // of proposals, above which a group is busy; 0: the default
+	GroupBytes      int64 // proposal bytes above which a group is busy; 0: default
 	KeepLog         uint64
 	Producers       int
 	Plain           int // producers without sequence numbers
 	Readers         int
-	Members         int // of consumer groups
+	Members         int // consumer group members
 	ShareConsumers  int // workers of the share group
 	MixedMembers    int // members of a group that changes its protocol
 	Admins          int
@@ -47,19 +47,19 @@ type Options struct {
 	Putters         int // writers of a topic that is resharded meanwhile
 	TxnProducers    int
 	Keyed           int           // producers of a compacted topic
-	Queues          int           // kinds of queues beside the usual one; 0 for no queue at all
+	Queues          int           // queue kinds besides "jobs"; 0 disables queues
 	Streams         bool          // clients of Redis' streams
 	Pace            time.Duration // mean time between two sends of a producer
-	NetDelay        time.Duration // at most
+	NetDelay        time.Duration // maximum network delay
 	Loss, Duplicate float64
-	SyncTime        time.Duration // at most
-	Survival        float64       // chance of an unsynced sector in a crash
+	SyncTime        time.Duration // maximum duration of a sync
+	Survival        float64       // probability that an unsynced sector survives a crash
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
 	Histories       bool // replicas compare their histories, as from feature level 2
 }
 
-// Derive returns what a seed decides for a cluster of 1 or 3 nodes.
+// Derive returns the options that a seed determines for a cluster of 1 or 3 nodes.
 func Derive(seed uint64, nodes int) Options {
 	rng := rand.New(rand.NewPCG(seed, 0x0b5e55ed))
 	one := func(ds ...time.Duration) time.Duration { return ds[rng.IntN(len(ds))] }
@@ -80,7 +80,7 @@ func Derive(seed uint64, nodes int) Options {
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
 		Cache:    map[uint64]int64{0: 1 << 20, 7: 64 << 20}[seed%9],
 		Streams:  seed%4 == 1, Histories: seed%5 != 0,
-		// Elections take seconds: with faults all the time nobody gets anywhere.
+		// Elections take seconds, so more frequent faults would prevent all progress.
 		FaultEvery:   one(4*time.Second, 8*time.Second, 16*time.Second),
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
 		Grows:          nodes == 1 && rng.IntN(3) == 0,
@@ -91,7 +91,7 @@ func Derive(seed uint64, nodes int) Options {
 	}
 }
 
-// String lists what decides the run.
+// String lists the options that determine the run.
 func (o Options) String() string {
 	return fmt.Sprintf("seed=%d nodes=%d safety=%v shards=%d wal=%d tail=%d cache=%d checkpoint=%d keep=%d busy=%d "+
 		"producers=%d plain=%d readers=%d members=%d migrants=%d sharers=%d putters=%d admins=%d careless=%d txns=%d keyed=%d queues=%d pace=%v net=%v loss=%v dup=%v sync=%v survival=%v faults=%v grows=%v",
@@ -100,7 +100,7 @@ func (o Options) String() string {
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows)
 }
 
-// Command returns what repeats the run.
+// Command returns the shell command that reproduces the run.
 func (o Options) Command() string {
 	if o.scenario != "" {
 		return "go test ./internal/testkit/sim -run TestScenarios/" + o.scenario

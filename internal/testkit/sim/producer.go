@@ -10,12 +10,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// maxRecordSize bounds what one record takes of a batch.
+// maxRecordSize is the maximum size of a record in a batch.
 const maxRecordSize = 1200
 
-// producer writes to one partition. With an id it sends
-// again, in order, what was not acknowledged, as clients do; without one it
-// sends everything once.
+// producer writes to one partition. An idempotent producer resends unacknowledged batches in
+// order, as real clients do; a plain one sends each batch once.
 type producer struct {
 	w       *world
 	name    string
@@ -31,7 +30,7 @@ type producer struct {
 	target  *node
 	ending  bool
 	resting bool // waits before it sends again
-	// last is the offset of the record acknowledged last, and the life that did.
+	// last describes the most recently acknowledged record.
 	last struct {
 		order  int
 		offset record.Offset
@@ -41,11 +40,11 @@ type producer struct {
 // batch is what one request carries.
 type batch struct {
 	s      *producer
-	number int    // within the stream
+	number int    // position among its producer's batches
 	first  uint64 // id of its first record
 	n      int
 	bytes  []byte
-	// flying says that an answer is awaited, failed that it must go again.
+	// flying is set while an answer is awaited; failed is set if the batch must be resent.
 	flying, failed bool
 	tries          int
 }
@@ -69,7 +68,7 @@ func (s *producer) busy() string {
 	return ""
 }
 
-// tick sends something new, if the window is open.
+// tick sends a new batch if the window has room.
 func (s *producer) tick() {
 	if s.ending {
 		return
@@ -80,10 +79,10 @@ func (s *producer) tick() {
 		s.askID()
 	case s.resting:
 	case !s.plain && len(s.under) > 0 && s.under[0].number == 0:
-		// A partition lets an unknown producer begin with any sequence, so a second batch that
-		// overtook the first would have that refused for good.
+		// A partition lets an unknown producer start with any sequence number. If the second
+		// batch overtook the first, the first would be refused permanently.
 	case len(s.under) == 0, s.batches-s.under[0].number < s.window:
-		// A node remembers the last five batches: the one waiting longest must
+		// A node remembers a producer's last five batches. The oldest unacknowledged batch must
 		// stay among them, whichever of the others are acknowledged.
 		b := s.make()
 		s.under = append(s.under, b)
@@ -106,7 +105,7 @@ func (s *producer) askID() {
 	}, func() {})
 }
 
-// takeID gives a stream its producer id, which nobody else may have.
+// takeID assigns a producer id, and checks that it is unique.
 func (w *world) takeID(id int64, s *producer) {
 	for _, a := range w.actors {
 		if o, ok := a.(*producer); ok && o.id == id {
@@ -128,7 +127,7 @@ func (s *producer) make() *batch {
 	}
 	b := &batch{s: s, number: s.batches, n: 1 + w.clients.IntN(4), first: uint64(len(w.records))}
 	if s.batches%16 == 4 {
-		b.n = 40 // large enough to go into the log from where it lies
+		b.n = 40 // large enough to be spliced instead of copied
 	}
 	var builder record.Builder
 	builder.Reset(h)
@@ -152,7 +151,7 @@ func (s *producer) make() *batch {
 	return b
 }
 
-// transmit sends a batch to whom the producer takes for the leader.
+// transmit sends a batch to the presumed leader.
 func (s *producer) transmit(b *batch) {
 	if s.target == nil {
 		s.target = s.w.findLeader(s.topic.name, s.part)
@@ -174,7 +173,7 @@ func (s *producer) transmit(b *batch) {
 		}
 		p.Append(&shard.Append{Batch: slices.Clone(b.bytes), Lent: true, Done: func(a *shard.Append) {
 			if !is(a.Err, broker.ErrUnknownFate) {
-				clear(a.Batch) // its memory is used again
+				clear(a.Batch) // the caller may reuse the buffer
 			}
 			base, err, high, epoch := a.Base, a.Err, p.HighWatermark(), p.Epoch()
 			if err == nil && high < base+record.Offset(b.n) && !n.process.over() {
@@ -190,7 +189,7 @@ func (s *producer) transmit(b *batch) {
 	}, func() { s.answer(b, nil, -1, broker.ErrUnknownFate) })
 }
 
-// answer takes the outcome of a batch.
+// answer handles the outcome of a batch.
 func (s *producer) answer(b *batch, l *partitionLog, base record.Offset, err error) {
 	b.flying = false
 	at := slices.Index(s.under, b)
@@ -216,8 +215,7 @@ func (s *producer) answer(b *batch, l *partitionLog, base record.Offset, err err
 	s.resend()
 }
 
-// resend sends everything that failed again, in order, once nothing is under
-// way any more.
+// resend resends all failed batches in order, once none is in flight.
 func (s *producer) resend() {
 	failed := slices.ContainsFunc(s.under, func(b *batch) bool { return b.failed })
 	flying := slices.ContainsFunc(s.under, func(b *batch) bool { return b.flying })
@@ -233,7 +231,7 @@ func (s *producer) resend() {
 	})
 }
 
-// acked notes that a batch is in the log.
+// acked records that a batch is in the log.
 func (s *producer) acked(b *batch, l *partitionLog, base record.Offset) {
 	w := s.w
 	if base < 0 {
@@ -254,7 +252,7 @@ func (s *producer) acked(b *batch, l *partitionLog, base record.Offset) {
 	}
 }
 
-// given takes the answer to a batch that is not sent again.
+// given handles the error for a batch that will not be resent.
 func (s *producer) given(b *batch, err error) {
 	s.target = nil
 	switch {
@@ -265,7 +263,7 @@ func (s *producer) given(b *batch, err error) {
 		s.w.fail("%s: the batch of record %d is refused: %v", s.name, b.first, err)
 		return
 	case is(err, broker.ErrStorage):
-		return // the disk failed under way: nobody knows
+		return // the disk failed midway: outcome unknown
 	}
 	s.w.cover.Refused += b.n
 	for i := range b.n {

@@ -14,33 +14,33 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// The queues: publishers fill them, workers empty them, and what dies goes to
-// "dead", where it stays. Every run with queues has "jobs", and some of the
-// others.
+// Queue names. Publishers fill the queues and workers empty them; dead letters go to "dead" and
+// stay there. Every run with queues has "jobs", plus some of the kinds in queuePlans.
 const (
 	jobs = "jobs"
 	dead = "dead"
 )
 
-// queuePlan says what a queue is, and what its workers do.
+// queuePlan describes a queue's settings and the behaviour of its clients.
 type queuePlan struct {
 	name     string
 	settings queues.QueueSettings
-	// keys is how many message groups there are, 0 for a queue without.
+	// keys is the number of message groups, 0 if the queue has none.
 	keys int
-	// lends is for how many ms its workers receive; if it is 0 they consume.
+	// leaseTime is the lease duration in ms for workers that poll with receives; 0 means that
+	// they are consumers.
 	lends int64
-	// delays has some messages delivered later.
+	// delays makes publishers delay some messages.
 	delays bool
-	// once has publishers send messages again, each under a key of its own: it is there
-	// once all the same.
+	// dedup makes publishers resend messages, each with its own deduplication key. Each must be
+	// stored only once.
 	once bool
 }
 
-// delay is how long a message waits that is published for later.
+// delay is the delivery delay of delayed messages.
 const delay = 3 * time.Second
 
-// queuePlans returns the queues of a run with so many kinds beside jobs.
+// queuePlans returns a run's queues: jobs, and the given number of other kinds.
 func queuePlans(seed uint64, more int) []*queuePlan {
 	plan := func(name string, change func(*queuePlan)) *queuePlan {
 		p := &queuePlan{name: name, settings: queues.DefaultQueueSettings()}
@@ -72,64 +72,63 @@ func queuePlans(seed uint64, more int) []*queuePlan {
 type message struct {
 	queue             *queuePlan
 	publisher, number int
-	via               *process // who took it: what goes to two has no order
+	via               *process // the process that took the publish; order holds only per process
 	key               int
-	// notBefore is until when it was to wait when it was published, or given back
-	// last, on the slowest clock; 0 if nothing is known of that.
+	// notBefore is the earliest allowed delivery time on the slowest clock, set by the publish
+	// or the last release; 0 if unknown.
 	notBefore time.Duration
 
 	acked, refused bool
 	// unanswered is the process that has taken the publish and not completed it yet.
 	unanswered *process
-	// sent is when it was sent first, place where it was said to be, or found, plus 1; 0
-	// if nothing is known. That is checked for queues that take a message once. copied
-	// says that it is there twice since the log's clock has leapt: then it is left alone.
+	// sent is when the message was first sent. place is its acknowledged or observed offset
+	// plus 1, or 0 if unknown; it is checked on deduplicating queues. copied is set if the
+	// message was stored twice because log time jumped; it is then exempt from checks.
 	sent      time.Duration
 	place     record.Offset
 	copied    bool
 	delivered int
-	// dispatched is how often a leader has sent it to a worker. A delivery that is lost on
-	// its way, or reaches a worker who has gone, counts toward the delivery limit too.
+	// dispatched is how often a leader has sent the message to a worker. A delivery that is
+	// lost in transit, or reaches a worker that has gone, counts toward the delivery limit too.
 	dispatched int
-	first      bool        // one of the deliveries was called the first
-	latest     record.Term // of the leaders who have delivered it
-	owner      *ownership  // who got it last
+	first      bool        // a delivery was not flagged as redelivered
+	latest     record.Term // highest term of a leader that delivered it
+	owner      *ownership  // its latest delivery
 	accepting  bool        // a worker has asked to settle it
-	accepted   bool        // and knows that it is
-	// acceptedAt and rejectedAt are the terms that took the verdict: a leader of an
-	// older one that has not heard of it yet may still deliver.
+	accepted   bool        // the settle was confirmed
+	// acceptedAt and rejectedAt are the terms in which the outcome was committed. A stale
+	// leader of an older term may still deliver the message.
 	acceptedAt, rejectedAt record.Term
 	rejecting              bool
 	rejected               bool
-	// returned is how often a worker knows that it was given back, counted, and
-	// returnedAt the latest term that took such a return: what it says of how often,
-	// and until when, a leader of an older one may not have heard.
+	// returned is the number of confirmed releases that count toward the delivery limit, and
+	// returnedAt the latest term that committed one. A leader of an older term may have a stale
+	// delivery count and delay.
 	returned   int
 	returnedAt record.Term
-	// hurried is when somebody asked to have it delivered at once.
+	// hurried is when a client asked for immediate delivery.
 	hurried time.Duration
-	// cancelling and cancelled: somebody has asked that it is never delivered, and
-	// knows that it is not.
+	// cancelling is set once a client has asked to cancel the message, and cancelled once that
+	// is confirmed.
 	cancelling, cancelled bool
-	dead                  int // copies in the queue of dead letters
+	dead                  int // copies in the dead-letter queue
 }
 
 // ownership is one delivery of a message.
 type ownership struct {
 	id    int
 	lease queues.LeaseID
-	// receive is the number of the receive that got it, 0 for a consumer, whose
-	// ownership may end with the leadership; until is when a lease ends at the
-	// earliest.
+	// receive is the number of the receive that got the message, or 0 for a consumer, whose
+	// ownership may end with a leader change. until is the earliest time at which the lease can
+	// expire.
 	receive int
 	until   time.Duration
-	at      *process // where its consumer is, which loses it with the process
+	at      *process // the consumer's process; its end ends the ownership
 	since   time.Duration
-	over    bool // the worker has said what becomes of it, or is gone
+	over    bool // the worker has sent an outcome, or is gone
 }
 
-// lasts reports whether somebody still has the message, as far as a leader of a
-// term must know.
+// lasts reports whether a leader of term t must still treat the message as owned.
 func (o *ownership) lasts(w *world, t record.Term) bool {
 	switch {
 	case o == nil || o.over || o.at != nil && (o.at.over() || o.at.n.silent(o.since)):
@@ -141,19 +140,19 @@ func (o *ownership) lasts(w *world, t record.Term) bool {
 	return o.lease.Term == t || o.since > w.disturbed && w.o.Loss == 0 && w.planned == nil && !w.o.Grows
 }
 
-// queueHistory checks what the clients of queues were told against what was
-// promised: nothing is lost, nothing comes twice without saying so, first
-// deliveries keep the order, what is settled stays settled, what dies arrives once
-// among the dead letters, nothing has two owners, and nothing comes early.
+// queueHistory checks the queue clients' observations against the guarantees: no message is
+// lost, redeliveries are flagged, first deliveries keep their order, settled messages stay
+// settled, each dead letter arrives exactly once, no message has two owners, and no message
+// arrives early.
 type queueHistory struct {
 	w        *world
 	plans    []*queuePlan
 	messages []message
-	// fresh is the last number of each publisher that a leader has delivered to a
-	// worker, or of a message group to anybody, for the first time. (What is given
-	// to several at a time is handed over to one after the other.)
+	// fresh holds each publisher's last first-time delivery, per leader and worker, or across
+	// all workers for a message group. (Deliveries to several workers at once are handed over
+	// one worker at a time.)
 	fresh map[freshKey]firstDelivery
-	// latestTerm is the latest term in which a queue was delivered from to a consumer.
+	// latestTerm is the latest term in which each queue delivered to a consumer.
 	latestTerm map[*queuePlan]record.Term
 	// group is the latest message delivered of each group.
 	group    map[groupKey][]int
@@ -185,7 +184,7 @@ func newQueueHistory(w *world) queueHistory {
 	}
 }
 
-// deliveredTo checks one delivery, to a consumer or, with its number, a receive.
+// deliveredTo checks one delivery. receive is the number of the receive, or 0 for a consumer.
 func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, until time.Duration) *ownership {
 	id := int(binary.LittleEndian.Uint64(d.Record.Value))
 	if id >= len(h.messages) {
@@ -200,14 +199,14 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	switch {
 	case m.refused:
 		h.w.fail("%s is given message %d, which was refused", who, id)
-	case m.cancelled && d.Lease.Term >= m.latest: // a deposed leader has not heard that it came back and was cancelled
+	case m.cancelled && d.Lease.Term >= m.latest: // a deposed leader may not know of the cancellation
 		h.w.fail("%s is given message %d, which was cancelled", who, id)
 	case m.accepted && d.Lease.Term >= m.acceptedAt:
 		h.w.fail("%s is given message %d again, which is settled", who, id)
 	case m.rejected && d.Lease.Term >= m.rejectedAt:
 		h.w.fail("%s is given message %d again, which is rejected", who, id)
-	// A leader that is deposed and does not know it yet delivers for the first
-	// time what its successor has delivered as perhaps delivered before.
+	// A stale leader may deliver a message as new that its successor has already delivered as
+	// redelivered.
 	case !d.Redelivered && (m.first || m.delivered > 0 && (d.Lease.Term >= m.latest || receive == 0 && m.queue.strict())):
 		h.w.fail("%s is given message %d for the %dth time as if it were the first", who, id, m.delivered+1)
 	case h.w.logged() < m.notBefore && d.Lease.Term >= m.returnedAt:
@@ -233,8 +232,8 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	return o
 }
 
-// verifyAnswered checks that a node which has applied its own publish has completed it. A
-// lane completes its commands in order, so a gap in it leaves all later ones waiting.
+// verifyAnswered checks that a node that has applied its own publish has also completed it. A
+// proposal queue completes its commands in order, so a gap would leave all later ones waiting.
 func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	m := &h.messages[id]
 	p := m.unanswered
@@ -246,10 +245,11 @@ func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	}
 }
 
-// onceFor is for how long a queue knows the key of a message.
+// dedupWindow is how long a queue remembers a deduplication key.
 const onceFor = 5 * time.Minute
 
-// placed notes where a message is: a queue that takes it once has it in one place.
+// placed records a message's offset, and checks that a deduplicating queue stores it at only
+// one.
 func (h *queueHistory) placed(id int, o record.Offset) {
 	m := &h.messages[id]
 	switch {
@@ -263,11 +263,11 @@ func (h *queueHistory) placed(id int, o record.Offset) {
 	}
 }
 
-// strict reports whether nothing of the queue may ever have two owners.
+// strict reports whether the queue guarantees that no message ever has two owners.
 func (p *queuePlan) strict() bool { return p.settings.SingleActive || p.settings.Grouped }
 
-// verifyOwners looks for leaders beside each other, and for others of the group
-// that somebody has.
+// verifyOwners checks that a strict queue does not deliver from two leaders at once, nor while
+// another message of the same group is in flight.
 func (h *queueHistory) verifyOwners(who string, m *message, o *ownership, redelivered bool) {
 	p := m.queue
 	if !p.strict() {
@@ -287,7 +287,7 @@ func (h *queueHistory) verifyOwners(who string, m *message, o *ownership, redeli
 			continue
 		}
 		kept = append(kept, id)
-		// A message that was returned comes again although a receiver has later ones.
+		// A released message may be redelivered while a receiver holds later ones.
 		returned := other.receive != 0 && other.lease.Offset > o.lease.Offset && redelivered
 		if p.keys > 0 && id != o.id && !returned && (o.receive == 0 || other.receive != o.receive) {
 			h.w.fail("%s is given message %d, while somebody has message %d of its group", who, o.id, id)
@@ -316,8 +316,8 @@ func (h *queueHistory) verifyOrder(who string, m *message, d *queues.Delivery, r
 	}
 }
 
-// mayDie reports whether a message may be among the dead letters although nobody
-// has rejected it: it was given back too often.
+// mayBeDeadLettered reports whether a message may have exceeded the delivery limit, and so be
+// dead-lettered without a rejection.
 func (m *message) mayDie() bool {
 	limit := m.queue.settings.DeliveryLimit
 	return limit >= 0 && m.dispatched > int(limit)
@@ -339,7 +339,7 @@ func (d dispatches) Delivered(p *shard.Partition, r record.Record, _ bool) {
 	}
 }
 
-// verifyQueues looks at the end for what is missing, or where it should not be.
+// verifyQueues checks at the end of the run that no message is lost or in the wrong queue.
 func (w *world) verifyQueues() {
 	h := &w.queues
 	w.alive(func(n *node) {
@@ -362,7 +362,8 @@ func (w *world) verifyQueues() {
 				w.fail("message %d is among the dead letters of node %d, and nobody has rejected it", id, n.id)
 			case m.dead == 1 && (m.accepted || m.cancelled):
 				w.fail("message %d is settled, and among the dead letters of node %d", id, n.id)
-			// A leader whose disk is damaged is not waited for: its dead are on their way.
+			// The run does not wait for a leader with a damaged disk, so its dead letters may
+			// still be in transit.
 			case m.rejected && m.dead == 0 && !w.leaderOf(m.queue).damaged:
 				w.fail("message %d is rejected, and not among the dead letters of node %d", id, n.id)
 			case m.acked && !m.accepting && !m.cancelling && m.dead == 0 && !w.leaderOf(m.queue).damaged:
@@ -398,7 +399,7 @@ func (h *queueHistory) countDead(p *shard.Partition) error {
 	return nil
 }
 
-// queueCreator makes the queues.
+// queueCreator creates the queues.
 type queueCreator struct {
 	w    *world
 	left []metadata.NewTopic
@@ -453,7 +454,7 @@ func (f *queueCreator) createAt(n *node) {
 	}, again)
 }
 
-// leaderOf returns the node that believes to lead a queue.
+// leaderOf returns the node that believes that it leads a queue.
 func (w *world) leaderOf(p *queuePlan) (found *node) {
 	w.alive(func(n *node) {
 		if t := n.broker.Metadata.Topic(p.name); t != nil && t.Partitions[0].Leader() == n.id && (found == nil || found.paused) {

@@ -18,7 +18,7 @@ type publisher struct {
 	number int
 	next   int
 	under  int
-	at     *process // where it publishes; the node need not lead anything
+	at     *process // the process that it publishes to, not necessarily a leader
 	ending bool
 }
 
@@ -54,7 +54,7 @@ func (p *publisher) publish(n *node) {
 	p.next++
 	value := binary.LittleEndian.AppendUint64(nil, uint64(id))
 	if id%16 == 7 {
-		value = append(value, make([]byte, 9_000)...) // large enough to go into the log from where it lies
+		value = append(value, make([]byte, 9_000)...) // large enough to be spliced instead of copied
 	}
 	facts := queues.BatchInfo{Bytes: int64(len(value))}
 	if p.queue.delays && p.w.clients.IntN(2) == 0 {
@@ -81,8 +81,9 @@ func (p *publisher) publish(n *node) {
 	p.send(n, id, batch, facts, 1)
 }
 
-// send publishes a message, and maybe again when it is known to be there: as if the answer
-// had been lost. (What may not be there would come behind later ones.)
+// send publishes a message. On a deduplicating queue it may resend an acknowledged message, as
+// if the answer had been lost. (Resending an unacknowledged one could reorder it behind later
+// messages.)
 func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, times int) {
 	x := &queues.Publish{Batch: slices.Clone(batch), Info: facts}
 	if p.queue.once {
@@ -111,7 +112,7 @@ func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, 
 			p.w.queues.messages[id].unanswered = nil
 			err := x.Err
 			if !is(err, broker.ErrUnknownFate) {
-				clear(x.Batch) // its memory is used again
+				clear(x.Batch) // the caller may reuse the buffer
 			}
 			reply(func() { answer(err) })
 		}
@@ -119,7 +120,7 @@ func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, 
 	}, func() { answer(broker.ErrUnknownFate) })
 }
 
-// answered notes what a publisher is told of a message that it has sent so many times.
+// answered records the result of publishing a message; times is how often it has been sent.
 func (p *publisher) answered(id int, base record.Offset, err error, times int) {
 	switch m := &p.w.queues.messages[id]; {
 	case err == nil:
@@ -128,7 +129,7 @@ func (p *publisher) answered(id int, base record.Offset, err error, times int) {
 	case is(err, broker.ErrUnknownFate, broker.ErrStorage):
 	case !isTransient(err):
 		p.w.fail("message %d is refused: %v", id, err)
-	case times > 1: // it may be there
+	case times > 1: // an earlier attempt may have stored it
 	case m.delivered > 0:
 		p.w.fail("message %d was delivered, and is refused: %v", id, err)
 	default:
@@ -136,34 +137,33 @@ func (p *publisher) answered(id int, base record.Offset, err error, times int) {
 	}
 }
 
-// worker consumes from a queue and decides what becomes of each message.
+// worker consumes from a queue and chooses an outcome for each message.
 type worker struct {
 	w      *world
 	queue  *queuePlan
 	name   string
 	ending bool
-	// patient stays with a node that stands still; others go and look for another
-	// leader.
+	// patient makes the worker stay with a paused node instead of looking for another leader.
 	patient bool
 
-	p        *process // where it consumes, nil if nowhere
+	p        *process // the process that it consumes from, or nil
 	session  *queues.Session
 	consumer *queues.Consumer
 	asking   bool
 	held     []*ownership
 	under    int
-	// stuck is how many messages the worker holds on to: it has asked for as many
-	// more.
+	// stuck is the number of messages that the worker never settles; it has granted that much
+	// extra credit.
 	stuck int
 	// widened is the session that has been given finalCredit.
 	widened *queues.Session
 }
 
-// finalCredit is how many more messages a worker takes at a time once all is healed.
+// finalCredit is the extra credit that a worker grants once the faults are healed.
 const finalCredit = 28
 
-// stickyJob: a worker of the usual queue keeps one message in so many until the
-// end, while others behind it are settled.
+// stuckEvery makes workers of the queue "jobs" keep one in this many messages unsettled until
+// the end, while later ones are settled.
 const stuckEvery = 40
 
 func (k *worker) begin()  { k.w.after(around(k.w.clients, k.w.o.Pace), k.tick) }
@@ -175,7 +175,7 @@ func (k *worker) busy() string {
 	switch {
 	case n == nil:
 		return "nobody leads the queue"
-	case n.damaged: // what it cannot read it cannot deliver
+	case n.damaged: // a damaged node cannot deliver unreadable records
 		return ""
 	}
 	q := n.broker.Queue("", k.queue.name)
@@ -190,9 +190,9 @@ func (k *worker) busy() string {
 
 func (k *worker) tick() {
 	pace := k.w.o.Pace
-	if k.ending { // what has piled up must go within a minute
+	if k.ending { // the backlog must drain within a minute
 		pace /= 8
-		if k.queue.settings.SingleActive { // by one worker
+		if k.queue.settings.SingleActive { // only one worker drains it
 			pace /= 4
 		}
 	}
@@ -264,7 +264,7 @@ func (k *worker) consume() {
 			reply(func() { k.asking = false })
 		})
 	}, func() {
-		if s != nil && !p.over() { // its connection ends with it
+		if s != nil && !p.over() { // the session ends with its connection
 			p.run(func() { s.Close(nil) })
 		}
 		k.asking = false
@@ -272,8 +272,7 @@ func (k *worker) consume() {
 	})
 }
 
-// takeSome takes some of what is held to be settled, and asks for more in the
-// place of what is stuck.
+// takeSome picks held messages to settle, and grants extra credit for the stuck ones.
 func (k *worker) takeSome() (some []*ownership) {
 	var stuck, free []*ownership
 	for _, j := range k.held {
@@ -296,7 +295,7 @@ func (k *worker) takeSome() (some []*ownership) {
 	return free[:n]
 }
 
-// settle decides about some of what is held.
+// settle settles some of the held messages.
 func (k *worker) settle() {
 	if len(k.held) == 0 || k.under > 2 || k.consumer == nil {
 		return
@@ -315,7 +314,7 @@ func (k *worker) settle() {
 	ids, now := k.w.queues.asked(v, some), k.w.clock.Mono()
 	p := k.p
 	k.w.ask(node, 0, func(b *broker.Broker, reply func(func())) {
-		if b != p.broker { // the session went with it
+		if b != p.broker { // the session ended with its process
 			reply(func() { k.under-- })
 			return
 		}
@@ -323,7 +322,7 @@ func (k *worker) settle() {
 			reply(func() {
 				k.under--
 				k.w.note("%s: verdict %d on %d messages from %d on: %v", k.name, v, len(some), some[0].id, err)
-				// A session that has ended meanwhile had no say any more.
+				// The settle has no effect if the session has ended meanwhile.
 				if err == nil && k.session == session {
 					k.w.queues.confirmed(v, some, now)
 				}
@@ -337,7 +336,7 @@ func (k *worker) settle() {
 	}, func() { k.under-- })
 }
 
-// verdict chooses what becomes of messages.
+// outcome picks a random outcome for held messages.
 func (h *queueHistory) verdict(p *queuePlan, ending bool) queues.Outcome {
 	if ending {
 		return queues.Accept
@@ -349,7 +348,7 @@ func (h *queueHistory) verdict(p *queuePlan, ending bool) queues.Outcome {
 	return v
 }
 
-// asked notes that a worker says what becomes of messages.
+// asked records that a worker has sent an outcome for some messages.
 func (h *queueHistory) asked(v queues.Outcome, some []*ownership) (ids []queues.LeaseID) {
 	for _, o := range some {
 		ids = append(ids, o.lease)
@@ -361,7 +360,7 @@ func (h *queueHistory) asked(v queues.Outcome, some []*ownership) (ids []queues.
 	return ids
 }
 
-// confirmed notes that what a worker said at a time is so.
+// confirmed records that an outcome sent at the time asked was confirmed.
 func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time.Duration) {
 	for _, o := range some {
 		m := &h.messages[o.id]
@@ -372,7 +371,7 @@ func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time
 		case queues.Reject:
 			m.rejected, m.rejectedAt = true, max(m.rejectedAt, term)
 		case queues.ReleaseCounted:
-			if m.owner != o || !m.queue.counts() { // somebody has had it since
+			if m.owner != o || !m.queue.counts() { // it was delivered again meanwhile
 				continue
 			}
 			m.returned, m.returnedAt = m.returned+1, max(m.returnedAt, term)
@@ -396,9 +395,9 @@ func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
 	return latest
 }
 
-// counts reports whether returns are counted.
+// counts reports whether releases increase the delivery count.
 func (p *queuePlan) counts() bool { return p.lends > 0 || p.settings.DeliveryLimit >= 0 }
 
-// slow returns how much of a time has passed at least when log time says that it
-// has: that may run faster by a tenth.
+// slow returns the minimum time that has passed when log time has advanced by d. Log time may
+// run a tenth faster.
 func slow(d time.Duration) time.Duration { return d * 85 / 100 }

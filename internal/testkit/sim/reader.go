@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// reader reads a partition from its beginning, now and then again from
-// elsewhere, mostly from the leader, and checks all it gets.
+// reader reads a partition from its start, usually at the leader, and occasionally jumps to
+// another offset. It checks every record.
 type reader struct {
 	w      *world
 	name   string
@@ -26,7 +26,7 @@ func (r *reader) begin()       { r.w.after(around(r.w.clients, time.Second), r.t
 func (r *reader) finish()      { r.ending = true }
 func (r *reader) busy() string { return "" }
 
-// answer to a read.
+// fetched is the answer to a read.
 type fetched struct {
 	from, floor, high record.Offset
 	batches           [][]byte
@@ -61,8 +61,8 @@ func (r *reader) tick() {
 	}, again)
 }
 
-// fetch reads from a node, in the node's own time, and checks what the node
-// says of itself.
+// fetch reads from a node directly, without network delay, and checks the offsets that the node
+// reports.
 func (w *world) fetch(n *node, p *shard.Partition, l *partitionLog, from record.Offset) fetched {
 	return w.fetchUpTo(n, p, l, from, p.HighWatermark())
 }
@@ -103,7 +103,7 @@ func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, li
 	return f
 }
 
-// take checks what was read and goes on behind it.
+// take checks the fetched batches and advances the reader's position.
 func (r *reader) take(l *partitionLog, n *node, f fetched) {
 	switch {
 	case is(f.err, broker.ErrOffsetOutOfRange):
@@ -115,7 +115,7 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 		return
 	}
 	next, count := r.w.check(l, n, r.pos, f.batches)
-	next = max(next, f.next) // behind what compaction has left
+	next = max(next, f.next) // skip offsets removed by compaction
 	r.w.note("%s: %d records of %s from %d at node %d", r.name, count, l.name, r.pos, n.id)
 	r.pos = next
 	switch r.w.clients.IntN(20) {
@@ -126,16 +126,16 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 	}
 }
 
-// behind reports whether a node may lack records between its floor and an offset. That
-// happens if its snapshot came from a member with a higher floor. The gap is harmless:
-// the node's floor passes it before the node can lead.
+// behind reports whether a node may lack records between its log start offset and first. That
+// happens if its snapshot came from a member with a higher log start offset. The gap is
+// harmless: the node's log start offset passes it before the node can lead.
 func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
 	p := partitionAt(n.broker, l.topic.name, l.number)
 	return p != nil && p.Leader() != n.id && w.servedFloors[l.id] >= first
 }
 
-// check checks batches against what is known and returns the offset behind them
-// and the number of records from the given one on.
+// check checks batches against the history. It returns the next offset, and the number of
+// records at or after from.
 func (w *world) check(l *partitionLog, n *node, from record.Offset, batches [][]byte) (next record.Offset, count int) {
 	next = from
 	for i, b := range batches {

@@ -14,8 +14,8 @@ import (
 	levels "github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// receiver takes messages for a time, and says with their leases alone what becomes
-// of them: also to the next leader, and also when it is late.
+// receiver polls for messages with timed leases, and settles them by lease id alone: possibly
+// at a later leader, and possibly after the lease has expired.
 type receiver struct {
 	w      *world
 	queue  *queuePlan
@@ -97,14 +97,15 @@ func (k *receiver) receiveAt(n *node) {
 			Owner: k.name, Max: most, For: k.queue.lends, Wait: wait,
 			Done: func(ds []queues.Delivery, err error) {
 				for i := range ds {
-					if p.over() || k.w.clock.Mono() >= until { // the lease may be over, and the message with somebody else
+					if p.over() || k.w.clock.Mono() >= until { // the lease may have expired and moved to another receiver
 						break
 					}
 					if o := h.deliveredTo(k.name, &ds[i], number, until); o != nil {
 						k.held = append(k.held, o)
 					}
 				}
-				// A node may show a queue whose declaration is not answered yet, and that its shard lacks.
+				// A node may list a queue whose declaration is not answered yet, and that its
+				// shard does not have yet.
 				if err != nil && !isTransient(err) && (declared || !is(err, broker.ErrUnknownQueue)) {
 					k.w.fail("%s cannot receive: %v", k.name, err)
 				}
@@ -114,7 +115,7 @@ func (k *receiver) receiveAt(n *node) {
 	}, func() { k.asking = false })
 }
 
-// settle decides about some of what is held, or lets go of it without a word.
+// settle settles some of the held messages, or silently abandons them.
 func (k *receiver) settle() {
 	n := k.w.randomNode()
 	if n.down {
@@ -125,7 +126,7 @@ func (k *receiver) settle() {
 	k.held = slices.Delete(k.held, 0, count)
 	h := &k.w.queues
 	if !k.ending && k.w.clients.IntN(8) == 0 {
-		return // they come back by themselves
+		return // their leases expire
 	}
 	v := h.verdict(k.queue, k.ending)
 	k.under++
@@ -156,8 +157,7 @@ func (k *receiver) settle() {
 	}, func() { k.under-- })
 }
 
-// scheduler looks at what waits for its time in a queue, cancels some of it, and
-// has some delivered at once.
+// scheduler lists a queue's scheduled messages, cancels some, and has others delivered at once.
 type scheduler struct {
 	w      *world
 	queue  *queuePlan
@@ -202,8 +202,7 @@ func (s *scheduler) tick() {
 	}, func() { s.asking = false })
 }
 
-// change cancels one of what is scheduled, or has it delivered. It runs on the
-// leader.
+// change cancels one scheduled message, or has it delivered at once. It runs on the leader.
 func (s *scheduler) change(q *queues.Queue, list []queues.Scheduled, reply func(func())) {
 	h := &s.w.queues
 	x := list[s.w.clients.IntN(len(list))]

@@ -27,12 +27,11 @@ func (w *world) reconfigure(p *reconfiguration) {
 	w.after(200*time.Millisecond, p.step)
 }
 
-// step asks the leader of every group for the next step. What is refused is asked
-// for again.
+// step asks the leader of every group for the next step. Refused steps are retried.
 func (p *reconfiguration) step() {
 	w, done := p.w, true
 	if w.planned != p {
-		return // another one has taken its place
+		return // superseded by another reconfiguration
 	}
 	for g := range record.ShardID(w.o.Shards + 1) {
 		if n := w.leader(g); n != nil && !n.paused && !p.settled[g] {
@@ -102,7 +101,7 @@ func (w *world) join(n *node) *node {
 	return n
 }
 
-// forget takes away a node for good.
+// forget removes a node permanently.
 func (w *world) forget(n *node, why string) {
 	n.powerOff()
 	n.lost = why

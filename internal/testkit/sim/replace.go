@@ -2,9 +2,9 @@ package sim
 
 import "slices"
 
-// replace ends a node for good and begins to put another in its place, under a new
-// id and with an empty disk. There is one replacement at a time, and nobody else may
-// be lost, or about to be.
+// replace removes a node permanently and starts a replacement with a new id and an empty disk.
+// It does so only if no other replacement is in progress and no other node is lost or about to
+// be.
 func (w *world) replace(old *node, why string) bool {
 	if !w.replaceable(old) {
 		return false

@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// The scenarios in this file restore old copies of disks, so that the majority forgets committed
-// entries. The node that still has them must stop, and no other. Clients start only after the
-// restore, since what they were told before would be lost.
+// The scenarios in this file restore old copies of disks, so that the majority forgets
+// committed entries. The node that still has them must stop, and no other. Clients start only
+// after the restore, since their earlier acknowledged writes would be lost.
 
 // restoring prepares a run for these scenarios.
 func restoring(histories bool) func(*Options) {
@@ -103,7 +103,7 @@ func (w *world) startClientsAfterRestore() {
 func (w *world) expectDiverged(n *node, run func()) {
 	n.diverged = true
 	run()
-	w.after(3*time.Second, func() { // soon: unchecked, its leader resends without end
+	w.after(3*time.Second, func() { // must be soon, or its leader resends endlessly
 		if n.lost == "" {
 			w.fail("node %d still runs with entries that the majority does not have", n.id)
 		}

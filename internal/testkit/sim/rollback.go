@@ -34,7 +34,7 @@ func (w *world) rollBack(n *node, after time.Duration) bool {
 	return true
 }
 
-// promises returns what has been acknowledged under the node's Raft id, on whichever disk.
+// promises returns the acknowledgements sent under the node's Raft id, from any of its disks.
 func (n *node) promises() *replica.Promises {
 	id := n.member()
 	if n.w.promises[id] == nil {
@@ -43,7 +43,7 @@ func (n *node) promises() *replica.Promises {
 	return n.w.promises[id]
 }
 
-// promised notes a message of the node, as its peers do.
+// promised records an outgoing message's acknowledgements, as real peers do.
 func (n *node) promised(m *replica.Message) {
 	n.promises().Note(m)
 	if m.Group == record.MetadataShard && m.Raft.GetType() == raftpb.MsgAppResp && !m.Raft.GetReject() {
@@ -51,7 +51,8 @@ func (n *node) promised(m *replica.Message) {
 	}
 }
 
-// admit checks a node that has started, as its peers do. No crash may make it look old.
+// admit checks a started node for lost acknowledgements, as real peers do. A crash alone must
+// never make its disk look like an old copy.
 func (n *node) admit() {
 	switch {
 	case n.dead || n.promises().Kept(n.host.Recovered()):

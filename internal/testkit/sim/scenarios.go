@@ -44,7 +44,7 @@ var scenarios = []scenario{
 	}},
 }
 
-// busy makes groups slow, and lets them hold few proposals.
+// busy makes groups slow and gives them small proposal queues.
 func busy(o *Options) {
 	o.GroupBytes, o.SyncTime, o.NetDelay, o.Safety = 12<<10, 30*time.Millisecond, 30*time.Millisecond, 20*time.Second
 }
@@ -94,9 +94,9 @@ func (w *world) stallConsumer() {
 	}
 }
 
-// pauseCoordinators adds a consumer group and pauses its coordinator again and again, for so
-// long that the group commits at another node meanwhile. When it goes on, it is asked for
-// offsets before it hears that it was deposed.
+// pauseCoordinators adds a consumer group and repeatedly pauses its coordinator, long enough
+// for the group to commit at another node. On resuming, the old coordinator is asked for
+// offsets before it learns that it was deposed.
 func (w *world) pauseCoordinators() {
 	log := w.topicPlans()[0]
 	creator := &topicCreator{w: w, todo: []*topicPlan{log}}
@@ -189,7 +189,7 @@ func (w *world) leadWithoutMetadata() {
 }
 
 // floodLeader publishes at the queues' leader faster than it commits, so that it refuses
-// commands in the middle of its own lane and takes later ones.
+// commands in the middle of its own proposal queue and accepts later ones.
 func (w *world) floodLeader() {
 	w.flood(w.leaderOf(w.queues.plans[0]), 5*time.Second)
 }
@@ -234,7 +234,7 @@ func (w *world) flood(n *node, lasts time.Duration) {
 }
 
 // shrinkToLeader makes the queues' leader the only member. Its publishes must stay in order
-// when they no longer need its lane.
+// when they start to bypass its proposal queue.
 func (w *world) shrinkToLeader() {
 	last := w.leaderOf(w.queues.plans[0])
 	w.reconfigure(&reconfiguration{voters: []replica.MemberID{last.member()}, then: func() {

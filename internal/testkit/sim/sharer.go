@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
-// shareConsumer is a worker of the share group. It accepts, releases, rejects and renews, stalls
-// beyond its locks, leaves, and vanishes without a word.
+// shareConsumer is a worker of the share group. It accepts, releases, rejects and renews
+// records, stalls past its lock timeouts, leaves, and sometimes disappears silently.
 type shareConsumer struct {
 	*shareHistory
 	number, lives int
@@ -69,7 +69,8 @@ func epochsOf(req *sharegroups.Request) (epochs []record.Epoch) {
 	return epochs
 }
 
-// connect begins a session at the leader of some partition, if that knows the settings.
+// connect opens a session at a random partition's leader, if that node has the group's
+// settings.
 func (k *shareConsumer) connect() bool {
 	n := k.w.findLeader(k.topic.name, k.w.clients.Int32N(k.topic.partitions))
 	if !k.ready || n == nil || n.down || !n.broker.Metadata.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Metadata.Topic(k.topic.name) == nil {
@@ -101,7 +102,7 @@ func (k *shareConsumer) leave() {
 	life.at.run(func() { life.session.Close(func() {}) })
 }
 
-// request has verdicts on what is held, and asks for more.
+// request builds a request that acknowledges held records and fetches more.
 func (k *shareConsumer) request(life *shareConsumerSession, t *shard.Topic) *sharegroups.Request {
 	req := &sharegroups.Request{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
 	if k.ending {
@@ -155,7 +156,7 @@ func (k *shareConsumer) answered(req *sharegroups.Request, asked []sharegroups.P
 	k.rest(acquired)
 }
 
-// rest goes on after a while. Who got nothing may try another node.
+// rest schedules the next request. A consumer that acquired nothing may move to another node.
 func (k *shareConsumer) rest(acquired bool) {
 	if !acquired && k.w.clients.IntN(3) == 0 {
 		k.leave()
@@ -170,7 +171,7 @@ func (k *shareConsumer) rest(acquired bool) {
 	}
 }
 
-// join gives the group a member, without which it cannot begin in a partition.
+// join adds a member to the group, which needs one before it can consume a partition.
 func (k *shareConsumer) join() {
 	beat := &group.Heartbeat{Type: group.Share, Group: shareGroup, Member: fmt.Sprint("sharer-", k.number), Topics: []string{k.topic.name}}
 	k.w.ask(k.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) { b.Groups.GroupHeartbeat(beat, func(group.HeartbeatReply) {}) }, func() {})

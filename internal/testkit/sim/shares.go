@@ -33,23 +33,23 @@ type sharePlace struct {
 type shareDelivery struct {
 	sharePlace
 	count int32
-	epoch record.Epoch  // of its leader, plus 1; 0 if that is not certain
-	until time.Duration // when its lock ends at the earliest; 0 once its worker has let go
+	epoch record.Epoch  // the leader's epoch plus 1; 0 if uncertain
+	until time.Duration // earliest expiry of its lock; 0 once released
 }
 
 // sharedRecord is what is known of one record. Its deliveries are ordered by their counts,
 // not by time: a deposed leader may learn late of a commit.
 type sharedRecord struct {
 	deliveries [shareLimit + 1]*shareDelivery
-	asked      [lease.AckRenew + 1]bool // the verdicts that were sent
+	asked      [lease.AckRenew + 1]bool // the acknowledgement types that were sent
 	// final is the delivery whose acceptance or rejection was confirmed.
 	final    *shareDelivery
 	accepted bool
 	letters  int
 }
 
-// shareHistory sets the group up, watches its progress, and holds what its workers are told
-// against what is promised.
+// shareHistory sets the group up, watches its progress, and checks its workers' observations
+// against the guarantees.
 type shareHistory struct {
 	w       *world
 	topic   *topicPlan
@@ -88,7 +88,7 @@ func (h *shareHistory) begin() {
 	}, again)
 }
 
-// finish asks any node for the group's offsets from now on.
+// finish starts polling random nodes for the group's offsets.
 func (h *shareHistory) finish() {
 	h.w.after(time.Second, h.finish)
 	h.w.ask(h.w.randomNode(), 0, func(b *broker.Broker, _ func(func())) {
@@ -138,7 +138,7 @@ func (h *shareHistory) delivered(d *shareDelivery) {
 	h.verifyFinal(r)
 }
 
-// confirmed takes in that a verdict is committed.
+// confirmed records that an acknowledgement is committed.
 func (h *shareHistory) confirmed(d *shareDelivery, v lease.AckType) {
 	if r := h.record(d.sharePlace); v == lease.AckAccept || v == lease.AckReject {
 		r.final, r.accepted = d, v == lease.AckAccept
@@ -152,7 +152,7 @@ func (h *shareHistory) verifyFinal(r *sharedRecord) {
 	}
 }
 
-// verify finds every record accepted or, once, among the dead letters.
+// verify checks that every record was either accepted or dead-lettered exactly once.
 func (h *shareHistory) verify() {
 	if h == nil || h.damaged() {
 		return

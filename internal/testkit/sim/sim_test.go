@@ -38,8 +38,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// TestASeedAlwaysTellsTheSame runs seeds twice: the product must leave nothing to
-// chance but what the seed decides.
+// TestASeedAlwaysTellsTheSame runs seeds twice: the product must have no randomness except from
+// the seed.
 func TestASeedAlwaysTellsTheSame(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		o := Derive(7, nodes)

@@ -9,14 +9,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// streamHistory is what the clients of streams were told.
+// streamHistory records the answers that the stream clients received.
 type streamHistory struct {
 	w     *world
-	setUp int // steps that are done
+	setUp int // setup steps completed
 	jobs  []*streamJob
 	byID  map[record.EntryID]*streamJob
 	last  record.EntryID // the highest that a client has seen
-	// now orders what clients ask and are told.
+	// now is a logical clock that orders requests and answers.
 	now int
 	// done is how many jobs an audit has found in the second stream.
 	done int64
@@ -27,9 +27,10 @@ type streamJob struct {
 	number int
 	// after is the highest id that was known when it was first sent.
 	after, id record.EntryID
-	counts    []int64 // of the deliveries that consumers were told of
+	counts    []int64 // delivery counts that consumers have seen
 	acking    bool    // an acknowledgement was sent
-	// The moments at which a consumer first got it, and learned that it is acknowledged.
+	// The logical times at which a consumer first got the job, and at which its acknowledgement
+	// was confirmed.
 	delivered, acked int
 }
 
@@ -50,7 +51,7 @@ func (h *streamHistory) newJob() *streamJob {
 	return j
 }
 
-// added takes down the id of a job, as its producer or a reader has learned it.
+// added records a job's entry id, as seen by its producer or a reader.
 func (h *streamHistory) added(j *streamJob, id record.EntryID) {
 	switch other := h.byID[id]; {
 	case id.Compare(j.after) <= 0:
@@ -65,7 +66,7 @@ func (h *streamHistory) added(j *streamJob, id record.EntryID) {
 	}
 }
 
-// delivered takes down the nth delivery of a job, which was asked for at some moment.
+// delivered records the nth delivery of a job, requested at the logical time asked.
 func (h *streamHistory) delivered(j *streamJob, n int64, asked int) {
 	switch {
 	case slices.Contains(j.counts, n):

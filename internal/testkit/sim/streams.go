@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file is the clients of Redis' streams, at any node: idempotent producers add jobs, and
-// the consumers of one group move each to a second stream, atomically with its
-// acknowledgement. streamhistory.go checks what they see.
+// This file holds the Redis Streams clients, which use any node. Idempotent producers add jobs,
+// and the consumers of one group move each job to a second stream, atomically with its
+// acknowledgement. streamhistory.go checks their observations.
 
 // The streams share a tag, and so a shard.
 const (
@@ -22,7 +22,7 @@ const (
 	jobGroup   = "workers"
 )
 
-// streamClient does one thing at a time.
+// streamClient is a Redis Streams client with one request in flight at a time.
 type streamClient struct {
 	w       *world
 	h       *streamHistory
@@ -30,11 +30,11 @@ type streamClient struct {
 	choose  func() streamStep // nil: nothing to do now
 	asking  bool
 	ending  bool
-	sending *streamJob   // of a producer, until it is acknowledged
-	held    []*streamJob // of a consumer
+	sending *streamJob   // a producer's unacknowledged job
+	held    []*streamJob // a consumer's pending jobs
 }
 
-// streamStep runs at a node.
+// streamStep is a client operation that runs on a node.
 type streamStep func(at *streamCall)
 
 // streamCall is a step under way.
@@ -42,11 +42,11 @@ type streamCall struct {
 	b          *broker.Broker
 	jobs, done *shard.Partition
 	in         redisstream.In
-	// end answers the client, which runs then unless there is an error.
+	// end answers the client. Unless err is set, the client runs the function then.
 	end func(err error, then func())
 }
 
-// makeStreamActors makes the clients of streams.
+// makeStreamActors creates the stream clients.
 func (w *world) makeStreamActors() {
 	if !w.o.Streams {
 		return
@@ -117,7 +117,7 @@ func (at *streamCall) open() bool {
 	return true
 }
 
-// keep sets the streams up, and then looks at them again and again.
+// keep sets the streams up, and then audits them repeatedly.
 func (c *streamClient) keep() streamStep {
 	if c.h.ready() {
 		return c.h.audit()
@@ -137,7 +137,7 @@ func (c *streamClient) keep() streamStep {
 	}
 }
 
-// entry returns the append of a job, which a stream takes once.
+// entry returns the idempotent append of a job.
 func (j *streamJob) entry(done func(*shard.Append)) *shard.Append {
 	value := binary.LittleEndian.AppendUint64(nil, uint64(j.number))
 	var b record.Builder
@@ -150,7 +150,8 @@ func (j *streamJob) entry(done func(*shard.Append)) *shard.Append {
 	return a
 }
 
-// produce sends a job until it is acknowledged. Some also trim what the group is done with.
+// produce sends a job until it is acknowledged. Some appends also trim entries that the group
+// has finished.
 func (c *streamClient) produce() streamStep {
 	if c.sending == nil {
 		if !c.h.ready() || c.ending {
@@ -226,7 +227,7 @@ func (c *streamClient) read(at *streamCall) {
 			offered = append(offered, j)
 			return true
 		},
-		Done: func(t redisstream.Taken, _ error) { // the disk may be bad; a read that always fails shows in the end
+		Done: func(t redisstream.Taken, _ error) { // ignore disk errors; a lasting one fails the final check
 			at.end(nil, func() {
 				c.held = offered[t.Skipped:][:t.N]
 				for _, j := range c.held {
@@ -237,7 +238,7 @@ func (c *streamClient) read(at *streamCall) {
 	})
 }
 
-// reclaim takes over what others have lost or given back.
+// reclaim claims pending entries that other consumers have abandoned or released.
 func (c *streamClient) reclaim() streamStep {
 	asked := c.h.moment()
 	return func(at *streamCall) {

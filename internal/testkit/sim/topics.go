@@ -71,7 +71,7 @@ func (w *world) topicPlans() []*topicPlan {
 	return plans
 }
 
-// topicCreator creates the topics that everybody else works on.
+// topicCreator creates the topics that the other clients use.
 type topicCreator struct {
 	w     *world
 	todo  []*topicPlan
@@ -147,8 +147,7 @@ func (n *node) listens() bool {
 	return n.listened
 }
 
-// findLeader asks a node at random who leads a partition; nil if it does not
-// know.
+// findLeader asks a random node for a partition's leader; nil if that node does not know.
 func (w *world) findLeader(topic string, part int32) *node {
 	n := w.randomNode()
 	if n.down || n.paused {

@@ -5,7 +5,7 @@ import (
 	"hash"
 )
 
-// trace is what happened, as a hash and, if somebody wants to read it, in words.
+// trace records a run's events as a hash and, if Options.Trace is set, as text.
 type trace struct {
 	w      *world
 	hasher hash.Hash64

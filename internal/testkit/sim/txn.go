@@ -14,17 +14,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// txnProducer writes, under one transactional id, transactions to
-// several partitions, each with the input that it stands for, and commits or
-// aborts them. Now and then it dies in the middle of one, or falls asleep, so
-// that another incarnation takes over and the first one comes back as a zombie.
+// txnProducer is a transactional producer. Each transaction writes to several partitions and
+// commits the input offsets that it consumed, and is then committed or aborted. Sometimes the
+// producer crashes or pauses mid-transaction, so that a new incarnation takes over and the old
+// one returns as a zombie.
 type txnProducer struct {
 	w     *world
 	id    string
-	topic *topicPlan // written to
-	input *topicPlan // whose offsets it commits
-	// bumps says that it takes a new epoch with every transaction (KIP-890), and
-	// does not say ahead what is part of one.
+	topic *topicPlan // output topic
+	input *topicPlan // the topic whose offsets it commits
+	// bumps makes the producer take a new epoch with every transaction (KIP-890), without
+	// adding partitions explicitly.
 	bumps bool
 	// timeout is how long it waits for an answer before it asks again, perhaps another node.
 	timeout time.Duration
@@ -32,7 +32,7 @@ type txnProducer struct {
 	now    *incarnation
 	before *transaction // its latest transaction
 	count  int
-	// committed is the input that was seen to be committed.
+	// committed is the highest input offset known to be committed.
 	committed record.Offset
 	ending    bool
 	resting   bool
@@ -59,15 +59,14 @@ type incarnation struct {
 	producer int64
 	epoch    int16
 	seq      map[int32]int32
-	pos      record.Offset // of its input
+	pos      record.Offset // position in its input
 	txn      *transaction
-	// replaced says that a newer one has got its epoch, asleep that this one is
-	// out of touch, dead that it does nothing any more.
+	// replaced is set once a newer incarnation has its epoch, asleep while this one is paused,
+	// and dead once it has stopped.
 	replaced, asleep, dead bool
 }
 
-// incarnate begins anew: with the next epoch, and from the input that is
-// committed.
+// incarnate starts a new incarnation with the next epoch, at the committed input offset.
 func (x *txnProducer) incarnate() {
 	old := x.now
 	s := &incarnation{x: x, producer: -1, epoch: -1, seq: map[int32]int32{}}
@@ -86,7 +85,7 @@ func (x *txnProducer) incarnate() {
 	})
 }
 
-// supersede ends the right of an incarnation to decide anything.
+// supersede marks an incarnation as fenced by a newer one.
 func (s *incarnation) supersede(by *incarnation) {
 	s.replaced = true
 	if s.producer == by.producer && s.epoch >= by.epoch {
@@ -97,7 +96,7 @@ func (s *incarnation) supersede(by *incarnation) {
 	}
 }
 
-// findInput asks where the input goes on.
+// findInput fetches the committed input offset.
 func (s *incarnation) findInput(then func()) {
 	x := s.x
 	least := x.committed
@@ -127,7 +126,7 @@ func (s *incarnation) findInput(then func()) {
 	})
 }
 
-// next begins a transaction, or rests for ever.
+// next starts a transaction, or stops if the run is ending.
 func (s *incarnation) next() {
 	x := s.x
 	s.txn = nil
@@ -172,7 +171,7 @@ func (s *incarnation) work() {
 	s.run(steps)
 }
 
-// run does one step after the other, unless something happens in between.
+// run runs the steps in order, unless a simulated crash or pause interrupts them.
 func (s *incarnation) run(steps []func(func())) {
 	x := s.x
 	if len(steps) == 0 {
@@ -205,7 +204,7 @@ func (s *incarnation) run(steps []func(func())) {
 	}
 }
 
-// coordinator returns whom to ask about a transactional id.
+// coordinator returns the coordinator of a transactional id according to a random node, or nil.
 func (w *world) coordinator(id string) *node {
 	if n := w.randomNode(); !n.down && !n.paused {
 		if c, err := n.broker.CoordinatorNode(id); err == nil {
@@ -215,18 +214,17 @@ func (w *world) coordinator(id string) *node {
 	return nil
 }
 
-// answer ends a request: refused, or granted with what the client learns from it,
-// if there is anything. An answer that comes too late is not heard, and nothing is
-// learnt: the request was sent again.
+// answer completes a request with an error, or with an optional function that updates the
+// client's state. A late answer is ignored, because the request has been resent.
 type answer func(err error, learn func())
 
-// try asks the coordinator until it is granted.
+// try retries a request at the coordinator until it succeeds.
 func (s *incarnation) try(what string, do func(*broker.Broker, answer), then func()) {
 	s.tryAt(func() *node { return s.x.w.coordinator(s.x.id) }, what, do, then)
 }
 
-// tryAt asks a node until what it asks is granted, or this incarnation is told
-// that it is over.
+// tryAt retries a request at the node that at returns, until it succeeds or the incarnation is
+// fenced.
 func (s *incarnation) tryAt(at func() *node, what string, do func(*broker.Broker, answer), then func()) {
 	x, late := s.x, s.replaced
 	again := func() {
@@ -261,8 +259,8 @@ func (s *incarnation) tryAt(at func() *node, what string, do func(*broker.Broker
 	}, again)
 }
 
-// fenced ends an incarnation that is told that its transaction is over: its time
-// was, or another one has taken its place.
+// fenced stops an incarnation whose transaction has timed out or that a newer incarnation has
+// replaced.
 func (s *incarnation) fenced(what string, err error) {
 	x := s.x
 	x.w.note("%s, epoch %d, %s: %v", x.id, s.epoch, what, err)
@@ -293,7 +291,7 @@ func (s *incarnation) read(part int32, then func()) {
 	}, then)
 }
 
-// add announces what will be part of the transaction.
+// add adds partitions, and optionally the input offsets, to the transaction.
 func (s *incarnation) add(parts []int, withInput bool, then func()) {
 	x := s.x
 	s.try("adds partitions", func(b *broker.Broker, done answer) {
@@ -323,7 +321,7 @@ func (s *incarnation) add(parts []int, withInput bool, then func()) {
 	}, then)
 }
 
-// transactional is the bit of a batch's attributes.
+// transactional is the transactional bit in a batch's attributes.
 const transactional = 1 << 4
 
 // write writes a batch, again and again until it is acknowledged.
@@ -440,7 +438,7 @@ func (s *incarnation) end(then func()) {
 	})
 }
 
-// goOn takes the epoch of the next transaction.
+// goOn adopts the producer id and epoch for the next transaction.
 func (s *incarnation) goOn(r txn.Reply, then func()) {
 	if r.Producer != s.producer || r.Epoch != s.epoch {
 		s.producer, s.epoch = r.Producer, r.Epoch

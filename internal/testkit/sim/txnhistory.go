@@ -14,24 +14,25 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// transaction is what is known of one.
+// transaction is the history of one transaction.
 type transaction struct {
 	name   string
 	by     *txnProducer
-	before *transaction // of the same producer
-	// asked says that its producer has asked to commit it: before, nobody may
-	// see any of it.
+	before *transaction // the same producer's previous transaction
+	// asked is set once the producer has asked to commit. Until then no reader may see the
+	// transaction's records.
 	asked      bool
 	txnOutcome txnOutcome
-	why        string // how its fate is known
-	// from and to are the input that it stands for, from -1 if it has none.
+	why        string // the evidence for its outcome
+	// from and to are the input offsets that the transaction consumed; from is -1 if it has no
+	// input.
 	from, to record.Offset
 	// reads are the transactions whose records it has read.
 	reads map[*transaction]bool
-	mark  int // of the search for cycles
+	mark  int // state in the search for cycles
 }
 
-// txnOutcome is how a transaction ends, for all partitions and everybody alike.
+// txnOutcome is how a transaction ends. It must be the same for all partitions and readers.
 type txnOutcome uint8
 
 const (
@@ -42,7 +43,7 @@ const (
 
 func (f txnOutcome) String() string { return [...]string{"undecided", "committed", "aborted"}[f] }
 
-// decided notes a sign of how a transaction has ended: all signs must agree.
+// decided records evidence of a transaction's outcome. All evidence must agree.
 func (w *world) decided(t *transaction, f txnOutcome, why string) {
 	switch {
 	case f == committed && !t.asked:
@@ -69,8 +70,8 @@ func (w *world) fetchCommitted(n *node, p *shard.Partition, l *partitionLog, fro
 	return f
 }
 
-// takeCommitted reads what was fetched as Kafka's consumers do, which leave out
-// the records of aborted transactions, and returns the transactions that it shows.
+// takeCommitted processes fetched batches as a read_committed Kafka consumer does, skipping
+// aborted records, and returns the visible transactions.
 func (w *world) takeCommitted(l *partitionLog, n *node, f fetched) (shown []*transaction) {
 	if f.err != nil {
 		return nil
@@ -81,7 +82,7 @@ func (w *world) takeCommitted(l *partitionLog, n *node, f fetched) (shown []*tra
 	for _, b := range f.batches {
 		h, err := record.ParseHeader(b)
 		if err != nil {
-			return shown // check has said so
+			return shown // already reported by check
 		}
 		for len(f.aborted) > 0 && f.aborted[0].First <= h.LastOffset() {
 			left[f.aborted[0].Producer] = true
@@ -104,8 +105,8 @@ func (w *world) takeCommitted(l *partitionLog, n *node, f fetched) (shown []*tra
 	return shown
 }
 
-// verifyRecord holds a record that a reader of committed data gets, or leaves out,
-// against what is known of its transaction.
+// verifyRecord checks a record that a read_committed reader returns or skips against its
+// transaction's known outcome.
 func (w *world) verifyRecord(l *partitionLog, n *node, o record.Offset, id uint64, h *record.Header, leftOut bool) []*transaction {
 	t := w.records[id].txn
 	switch {
@@ -122,7 +123,7 @@ func (w *world) verifyRecord(l *partitionLog, n *node, o record.Offset, id uint6
 	return nil
 }
 
-// committedReader reads what is committed, from anywhere and at any node.
+// committedReader reads committed records from random offsets at random nodes.
 type committedReader struct {
 	w      *world
 	topic  *topicPlan
@@ -155,8 +156,8 @@ func (r *committedReader) tick() {
 	}, func() {})
 }
 
-// verifyTransactions looks at all transactions once everything was read: what is
-// left open, how the input was consumed, and who depends on whom.
+// verifyTransactions checks all transactions at the end of the run: their outcomes, their use
+// of the input, and dependency cycles.
 func (w *world) verifyTransactions() {
 	for _, a := range w.actors {
 		if x, ok := a.(*txnProducer); ok && w.failure == nil {
@@ -170,8 +171,8 @@ func (w *world) verifyTransactions() {
 	}
 }
 
-// verifyInput says whether the committed transactions have consumed the input of
-// a producer, all of it and nothing twice.
+// verifyInput checks that the committed transactions have consumed a producer's input exactly
+// once.
 func (w *world) verifyInput(x *txnProducer) {
 	at := record.Offset(0)
 	for _, t := range w.txns {
@@ -179,7 +180,7 @@ func (w *world) verifyInput(x *txnProducer) {
 			continue
 		}
 		if t.txnOutcome == undecided {
-			return // all that would tell was compacted away
+			return // the evidence was compacted away
 		}
 		if t.from != at {
 			w.fail("%s has committed input %d to %d, and the one before it ends at %d", t.name, t.from, t.to, at)
@@ -204,7 +205,7 @@ func (w *world) verifyInput(x *txnProducer) {
 	}
 }
 
-// The marks of cyclic.
+// The states of the depth-first search in cyclic.
 const (
 	unvisited = iota
 	onPath

@@ -20,8 +20,8 @@ func (w *world) verify() {
 	if w.reshards != nil {
 		w.reshards.verify()
 	}
-	// Queues come before transactions, whose check lets time pass: a queue that was not
-	// waited for, since its leader's disk is damaged, may get another leader meanwhile.
+	// Check queues before transactions, whose check advances time. The run has not waited for a
+	// queue whose leader's disk is damaged, and that queue could get a new leader meanwhile.
 	w.verifyQueues()
 	w.shares.verify()
 	w.verifyTransactions()
@@ -107,8 +107,8 @@ func (w *world) readAll(n *node, p *shard.Partition, l *partitionLog) (all []byt
 	return all, w.failure == nil
 }
 
-// readCommitted reads what is committed of a partition from a node. No transaction
-// may be open any more.
+// readCommitted reads a partition's committed records from a node. No transaction may still be
+// open.
 func (w *world) readCommitted(n *node, p *shard.Partition, l *partitionLog) {
 	if s := p.LastStable(); s != p.HighWatermark() {
 		w.fail("node %d: a transaction is open in %s from %d on, and nobody is there to end it", n.id, l.name, s)

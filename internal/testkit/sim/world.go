@@ -26,7 +26,7 @@ type world struct {
 	net, disks, clients, faults, secrets *rand.Rand
 
 	nodes   []*node
-	touched []*node // have something to do at this moment
+	touched []*node // nodes with work to do now
 	cut     map[[2]record.NodeID]bool
 	genesis []store.GroupCut
 	meta    store.Meta
@@ -38,22 +38,23 @@ type world struct {
 	queues    queueHistory
 	shares    *shareHistory // nil in a run without a share group
 	reshards  *resharding   // nil without putters
-	// servedFloors has, by partition, the highest floor of any member that sent a snapshot's data.
+	// servedLogStarts holds, by partition, the highest log start offset of any member that sent
+	// snapshot data.
 	servedFloors map[record.PartitionID]record.Offset
 	cover        Coverage
 	actors       []actor
 	connections  connections
-	sessions     uint64 // of connections
+	sessions     uint64 // counts connection sessions
 	planned      *reconfiguration
 	growing      bool
-	fastest      time.Duration // that any clock has ever been ahead
-	slowest      time.Duration // and behind, negative
+	fastest      time.Duration // the most that any clock has been ahead
+	slowest      time.Duration // the most that any has been behind (negative)
 	newest       record.NodeID // the latest node's id
 	variant      variant
 	plan         []plannedFault
-	healed       bool // no fault any more
+	healed       bool // the faults have ended
 	loss         float64
-	disturbed    time.Duration // until when; see disturb
+	disturbed    time.Duration // end of the current disturbance; see disturb
 	failure      error
 	// unrepeatable says that Pebble's files were made to fail.
 	unrepeatable bool
@@ -61,22 +62,22 @@ type world struct {
 
 // variant changes a run for tests, in ways that clients must not be able to observe.
 type variant struct {
-	cast      func() // makes other actors
+	cast      func() // creates actors in place of the default ones
 	rewriting store.Rewriting
-	// folder is where the node keeps its data instead of on a disk of ours.
+	// folder, if set, is a real directory that the node uses instead of a simulated disk.
 	folder string
-	// direct lets the log be written past the page cache.
+	// direct makes the WAL use direct I/O.
 	direct bool
-	// cutEvery cuts the power at every so many syncs.
+	// cutEvery, if not 0, cuts the power after this many syncs, repeatedly.
 	cutEvery int
 }
 
 // Failure is a run that violated a check.
 type Failure struct {
 	Options Options
-	At      time.Duration // virtual
+	At      time.Duration // virtual time
 	Err     error
-	// Faults is how many the plan has.
+	// Faults is the number of faults in the schedule.
 	Faults int
 }
 
@@ -84,17 +85,17 @@ func (f *Failure) Error() string {
 	return fmt.Sprintf("after %v: %v\n  options: %v\n  repeat:  %s", f.At.Round(time.Millisecond), f.Err, f.Options, f.Options.Command())
 }
 
-// Unwrap returns what went wrong.
+// Unwrap returns the underlying error.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Result is what a run has shown.
+// Result is the outcome of a run.
 type Result struct {
 	// Trace is the hash of everything that happened.
 	Trace    uint64
 	Coverage Coverage
 	Virtual  time.Duration
-	// Unrepeatable says that Pebble's files failed: how far its goroutines were at
-	// that moment, and so what a restart finds, is not the seed's to decide.
+	// Unrepeatable is set if errors were injected into Pebble's files. The state after a
+	// restart then depends on the timing of Pebble's goroutines, not only on the seed.
 	Unrepeatable bool
 	// Failure is nil if nothing was wrong.
 	Failure *Failure
@@ -159,7 +160,7 @@ func (w *world) guarded() (err error) {
 	return w.phases()
 }
 
-// phases is the run: faults, then healing, then the verdict.
+// phases runs the fault phase, the healing phase and the final checks.
 func (w *world) phases() error {
 	w.until(w.o.Safety)
 	if w.failure != nil {
@@ -184,7 +185,7 @@ func (w *world) phases() error {
 	return w.failure
 }
 
-// until runs events up to a moment.
+// until runs events up to the virtual time end.
 func (w *world) until(end time.Duration) {
 	for w.failure == nil {
 		w.settle()
@@ -198,8 +199,7 @@ func (w *world) until(end time.Duration) {
 	}
 }
 
-// settle lets every node that something happened to do all it can do at this
-// moment.
+// settle runs the immediate work of every touched node.
 func (w *world) settle() {
 	for len(w.touched) > 0 && w.failure == nil {
 		n := w.touched[0]
@@ -209,7 +209,7 @@ func (w *world) settle() {
 	}
 }
 
-// fail ends the run. The first failure counts.
+// fail ends the run. Only the first failure is kept.
 func (w *world) fail(format string, args ...any) {
 	if w.failure == nil {
 		w.failure = fmt.Errorf(format, args...)

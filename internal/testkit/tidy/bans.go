@@ -20,13 +20,13 @@ type ban struct {
 	path string
 	// names lists the package's functions that are banned; nil bans the import.
 	names []string
-	// in and except are folders of this repository; no in means everywhere.
+	// in and except are folders of this repository; an empty in means everywhere.
 	in, except []string
-	// exceptFiles are base names of files that may.
+	// exceptFiles are the base names of exempt files.
 	exceptFiles []string
-	// tests says which files fall under the ban; code alone unless it says more.
+	// tests selects the files that the ban covers; the default is non-test files only.
 	tests testScope
-	// because is the reason, which a breach prints.
+	// because is the reason, which is printed with each violation.
 	because string
 }
 
@@ -41,23 +41,23 @@ const (
 var (
 	// clockCalls read the machine's clock or wait on it.
 	clockCalls = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick"}
-	// fileCalls touch the file system past the vfs seam.
+	// fileCalls access the file system directly, bypassing vfs.
 	fileCalls = []string{
 		"Open", "OpenFile", "Create", "CreateTemp", "ReadFile", "WriteFile", "ReadDir", "Remove", "RemoveAll",
 		"Rename", "Mkdir", "MkdirAll", "MkdirTemp", "Truncate", "Link", "Symlink", "Stat", "Lstat", "Chmod",
 		"Chown", "Chtimes", "CopyFS", "DirFS", "OpenInRoot", "OpenRoot", "Readlink",
 	}
-	// socketCalls are the parts of net by which something is connected.
+	// socketCalls are the names in package net that open or represent connections.
 	socketCalls = []string{
 		"Conn", "Dial", "DialTCP", "DialTimeout", "Dialer", "Listen", "ListenConfig", "ListenTCP", "Listener", "TCPConn",
 	}
-	// simulated are the floors that one goroutine of the simulator must be able
-	// to drive.
+	// simulated are the layers that the simulator must be able to drive from one goroutine.
 	simulated = []string{
 		"internal/record", "internal/lib/page", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state",
 		"internal/broker", "internal/protocol",
 	}
-	// belowProtocols are the floors that are told by others what came over the net.
+	// belowProtocols are the layers below the protocols, which must not use the network
+	// themselves.
 	belowProtocols = []string{
 		"internal/record", "internal/lib/page", "internal/lib/codec", "internal/lib/amqpdata", "internal/store", "internal/replica", "internal/state", "internal/broker",
 	}
@@ -142,7 +142,7 @@ var pureStd = []string{
 	"sort", "strconv", "strings", "unicode/utf8",
 }
 
-// vague are names of files that say nothing of what is in them.
+// vague matches file names that say nothing about their contents.
 var vague = regexp.MustCompile(`^(utils?|misc|helpers?|common|stuff|shared)(_|\.)`)
 
 func clientSDK(path string) ban {

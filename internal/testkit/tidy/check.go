@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// breach is one broken rule at one place.
+// violation is one broken rule at one place.
 type breach struct {
 	file string
 	line int
@@ -19,14 +19,14 @@ type breach struct {
 
 func (b breach) String() string { return fmt.Sprintf("%s:%d: %s", b.file, b.line, b.what) }
 
-// inspector gathers breaches.
+// inspector collects violations.
 type inspector struct{ found []breach }
 
 func (in *inspector) report(f *file, at token.Pos, format string, args ...any) {
 	in.found = append(in.found, breach{f.name, f.line(at), fmt.Sprintf(format, args...)})
 }
 
-// check holds the packages against every rule.
+// check checks the packages against every rule.
 func check(pkgs []pkg) []breach {
 	in := &inspector{}
 	for _, p := range pkgs {
@@ -45,8 +45,8 @@ func check(pkgs []pkg) []breach {
 	return in.found
 }
 
-// packageComment: exactly one file says what the package is for. A package of
-// tests alone says it in a test file.
+// packageComment checks that exactly one file has the package comment. In a package with only
+// tests, that is a test file.
 func (in *inspector) packageComment(p pkg) {
 	files := slices.DeleteFunc(slices.Clone(p.files), func(f *file) bool { return f.test })
 	if len(files) == 0 {
@@ -62,7 +62,7 @@ func (in *inspector) packageComment(p pkg) {
 	}
 }
 
-// layers: imports go only downward.
+// layers checks that imports go only to lower layers.
 func (in *inspector) layers(pkgPath string, f *file) {
 	if _, ok := placeOf(pkgPath); !ok {
 		in.report(f, f.ast.Package, "package %s %s", pkgPath, noLayer)
@@ -79,7 +79,7 @@ func (in *inspector) layers(pkgPath string, f *file) {
 	})
 }
 
-// pure: pure packages import a short list and start no goroutine.
+// pure checks that pure packages use only the allowed imports and start no goroutine.
 func (in *inspector) pure(pkgPath string, f *file) {
 	at, ok := placeOf(pkgPath)
 	if !ok || layers[at.layer].pure == nil || f.test {
@@ -104,7 +104,7 @@ func (in *inspector) pure(pkgPath string, f *file) {
 	})
 }
 
-// shipped: nothing that serves tests comes into the server.
+// shipped checks that server code imports no test-only package.
 func (in *inspector) shipped(pkgPath string, f *file) {
 	if f.test || !shipped(pkgPath) {
 		return
@@ -117,8 +117,8 @@ func (in *inspector) shipped(pkgPath string, f *file) {
 	})
 }
 
-// names: a file says in its name what is in it, and an import keeps its name, by
-// which the other rules find it.
+// names checks that a file has a descriptive name, and has no dot import, which would hide the
+// import from the other rules.
 func (in *inspector) names(f *file) {
 	if vague.MatchString(path.Base(f.name)) {
 		in.report(f, f.ast.Package, "the file's name says nothing: name it after what is in it")
@@ -130,7 +130,7 @@ func (in *inspector) names(f *file) {
 	})
 }
 
-// bans: imports and calls that are forbidden in some place.
+// bans checks for imports and calls that are forbidden in the file's package.
 func (in *inspector) bans(pkgPath string, f *file) {
 	for i := range bans {
 		b := &bans[i]
@@ -164,7 +164,7 @@ func (in *inspector) calls(f *file, name string, b *ban) {
 	})
 }
 
-// lengths: what does not fit on a page or two is cut in parts.
+// lengths checks the length limits of files and functions.
 func (in *inspector) lengths(f *file) {
 	limit := maxFileLines
 	if f.test {
@@ -185,11 +185,11 @@ func (in *inspector) lengths(f *file) {
 		if long := f.line(n.End()) - f.line(n.Pos()) + 1; long > maxFuncLines {
 			in.report(f, n.Pos(), "function %s has %d lines; the limit is %d", name, long, maxFuncLines)
 		}
-		return false // what is in it is shorter
+		return false // nested functions are shorter
 	})
 }
 
-// noInit: nothing happens because a package was imported.
+// noInit forbids init functions, so that importing a package has no side effects.
 func (in *inspector) noInit(f *file) {
 	for _, d := range f.ast.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && fn.Name.Name == "init" {
@@ -200,10 +200,10 @@ func (in *inspector) noInit(f *file) {
 
 var leftover = regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`)
 
-// noLeftovers: work that is not done is an issue, not a comment.
+// noLeftovers forbids comments that mark unfinished work, which belongs in an issue.
 func (in *inspector) noLeftovers(f *file) {
 	if under(f.name, "internal/testkit/tidy") {
-		return // it has to spell the words
+		return // this package has to spell out the banned words
 	}
 	for _, group := range f.ast.Comments {
 		for _, c := range group.List {

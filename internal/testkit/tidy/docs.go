@@ -10,19 +10,20 @@ import (
 )
 
 var (
-	// link is the target of a link in a page, with what stands behind "#".
+	// link matches a Markdown link's target and its anchor after "#".
 	link = regexp.MustCompile(`\]\(([^)\s#]*)(?:#([^)\s]*))?\)`)
-	// fence is code in a page, where brackets are no links.
+	// fence matches a fenced code block, in which brackets are not links.
 	fence = regexp.MustCompile("(?s)```.*?```")
-	// heading is a headline, and noise what it loses to become an anchor.
+	// heading matches a Markdown heading; noise matches the characters that are dropped to form
+	// its anchor.
 	heading = regexp.MustCompile(`(?m)^#+ +(.*)$`)
 	noise   = regexp.MustCompile(`[^\pL\pN _-]`)
-	// cited is a page that a comment names.
+	// cited matches a documentation path in a comment.
 	cited = regexp.MustCompile(`\bdocs/[a-z0-9/_-]+\.md\b`)
 )
 
-// deadLinks returns the links between the pages of a repository that lead to no
-// file or no headline. Links to elsewhere are not followed.
+// deadLinks returns the links between a repository's pages whose file or heading does not
+// exist. External links are not followed.
 func deadLinks(repo fs.FS) (dead []breach, err error) {
 	err = fs.WalkDir(repo, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -49,12 +50,12 @@ func deadLinks(repo fs.FS) (dead []breach, err error) {
 	return dead, err
 }
 
-// withoutCode empties the blocks of code, and keeps the count of lines.
+// withoutCode blanks out code blocks, keeping line numbers unchanged.
 func withoutCode(text string) string {
 	return fence.ReplaceAllStringFunc(text, func(code string) string { return strings.Repeat("\n", strings.Count(code, "\n")) })
 }
 
-// followed says why a link of a page leads nowhere, "" if it does not.
+// followed returns why a link is broken, or "" if it works.
 func followed(repo fs.FS, from, target, anchor string) string {
 	if strings.Contains(target, ":") {
 		return ""

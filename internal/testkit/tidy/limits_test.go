@@ -23,9 +23,9 @@ var rewrite = flag.Bool("rewrite", false, "write docs/guide/limits.md")
 // limitName matches the constants that testdata/limits.txt has to classify.
 var limitName = regexp.MustCompile(`^[mM]ax[A-Z]|Timeout$`)
 
-// TestLimitsPage generates the manual's page of limits: the words are those of
-// testdata/limits.txt, the values those of the code. A new limit fails the test until that
-// file describes it, or lists it as one that no user meets.
+// TestLimitsPage generates the manual's page of limits, with the text from testdata/limits.txt
+// and the values from the code. A new limit fails the test until that file describes it or
+// lists it as internal.
 func TestLimitsPage(t *testing.T) {
 	const page, source = "../../../docs/guide/limits.md", "testdata/limits.txt"
 	all := loadConstants(t)

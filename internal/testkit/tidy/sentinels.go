@@ -7,10 +7,9 @@ import (
 	"strings"
 )
 
-// answered are the packages that turn errors of the floors below into the codes
-// of a protocol, and for each the sentinels that it need not know. Every other
-// one of sentinelFolders must be named there: one that is forgotten reaches
-// clients as an internal error, which tells them nothing.
+// answered lists the packages that map errors of lower layers to protocol error codes, each
+// with the sentinel errors that it may ignore. It must refer to every other sentinel of
+// sentinelFolders: a forgotten one reaches clients as an unhelpful internal error.
 var answered = []struct {
 	pkg      string
 	excepted []exception
@@ -84,7 +83,7 @@ var answered = []struct {
 	}},
 }
 
-// exception excuses sentinels of a folder from having a code; without names all
+// exception exempts a folder's sentinels from needing a code; if names is empty, it exempts all
 // of them.
 type exception struct {
 	folder string
@@ -92,11 +91,11 @@ type exception struct {
 	reason string
 }
 
-// sentinelFolders declare the errors that the operations of the broker answer.
+// sentinelFolders declare the errors that the broker's operations return.
 var sentinelFolders = []string{"internal/record", "internal/state", "internal/broker"}
 
-// sentinel is an exported error value by the package that made it; the same one
-// often has a second name on a higher floor.
+// sentinel identifies an exported error value by the package that defines it. A higher layer
+// often re-exports it under a second name.
 type sentinel struct{ pkg, name string }
 
 // sentinels returns, for each exported error variable, the sentinel that it
@@ -159,8 +158,8 @@ func (f *file) selected(e ast.Expr) (s sentinel, ok bool) {
 	return s, s.pkg != ""
 }
 
-// unanswered returns the sentinels that a package neither names nor is excused
-// from, and the exceptions that excuse nothing.
+// unanswered returns the sentinels that a package neither refers to nor is exempt from, and the
+// unused exceptions.
 func unanswered(pkgs []pkg, in string, excepted []exception) (missing []sentinel, idle []exception) {
 	stands := sentinels(pkgs)
 	named := map[sentinel]bool{}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestErrorsHaveCodes: what the broker can answer has a code in each protocol.
+// Every error that the broker can return has a code in each protocol.
 func TestErrorsHaveCodes(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"testing/fstest"
 )
 
-// TestHouse holds the whole repository against the rules, the modules of
-// tests and benchmarks included.
+// TestProjectRules checks the whole repository against the rules, including the test and
+// benchmark modules.
 func TestHouse(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
@@ -66,7 +66,7 @@ func TestArchitectureShowsTheLayers(t *testing.T) {
 	}
 }
 
-// TestVacant takes a package away and leaves its sub-package.
+// TestVacant removes a package and keeps its sub-package.
 func TestVacant(t *testing.T) {
 	var all []string
 	for _, folder := range vacant(nil) {
@@ -118,8 +118,8 @@ func lines(n int) string { return strings.Repeat("\n", n) }
 
 const doc = "// Package p is planted.\n"
 
-// planted are breaches, one for every rule, each with what must be said of it.
-// An empty want means that the code is in order.
+// planted holds a deliberate violation of every rule, with the expected message. An empty want
+// means that the code is valid.
 var planted = []struct {
 	name, file, src, want string
 }{
@@ -199,8 +199,7 @@ var planted = []struct {
 	{"leftover", "internal/store/s.go", doc + "package p\n// TODO: later", "TODO in a comment"},
 }
 
-// TestPlanted shows that every rule fails on a breach of it, and on nothing
-// else.
+// TestPlanted shows that every rule reports its violation, and nothing else.
 func TestPlanted(t *testing.T) {
 	for _, c := range planted {
 		t.Run(c.name, func(t *testing.T) {
@@ -227,8 +226,7 @@ func TestSecondPackageComment(t *testing.T) {
 	}
 }
 
-// TestEveryBanIsPlanted fails when a row is added to the table without a
-// breach of it.
+// TestEveryBanIsPlanted fails if a ban has no violation in planted.
 func TestEveryBanIsPlanted(t *testing.T) {
 	for _, b := range bans {
 		hit := false

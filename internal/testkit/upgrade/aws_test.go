@@ -23,8 +23,8 @@ const guestKey = "ALLACCESSKEY00000000"
 
 type object = map[string]any
 
-// aws calls an operation that must succeed. The answer lacks what differs from one folder
-// to the next.
+// aws calls an operation that must succeed. Fields that differ between data folders are removed
+// from the answer.
 func (n *node) aws(target, format string, args ...any) object {
 	n.t.Helper()
 	status, answer := n.awsAs(guestKey, target, fmt.Sprintf(format, args...))
@@ -102,7 +102,8 @@ func names(list any, part string) (all []string) {
 	return all
 }
 
-// sqsQueues returns the attributes and tags of each SQS queue, and receives all that is visible.
+// sqsQueues returns the attributes and tags of each SQS queue, and receives all visible
+// messages.
 func (n *node) sqsQueues() object {
 	n.t.Helper()
 	all := object{}

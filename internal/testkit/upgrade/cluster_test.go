@@ -14,9 +14,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. That one
-// then leads everything, and must have what the release's lists say, before the upgrade is
-// final and after. The folders name fixed ports, so the cases run one after the other.
+// TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. The
+// lagging node then leads all shards, and must serve the release's expected contents, both
+// before and after the upgrade is finalized. The folders contain fixed ports, so the cases run
+// sequentially.
 func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cases share ports
 	t.Parallel()
 	archives, err := filepath.Glob("testdata/*/" + clusterArchive)
@@ -72,7 +73,7 @@ func openCluster(t *testing.T, path string, after time.Duration) *node {
 	n := f.client(servers[2])
 	n.until("POST", "/v1/cluster/nodes/1/drain")
 	n.until("POST", "/v1/cluster/nodes/2/drain")
-	if err := n.s.Members().CatchUp(t.Context()); err != nil { // a new leader lists nothing before that
+	if err := n.s.Members().CatchUp(t.Context()); err != nil { // a new leader must catch up before listing
 		t.Fatal(err)
 	}
 	return n

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// contents returns all that clients find.
+// contents returns all data that clients can see.
 func (n *node) contents() object {
 	n.t.Helper()
 	definitions, queues := n.definitions()
@@ -33,8 +33,8 @@ func readElsewhere(name string) bool {
 	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") || strings.Contains(name, "-redis")
 }
 
-// afterwards returns what time has changed, once it has: all that was scheduled is in
-// its queue, what was to expire has, and open transactions are aborted.
+// afterwards waits for the time-driven changes and returns the result: scheduled messages are
+// in their queues, expiring messages have expired, and open transactions are aborted.
 func (n *node) afterwards() any {
 	n.t.Helper()
 	for began := time.Now(); ; <-time.After(10 * time.Millisecond) {
@@ -81,8 +81,8 @@ func (n *node) call(user, method, path string, body, answer any) (status int) {
 	return resp.StatusCode
 }
 
-// definitions returns what was declared, and the names of queues that Kafka's clients
-// do not read: neither streams nor those that keep what is settled.
+// definitions returns the exported definitions, and the names of the queues that are not read
+// through Kafka: all but streams and queues that retain settled messages.
 func (n *node) definitions() (all map[string][]any, queues map[string]bool) {
 	n.t.Helper()
 	var answer map[string]any
@@ -91,10 +91,10 @@ func (n *node) definitions() (all map[string][]any, queues map[string]bool) {
 	for name, list := range answer {
 		things, ok := list.([]any)
 		if !ok {
-			continue // versions, and whatever else is said of the server
+			continue // versions and other server information
 		}
 		slices.SortFunc(things, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-		if name == "global_parameters" { // the cluster's name is made up
+		if name == "global_parameters" { // the cluster id is generated
 			things = slices.DeleteFunc(things, func(x any) bool { return x.(map[string]any)["name"] == "internal_cluster_id" })
 		}
 		all[name] = slices.DeleteFunc(things, func(x any) bool { return readElsewhere(fmt.Sprint(x.(map[string]any)["name"])) })
@@ -107,7 +107,7 @@ func (n *node) definitions() (all map[string][]any, queues map[string]bool) {
 	return all, queues
 }
 
-// logins tells which users are let in with the password that all have.
+// logins tries the shared test password for each user and returns the results.
 func (n *node) logins() map[string]int {
 	n.t.Helper()
 	var users []struct{ Name string }
@@ -130,12 +130,12 @@ func (n *node) queues() (all []queue) {
 	return slices.DeleteFunc(all, func(q queue) bool { return readElsewhere(q.Name) })
 }
 
-// expired reports whether all that was to expire has reached the queues for that.
+// expired reports whether all expiring messages have reached their dead-letter queues.
 func (n *node) expired() bool {
 	return !slices.ContainsFunc(n.queues(), func(q queue) bool { return strings.HasSuffix(q.Name, ".late") && q.Messages < 3 })
 }
 
-// schedules returns in how many minutes, about, messages are to come, by their queue.
+// schedules returns, by queue, the approximate minutes until each scheduled message is due.
 func (n *node) schedules() map[string][]int {
 	n.t.Helper()
 	all := map[string][]int{}
@@ -149,13 +149,13 @@ func (n *node) schedules() map[string][]int {
 	return all
 }
 
-// message is one that was taken from a queue.
+// message is a message taken from a queue.
 type message struct {
 	Exchange   string         `json:"exchange"`
 	Key        string         `json:"routing_key"`
 	Payload    string         `json:"payload"`
 	Properties map[string]any `json:"properties"`
-	// Redelivered is told only of what was surely given to a client before.
+	// Redelivered is reported only for messages that were certainly delivered before.
 	Redelivered bool `json:"redelivered,omitempty"`
 }
 
@@ -185,7 +185,7 @@ func (n *node) messages() map[string][]message {
 	return all
 }
 
-// moment returns a time that a client has chosen, or says that the server has.
+// moment returns a client-chosen time unchanged, and a placeholder for a server-assigned one.
 func (n *node) moment(at time.Time) any {
 	if d := n.ended.Sub(at); d > -24*time.Hour && d < time.Hour {
 		return "when it happened"

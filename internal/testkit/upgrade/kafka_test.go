@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// kafka is a connection that asks one thing after the other.
+// kafka is a Kafka connection with one request in flight at a time.
 type kafka struct {
 	t  *testing.T
 	nc net.Conn
@@ -48,7 +48,7 @@ func ask[R kmsg.Response](k *kafka, version int16, req kmsg.Request) R {
 	resp := req.ResponseKind()
 	header := 4
 	if resp.IsFlexible() {
-		header = 5 // and no tags
+		header = 5 // correlation id and empty tagged fields
 	}
 	if err == nil {
 		err = resp.ReadFrom(body[min(header, len(body)):])
@@ -98,8 +98,8 @@ type recordContent struct {
 	Marker  bool        `json:"marker,omitempty"`
 }
 
-// topics returns the topics of Kafka's clients by name, with the records of those
-// for which of is true. by names producers.
+// topics returns the Kafka topics by name, with records only for the topics for which of is
+// true. by maps producer ids to transactional ids.
 func (n *node) topics(of func(name string) bool, by map[int64]string) map[string]topicContents {
 	n.t.Helper()
 	all := map[string]topicContents{}
@@ -117,7 +117,7 @@ func (n *node) topics(of func(name string) bool, by map[int64]string) map[string
 	return all
 }
 
-// settings returns those that were set for a topic.
+// settings returns the settings that were set explicitly for a topic.
 func (n *node) settings(topic string) map[string]string {
 	n.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -133,7 +133,7 @@ func (n *node) settings(topic string) map[string]string {
 	return set
 }
 
-// partition reads all that is in a partition.
+// partition reads a partition's whole contents.
 func (n *node) partition(topic string, partition int32, by map[int64]string) partitionContents {
 	n.t.Helper()
 	c := partitionContents{Aborted: []aborted{}, Writers: []writer{}, Records: []recordContent{}}
@@ -169,7 +169,7 @@ func (n *node) partition(topic string, partition int32, by map[int64]string) par
 	return c
 }
 
-// offset returns the offset of a time: -2 is the first.
+// offset returns the offset for a timestamp; -2 asks for the earliest offset.
 func (n *node) offset(topic string, partition int32, at int64) int64 {
 	n.t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -180,8 +180,7 @@ func (n *node) offset(topic string, partition int32, at int64) int64 {
 	return ask[*kmsg.ListOffsetsResponse](n.kafka, 7, req).Topics[0].Partitions[0].Offset
 }
 
-// records adds the records of batches from an offset on, and returns the offset
-// behind them.
+// records adds the batches' records from an offset on, and returns the next offset.
 func (n *node) records(c *partitionContents, from int64, batches []byte) (next int64) {
 	n.t.Helper()
 	err := record.Walk(batches, func(batch []byte, h record.Header) error {
@@ -207,7 +206,7 @@ func (n *node) records(c *partitionContents, from int64, batches []byte) (next i
 	return next
 }
 
-// brief returns bytes as text, of many the first.
+// brief returns bytes as text, truncated if they are long.
 func brief(b []byte) *string {
 	if b == nil {
 		return nil
@@ -235,7 +234,7 @@ type position struct {
 	Offset    int64  `json:"offset"`
 	Epoch     int32  `json:"epoch"`
 	Note      string `json:"note"`
-	// Open says that a transaction may still change it.
+	// Open is set if an open transaction may still change the offset.
 	Open bool `json:"open"`
 }
 

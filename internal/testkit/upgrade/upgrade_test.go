@@ -1,6 +1,6 @@
-// Package upgrade keeps the promise that what users have stored with a release
-// opens, whole, in every later one. testdata has data folders that releases have
-// written, and what is in them; its README says how they are made.
+// Package upgrade tests that data stored by a release opens intact in every later version.
+// testdata holds data folders written by releases, with lists of their expected contents; its
+// README says how they are created.
 package upgrade
 
 import (
@@ -28,13 +28,12 @@ import (
 
 var rewrite = flag.String("rewrite", "", "release whose lists of contents are written anew")
 
-// latest is how long after a folder was written it is opened at the latest. After
-// more than an hour a server lets nothing expire at first.
+// latest is the longest simulated downtime before a folder is opened. After more than an hour
+// of downtime, a server holds back expiry at first.
 const latest = 55 * time.Minute
 
-// TestStoredByEarlierReleases opens each folder and holds all that clients find in
-// it against the release's lists: at once, and when all has happened
-// that was to happen then.
+// TestStoredByEarlierReleases opens each folder and compares the data that clients see with the
+// release's lists: immediately, and again after scheduled deliveries and expiries are due.
 func TestStoredByEarlierReleases(t *testing.T) {
 	t.Parallel()
 	folders, err := filepath.Glob("testdata/*/*.tar.zst")
@@ -79,7 +78,7 @@ func unpacked(t *testing.T, path string, after time.Duration) *folder {
 	return &folder{t, dir, ended, shifted{clock.System(), time.Until(ended) + after}}
 }
 
-// start starts a server on a data folder. It returns nil if that fails, and so does the test.
+// start starts a server on a data folder. On an error it fails the test and returns nil.
 func (f *folder) start(dir string) *server.Server {
 	c := config.Default()
 	c.Data.Dir, c.AMQP.Listen = dir, ""
@@ -95,7 +94,7 @@ func (f *folder) start(dir string) *server.Server {
 	return s
 }
 
-// node is a server of this version over a folder of another.
+// node is a server of this version running on an earlier release's folder.
 type node struct {
 	*folder
 	s     *server.Server
@@ -181,9 +180,9 @@ func unpackFile(r io.Reader, to string, size int64) error {
 	return errors.Join(err, f.Truncate(size), f.Close())
 }
 
-// compare holds what was found against a list. A later release may say more of a
-// thing than the list does; what the list says must be so, and no thing be missing
-// or too many. With write, the list is written instead.
+// compare checks the found contents against a list. A later release may report extra fields,
+// but the listed fields must match, and no item may be missing or added. With write, the list
+// is written instead.
 func compare(t *testing.T, path string, found any, write bool) {
 	t.Helper()
 	text, err := json.MarshalIndent(found, "", " ")
@@ -207,7 +206,8 @@ func compare(t *testing.T, path string, found any, write bool) {
 	}
 }
 
-// writeList writes what was found as a list, without what differs between a release's folders.
+// writeList writes the found contents as a list, without the fields that differ between a
+// release's folders.
 func writeList(t *testing.T, path string, found []byte) {
 	t.Helper()
 	var list any
