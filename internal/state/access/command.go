@@ -49,7 +49,7 @@ type ReplaceVerifier PutVerifier
 // feature level 2.
 type RevokeVerifier DeleteVerifier
 
-// DeleteUser deletes a user. ErrUnknownUser.
+// DeleteUser deletes a user. Errors: ErrUnknownUser.
 type DeleteUser struct{ Name string }
 
 // SetPermission sets a user's permission in a tenant. Errors: ErrUnknownUser,
@@ -62,7 +62,7 @@ type SetPermission struct {
 // ClearPermission removes a user's permission in a tenant. Errors: ErrUnknownUser.
 type ClearPermission struct{ User, Tenant string }
 
-// SetTopicPermission says which routing keys a user may use at an exchange.
+// SetTopicPermission says which routing keys a user may use at an exchange. Errors:
 // ErrUnknownUser, ErrInvalidPattern, ErrTooMany.
 type SetTopicPermission struct {
 	User, Tenant, Exchange string
@@ -92,16 +92,16 @@ type DeleteExtendedRules struct{ Rules []Rule }
 // ErrInvalidUser, ErrUnknownUser, ErrTooMany.
 type PutAccessKey struct{ AccessKey }
 
-// DeleteAccessKey deletes an access key. ErrUnknownKey.
+// DeleteAccessKey deletes an access key. Errors: ErrUnknownKey.
 type DeleteAccessKey struct{ ID string }
 
-// PutToken adds a token. ErrInvalidUser, ErrUnknownUser, ErrTooMany.
+// PutToken adds a token. Errors: ErrInvalidUser, ErrUnknownUser, ErrTooMany.
 type PutToken struct{ Token }
 
-// DeleteToken deletes a token. ErrUnknownToken.
+// DeleteToken deletes a token. Errors: ErrUnknownToken.
 type DeleteToken struct{ ID string }
 
-// ChangeQuota changes the quota for a user, a client or an address. ErrInvalidQuota,
+// ChangeQuota changes the quota for a user, a client or an address. Errors: ErrInvalidQuota,
 // ErrTooMany.
 type ChangeQuota struct {
 	For     []Subject // ordered by kind

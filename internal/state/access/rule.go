@@ -46,7 +46,7 @@ func (o Operation) String() string {
 	return fmt.Sprintf("operation(%d)", uint8(o))
 }
 
-// ParseOperation returns the operation of a name. ErrInvalidRule.
+// ParseOperation returns the operation of a name. Errors: ErrInvalidRule.
 func ParseOperation(name string) (Operation, error) {
 	for o := OpAll; int(o) < len(operationNames); o++ {
 		if strings.EqualFold(operationNames[o], strings.ReplaceAll(name, "_", "-")) {

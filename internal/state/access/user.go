@@ -76,7 +76,7 @@ type Pattern struct {
 	re   *regex.Expr // nil if it matches everything
 }
 
-// NewPattern compiles a regular expression. ErrInvalidPattern.
+// NewPattern compiles a regular expression. Errors: ErrInvalidPattern.
 func NewPattern(text string) (Pattern, error) {
 	p := Pattern{text: text}
 	switch text {

@@ -71,7 +71,7 @@ type HeartbeatReply struct {
 // ErrTooManyGroups.
 type EnsureShare struct{ Group string }
 
-// compilePattern compiles the pattern of a subscription. ErrInvalidPattern.
+// compilePattern compiles the pattern of a subscription. Errors: ErrInvalidPattern.
 func compilePattern(pattern string) (matches func(name string) bool, err error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {

@@ -176,7 +176,7 @@ func readKey(r *codec.Reader) Key {
 }
 
 // Apply carries out a command, and returns the item as it is then, nil if it was deleted.
-// ErrChanged, ErrTooMany.
+// Errors: ErrChanged, ErrTooMany.
 func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	e := s.find(c.Key)
 	was := uint64(0)

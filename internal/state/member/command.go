@@ -70,7 +70,8 @@ type (
 	// SetLevel raises a cluster's feature level. ErrInvalid for a lower one.
 	SetLevel struct{ Level uint32 }
 
-	// SetLevelAlone is SetLevel for a node that is in no cluster. ErrFounded, ErrInvalid.
+	// SetLevelAlone is SetLevel for a node that is in no cluster. Errors: ErrFounded,
+	// ErrInvalid.
 	SetLevelAlone struct{ Level uint32 }
 )
 

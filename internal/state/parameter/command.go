@@ -14,10 +14,10 @@ type Command interface {
 	command()
 }
 
-// Put sets a parameter. ErrInvalid, ErrTooMany.
+// Put sets a parameter. Errors: ErrInvalid, ErrTooMany.
 type Put struct{ Parameter }
 
-// Delete removes a parameter. ErrUnknown.
+// Delete removes a parameter. Errors: ErrUnknown.
 type Delete struct{ Key }
 
 func (*Put) command()    {}

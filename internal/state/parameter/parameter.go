@@ -114,7 +114,7 @@ func compare(a, b Key) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name))
 }
 
-// check validates a parameter. ErrInvalid.
+// check validates a parameter. Errors: ErrInvalid.
 func (p *Parameter) check() error {
 	switch {
 	case p.Name == "" || len(p.Name) > MaxNameLen || len(p.Component) > MaxNameLen || len(p.Tenant) > MaxNameLen:

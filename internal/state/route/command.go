@@ -18,7 +18,7 @@ type Command interface {
 	command()
 }
 
-// PutTenant creates a tenant with its predeclared exchanges, or updates its info.
+// PutTenant creates a tenant with its predeclared exchanges, or updates its info. Errors:
 // ErrInvalidName, ErrTooMany.
 type PutTenant struct {
 	Name string
@@ -33,13 +33,13 @@ type TenantInfo struct {
 	QueueType string
 }
 
-// DeleteTenant deletes a tenant with its exchanges and bindings.
-// ErrUnknownTenant, ErrDefaultTenant.
+// DeleteTenant deletes a tenant with its exchanges and bindings. Errors: ErrUnknownTenant,
+// ErrDefaultTenant.
 type DeleteTenant struct{ Name string }
 
-// DeclareExchange creates an exchange, or checks that the one of this name is
-// equivalent. ErrUnknownTenant, ErrInvalidName, ErrReserved, ErrUnknownType,
-// ErrInvalidArgument, ErrNotEquivalent, ErrTooMany.
+// DeclareExchange creates an exchange, or checks that the one of this name is equivalent.
+// Errors: ErrUnknownTenant, ErrInvalidName, ErrReserved, ErrUnknownType, ErrInvalidArgument,
+// ErrNotEquivalent, ErrTooMany.
 type DeclareExchange struct {
 	Tenant, Name, Type            string
 	Durable, AutoDelete, Internal bool
@@ -48,8 +48,8 @@ type DeclareExchange struct {
 	Arguments Table
 }
 
-// DeleteExchange deletes an exchange and the bindings from and to it. One that
-// does not exist is no error. ErrReserved, ErrInUse.
+// DeleteExchange deletes an exchange and the bindings from and to it. One that does not exist
+// is no error. Errors: ErrReserved, ErrInUse.
 type DeleteExchange struct {
 	Tenant, Name string
 	// IfUnused rejects the deletion if the exchange is the source of a binding.
@@ -65,12 +65,12 @@ type Ends struct {
 	Arguments  Table
 }
 
-// Bind adds a binding; one that exists is no error. ErrUnknownExchange,
+// Bind adds a binding; one that exists is no error. Errors: ErrUnknownExchange,
 // ErrUnknownQueue, ErrReserved, ErrInvalidArgument, ErrTooMany.
 type Bind struct{ Ends }
 
-// Unbind removes a binding; one that does not exist is no error.
-// ErrUnknownExchange, ErrUnknownQueue, ErrReserved.
+// Unbind removes a binding; one that does not exist is no error. Errors: ErrUnknownExchange,
+// ErrUnknownQueue, ErrReserved.
 type Unbind struct{ Ends }
 
 // StartNode starts a new incarnation of a node, returns its number in Result, and deletes the
@@ -80,11 +80,11 @@ type StartNode struct{ Node record.NodeID }
 // EndSession ends a session. Package metadata then deletes its exclusive queues.
 type EndSession struct{ Session Owner }
 
-// PutPolicy creates a policy, or replaces the one of its name. ErrUnknownTenant,
+// PutPolicy creates a policy, or replaces the one of its name. Errors: ErrUnknownTenant,
 // ErrInvalidName, ErrInvalidArgument, ErrTooMany.
 type PutPolicy struct{ Policy }
 
-// DeletePolicy deletes a policy. ErrUnknownPolicy.
+// DeletePolicy deletes a policy. Errors: ErrUnknownPolicy.
 type DeletePolicy struct {
 	Tenant, Name string
 	Operator     bool

@@ -127,7 +127,7 @@ const (
 	ToAll       = "all"
 )
 
-// interpret compiles the pattern and validates the rest. ErrInvalidName,
+// interpret compiles the pattern and validates the rest. Errors: ErrInvalidName,
 // ErrInvalidArgument.
 func (p *Policy) interpret() error {
 	if err := checkName(p.Name); err != nil {

@@ -17,8 +17,8 @@ type Bootstrap struct {
 	Shards []record.ShardID // ascending, without MetadataShard
 }
 
-// CreateTopic creates a topic. ErrInvalidName, ErrTopicExists,
-// ErrInvalidPartitions, ErrInvalidConfig, ErrTooMany, ErrNotReady.
+// CreateTopic creates a topic. Errors: ErrInvalidName, ErrTopicExists, ErrInvalidPartitions,
+// ErrInvalidConfig, ErrTooMany, ErrNotReady.
 type CreateTopic struct {
 	UUID       UUID
 	Tenant     string
@@ -58,10 +58,10 @@ type AlterQueue struct {
 	Lease []byte
 }
 
-// DeleteTopic deletes a topic and its data. ErrUnknownTopic.
+// DeleteTopic deletes a topic and its data. Errors: ErrUnknownTopic.
 type DeleteTopic struct{ UUID UUID }
 
-// AlterConfigs changes settings of a topic, all or none. ErrUnknownTopic,
+// AlterConfigs changes settings of a topic, all or none. Errors: ErrUnknownTopic,
 // ErrInvalidConfig.
 type AlterConfigs struct {
 	UUID UUID
@@ -70,8 +70,8 @@ type AlterConfigs struct {
 	Changes []ConfigChange
 }
 
-// CreatePartitions raises a topic's partition count to Count.
-// ErrUnknownTopic, ErrInvalidPartitions, ErrTooMany.
+// CreatePartitions raises a topic's partition count to Count. Errors: ErrUnknownTopic,
+// ErrInvalidPartitions, ErrTooMany.
 type CreatePartitions struct {
 	UUID  UUID
 	Count int32

@@ -138,9 +138,9 @@ func (e *Entries) Exclusion(logged *Gaps) *Exclude {
 	return c
 }
 
-// Exclude extends the logged gaps of a partition. From the first one on, trims of the
-// partition count only entries. It is idempotent, and needs feature level 2.
-// ErrUnknownPartition, ErrOffsetOutOfRange if Through is above the last stable offset.
+// Exclude extends the logged gaps of a partition. From the first one on, trims of the partition
+// count only entries. It is idempotent, and needs feature level 2. Errors: ErrUnknownPartition,
+// ErrOffsetOutOfRange if Through is above the last stable offset.
 type Exclude struct {
 	Partition record.PartitionID
 	// Offsets are the gaps below Through that are not logged yet, ascending.

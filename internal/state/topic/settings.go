@@ -76,8 +76,7 @@ func mustSettings() *Settings {
 // result is shared.
 func DefaultSettings() *Settings { return defaultSettings }
 
-// NewSettings returns the typed form of config over the defaults.
-// ErrInvalidConfig.
+// NewSettings returns the typed form of config over the defaults. Errors: ErrInvalidConfig.
 func NewSettings(config []Config) (*Settings, error) {
 	config, err := configDefs.Canonical(config)
 	if err != nil {

@@ -30,8 +30,8 @@ type Init struct {
 	Spare int64
 }
 
-// Add makes partitions and groups part of the transaction, which it begins if
-// need be. ErrUnknownProducer, ErrFenced, ErrConcurrent, ErrTooMany.
+// Add makes partitions and groups part of the transaction, which it begins if need be. Errors:
+// ErrUnknownProducer, ErrFenced, ErrConcurrent, ErrTooMany.
 type Add struct {
 	ID       string
 	Producer int64
@@ -51,7 +51,7 @@ type Partition struct {
 	ID     record.PartitionID
 }
 
-// End decides a transaction (EndTxn). The reply has the next producer id and epoch.
+// End decides a transaction (EndTxn). The reply has the next producer id and epoch. Errors:
 // ErrUnknownProducer, ErrFenced, ErrInvalidState.
 type End struct {
 	ID       string
@@ -75,8 +75,8 @@ func (c *Add) id() string      { return c.ID }
 func (c *End) id() string      { return c.ID }
 func (c *Complete) id() string { return c.ID }
 
-// Check validates a command against the limits that do not depend on state. It must be
-// called before proposing. ErrInvalid, ErrInvalidTimeout, ErrTooMany.
+// Check validates a command against the limits that do not depend on state. It must be called
+// before proposing. Errors: ErrInvalid, ErrInvalidTimeout, ErrTooMany.
 func Check(c Command) error {
 	if id := c.id(); id == "" || len(id) > MaxName {
 		return ErrInvalid
