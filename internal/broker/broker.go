@@ -184,7 +184,7 @@ func (b *Broker) CoordinatorNode(key string) (Node, error) {
 	nodes := b.Nodes()
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == leader })
 	if leader == 0 || i < 0 {
-		return Node{}, fmt.Errorf("%w: none is known", ErrNotLeader)
+		return Node{}, fmt.Errorf("%w: no coordinator is known", ErrNotLeader)
 	}
 	return nodes[i], nil
 }

@@ -83,7 +83,7 @@ func TestLeadingAlone(t *testing.T) {
 }
 
 // Messages from a former member are ignored while the remaining member leads alone.
-func TestWhoWasAMemberHasNoSay(t *testing.T) {
+func TestAFormerMemberIsIgnored(t *testing.T) {
 	c := newCluster(t, 84, 1)
 	l := c.leader()
 	g := l.group()

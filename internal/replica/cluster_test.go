@@ -49,17 +49,17 @@ type cluster struct {
 }
 
 type node struct {
-	id       record.NodeID
-	added    uint32 // the revision of the plan that adds it; 0 for the first members
-	c        *cluster
-	store    testStore
-	host     *Host
-	machines map[record.ShardID]*machine
-	down     bool
-	paused   bool // its loops are not stepped
-	slow     bool // its store is not flushed
-	fatal    error
-	life     int
+	id          record.NodeID
+	added       uint32 // the revision of the plan that adds it; 0 for the first members
+	c           *cluster
+	store       testStore
+	host        *Host
+	machines    map[record.ShardID]*machine
+	down        bool
+	paused      bool // its loops are not stepped
+	slow        bool // its store is not flushed
+	fatal       error
+	incarnation int
 }
 
 // seededReader makes Raft's election jitter, which reads crypto/rand, a
@@ -129,11 +129,11 @@ func (c *cluster) addNode(id record.NodeID, voters ...record.NodeID) *node {
 }
 
 func (n *node) start() {
-	n.life++
+	n.incarnation++
 	n.down, n.fatal = false, nil
-	life := n.life
+	incarnation := n.incarnation
 	n.host = newHost(Options{
-		Node: n.id, Transport: nodeTransport{n, life}, Clock: nodeClock{n.c.clock, n, life}, Loops: n.c.loops,
+		Node: n.id, Transport: nodeTransport{n, incarnation}, Clock: nodeClock{n.c.clock, n, incarnation}, Loops: n.c.loops,
 		Fatal: func(err error) { n.fatal = err },
 	}, n.store, n.c.tune)
 	n.host.AllowHistories(func() bool { return n.c.histories })
@@ -220,26 +220,26 @@ func (n *node) machine() *machine { return n.machines[n.c.groups[0]] }
 // nodeClock is the cluster's clock; a node's timers do not fire after it has crashed.
 type nodeClock struct {
 	*clock.Virtual
-	n    *node
-	life int
+	n           *node
+	incarnation int
 }
 
 func (k nodeClock) AfterFunc(d time.Duration, f func()) clock.Timer {
 	return k.Virtual.AfterFunc(d, func() {
-		if k.n.life == k.life && !k.n.down {
+		if k.n.incarnation == k.incarnation && !k.n.down {
 			f()
 		}
 	})
 }
 
 type nodeTransport struct {
-	n    *node
-	life int
+	n           *node
+	incarnation int
 }
 
 func (t nodeTransport) Send(to record.NodeID, m Message) {
 	c := t.n.c
-	if t.n.down || t.n.life != t.life {
+	if t.n.down || t.n.incarnation != t.incarnation {
 		return
 	}
 	c.seen[describe(m)]++

@@ -198,7 +198,7 @@ func (h *Host) writeCuts() {
 		h.fail(fmt.Errorf("writing a checkpoint: %w", err))
 		return
 	case err != nil:
-		h.logger.Warn("a checkpoint could not be written and is tried again", "err", err, "in", cutRetry)
+		h.logger.Warn("writing a checkpoint failed and will be retried", "err", err, "in", cutRetry)
 		h.clock.AfterFunc(cutRetry, func() { h.work.add(h.writeCuts) })
 		return
 	}

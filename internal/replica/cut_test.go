@@ -74,7 +74,7 @@ func TestEncodingGivesWayToWork(t *testing.T) {
 	c.must(n.propose(1, 30, 50))
 	l := n.group().loop
 	// Each clock reading uses up a time slice, so each step encodes one page.
-	l.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.life}}
+	l.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.incarnation}}
 	n.host.startCut()
 	l.step()
 	steps := 0
@@ -101,7 +101,7 @@ func TestWhatIsSlowToApplyIsSoonInACheckpoint(t *testing.T) {
 	if n.mem().checkpoints > 0 {
 		t.Fatal("a checkpoint of what took no time")
 	}
-	n.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.life}}
+	n.host.clock = &slowClock{nodeClock: nodeClock{c.clock, n, n.incarnation}}
 	entries := 0
 	for ; n.mem().checkpoints == 0; entries++ {
 		if c.must(n.propose(uint64(1000+entries), 1, 10)); entries > 2*int(maxReplay/encodeSlice) {

@@ -27,7 +27,7 @@ func (l *loop) watchDisk() {
 		return
 	}
 	if n == slowDiskTicks {
-		l.host.logger.Warn("the disk has not finished a write for long: others are to lead", "for", slowDiskTicks*tickInterval)
+		l.host.logger.Warn("disk writes are stalled: transferring leadership to other nodes", "for", slowDiskTicks*tickInterval)
 	}
 	for _, g := range l.groups {
 		if g.isLeader && g.handing == nil && !g.stopped {

@@ -20,7 +20,7 @@ import (
 //
 // Second, it asks the other member for a read index. Only a leader that a majority follows can
 // answer, and that majority does not include the asking member, which then stops. Members that
-// agree with a majority therefore never stop, whoever contradicts them.
+// agree with a majority therefore never stop, whichever member contradicts them.
 
 // ErrDiverged is passed to Options.Fatal when a member has committed other entries than the
 // majority of its group. Its data folder must not be used in this cluster again.

@@ -25,7 +25,7 @@ const (
 	flagHistory     = 1 << 2 // only in a cutMeta, from feature level 2
 )
 
-var errEntry = errors.New("not an entry that this version knows")
+var errEntry = errors.New("unknown entry format")
 
 // appendEntryHeader appends the header of an entry.
 func appendEntryHeader(dst []byte, now record.LogTime, hold bool) []byte {

@@ -25,7 +25,7 @@ var (
 
 	// ErrNoRoom means that the disk may lack space for a proposal this large. It was not
 	// and will not be applied.
-	ErrNoRoom = errors.New("the disk has too little room for something as large")
+	ErrNoRoom = errors.New("not enough disk space for a write of this size")
 
 	// ErrStopped means that the host or the group has stopped, or that its
 	// disk failed. The proposal was not and will not be carried out.

@@ -326,7 +326,7 @@ func (g *Group) stop() {
 		return
 	}
 	g.stopped = true
-	g.endReign(ErrStopped)
+	g.endLeadership(ErrStopped)
 	g.reads.end(ErrStopped)
 	if g.timer != nil {
 		g.timer.Stop()

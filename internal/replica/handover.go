@@ -127,7 +127,7 @@ func (g *Group) abdicate() {
 	if len(others) == 0 || len(g.offers) > 0 { // a member that receives a snapshot will soon be able to write
 		return
 	}
-	g.host.logger.Warn("nothing could be committed for long: another member is to lead", "group", uint32(g.id))
+	g.host.logger.Warn("commits are stalled: stepping down as leader", "group", uint32(g.id))
 	g.stepDown(others[0])
 }
 

@@ -134,7 +134,7 @@ func TestExpectingLoopLeavesTheLog(t *testing.T) {
 			t.Fatalf("%d expected: answered %v without the log's goroutine", expected, answered)
 		}
 		select {
-		case <-h.lane:
+		case <-h.flushWake:
 			h.flush()
 		default:
 			if expected > 0 {

@@ -68,15 +68,15 @@ type Host struct {
 	bytes  atomic.Int64 // total size of all groups' unanswered proposals
 	failed atomic.Bool
 	// flushing is set while the flush goroutine is writing. flushWake wakes that goroutine.
-	flushing atomic.Bool
-	lane     chan struct{}
-	running  atomic.Bool // Run is active, so callers may help
-	rest     rest
-	work     workQueue
-	cuts     cutter
-	pages    pageSessions
-	moves    pace
-	repairs  *repairer // nil without a real store
+	flushing  atomic.Bool
+	flushWake chan struct{}
+	running   atomic.Bool // Run is active, so callers may help
+	rest      rest
+	work      workQueue
+	cuts      cutter
+	pages     pageSessions
+	moves     pace
+	repairs   *repairer // nil without a real store
 
 	// installed and fetched are the counters behind Installed and Fetched.
 	installed, fetched atomic.Uint64
@@ -109,7 +109,7 @@ func newHost(o Options, s storage, t tuning) *Host {
 	if h.logger == nil {
 		h.logger = slog.New(slog.DiscardHandler)
 	}
-	h.work.wake, h.lane = make(chan struct{}, 1), make(chan struct{}, 1)
+	h.work.wake, h.flushWake = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.moves.rate = t.moveRate
 	h.groupsMu.byID = map[record.ShardID]*Group{}
 	cores := runtime.GOMAXPROCS(0)
@@ -205,7 +205,7 @@ func (h *Host) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	h.rest.init(h.clock)
 	h.running.Store(true)
-	wg.Go(func() { h.runLog(ctx, h.lane) })
+	wg.Go(func() { h.runLog(ctx, h.flushWake) })
 	for _, l := range h.loops {
 		wg.Go(func() { drive(ctx, func() bool { return h.stepAndFlush(l) }, l.wake) })
 	}
@@ -214,14 +214,14 @@ func (h *Host) Run(ctx context.Context) {
 	h.running.Store(false)
 	for _, l := range h.loops {
 		l.driver.Lock()
-		l.driver.Unlock() //nolint:staticcheck // whoever helped is done
+		l.driver.Unlock() //nolint:staticcheck // waits for any caller of Help
 	}
 }
 
 // runLog is the flush goroutine. After an idle period it flushes once more, so that
 // the WAL writes its durability mark. Writing the mark immediately could delay the next
 // request.
-func (h *Host) runLog(ctx context.Context, lane <-chan struct{}) {
+func (h *Host) runLog(ctx context.Context, flushWake <-chan struct{}) {
 	defer h.rest.timer.Stop()
 	for ctx.Err() == nil {
 		if h.store.Pending() {
@@ -232,7 +232,7 @@ func (h *Host) runLog(ctx context.Context, lane <-chan struct{}) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-lane:
+		case <-flushWake:
 		case <-h.rest.due:
 			if h.rest.idle() {
 				h.store.Flush()
@@ -274,7 +274,7 @@ func (h *Host) flushAppended(l *loop, here bool) {
 	case here && appended <= h.tune.flushHere && !h.flushing.Load():
 		h.flush()
 	default:
-		signal(h.lane)
+		signal(h.flushWake)
 	}
 }
 

@@ -112,8 +112,8 @@ func TestLogClockHoldsAfterABigStep(t *testing.T) {
 	}
 }
 
-// TestLogClockAgainstChance checks the clock's invariants under random readings and jumps.
-func TestLogClockAgainstChance(t *testing.T) {
+// TestLogClockWithRandomJumps checks the clock's invariants under random readings and jumps.
+func TestLogClockWithRandomJumps(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
 		k, _ := newTicker(0)

@@ -218,7 +218,7 @@ func TestANewcomerThatDiesStopsNobody(t *testing.T) {
 
 // Two of five members are lost permanently. One of them is replaced, and the leader is lost
 // right after it reports that change.
-func TestARemovalOutlivesWhoKnewOfIt(t *testing.T) {
+func TestARemovalSurvivesTheLossOfTheLeader(t *testing.T) {
 	c := newCluster(t, 28, 5)
 	l := c.leader()
 	c.must(l.propose(1, 10, 10))
@@ -288,7 +288,7 @@ func TestALeaderIsRemovedBeforeItsWritesEnd(t *testing.T) {
 
 // A leadership transfer fails when its target is removed: a sole member gets no ticks for a
 // timeout, and proposes nothing during a transfer.
-func TestAHandOverEndsWhenItsHeirIsRemoved(t *testing.T) {
+func TestAHandOverEndsWhenItsTargetIsRemoved(t *testing.T) {
 	c := newCluster(t, 29, 3)
 	l := c.leader()
 	g, one := l.group(), c.of([]record.NodeID{l.id})

@@ -298,9 +298,9 @@ func (s *memStore) AddRuns(id record.ShardID, i record.Index, runs []store.Run) 
 }
 
 // trim forgets records below an offset, as retention does.
-func (s *memStore) trim(p record.PartitionID, floor record.Offset) {
+func (s *memStore) trim(p record.PartitionID, logStart record.Offset) {
 	for _, st := range []*memState{s.now, s.disk} {
-		st.data[p] = slices.DeleteFunc(st.data[p], func(r memRun) bool { return r.run.Last < floor })
+		st.data[p] = slices.DeleteFunc(st.data[p], func(r memRun) bool { return r.run.Last < logStart })
 	}
 }
 

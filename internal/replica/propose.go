@@ -456,9 +456,9 @@ func (g *Group) refuseWaiting(err error) {
 	g.passed(len(queue))
 }
 
-// endReign handles the loss of leadership: proposals in the log get ErrUnknown, and the
+// endLeadership handles the loss of leadership: proposals in the log get ErrUnknown, and the
 // rest err.
-func (g *Group) endReign(err error) {
+func (g *Group) endLeadership(err error) {
 	g.isLeader, g.isReady = false, false
 	flying := g.inFlight
 	g.inFlight, g.flying = nil, 0

@@ -47,7 +47,7 @@ func TestRandomOverDisks(t *testing.T) {
 }
 
 // Two runs with the same seed are identical: the host has no other source of randomness.
-func TestASeedAlwaysTellsTheSame(t *testing.T) {
+func TestASeedIsDeterministic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
 	}
@@ -183,7 +183,7 @@ func (s *storm) anyLeader() *node {
 }
 
 func (s *storm) call(n *node) {
-	who := fmt.Sprintf("%d.%d", n.id, n.life)
+	who := fmt.Sprintf("%d.%d", n.id, n.incarnation)
 	ps := n.propose(s.nextID, 1+s.dice.IntN(20), 1+s.dice.IntN(300))
 	s.nextID += uint64(len(ps))
 	s.callers[who] = append(s.callers[who], ps...)

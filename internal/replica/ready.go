@@ -58,7 +58,7 @@ func (g *Group) observe(rd *raft.Ready) {
 		return
 	}
 	g.state, g.lead, g.term = state, lead, term
-	g.endReign(g.handing.successorOf(NotLeaderError{lead}))
+	g.endLeadership(g.handing.successorOf(NotLeaderError{lead}))
 	g.reads.end(ErrUnknown)
 	g.isLeader = state == raft.StateLeader
 	g.campaign = g.campaign && !g.isLeader

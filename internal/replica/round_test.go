@@ -9,7 +9,7 @@ import (
 
 // A round that does not fill makes rounds rarer, and one that fills resets the backoff. Very
 // few or very many callers get no rounds.
-func TestRoundWaitsForThoseWhoAreQuick(t *testing.T) {
+func TestRoundWaitsForQuickCallers(t *testing.T) {
 	var r round
 	trials := func(answered, commits int) (n int) {
 		for range commits {

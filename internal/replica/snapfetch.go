@@ -278,8 +278,8 @@ func (g *Group) addedPages(from record.NodeID, m *SnapshotMessage, needed []Rang
 
 var (
 	errSum    = errors.New("the checksum does not match")
-	errRange  = errors.New("the runs do not lie in what was asked for")
-	errCutGap = errors.New("the snapshot does not say who the members are")
+	errRange  = errors.New("the records are outside the requested range")
+	errCutGap = errors.New("the snapshot has no valid member list")
 )
 
 // badPart logs an invalid part of a snapshot and switches to another source.
@@ -346,7 +346,7 @@ func (g *Group) fetchWork(f *fetch, err error, then func()) {
 		switch {
 		case g.fetch != f || g.stopped:
 		case err != nil:
-			g.host.logger.Warn("a snapshot is begun anew", "group", uint32(g.id), "err", err)
+			g.host.logger.Warn("restarting a snapshot transfer", "group", uint32(g.id), "err", err)
 			f.phase = fetchPages
 			g.refetch()
 		default:

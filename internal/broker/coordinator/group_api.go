@@ -50,7 +50,7 @@ func (co *Coordinator) SyncGroup(s *group.Sync, done func(group.SyncReply)) *Gro
 func (co *Coordinator) newMemberID(prefix string) (string, error) {
 	id, err := co.node.NewUUID()
 	if err != nil {
-		return "", fmt.Errorf("making a member id: %w", err)
+		return "", fmt.Errorf("generating a member id: %w", err)
 	}
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, id[:4], id[4:6], id[6:8], id[8:10], id[10:]), nil
 }

@@ -111,7 +111,7 @@ func TestWaitingDoesNotBeginWhileStopping(t *testing.T) {
 }
 
 // The session timers of removed members are dropped.
-func TestWatchesEnd(t *testing.T) {
+func TestSessionTimersEnd(t *testing.T) {
 	x := newBench(t)
 	g := x.g
 	x.join("a", true)

@@ -85,11 +85,11 @@ func tableIn(encoded []byte) route.Table {
 
 // PriorityOf returns a dead letter's priority: the message's own, which its queue may have
 // capped or ignored, or the given fallback if it has none.
-func PriorityOf(r *record.Record, level uint8) uint8 {
+func PriorityOf(r *record.Record, fallback uint8) uint8 {
 	encoded, _ := r.Headers.Get(HeaderProperties)
 	var p properties
 	if p.Parse(encoded) != nil || p.Flags&amqpdata.HasPriority == 0 {
-		return level
+		return fallback
 	}
 	return p.Priority
 }

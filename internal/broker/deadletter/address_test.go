@@ -38,7 +38,7 @@ func FuzzTableIn(f *testing.F) {
 
 // The priority is found whichever properties precede it. Without one, the priority from the
 // queue is used.
-func TestLevelOf(t *testing.T) {
+func TestPriorityOf(t *testing.T) {
 	headers := route.Table(route.AppendText(nil, "priority", "no"))
 	mode := encode("text/plain", headers)
 	mode[0] |= 0x18
@@ -59,7 +59,7 @@ func TestLevelOf(t *testing.T) {
 			r.Headers.Add(HeaderProperties, c.properties)
 		}
 		if got := PriorityOf(&r, 2); got != c.want {
-			t.Errorf("%x: level %d, want %d", c.properties, got, c.want)
+			t.Errorf("%x: priority %d, want %d", c.properties, got, c.want)
 		}
 	}
 }

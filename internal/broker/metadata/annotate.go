@@ -12,7 +12,7 @@ import (
 )
 
 // ErrChanged reports a concurrent modification; nothing was changed.
-var ErrChanged = errors.New("it has changed meanwhile")
+var ErrChanged = errors.New("changed concurrently by another request")
 
 // QueueChange is an atomic update of a queue, or of a topic used as one.
 type QueueChange struct {

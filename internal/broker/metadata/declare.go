@@ -327,7 +327,7 @@ func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
 	current := definitionOf(t)
 	if t.Attributes == nil && d.queue.IsStream() {
 		if len(t.Partitions) > 1 {
-			return fmt.Errorf("%w: '%s' in vhost '%s' has more than one order", shard.ErrNotQueue, d.name, route.TenantName(d.tenant))
+			return fmt.Errorf("%w: '%s' in vhost '%s' has more than one partition", shard.ErrNotQueue, d.name, route.TenantName(d.tenant))
 		}
 		current.Arguments = d.queue.Arguments // a topic can be read as a stream, and keeps its own settings
 	}

@@ -69,7 +69,7 @@ func checkAlterable(t *topic.Topic, a *AlterTopic) error {
 	}
 	for _, c := range a.Changes {
 		if slices.Contains(streamKeys[:], c.Name) {
-			return fmt.Errorf("%w: %q is a stream: its declaration and policies say %s", topic.ErrInvalidConfig, t.Name, c.Name)
+			return fmt.Errorf("%w: %q is a stream: %s can only be set by its declaration or a policy", topic.ErrInvalidConfig, t.Name, c.Name)
 		}
 	}
 	return nil

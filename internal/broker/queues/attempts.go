@@ -101,7 +101,7 @@ func (d *dispatcher) reread(ids []LeaseID) (map[record.Offset]*bufferedRecord, e
 			f, _ = r.seek(id.Offset)
 		}
 		if f != nil && f.record.Offset == id.Offset {
-			found[id.Offset] = &bufferedRecord{record: f.record.Clone(), time: f.time, level: f.level}
+			found[id.Offset] = &bufferedRecord{record: f.record.Clone(), time: f.time, priority: f.priority}
 		}
 	}
 	return found, nil
@@ -114,7 +114,7 @@ func (d *dispatcher) finishRepeat(g *request, ids []LeaseID, found map[record.Of
 		if f := found[id.Offset]; f != nil {
 			d.ExtendTimedLease(id, g.receive.For)
 			got = append(got, Delivery{
-				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.level,
+				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.priority,
 				First: d.Set().TimedLease(id.Offset).First,
 			})
 		}

@@ -98,7 +98,7 @@ func (q *shardQueues) readCounts(r *codec.Reader) {
 // counters lists the counts in the order in which they are sent.
 func (s *queueStats) counters() []*atomic.Int64 {
 	return []*atomic.Int64{
-		&s.ready, &s.unacked, &s.scheduled, &s.dying, &s.bytes, &s.consumers,
+		&s.ready, &s.unacked, &s.scheduled, &s.deadLettering, &s.bytes, &s.consumers,
 		&s.published, &s.delivered, &s.redelivered, &s.settled, &s.letters,
 	}
 }

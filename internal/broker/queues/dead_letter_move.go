@@ -36,12 +36,12 @@ type movedLetter struct {
 }
 
 // add adds one of a dead letter's targets, in which it has the given priority.
-func (m *move) add(number uint64, letter *checkedLetter, to *Queue, level uint8) {
+func (m *move) add(number uint64, letter *checkedLetter, to *Queue, priority uint8) {
 	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
 		m.letters = append(m.letters, movedLetter{number: number, bodySize: letter.bodySize, batch: letter.batch})
 	}
 	l := &m.letters[len(m.letters)-1]
-	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Priority: to.level(level)})
+	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Priority: to.clampPriority(priority)})
 }
 
 // appendTo appends the logged form, drawn in docs/format/entry.md.

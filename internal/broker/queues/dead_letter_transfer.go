@@ -95,7 +95,7 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 				t.moves[id] = m
 			}
 		}
-		m.add(dead.Number, letter, q, deadletter.PriorityOf(&rec.record, rec.level))
+		m.add(dead.Number, letter, q, deadletter.PriorityOf(&rec.record, rec.priority))
 	}
 	return len(letter.batch), nil
 }

@@ -240,7 +240,7 @@ func (d *dispatcher) publishCounts() {
 	s.ready.Store(d.Ready())
 	s.unacked.Store(d.Leased())
 	s.scheduled.Store(set.Held() - set.DeadLettering() - set.TimedLeaseCount())
-	s.dying.Store(set.DeadLettering())
+	s.deadLettering.Store(set.DeadLettering())
 	s.bytes.Store(set.Bytes())
 	s.letters.Store(set.Letters())
 	d.queue.drainState.Store(uint32(d.drainState))
@@ -279,7 +279,7 @@ func (d *dispatcher) deliver(w lease.Want, f *bufferedRecord) bool {
 	}
 	if len(d.requests) > 0 {
 		if get = d.requests[0]; get.receive != nil {
-			d.lend(get, w, f)
+			d.leaseTo(get, w, f)
 			return true
 		}
 		to = &get.consumer
@@ -420,7 +420,7 @@ func (d *dispatcher) expireBy(now record.LogTime) {
 	}
 	next := never
 	for n := range d.Priorities() {
-		next = min(next, d.expireLevel(uint8(n), now))
+		next = min(next, d.expirePriority(uint8(n), now))
 	}
 	d.q.due.set(d, next)
 }
@@ -431,7 +431,7 @@ func (d *dispatcher) justAppended(f *bufferedRecord, deadline record.LogTime) bo
 	return deadline == f.time && f.time == d.q.now && len(d.requests) == 0
 }
 
-func (d *dispatcher) expireLevel(n uint8, now record.LogTime) record.LogTime {
+func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime {
 	for len(d.heads) <= int(n) {
 		d.heads = append(d.heads, headExpiry{offset: -1})
 	}

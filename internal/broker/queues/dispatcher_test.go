@@ -287,14 +287,14 @@ func TestSettlesThatTheLogRefused(t *testing.T) {
 	f.Encode(nil, 0, refused)
 	refused[0].Done(replica.ErrBusy)
 	if !errors.Is(answer, replica.ErrBusy) || q.set.FirstUnsettled() != 0 {
-		t.Fatalf("answered %v, the floor is %d", answer, q.set.FirstUnsettled())
+		t.Fatalf("answered %v, the first unsettled offset is %d", answer, q.set.FirstUnsettled())
 	}
 	f.clock.Advance(shard.ResendDelay)
 	f.run()
 	f.clock.Advance(reportDelay)
 	f.commit()
 	if q.set.FirstUnsettled() != 1 || q.Stats().Unacked != 0 {
-		t.Errorf("the floor is %d, %d unacked", q.set.FirstUnsettled(), q.Stats().Unacked)
+		t.Errorf("the first unsettled offset is %d, %d unacked", q.set.FirstUnsettled(), q.Stats().Unacked)
 	}
 }
 
@@ -356,7 +356,7 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 			t.Fatalf("sent %+v, %v", m, bad)
 		}
 		if q.Stats().DeadLettering != 1 {
-			t.Fatalf("%d are dying while the letter is on its way", q.Stats().DeadLettering)
+			t.Fatalf("%d are being dead-lettered while the letter is on its way", q.Stats().DeadLettering)
 		}
 		done := f.sent[0].done
 		f.sent = nil
@@ -374,6 +374,6 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 	f.sent[0].done(true, nil)
 	f.commit()
 	if s := q.Stats(); s.DeadLettering != 0 || q.set.FirstUnsettled() != 1 {
-		t.Errorf("%d are dying, the floor is %d", s.DeadLettering, q.set.FirstUnsettled())
+		t.Errorf("%d are being dead-lettered, the first unsettled offset is %d", s.DeadLettering, q.set.FirstUnsettled())
 	}
 }

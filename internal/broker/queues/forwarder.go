@@ -19,7 +19,7 @@ import (
 //
 // A leader change or a broken connection begins a new round: consumers reattach with
 // their remaining credit, and unanswered calls are resent unless they must not run
-// twice. The leader is told which leases the clients hold (held_leases.go): they keep
+// twice. The leader receives the leases that the clients hold (held_leases.go): they keep
 // those, and deliveries lost in transit are requeued.
 type forwarder struct {
 	q          *shardQueues
@@ -49,13 +49,13 @@ type call struct {
 	local func()
 	// done receives the leader's reply, or the reason why there is none.
 	done func(r *codec.Reader, err error)
-	// once is set if the call must not run twice, sent if it may already have
+	// atMostOnce is set if the call must not run twice, sent if it may already have
 	// run.
-	once, sent bool
-	// patient is set if no client waits for the call. Such a call does not fail when the
+	atMostOnce, sent bool
+	// background is set if no client waits for the call. Such a call does not fail when the
 	// majority is lost.
-	patient bool
-	since   time.Duration
+	background bool
+	since      time.Duration
 }
 
 // harmsWhenLate reports whether the call must not run after its client has given up. The exempt
@@ -125,7 +125,7 @@ func (f *forwarder) reattach() {
 		case c.harmsWhenLate() && f.q.shard.Overdue(c.since):
 			delete(f.calls, n)
 			c.done(nil, shard.UnavailableError(c.sent))
-		case c.once && c.sent:
+		case c.atMostOnce && c.sent:
 			delete(f.calls, n)
 			c.done(nil, replica.ErrUnknown)
 		case leads:
@@ -153,7 +153,7 @@ func (f *forwarder) arm() {
 			for _, n := range shard.SortedKeys(f.calls) {
 				switch c := f.calls[n]; {
 				case c == nil: // answered meanwhile
-				case !c.patient && f.q.shard.Unavailable():
+				case !c.background && f.q.shard.Unavailable():
 					delete(f.calls, n)
 					c.done(nil, shard.UnavailableError(c.sent))
 				case f.q.clock.Mono()-c.since > callTimeout || f.q.shard.Closed():
@@ -336,7 +336,7 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 }
 
 // errLeaseRevoked cancels a consumer whose records are reassigned to other consumers.
-var errLeaseRevoked = fmt.Errorf("%w: another node does", replica.ErrNotLeader)
+var errLeaseRevoked = fmt.Errorf("%w: the leases were revoked", replica.ErrNotLeader)
 
 // timedOut tells a session that it has held a record for too long.
 func (f *forwarder) timedOut(session uint64, id record.PartitionID) {

@@ -17,7 +17,7 @@ import (
 type heldLease struct {
 	lease.Held
 	// hasOutcome is set while the session's outcome is not known to be committed.
-	hasVerdict bool
+	hasOutcome bool
 }
 
 // heldOf describes the lease of a delivery.
@@ -77,7 +77,7 @@ func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error
 		}
 	}
 	c := &call{typ: reqSettle, body: appendLeases(codec.AppendBool(append(codec.AppendUvarint(nil, s.number), byte(v)), done != nil), ids)}
-	c.patient = done == nil
+	c.background = done == nil
 	c.done = func(_ *codec.Reader, err error) {
 		if f.drop(s, ids); done != nil {
 			done(err)
@@ -106,10 +106,10 @@ func (f *forwarder) revoke(ids []LeaseID) {
 		if !lost[o.ID] {
 			continue
 		}
-		hasVerdict := f.held[o.session][o.ID].hasVerdict
+		hasOutcome := f.held[o.session][o.ID].hasOutcome
 		f.drop(o.session, []LeaseID{o.ID})
 		for _, c := range slices.Clone(f.sessions[o.session]) {
-			if !hasVerdict && c.strict() && c.queue.ID() == o.Partition {
+			if !hasOutcome && c.strict() && c.queue.ID() == o.Partition {
 				f.evict(c)
 			}
 		}
@@ -121,7 +121,7 @@ func (f *forwarder) revoke(ids []LeaseID) {
 func (f *forwarder) revokeStrict() {
 	var ids []LeaseID
 	for _, o := range f.heldLeases() {
-		if x := f.q.queues[o.Partition]; x != nil && x.strict() && !f.held[o.session][o.ID].hasVerdict {
+		if x := f.q.queues[o.Partition]; x != nil && x.strict() && !f.held[o.session][o.ID].hasOutcome {
 			ids = append(ids, o.ID)
 		}
 	}
@@ -145,7 +145,7 @@ func (f *forwarder) endSession(s *Session, done func()) {
 	}
 	delete(f.sessions, s)
 	// Leases with an outcome stay until it is committed, even under another leader.
-	maps.DeleteFunc(f.held[s], func(_ LeaseID, x heldLease) bool { return !x.hasVerdict })
+	maps.DeleteFunc(f.held[s], func(_ LeaseID, x heldLease) bool { return !x.hasOutcome })
 	f.drop(s, nil)
 	local := func() {
 		f.q.endSession(s)

@@ -68,9 +68,9 @@ const (
 	reportSize  = 1 << 12
 	reportDelay = 5 * time.Millisecond
 
-	// floorLag is roughly how many records can be settled above the first unsettled offset of a
+	// settledLag is roughly how many records can be settled above the first unsettled offset of a
 	// queue that is consumed in order.
-	floorLag = 1 << 13
+	settledLag = 1 << 13
 
 	// maxCachedRoutes and maxCachedTargets bound a router's cache: the routing keys, and the
 	// total of their target queues.

@@ -113,7 +113,7 @@ func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int
 		return
 	}
 	q.forward(&call{
-		typ: reqGet, body: codec.AppendBool(codec.AppendUvarint(nil, s.number), noAck), once: noAck,
+		typ: reqGet, body: codec.AppendBool(codec.AppendUvarint(nil, s.number), noAck), atMostOnce: noAck,
 		local: func() {
 			q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
 				if isNotLeader(err) && q.owner.shard.Shared() {
@@ -293,7 +293,7 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 	}
 	ids := append([]LeaseID(nil), leases...)
 	q.forward(&call{
-		typ: reqSettleTimedLease, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), once: true,
+		typ: reqSettleTimedLease, body: appendLeases(codec.AppendBool([]byte{byte(v)}, strict), ids), atMostOnce: true,
 		local: func() {
 			q.settleTimedLease(v, strict, ids, retryIfNotLeader(done, func() { q.SettleTimedLease(v, strict, ids, done) }))
 		}, done: errorsReply(done),

@@ -23,7 +23,7 @@ func TestDeliveriesRoundTrip(t *testing.T) {
 	body := appendDeliveries(newMessage(respDelivery, 1, 2, 3), want)
 	w, incarnation, round, number, r := readHeader(body)
 	if w != respDelivery || incarnation != 1 || round != 2 || number != 3 {
-		t.Fatalf("%d of life %d, round %d, number %d", w, incarnation, round, number)
+		t.Fatalf("%d of incarnation %d, round %d, number %d", w, incarnation, round, number)
 	}
 	got := readDeliveries(&r)
 	if err := r.Close(); err != nil || len(got) != len(want) {

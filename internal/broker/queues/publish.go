@@ -118,7 +118,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 				others[q.part.Shard()] = a
 			}
 		}
-		if err := a.Add(q.part, q.level(p.Info.Priority)); err != nil {
+		if err := a.Add(q.part, q.clampPriority(p.Info.Priority)); err != nil {
 			return false, nil, err
 		}
 	}
@@ -126,7 +126,7 @@ func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publ
 }
 
 // clampPriority limits a requested priority to the queue's maximum.
-func (q *Queue) level(asked uint8) uint8 {
+func (q *Queue) clampPriority(asked uint8) uint8 {
 	if s := q.Settings(); s != nil {
 		return min(asked, s.MaxPriority)
 	}

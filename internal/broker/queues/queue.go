@@ -143,9 +143,9 @@ type QueueStats struct {
 
 // queueStats is QueueStats as the shard's loop publishes it.
 type queueStats struct {
-	ready, unacked, scheduled, dying, bytes, consumers atomic.Int64
-	published, delivered, redelivered, settled         atomic.Int64
-	letters                                            atomic.Int64
+	ready, unacked, scheduled, deadLettering, bytes, consumers atomic.Int64
+	published, delivered, redelivered, settled                 atomic.Int64
+	letters                                                    atomic.Int64
 }
 
 // Behind reports whether publishers outpace active consumers, so that the
@@ -168,14 +168,14 @@ func (q *Queue) Stats() QueueStats {
 	s := &q.stats
 	if q.settings.Load() == nil {
 		p := q.part
-		floor, high := p.LogStartOffset(), p.HighWatermark() // in this order, so that they are consistent
+		start, high := p.LogStartOffset(), p.HighWatermark() // in this order, so that they are consistent
 		return QueueStats{
-			Ready: int64(high - floor), Bytes: p.Size(), Consumers: q.readers.Load(),
+			Ready: int64(high - start), Bytes: p.Size(), Consumers: q.readers.Load(),
 			Published: int64(high), Delivered: s.delivered.Load(),
 		}
 	}
 	return QueueStats{
-		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), DeadLettering: s.dying.Load(),
+		Ready: s.ready.Load(), Unacked: s.unacked.Load(), Scheduled: s.scheduled.Load(), DeadLettering: s.deadLettering.Load(),
 		Bytes: s.bytes.Load(), Consumers: s.consumers.Load() + q.readers.Load(),
 		Published: s.published.Load(), Delivered: s.delivered.Load(),
 		Redelivered: s.redelivered.Load(), Settled: s.settled.Load(), Letters: s.letters.Load(),

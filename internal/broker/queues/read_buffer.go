@@ -25,9 +25,9 @@ type readBuffer struct {
 
 // bufferedRecord is a record in a readBuffer.
 type bufferedRecord struct {
-	record record.Record
-	time   record.LogTime // when it was appended
-	level  uint8
+	record   record.Record
+	time     record.LogTime // when it was appended
+	priority uint8
 }
 
 // release releases the buffers.
@@ -158,7 +158,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	if skipped := w.From - r.next; skipped < 0 || skipped > r.next-r.from {
 		size = minReadBytes
 	}
-	l := readRequest{from: w.From, limit: w.Limit, size: size, oneLevel: d.Priorities() > 1, level: w.Priority, inMemory: true}
+	l := readRequest{from: w.From, limit: w.Limit, size: size, onePriority: d.Priorities() > 1, priority: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
 		l.limit, l.size = d.part.HighWatermark(), 1
 	}

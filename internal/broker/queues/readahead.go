@@ -17,14 +17,14 @@ type readAhead struct {
 	loading bool       // a read is running
 	loaded  lease.Want // the Want that it serves
 
-	level   uint8
-	ready   []*readBuffer // prefetched buffers of that priority, in order
-	waiting atomic.Int32  // buffers ready or posted to the loop; read by any goroutine
+	priority uint8
+	ready    []*readBuffer // prefetched buffers of that priority, in order
+	waiting  atomic.Int32  // buffers ready or posted to the loop; read by any goroutine
 }
 
 // has reports whether a prefetched buffer covers w, and discards earlier buffers.
 func (a *readAhead) has(w lease.Want) bool {
-	if w.Exact || a.level != w.Priority {
+	if w.Exact || a.priority != w.Priority {
 		return false
 	}
 	for len(a.ready) > 0 && w.From >= a.ready[0].next {
@@ -69,7 +69,7 @@ func (d *dispatcher) prefetch(w lease.Want, r *readBuffer) {
 		r = d.readAhead.ready[n-1]
 	}
 	if r.size == diskReadBytes && r.next < w.Limit && !d.readAhead.loading && int(d.readAhead.waiting.Load()) < buffersAhead {
-		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, oneLevel: d.Priorities() > 1, level: w.Priority}, true)
+		d.startRead(w, readRequest{from: r.next, limit: w.Limit, size: diskReadBytes, onePriority: d.Priorities() > 1, priority: w.Priority}, true)
 	}
 }
 
@@ -128,7 +128,7 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 		return
 	case err != nil: // reported when the dispatcher reaches that offset
 	case ahead:
-		d.readAhead.level = w.Priority
+		d.readAhead.priority = w.Priority
 		d.readAhead.ready = append(d.readAhead.ready, r)
 	default:
 		at := d.bufferFor(w)
@@ -142,8 +142,8 @@ func (d *dispatcher) onBackgroundRead(w lease.Want, r *readBuffer, ahead bool, e
 type readRequest struct {
 	from, limit record.Offset
 	size        int
-	oneLevel    bool // read only records of one priority
-	level       uint8
+	onePriority bool // read only records of one priority
+	priority    uint8
 	inMemory    bool
 }
 
@@ -153,7 +153,7 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 	if l.size == diskReadBytes { // a backlog is being drained sequentially
 		r.res.Ahead = drainAhead
 	}
-	r.res.Lasting, r.res.OnePriority, r.res.Priority, r.res.InMemory = true, l.oneLevel, l.level, l.inMemory
+	r.res.Lasting, r.res.OnePriority, r.res.Priority, r.res.InMemory = true, l.onePriority, l.priority, l.inMemory
 	if err := q.owner.shard.Read(&r.res, q.part, l.from, l.limit, l.size); err != nil || r.res.Oversize > 0 {
 		return err
 	}

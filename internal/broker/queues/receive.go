@@ -88,7 +88,7 @@ func (g *request) answer(got []Delivery, err error) {
 }
 
 // leaseTo leases a record to a Receive.
-func (d *dispatcher) lend(get *request, w lease.Want, f *bufferedRecord) {
+func (d *dispatcher) leaseTo(get *request, w lease.Want, f *bufferedRecord) {
 	switch {
 	case len(get.deliveries) == 0:
 		get.waits = false

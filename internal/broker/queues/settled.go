@@ -36,12 +36,12 @@ func (q *shardQueues) registerSettled(x *Queue) {
 	q.shard.KeepSettled(x.part.ID(), settledPages{})
 }
 
-// noteSettledAboveFloor reports settled bytes to the store when the first unsettled offset is
+// noteSettledAhead reports settled bytes to the store when the first unsettled offset is
 // stuck far below them. Otherwise the store learns of them as the log start offset advances.
-func (q *shardQueues) noteSettledAboveFloor(r *lease.Report) {
+func (q *shardQueues) noteSettledAhead(r *lease.Report) {
 	for i := range r.Changes {
 		c := &r.Changes[i]
-		if set := q.state.Lookup(c.Partition); set != nil && set.SettledAbove() > floorLag {
+		if set := q.state.Lookup(c.Partition); set != nil && set.SettledAbove() > settledLag {
 			q.shard.NoteSettled(c.Bytes)
 		}
 	}

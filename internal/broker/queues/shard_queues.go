@@ -120,7 +120,7 @@ func (q *shardQueues) applyLease(e *replica.Entry, payload []byte, local *shard.
 		q.open(c)
 	case *lease.Report:
 		q.state.Apply(e.Now, e.Hold, c, &q.fx)
-		q.noteSettledAboveFloor(c)
+		q.noteSettledAhead(c)
 		q.notifyDispatchers(e)
 		q.reportApplied(e)
 		q.updateSets(e)
@@ -457,7 +457,7 @@ func (q *Queue) publishCounts() {
 	s := &q.stats
 	s.ready.Store(q.set.Unsettled() - q.set.Held())
 	s.scheduled.Store(q.set.Held() - q.set.DeadLettering() - q.set.TimedLeaseCount())
-	s.dying.Store(q.set.DeadLettering())
+	s.deadLettering.Store(q.set.DeadLettering())
 	s.bytes.Store(q.set.Bytes())
 	s.unacked.Store(q.set.TimedLeaseCount())
 }
@@ -489,12 +489,12 @@ func (q *shardQueues) Durable() {
 }
 
 // scheduleRecord delays a record by the given number of ms.
-func (q *shardQueues) scheduleRecord(e *replica.Entry, id record.PartitionID, o record.Offset, level uint8, delay int64) {
+func (q *shardQueues) scheduleRecord(e *replica.Entry, id record.PartitionID, o record.Offset, priority uint8, delay int64) {
 	if fault.On(fault.FireEarly) {
 		delay /= 2
 	}
 	at := e.Now + record.LogTime(min(delay, lease.MaxTime))
-	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Priority: level})
+	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Priority: priority})
 }
 
 // releaseDue releases the scheduled records that are due.

@@ -19,7 +19,7 @@ type Append struct {
 	// NoCopy avoids copying a large batch: it is written to the log from the caller's memory,
 	// reusing its checksum. That memory must then stay unchanged even after ErrUnknownFate,
 	// because the write may still happen.
-	Lent bool
+	NoCopy bool
 	// Conditions can make apply skip or reject the batch.
 	Conditions Conditions
 	// Client may be set for AppendAnywhere, which clears it.
@@ -139,7 +139,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 	if err := p.shard.node.health.get().refusal(); err != nil {
 		return err
 	}
-	a.proposal.spliced = a.Lent && !settings.LogAppendTime && len(a.proposal.batch) >= minSpliceBytes
+	a.proposal.spliced = a.NoCopy && !settings.LogAppendTime && len(a.proposal.batch) >= minSpliceBytes
 	return p.shard.node.Admit(a.proposal.Size())
 }
 

@@ -27,7 +27,7 @@ func TestBudgetPausesAndResumes(t *testing.T) {
 	resume := func() { resumed++ }
 	b.acquire(500)
 	if !b.accepting(resume) {
-		t.Fatal("paused at the level, not above it")
+		t.Fatal("paused at the threshold, not above it")
 	}
 	b.acquire(100)
 	for range 2 {
@@ -37,7 +37,7 @@ func TestBudgetPausesAndResumes(t *testing.T) {
 	}
 	b.release(300)
 	if resumed != 0 {
-		t.Fatal("resumed before half of the level was free")
+		t.Fatal("resumed before half of the threshold was free")
 	}
 	b.release(50)
 	if resumed != 2 {
@@ -67,10 +67,10 @@ func TestBudgetFollowsTheDebtOfTheStore(t *testing.T) {
 		t.Fatal("nobody noticed that the debt has fallen")
 	}
 	if b.acquire(250); !b.accepting(nil) {
-		t.Fatal("paused below half of the level")
+		t.Fatal("paused below half of the threshold")
 	}
 	if b.acquire(1); b.accepting(func() {}) {
-		t.Fatal("did not pause above half of the level")
+		t.Fatal("did not pause above half of the threshold")
 	}
 }
 

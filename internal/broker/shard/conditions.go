@@ -53,12 +53,12 @@ var ErrNoMoreIDs = errors.New("the last possible entry id is taken")
 
 // The bits that say which conditions a batch has. They are logged.
 const (
-	condOnce    = 1 << iota // 16 bytes
-	condID                  // time, sequence, AnySeq
-	condTrim                // see redisstream.Trim
-	condFence               // the generation
-	condMessage             // see redisstream.Message
-	condFlags   = 1<<iota - 1
+	condDedupKey = 1 << iota // 16 bytes
+	condID                   // time, sequence, AnySeq
+	condTrim                 // see redisstream.Trim
+	condFence                // the generation
+	condMessage              // see redisstream.Message
+	condFlags    = 1<<iota - 1
 )
 
 // Answer is the result for a batch that a partition has accepted.
@@ -78,7 +78,7 @@ func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 	start := len(dst)
 	dst = codec.AppendVarint(append(dst, 0), bytes)
 	if t.DedupKey != (dedup.Key{}) {
-		dst[start] |= condOnce
+		dst[start] |= condDedupKey
 		dst = append(dst, t.DedupKey[:]...)
 	}
 	if t.ID != (record.EntryID{}) || t.AnySeq {
@@ -109,7 +109,7 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 		r.Fail("conditions %#x of a batch", which)
 	}
 	bytes = r.Varint(0, math.MaxInt64)
-	if which&condOnce != 0 {
+	if which&condDedupKey != 0 {
 		for i := range t.DedupKey {
 			t.DedupKey[i] = r.Byte()
 		}
@@ -136,7 +136,7 @@ func (a *appender) isDuplicateKey(local *appendProposal) bool {
 	if a.conds.DedupKey == (dedup.Key{}) {
 		return false
 	}
-	first, ok := a.s.once.Find(a.e.Now, a.part.id, a.conds.DedupKey)
+	first, ok := a.s.dedupKeys.Find(a.e.Now, a.part.id, a.conds.DedupKey)
 	if !ok || fault.On(fault.SkipDedupKey) {
 		return false
 	}
@@ -187,8 +187,8 @@ func (t *Conditions) id(last record.EntryID, n int32) (record.EntryID, error) {
 
 // countDedupKeys updates the node's count of deduplication keys with this shard's.
 func (s *Shard) countDedupKeys() {
-	if n := int64(s.once.Len()); n != s.dedupKeys {
-		s.node.dedupKeys.Add(n - s.dedupKeys)
-		s.dedupKeys = n
+	if n := int64(s.dedupKeys.Len()); n != s.countedKeys {
+		s.node.dedupKeys.Add(n - s.countedKeys)
+		s.countedKeys = n
 	}
 }

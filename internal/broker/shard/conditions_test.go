@@ -40,7 +40,7 @@ func (x *fixture) publishAll(all ...*Publication) {
 }
 
 // Batches with deduplication keys form one run within an entry, and a duplicate ends the run.
-func TestOnceInsideAnEntry(t *testing.T) {
+func TestDedupKeysInsideAnEntry(t *testing.T) {
 	x := newFixture(t)
 	b := batchOf(t, 2, -1, 0)
 	all := []*Publication{
@@ -77,7 +77,7 @@ func TestOnceInsideAnEntry(t *testing.T) {
 }
 
 // The number of deduplication keys on a node is limited.
-func TestOnceIsBounded(t *testing.T) {
+func TestDedupKeysAreBounded(t *testing.T) {
 	x := newFixture(t)
 	x.s.leads.Store(true)
 	b := batchOf(t, 1, -1, 0)

@@ -24,11 +24,11 @@ func (p *Partition) FindID(id record.EntryID, limit record.Offset) (record.Offse
 	if p.settings.Load() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
-	floor := p.LogStartOffset()
-	if floor >= limit { // the store may not know the partition yet
+	logStart := p.LogStartOffset()
+	if logStart >= limit { // the store may not know the partition yet
 		return limit, nil
 	}
-	o, err := p.shard.node.Store.FindID(p.id, floor, limit, id)
+	o, err := p.shard.node.Store.FindID(p.id, logStart, limit, id)
 	return o, p.shard.readError(err)
 }
 
@@ -42,7 +42,7 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 		return from, err
 	}
 	aborted := p.Aborted(nil, from, min(res.Next, limit))
-	var lent record.Record // reused, since it escapes
+	var current record.Record // reused, since it escapes
 	err := res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && IsAborted(aborted, h) {
 			return nil
@@ -52,8 +52,8 @@ func (p *Partition) Entries(res *Result, from, limit record.Offset, maxBytes int
 			if r.Offset < from {
 				return nil
 			}
-			lent = r
-			ended = fn(run.IDOf(r.Offset), &lent)
+			current = r
+			ended = fn(run.IDOf(r.Offset), &current)
 			return ended
 		})
 		return cmp.Or(err, ended)

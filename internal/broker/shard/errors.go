@@ -9,7 +9,7 @@ var (
 	ErrDiskFull = errors.New("the disk is full: produces are refused until space is freed")
 	// ErrMemoryLow: like ErrDiskFull, until the process uses less memory. Kafka:
 	// REQUEST_TIMED_OUT, as for ErrBusy.
-	ErrMemoryLow = errors.New("the server is low on memory: produces are refused until it has less")
+	ErrMemoryLow = errors.New("the server is low on memory: produces are refused until memory is freed")
 	// ErrStorage: the store failed (an I/O error); the node must be restarted.
 	// Kafka: KAFKA_STORAGE_ERROR.
 	ErrStorage = errors.New("the storage of this node has failed")

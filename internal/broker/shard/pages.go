@@ -117,11 +117,11 @@ func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value [
 
 // reset clears the state and registers its sections again.
 func (s *Shard) reset() {
-	s.topics, s.producers, s.once = topic.NewPartitions(), dedup.New(), dedup.NewKeys()
+	s.topics, s.producers, s.dedupKeys = topic.NewPartitions(), dedup.New(), dedup.NewKeys()
 	s.pages = Pages{}
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
-	s.pages.Add(PageDedupKeys, s.once)
+	s.pages.Add(PageDedupKeys, s.dedupKeys)
 	s.pages.Add(PageSenders, s.ResetSenders())
 	for _, c := range s.components {
 		c.Reset()

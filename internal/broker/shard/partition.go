@@ -257,7 +257,7 @@ func (p *Partition) EpochAt(o record.Offset) record.Epoch {
 // DeleteRecords raises the log start offset to before (-1: the high watermark) and answers with
 // the new log start offset. It fails with ErrOffsetOutOfRange if before is above the high
 // watermark.
-func (p *Partition) DeleteRecords(before record.Offset, done func(floor record.Offset, err error)) {
+func (p *Partition) DeleteRecords(before record.Offset, done func(logStart record.Offset, err error)) {
 	c := topic.DeleteRecords{Partition: p.id, Before: before}
 	p.shard.Member.Proposer().Propose(KindTopic, c.AppendTo(nil), func(_ any, err error) {
 		if err != nil {

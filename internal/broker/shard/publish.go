@@ -38,7 +38,7 @@ func (a *Publication) Reset(batch []byte) {
 
 // Add adds a target with the priority that the records have there. All targets must be in
 // one shard. It fails as CheckWrite does if the partition refuses the batch.
-func (a *Publication) Add(p *Partition, level uint8) error {
+func (a *Publication) Add(p *Partition, priority uint8) error {
 	if a.first == nil {
 		h, err := record.ParseHeader(a.write.batch)
 		if err != nil {
@@ -49,7 +49,7 @@ func (a *Publication) Add(p *Partition, level uint8) error {
 	if err := a.write.checkPublish(p); err != nil {
 		return err
 	}
-	a.targets = append(a.targets, Target{Partition: p.id, Priority: level})
+	a.targets = append(a.targets, Target{Partition: p.id, Priority: priority})
 	return nil
 }
 
@@ -127,7 +127,7 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 		return err
 	}
 	if a.conds.DedupKey != (dedup.Key{}) && s.node.dedupKeys.Load() >= maxDedupKeys {
-		return fmt.Errorf("%w: too many messages are deduplicated", replica.ErrBusy)
+		return fmt.Errorf("%w: too many deduplication keys are in use", replica.ErrBusy)
 	}
 	return s.node.Admit(a.Size())
 }

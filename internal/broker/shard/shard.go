@@ -17,10 +17,10 @@ import (
 type Shard struct {
 	Member
 
-	topics    *topic.Partitions
-	producers *dedup.Table
-	once      *dedup.Keys
-	dedupKeys int64 // this shard's share of Node.dedupKeys
+	topics      *topic.Partitions
+	producers   *dedup.Table
+	dedupKeys   *dedup.Keys
+	countedKeys int64 // this shard's share of Node.countedKeys
 	// splices collects the batches that Splice does not copy, while splicing is set.
 	splices  []store.Splice
 	splicing bool
@@ -129,7 +129,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
 	if c, ok := cmd.(*topic.DeleteRecords); ok && c.Before < 0 { // purged messages may be sent again
-		s.once.Forget(e.Now, c.Partition)
+		s.dedupKeys.Forget(e.Now, c.Partition)
 	}
 	if local != nil {
 		local.Result, local.Err = s.topics.Revision(), err
@@ -153,8 +153,8 @@ func (s *Shard) tick(e *replica.Entry) {
 	if at, ok := s.producers.NextDeadline(); ok && at <= e.Now {
 		s.producers.Tick(e.Now, e.Hold)
 	}
-	if at, ok := s.once.NextDeadline(); ok && at <= e.Now {
-		s.once.Tick(e.Now, e.Hold)
+	if at, ok := s.dedupKeys.NextDeadline(); ok && at <= e.Now {
+		s.dedupKeys.Tick(e.Now, e.Hold)
 	}
 	s.countDedupKeys()
 	for _, c := range s.components {
@@ -289,7 +289,7 @@ func (s *Shard) NextDeadline() (record.LogTime, bool) {
 		}
 	}
 	earlier(s.producers.NextDeadline())
-	earlier(s.once.NextDeadline())
+	earlier(s.dedupKeys.NextDeadline())
 	for _, c := range s.components {
 		earlier(c.NextDeadline())
 	}

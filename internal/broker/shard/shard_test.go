@@ -17,10 +17,10 @@ import (
 
 // recordingStore is a store that records the shard's calls.
 type recordingStore struct {
-	runs   []store.Run
-	floors map[record.PartitionID]record.Offset
-	drops  []record.PartitionID
-	health store.Health
+	runs      []store.Run
+	logStarts map[record.PartitionID]record.Offset
+	drops     []record.PartitionID
+	health    store.Health
 
 	compactions map[record.PartitionID]compactionNote
 }
@@ -35,7 +35,7 @@ func (n *recordingStore) AddRuns(_ record.ShardID, _ record.Index, runs []store.
 }
 
 func (n *recordingStore) SetLogStart(_ record.ShardID, _ record.Index, p record.PartitionID, _ uint8, o record.Offset) {
-	n.floors[p] = o
+	n.logStarts[p] = o
 }
 
 func (n *recordingStore) SetCompaction(_ record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction) {
@@ -100,7 +100,7 @@ const entryBase = 10
 // newFixture returns a shard with partitions 1 to 3 under the default settings.
 func newFixture(tb testing.TB, config ...topic.Config) *fixture {
 	tb.Helper()
-	x := &fixture{t: tb, store: &recordingStore{floors: map[record.PartitionID]record.Offset{}}, now: 1_000_000}
+	x := &fixture{t: tb, store: &recordingStore{logStarts: map[record.PartitionID]record.Offset{}}, now: 1_000_000}
 	c := clock.NewVirtual(time.UnixMilli(int64(x.now)))
 	n := NewNode(NodeOptions{
 		ID: 1, Clock: c, Store: x.store, InFlight: 1 << 30, LeaderChanged: func(record.ShardID, bool, record.NodeID) {},
@@ -318,8 +318,8 @@ func TestCommandsKeepTheirPlaceAmongAppends(t *testing.T) {
 	var deleted error
 	cmd := &Command{node: x.s.node, kind: KindTopic, body: del.AppendTo(nil), done: func(_ any, err error) { deleted = err }}
 	x.entry(&before.proposal, cmd, &after.proposal)
-	if deleted != nil || x.store.floors[1] != 4 || x.s.parts[1].LogStartOffset() != 4 || x.s.parts[1].HighWatermark() != 5 {
-		t.Errorf("delete: %v, floor %d, high %d", deleted, x.store.floors[1], x.s.parts[1].HighWatermark())
+	if deleted != nil || x.store.logStarts[1] != 4 || x.s.parts[1].LogStartOffset() != 4 || x.s.parts[1].HighWatermark() != 5 {
+		t.Errorf("delete: %v, logStart %d, high %d", deleted, x.store.logStarts[1], x.s.parts[1].HighWatermark())
 	}
 	if before.Base != 0 || after.Base != 4 {
 		t.Errorf("bases %d and %d", before.Base, after.Base)
@@ -356,12 +356,12 @@ func TestOneBodyManyTargets(t *testing.T) {
 		t.Fatalf("runs: %+v", x.store.runs)
 	}
 	for i, want := range []struct {
-		p     record.PartitionID
-		level uint8
-		base  record.Offset
+		p        record.PartitionID
+		priority uint8
+		base     record.Offset
 	}{{1, 0, 0}, {2, 4, 3}, {3, 0, 0}} {
 		r := x.store.runs[i]
-		if r.Partition != want.p || r.Priority != want.level || r.Base != want.base {
+		if r.Partition != want.p || r.Priority != want.priority || r.Base != want.base {
 			t.Errorf("run %d: %+v", i, r)
 		}
 		x.checkBytes(r, batch)

@@ -8,7 +8,7 @@ import (
 // Storage is the part of the open store that the broker uses; see store.Store for each method.
 type Storage interface {
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
-	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)
+	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, priority uint8, o record.Offset)
 	SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction)
 	SetSettled(g record.ShardID, p record.PartitionID, by store.Settled)
 	NoteSettled(bytes int64)

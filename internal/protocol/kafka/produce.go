@@ -153,7 +153,7 @@ func (p *produceCall) topic(w *wire.ProduceWalk) (t *shard.Topic, refusal int16)
 func (p *produceCall) part() *producePart {
 	if p.used == len(p.parts) {
 		part := &producePart{owner: p}
-		part.Done, part.Lent = part.done, true
+		part.Done, part.NoCopy = part.done, true
 		p.parts = append(p.parts, part)
 	}
 	part := p.parts[p.used]

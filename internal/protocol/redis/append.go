@@ -113,7 +113,7 @@ func (s *session) send(a *adding) {
 		b.Append(a.part, &a.Append)
 		return
 	}
-	a.Lent, a.Client = true, s.client()
+	a.NoCopy, a.Client = true, s.client()
 	a.part.AppendAnywhere(&a.Append)
 }
 

@@ -111,7 +111,7 @@ func TestReceiveForATime(t *testing.T) {
 	want(t, "longer", l.extend(q, 10_000, "m3"), "")
 	n.Advance(200 * time.Millisecond)
 	want(t, "its time has passed", counts(q), "ready 1 unacked 1")
-	want(t, "too late to extend", l.extend(q, 1000, "m0"), "m0: the time of the lease has passed. ")
+	want(t, "too late to extend", l.extend(q, 1000, "m0"), "m0: the lease has expired. ")
 	first := l.leases["m0"]
 	want(t, "again", *l.receive(q, 10, 1000, nil), "m0*1")
 	l.leases["first"] = first
@@ -119,7 +119,7 @@ func TestReceiveForATime(t *testing.T) {
 	want(t, "the second owner", l.settle(q, queues.Accept, "m0"), "")
 	n.Advance(6 * time.Second)
 	want(t, "extended", counts(q), "ready 0 unacked 1")
-	want(t, "longer than it may last", l.extend(q, 15_000, "m3"), "m3: the lease would last longer than it may. ")
+	want(t, "longer than it may last", l.extend(q, 15_000, "m3"), "m3: the lease would exceed its maximum duration. ")
 	want(t, "given back", l.extend(q, 0, "m3"), "")
 	want(t, "at once", *l.receive(q, 1, 1000, nil), "m3*1")
 	n.Advance(1100 * time.Millisecond)

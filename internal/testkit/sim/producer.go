@@ -171,7 +171,7 @@ func (s *producer) transmit(b *batch) {
 		if p.Leader() == n.id {
 			s.w.leaderHigh(l, n, p.Epoch(), p.HighWatermark())
 		}
-		p.Append(&shard.Append{Batch: slices.Clone(b.bytes), Lent: true, Done: func(a *shard.Append) {
+		p.Append(&shard.Append{Batch: slices.Clone(b.bytes), NoCopy: true, Done: func(a *shard.Append) {
 			if !is(a.Err, broker.ErrUnknownFate) {
 				clear(a.Batch) // the caller may reuse the buffer
 			}
