@@ -54,9 +54,8 @@ type Options struct {
 	// Groups are the settings of consumer groups. Default
 	// group.DefaultSettings.
 	Groups group.Settings
-	// ConsumerTimeout is how long a session may hold a record of a queue
-	// without its own timeout; see QueueSettings.ConsumerTimeout. Default 0:
-	// for ever.
+	// ConsumerTimeout is how long a session may hold a record of a queue without its own
+	// timeout; see QueueSettings.ConsumerTimeout. Default 0: no limit.
 	ConsumerTimeout time.Duration
 	// Memory reports the process's use of the machine's memory; it must be
 	// cheap and callable at any time. By default the use is unknown and causes

@@ -39,9 +39,9 @@ func (b *Bundle) Propose(kind Kind, body []byte, done func(result any, err error
 }
 
 // Append adds a copy of a batch for a partition of the shard. The request is answered as by
-// Partition.AppendAnywhere, except that the caller must keep it valid until Append returns. If
-// the batch is not admitted, for example on a full disk, the whole bundle is refused: an
-// acknowledgement must not be logged without the append that goes with it.
+// Partition.AppendAnywhere. If the batch is not admitted, for example on a full disk, the whole
+// bundle is refused: an acknowledgement must not be logged without the append that goes with
+// it.
 func (b *Bundle) Append(p *Partition, a *Append) {
 	if !p.prepareFor(a, true) {
 		b.refused = a.Err
