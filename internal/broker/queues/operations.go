@@ -227,16 +227,14 @@ func (q *Queue) Waiting(from, to record.Offset, done func([]Span, error)) {
 // publish once it is committed. done must not block.
 func (q *Queue) CatchUp(done func()) { q.owner.shard.CatchUp(func() { q.Count(done) }) }
 
-// Receive leases records for a time, without a session. From the call of Done
-// they belong to the owner, even across a leader change, until they are settled
-// (SettleTimedLease) or claimed, or the lease expires. Expiry requeues them at their
-// original position and counts as a return; a lease of 0 ms expires at once. A
-// Receive may get several records of one message group. While it waits, it
-// takes turns with the queue's consumers.
+// Receive leases records for a time, without a session. From the call of Done they belong to
+// the owner, even across a leader change, until they are settled (SettleTimedLease) or the
+// lease expires. Expiry requeues them at their original position and counts as a return; a
+// lease of 0 ms expires at once. A Receive may get several records of one message group. While
+// it waits, it takes turns with the queue's consumers.
 //
-// The returned function cancels the Receive: Done is called soon, if it was not
-// yet, and records not yet handed over are requeued without counting as a
-// return.
+// The returned function cancels the Receive: Done is called soon, if it was not yet, and
+// records not yet delivered are requeued without counting as a return.
 func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 	if !q.owner.shard.Shared() || len(spec.Owner) > maxOwner {
 		return q.receiveLocally(spec)
@@ -300,11 +298,11 @@ func (q *Queue) SettleTimedLease(v Outcome, strict bool, leases []LeaseID, done 
 	})
 }
 
-// Extend makes leases expire ms from now, at most ten years; with a negative ms they
-// last until claimed, and 0 requeues the records, counting a return. If most is not 0,
-// a lease that would then last longer than most ms in total stays as it is: ErrTooLong.
-// Unless the queue has message groups, an earlier lease of a record stands for its current one.
-// done is as for SettleTimedLease.
+// Extend makes leases expire ms from now, at most ten years; with a negative ms they never
+// expire, and 0 requeues the records, counting a return. If most is not 0, a lease that would
+// then last longer than most ms in total is left unchanged, with ErrTooLong. Unless the queue
+// has message groups, an earlier lease of a record stands for its current one. done is as for
+// SettleTimedLease.
 func (q *Queue) Extend(leases []LeaseID, ms, most int64, done func(each []error, err error)) {
 	if !q.owner.shard.Shared() {
 		q.extend(leases, ms, most, done)

@@ -21,8 +21,7 @@ type ReceiveSpec struct {
 	// Max is the maximum number of records, from 1 to 4,096. Fewer are returned if they are
 	// large.
 	Max int
-	// For is the lease duration in ms, at most ten years; negative means until settled
-	// or claimed.
+	// For is the lease duration in ms, at most ten years; negative means until settled.
 	For int64
 	// Wait is how long to wait for the first record.
 	Wait time.Duration
