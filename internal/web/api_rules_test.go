@@ -46,7 +46,7 @@ func TestRules(t *testing.T) {
 		`[{"principal":"ann","operation":"read","resource":"topic","name":"x","pattern":"glob"}]`:   "not 'glob'",
 		`[{"principal":"ann","operation":"read","resource":"topic","name":"x","permission":"may"}]`: "not 'may'",
 		`[{"principal":"ann","operation":"read","resource":"topic","name":"(","pattern":"regex"}]`:  "a permission",
-		`[{"principal":"ann","operation":"idempotent-write","resource":"topic","name":"x"}]`:        "nobody can idempotent-write a topic",
+		`[{"principal":"ann","operation":"idempotent-write","resource":"topic","name":"x"}]`:        "the operation idempotent-write does not apply to a topic",
 	} {
 		if status, got := c.do("POST", "/v1/rules", body); status != 400 || !strings.Contains(got, says) {
 			t.Errorf("%s: %d %s", body, status, got)

@@ -60,7 +60,7 @@ func (q *Queue) DeadLetterRefusal(done func(waiting int64, reason error)) {
 			done(0, nil)
 			return
 		}
-		waiting, firstTimedLease := q.set.DeadLettering(), q.set.FirstLent(dead.Offset)
+		waiting, firstTimedLease := q.set.DeadLettering(), q.set.FirstLeased(dead.Offset)
 		q.owner.shard.RunInBackground(func() { done(waiting, q.checkDead(dead, firstTimedLease, &settings)) })
 	})
 }

@@ -106,7 +106,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 	if dead.Reason == lease.Moved {
 		return d.drainedRecord(rec)
 	}
-	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead.Reason, d.Set().FirstLent(dead.Offset), d.q.now)
+	out, targets, err := deadLetter(d.router(), d.queue, d.Set().Settings(), rec, dead.Reason, d.Set().FirstLeased(dead.Offset), d.q.now)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrClosed ends a wait for memory because its client was closed or cancelled.
-var ErrClosed = errors.New("the client ended while it waited for memory")
+var ErrClosed = errors.New("the client disconnected while waiting for memory")
 
 // Budget is the memory for all requests and answers of a server. It is safe for concurrent
 // use, and needs no closing.

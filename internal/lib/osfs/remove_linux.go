@@ -31,16 +31,16 @@ const (
 	freedStep  = 1 << 20
 	freedPause = time.Millisecond
 	// maxQueuedFiles is the most files that may wait to be freed.
-	maxDying = 64
+	maxQueuedFiles = 64
 	// With less than 1/scarce of the disk free, files are freed at once.
 	scarce = 16
 )
 
 // reaper frees the blocks of files that are removed.
 type reaper struct {
-	mu    sync.Mutex
-	dying []*os.File
-	busy  bool // the goroutine is running
+	mu     sync.Mutex
+	queued []*os.File
+	busy   bool // the goroutine is running
 }
 
 // claim opens a file that is worth freeing gradually. It returns nil for other files.
@@ -63,11 +63,11 @@ func (r *reaper) claim(name string) *os.File {
 func (r *reaper) add(f *os.File) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.dying) >= maxDying || !unshared(f) {
+	if len(r.queued) >= maxQueuedFiles || !unshared(f) {
 		_ = f.Close() // frees the file unless it has other references
 		return
 	}
-	r.dying = append(r.dying, f)
+	r.queued = append(r.queued, f)
 	if !r.busy {
 		r.busy = true
 		go r.run()
@@ -77,13 +77,13 @@ func (r *reaper) add(f *os.File) {
 func (r *reaper) run() {
 	for {
 		r.mu.Lock()
-		if len(r.dying) == 0 {
-			r.dying, r.busy = nil, false
+		if len(r.queued) == 0 {
+			r.queued, r.busy = nil, false
 			r.mu.Unlock()
 			return
 		}
-		f := r.dying[0]
-		r.dying = r.dying[1:]
+		f := r.queued[0]
+		r.queued = r.queued[1:]
 		r.mu.Unlock()
 		shrink(f)
 		_ = f.Close()

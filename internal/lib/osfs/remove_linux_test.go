@@ -111,13 +111,13 @@ func TestRemoveKeepsWhatOthersHave(t *testing.T) {
 // Files beyond maxQueuedFiles are freed immediately.
 func TestRemoveOfManyFilesWaitsForNone(t *testing.T) {
 	name, _ := large(t)
-	r := reaper{busy: true, dying: make([]*os.File, maxDying)}
+	r := reaper{busy: true, queued: make([]*os.File, maxQueuedFiles)}
 	f := r.claim(name)
 	if err := os.Remove(name); err != nil {
 		t.Fatal(err)
 	}
 	r.add(f)
-	if err := f.Close(); err == nil || len(r.dying) != maxDying {
-		t.Errorf("it waits with %d others", len(r.dying))
+	if err := f.Close(); err == nil || len(r.queued) != maxQueuedFiles {
+		t.Errorf("it waits with %d others", len(r.queued))
 	}
 }

@@ -42,7 +42,7 @@ func split(text string, depth int) (outer string, looks []look, err error) {
 		i = next
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return mark <= r && r <= markEnd }) {
-		return "", nil, fmt.Errorf("%w: it has a private character", ErrInvalid)
+		return "", nil, fmt.Errorf("%w: it contains a Unicode private-use character", ErrInvalid)
 	}
 	return rest.String(), looks, nil
 }

@@ -8,10 +8,10 @@ import (
 // Denies reports whether a rule denies the principal action a on r, under r's name or an alias.
 // It is for requests that need no explicit permission on r. It allocates nothing.
 func (s *Snapshot) Denies(who Principal, a Action, r Resource, aliases ...string) bool {
-	_, denied := s.judge(who, a, r)
+	_, denied := s.evaluateRules(who, a, r)
 	for i := 0; i < len(aliases) && !denied; i++ {
 		r.Name = aliases[i]
-		_, denied = s.judge(who, a, r)
+		_, denied = s.evaluateRules(who, a, r)
 	}
 	return denied
 }

@@ -199,7 +199,7 @@ func (r Rule) checkBasic() error {
 		return wrong("there are no rules for a %s", r.Type)
 	}
 	if r.Operation > OpIdempotentWrite || supported[r.Type]&setOf(r.Operation) == 0 {
-		return wrong("nobody can %s a %s", r.Operation, r.Type)
+		return wrong("the operation %s does not apply to a %s", r.Operation, r.Type)
 	}
 	if r.Host == "" || len(r.Host) > MaxNameLen {
 		return wrong("the host must be an address or *")

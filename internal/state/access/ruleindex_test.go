@@ -124,7 +124,7 @@ func TestIndexAgainstAList(t *testing.T) {
 		if got := s.Snapshot().FindRules(q); !slices.Equal(got, want) {
 			t.Fatalf("%+v finds\n%v\nwant\n%v", q, got, want)
 		}
-		if yes, no := s.Snapshot().judge(Principal{Name: "ann", Host: "::1"}, Consume, Resource{Type: Topic, Name: asked}); yes != allowed || no != forbidden {
+		if yes, no := s.Snapshot().evaluateRules(Principal{Name: "ann", Host: "::1"}, Consume, Resource{Type: Topic, Name: asked}); yes != allowed || no != forbidden {
 			t.Fatalf("reading %s: allowed %t and denied %t, want %t and %t", asked, yes, no, allowed, forbidden)
 		}
 	}

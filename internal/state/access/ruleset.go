@@ -160,8 +160,8 @@ func (s *ruleSet) ask(v *grant, t Type, name string) {
 	}
 }
 
-// judge evaluates an action against the principal's rules and the wildcard principal's rules.
-func (s *Snapshot) judge(who Principal, a Action, r Resource) (allowed, denied bool) {
+// evaluateRules evaluates an action against the principal's rules and the wildcard principal's rules.
+func (s *Snapshot) evaluateRules(who Principal, a Action, r Resource) (allowed, denied bool) {
 	own := s.ruleSet(principal{name: who.Name})
 	if own == nil && s.everybody == nil || r.Tenant != "" || int(a) >= len(allowing) {
 		return false, false

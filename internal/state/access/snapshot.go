@@ -133,11 +133,11 @@ func (s *Snapshot) Authorize(who Principal, a Action, r Resource, aliases ...str
 	if (a == Admin || r.Type == Cluster) && u != nil && u.HasTag(AdministratorTag) {
 		return nil
 	}
-	allowed, denied := s.judge(who, a, r)
+	allowed, denied := s.evaluateRules(who, a, r)
 	allowed = allowed || u != nil && u.permits(a, r)
 	for _, name := range aliases {
 		alias := Resource{Tenant: r.Tenant, Type: r.Type, Name: name}
-		yes, no := s.judge(who, a, alias)
+		yes, no := s.evaluateRules(who, a, alias)
 		allowed = allowed || a != Create && (yes || u != nil && u.permits(a, alias))
 		denied = denied || no
 	}

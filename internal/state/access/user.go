@@ -170,7 +170,7 @@ func (u *User) check() error {
 			return err
 		}
 		if i > 0 && u.Verifiers[i-1].Mechanism >= u.Verifiers[i].Mechanism {
-			return fmt.Errorf("%w: a mechanism of SCRAM has one verifier", ErrInvalidUser)
+			return fmt.Errorf("%w: only one verifier is allowed per SCRAM mechanism", ErrInvalidUser)
 		}
 	}
 	if len(u.Tags) > MaxTags {

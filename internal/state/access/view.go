@@ -8,8 +8,8 @@ import (
 // This file presents permissions as rules. Every permission for the default tenant can be
 // expressed as rules, but not the reverse, so both are stored.
 
-// said maps each right to its equivalent rules.
-var said = map[right][]struct {
+// equivalentRules maps each right to its equivalent rules.
+var equivalentRules = map[right][]struct {
 	t Type
 	o Operation
 }{
@@ -29,7 +29,7 @@ func (u *User) rulesOf(r right) []Rule {
 		return nil
 	}
 	var list []Rule
-	for _, x := range said[r] {
+	for _, x := range equivalentRules[r] {
 		list = append(list, Rule{Principal: u.Name, Type: x.t, Matching: matching, Name: name, Operation: x.o, Host: Any})
 	}
 	return list

@@ -34,7 +34,7 @@ func (t *Keys) encodePage(dst []byte, n uint64) ([]byte, bool) {
 		return dst, false
 	}
 	b := t.blocks[n-t.first]
-	dst = codec.AppendVarint(append(dst, oncePageVersion), b.began)
+	dst = codec.AppendVarint(append(dst, keysPageVersion), b.began)
 	dst = codec.AppendUvarint(dst, uint(b.used))
 	for i := range b.used {
 		k := &b.taken[i]
@@ -56,7 +56,7 @@ func (t *Keys) RestorePage(key, value []byte) error {
 		return fmt.Errorf("%w: %q is not a page of keys", codec.ErrMalformed, key)
 	}
 	r := codec.NewReader(value)
-	if version := r.Byte(); version != oncePageVersion {
+	if version := r.Byte(); version != keysPageVersion {
 		r.Fail("a page of version %d", version)
 	}
 	b := &block{began: record.LogTime(r.Varint(0, maxTime)), used: r.Count(keysPerBlock, leastTaken)}

@@ -166,7 +166,7 @@ func fingerprint(partition record.PartitionID, key Key) uint32 {
 // end returns when the block's last key expires, rounded up so that blocks share a tick.
 func (b *block) end() record.LogTime {
 	last := b.began + record.LogTime(b.taken[b.used-1].after)
-	return ((last+KeyWindowMs)/onceLookMs + 1) * onceLookMs
+	return ((last+KeyWindowMs)/keyLookMs + 1) * keyLookMs
 }
 
 // NextDeadline returns the log time at which Tick has work to do, and false if the table
@@ -181,7 +181,7 @@ func (t *Keys) NextDeadline() (record.LogTime, bool) {
 // Tick frees a bounded number of blocks of expired keys. If hold is set, it frees nothing.
 func (t *Keys) Tick(now record.LogTime, hold bool) {
 	if hold {
-		t.later = now + onceLookMs
+		t.later = now + keyLookMs
 		return
 	}
 	for n := 0; n < leavesPerTick && len(t.blocks) > 0 && t.blocks[0].end() <= now; n++ {

@@ -37,15 +37,15 @@ func restoredOnce(t failer, d map[uint64]string) *Keys {
 	return o
 }
 
-type onceID struct {
+type partitionKey struct {
 	partition record.PartitionID
 	key       Key
 }
 
-// onceTwin is a table, a replica that restarts, and a model that keeps everything.
-type onceTwin struct {
+// keysTwin is a table, a replica that restarts, and a model that keeps everything.
+type keysTwin struct {
 	a, b  *Keys
-	model map[onceID]First
+	model map[partitionKey]First
 	now   record.LogTime
 	next  record.Offset
 	disk  map[uint64]string
@@ -53,10 +53,10 @@ type onceTwin struct {
 }
 
 // send sends many batches, some with the fingerprint of others.
-func (w *onceTwin) send(t *rapid.T) {
+func (w *keysTwin) send(t *rapid.T) {
 	for range rapid.IntRange(1, keysPerBlock).Draw(t, "batches") {
 		n := rapid.IntRange(1, 3*keysPerBlock).Draw(t, "key")
-		id := onceID{partition: record.PartitionID(n%2 + 1)}
+		id := partitionKey{partition: record.PartitionID(n%2 + 1)}
 		binary.LittleEndian.PutUint32(id.key[:], uint32(n%50)) // the bytes that form the fingerprint
 		binary.LittleEndian.PutUint32(id.key[4:], uint32(n))
 		first, known := w.model[id]
@@ -77,7 +77,7 @@ func (w *onceTwin) send(t *rapid.T) {
 	}
 }
 
-func (w *onceTwin) tick(t *rapid.T) {
+func (w *keysTwin) tick(t *rapid.T) {
 	w.now += record.LogTime(rapid.SampledFrom([]int64{1, 1000, KeyWindowMs / 2, KeyWindowMs - 1, KeyWindowMs, 2 * KeyWindowMs}).Draw(t, "plus"))
 	hold := rapid.IntRange(0, 4).Draw(t, "hold") == 0
 	w.a.Tick(w.now, hold)
@@ -87,14 +87,14 @@ func (w *onceTwin) tick(t *rapid.T) {
 	}
 }
 
-func (w *onceTwin) forget(t *rapid.T) {
+func (w *keysTwin) forget(t *rapid.T) {
 	p := record.PartitionID(rapid.IntRange(1, 2).Draw(t, "partition"))
 	w.a.Forget(w.now, p)
 	w.b.Forget(w.now, p)
-	maps.DeleteFunc(w.model, func(id onceID, _ First) bool { return id.partition == p })
+	maps.DeleteFunc(w.model, func(id partitionKey, _ First) bool { return id.partition == p })
 }
 
-func (w *onceTwin) cut(t *rapid.T) {
+func (w *keysTwin) cut(t *rapid.T) {
 	if w.want == nil {
 		w.want = dumpOnce(w.a)
 		w.a.Freeze()
@@ -116,9 +116,9 @@ func (w *onceTwin) cut(t *rapid.T) {
 	w.want = nil
 }
 
-func TestOnceAgainstModel(t *testing.T) {
+func TestKeysAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := &onceTwin{a: NewKeys(), b: NewKeys(), model: map[onceID]First{}, now: 1, disk: map[uint64]string{}}
+		w := &keysTwin{a: NewKeys(), b: NewKeys(), model: map[partitionKey]First{}, now: 1, disk: map[uint64]string{}}
 		rt.Repeat(map[string]func(*rapid.T){
 			"send": w.send, "send2": w.send, "tick": w.tick, "forget": w.forget, "cut": w.cut, "write": w.cut,
 			"restart": func(t *rapid.T) { w.b = restoredOnce(t, dumpOnce(w.b)) },
@@ -135,7 +135,7 @@ func TestOnceAgainstModel(t *testing.T) {
 }
 
 // Lookups still work after positions overflow the 32 bits that the index stores.
-func TestOncePlacesPassTheirLowHalf(t *testing.T) {
+func TestKeyPositionsOverflow32Bits(t *testing.T) {
 	o := NewKeys()
 	o.first = 1<<32/keysPerBlock - 1
 	for i := range uint32(3 * keysPerBlock) {

@@ -24,12 +24,12 @@ const (
 
 	// KeyWindowMs is how long a deduplication key suppresses duplicates, in ms.
 	KeyWindowMs = 5 * 60 * 1000
-	// onceLookMs is the granularity at which expired keys are freed, in ms.
-	onceLookMs = 10_000
+	// keyLookMs is the granularity at which expired keys are freed, in ms.
+	keyLookMs = 10_000
 	// keysPerBlock is the number of keys in a page of Keys, about 3 KB.
 	keysPerBlock = 128
 	// maxBlock is an exclusive upper bound of block numbers.
 	maxBlock = 1 << 50
-	// oncePageVersion is the first byte of every page of Keys.
-	oncePageVersion = 1
+	// keysPageVersion is the first byte of every page of Keys.
+	keysPageVersion = 1
 )

@@ -41,22 +41,22 @@ const senderPageVersion = 1
 // Take reports whether a command is the node's next one, and records it if so. Otherwise the
 // command must be skipped: it was already applied, an earlier one is missing, or it is from an
 // old incarnation.
-func (l *Senders) Take(node record.NodeID, life, number uint64) bool {
-	if next := l.Next(node, life); number != next && !(fault.On(fault.AcceptGap) && next > 0 && number > next) || number == 0 {
+func (l *Senders) Take(node record.NodeID, incarnation, number uint64) bool {
+	if next := l.Next(node, incarnation); number != next && !(fault.On(fault.AcceptGap) && next > 0 && number > next) || number == 0 {
 		return false
 	}
 	l.pages.Touch(node)
-	l.byNode[node] = Sender{life, number}
+	l.byNode[node] = Sender{incarnation, number}
 	return true
 }
 
 // Next returns the next command number of a node's incarnation, or 0 if that incarnation has
 // been superseded.
-func (l *Senders) Next(node record.NodeID, life uint64) uint64 {
+func (l *Senders) Next(node record.NodeID, incarnation uint64) uint64 {
 	switch is := l.byNode[node]; {
-	case life < is.Incarnation:
+	case incarnation < is.Incarnation:
 		return 0
-	case life > is.Incarnation:
+	case incarnation > is.Incarnation:
 		return 1
 	default:
 		return is.Last + 1
@@ -79,7 +79,7 @@ func (l *Senders) EncodePages(emit func(key, value []byte), more func() bool) bo
 // RestorePage takes one page of a checkpoint. Key and value are not kept.
 func (l *Senders) RestorePage(key, value []byte) error {
 	if len(key) != 8 {
-		return fmt.Errorf("%w: %q is not a page of a lane", codec.ErrMalformed, key)
+		return fmt.Errorf("%w: %q is not the key of a sender page", codec.ErrMalformed, key)
 	}
 	r := codec.NewReader(value)
 	if v := r.Byte(); v != senderPageVersion {
@@ -87,7 +87,7 @@ func (l *Senders) RestorePage(key, value []byte) error {
 	}
 	is := Sender{r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)}
 	if err := r.Close(); err != nil {
-		return fmt.Errorf("a page of a lane: %w", err)
+		return fmt.Errorf("restoring a sender page: %w", err)
 	}
 	if !fault.On(fault.ForgetSender) {
 		l.byNode[record.NodeID(binary.BigEndian.Uint64(key))] = is

@@ -6,12 +6,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-func TestLanes(t *testing.T) {
+func TestSenders(t *testing.T) {
 	l := NewSenders()
 	for _, c := range []struct {
-		node         record.NodeID
-		life, number uint64
-		taken        bool
+		node                record.NodeID
+		incarnation, number uint64
+		taken               bool
 	}{
 		{7, 1, 2, false}, // the first is missing
 		{7, 1, 1, true},
@@ -25,8 +25,8 @@ func TestLanes(t *testing.T) {
 		{7, 2, 0, false},
 		{7, 2, 2, true},
 	} {
-		if got := l.Take(c.node, c.life, c.number); got != c.taken {
-			t.Fatalf("command %d of life %d of node %d: taken %v", c.number, c.life, c.node, got)
+		if got := l.Take(c.node, c.incarnation, c.number); got != c.taken {
+			t.Fatalf("command %d of incarnation %d of node %d: taken %v", c.number, c.incarnation, c.node, got)
 		}
 	}
 	l.Freeze()
@@ -40,11 +40,11 @@ func TestLanes(t *testing.T) {
 		t.Fatal("not all pages came")
 	}
 	for _, c := range []struct {
-		node       record.NodeID
-		life, next uint64
+		node              record.NodeID
+		incarnation, next uint64
 	}{{7, 1, 0}, {7, 2, 3}, {7, 3, 1}, {8, 5, 2}, {9, 1, 1}} {
-		if got := restored.Next(c.node, c.life); got != c.next {
-			t.Errorf("the next command of life %d of node %d is %d, want %d", c.life, c.node, got, c.next)
+		if got := restored.Next(c.node, c.incarnation); got != c.next {
+			t.Errorf("the next command of incarnation %d of node %d is %d, want %d", c.incarnation, c.node, got, c.next)
 		}
 	}
 	for _, bad := range [][2]string{{"k", "\x01\x01\x01"}, {"12345678", "\x02\x01\x01"}, {"12345678", "\x01\x01"}} {

@@ -144,7 +144,7 @@ func (s *State) sender(c *Heartbeat) (*group, *member, error) {
 	case g.kind == Classic || m.classic():
 		return nil, nil, ErrUnknownMember
 	case c.Epoch == AwayEpoch && m.instance == "":
-		return nil, nil, fmt.Errorf("%w: only a static member can leave for a while", ErrInvalidHeartbeat)
+		return nil, nil, fmt.Errorf("%w: only a static member can leave temporarily", ErrInvalidHeartbeat)
 	case c.Epoch > JoinEpoch && !m.mayBeAt(c.Epoch, c.Owned):
 		return nil, nil, fmt.Errorf("%w: it has sent %d and is at %d", ErrFencedEpoch, c.Epoch, m.shownEpoch())
 	default:
@@ -209,7 +209,7 @@ func (s *State) enter(now record.LogTime, c *Heartbeat, fx *Effects) HeartbeatRe
 	if err != nil {
 		return HeartbeatReply{Err: err}
 	}
-	m := s.proposer(g, c.Member, c.Instance)
+	m := s.joiningMember(g, c.Member, c.Instance)
 	m.clientID, m.clientHost, m.rack = c.ClientID, c.ClientHost, c.Rack
 	m.protocols, m.session, m.rebalance = nil, 0, m.timeoutAfter(c)
 	g.subscribe(now, m, new(interest).after(c))
@@ -253,9 +253,9 @@ func (g *group) admits(c *Heartbeat, limit int32) error {
 	return nil
 }
 
-// proposer returns the member that joins a Consumer or Share group, and marks its page dirty:
+// joiningMember returns the member that joins a Consumer or Share group, and marks its page dirty:
 // the member with this id, the static member that it replaces, or a new member.
-func (s *State) proposer(g *group, id, instance string) *member {
+func (s *State) joiningMember(g *group, id, instance string) *member {
 	s.touchMemberID(g, id)
 	m := cmp.Or(g.byID[id], g.static[instance])
 	if m == nil {

@@ -157,7 +157,7 @@ func (s *State) joinMixed(now record.LogTime, g *group, c *Join) (JoinReply, boo
 			return refuse(c, err)
 		}
 	}
-	m := s.proposer(g, c.Member, c.Instance)
+	m := s.joiningMember(g, c.Member, c.Instance)
 	g.update(m, c)
 	m.rack = sub.rack
 	g.subscribe(now, m, interest{topics: sub.topics})

@@ -122,7 +122,7 @@ func (s *State) Tick(now record.LogTime, hold bool, fx *Effects) {
 		if s.timers.next() > now {
 			break
 		}
-		s.judge(now, s.timers.First().group, fx)
+		s.handleTimer(now, s.timers.First().group, fx)
 	}
 	if hold {
 		s.held = now + holdPause
@@ -145,8 +145,8 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return at, at != never
 }
 
-// judge handles a group's expired timer.
-func (s *State) judge(now record.LogTime, g *group, fx *Effects) {
+// handleTimer handles a group's expired timer.
+func (s *State) handleTimer(now record.LogTime, g *group, fx *Effects) {
 	s.touch(g)
 	before := len(g.reserved)
 	g.reserved = slices.DeleteFunc(g.reserved, func(r reservation) bool { return r.deadline <= now })

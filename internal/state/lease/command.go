@@ -122,7 +122,7 @@ func (c *Open) AppendTo(dst []byte) []byte {
 // AppendTo implements Command.
 func (c *Report) AppendTo(dst []byte) []byte {
 	kind := byte(kindReport)
-	if c.lends() {
+	if c.hasTimedLeases() {
 		kind = kindTimedLeases
 	}
 	dst = codec.AppendUvarint(append(dst, kind), uint(len(c.Changes)))
@@ -135,8 +135,8 @@ func (c *Report) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// lends reports whether the report changes any timed lease.
-func (c *Report) lends() bool {
+// hasTimedLeases reports whether the report changes any timed lease.
+func (c *Report) hasTimedLeases() bool {
 	return slices.ContainsFunc(c.Changes, func(x Change) bool { return len(x.TimedLeases) > 0 })
 }
 
@@ -185,7 +185,7 @@ func Decode(b []byte) (Command, error) {
 				r.timedLeases(&c.Changes[i])
 			}
 		}
-		if (kind == kindTimedLeases) != c.lends() {
+		if (kind == kindTimedLeases) != c.hasTimedLeases() {
 			r.Fail("report kind %d", kind)
 		}
 		cmd = c

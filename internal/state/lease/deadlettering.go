@@ -97,7 +97,7 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	s.touch(set)
 	set.deadLettering.next++
 	d := Dead{Number: set.deadLettering.next, Offset: o, Reason: why, Attempts: set.Attempts(o)}
-	first := set.FirstLent(o)
+	first := set.FirstLeased(o)
 	s.dropTimedLease(set, o)
 	if why == ReceiveLimit && first > 0 {
 		s.putTimedLease(set, placeholder(o, first))
@@ -119,9 +119,9 @@ func placeholder(o record.Offset, first record.LogTime) TimedLease {
 
 func (l *TimedLease) isPlaceholder() bool { return l.Over && l.Term == 0 && l.Counter == 0 }
 
-// FirstLent returns when the record at o first got a timed lease, or 0 if unknown. The time is
+// FirstLeased returns when the record at o first got a timed lease, or 0 if unknown. The time is
 // kept while a record that has reached the receive limit waits to be dead-lettered.
-func (s *Set) FirstLent(o record.Offset) record.LogTime {
+func (s *Set) FirstLeased(o record.Offset) record.LogTime {
 	if l := s.timedLeases.at(o); l != nil {
 		return l.First
 	}

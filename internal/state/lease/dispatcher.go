@@ -30,11 +30,11 @@ type Dispatcher struct {
 
 	unreported Change
 	pending    int64 // records in unreported, or in changes that are not applied yet
-	// lending holds the records whose timed lease is granted or claimed by a change that is not
-	// applied yet. lends counts the grants, and lendingBytes is their body size. forgetting
+	// granting holds the records whose timed lease is granted or claimed by a change that is not
+	// applied yet. grants counts the grants, and grantingBytes is their body size. forgetting
 	// holds the records whose timed lease is being removed.
-	lending, forgetting map[record.Offset]struct{}
-	lends, lendingBytes int64
+	granting, forgetting  map[record.Offset]struct{}
+	grants, grantingBytes int64
 
 	groups groups
 	fair   fair
@@ -73,7 +73,7 @@ type level struct {
 func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	d := &Dispatcher{
 		set: set, term: term, ahead: minWindow, unreported: Change{Partition: set.id}, pendingLevels: map[record.Offset]uint8{},
-		lending: map[record.Offset]struct{}{}, forgetting: map[record.Offset]struct{}{}, groups: newGroups(),
+		granting: map[record.Offset]struct{}{}, forgetting: map[record.Offset]struct{}{}, groups: newGroups(),
 		discarding: map[record.Offset]struct{}{},
 	}
 	d.Configure()
@@ -110,7 +110,7 @@ func (d *Dispatcher) Set() *Set { return d.set }
 func (d *Dispatcher) Priorities() int { return len(d.levels) }
 
 // Leased returns how many records are leased, including timed leases.
-func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.TimedLeaseCount() + d.lends }
+func (d *Dispatcher) Leased() int64 { return d.leases.count + d.set.TimedLeaseCount() + d.grants }
 
 // LeasesGranted returns how many leases the dispatcher has given, ever.
 func (d *Dispatcher) LeasesGranted() uint64 { return d.leases.given }
@@ -125,7 +125,7 @@ func (d *Dispatcher) Ready() int64 {
 
 // ReadyBytes returns the total body size of the ready records.
 func (d *Dispatcher) ReadyBytes() int64 {
-	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.lendingBytes - d.set.timedLeases.bytes
+	return d.set.bytes - d.leasedBytes - d.pendingBytes - d.grantingBytes - d.set.timedLeases.bytes
 }
 
 // Consumers returns the dispatcher's consumers. The result is shared: read
@@ -284,7 +284,7 @@ func (d *Dispatcher) nextToScan(o record.Offset) record.Offset {
 
 // deliverable reports whether a record is still deliverable.
 func (d *Dispatcher) deliverable(o record.Offset) bool {
-	_, lending := d.lending[o]
+	_, lending := d.granting[o]
 	_, discarding := d.discarding[o]
 	return !lending && !discarding && d.set.NextReady(o) == o
 }

@@ -30,9 +30,9 @@ func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 		What: TimedGrant, Offset: f.Offset, New: g.Lease.Counter, Owner: owner, For: ms, Priority: w.Priority, Group: f.Group, Size: f.Size,
 	})
 	d.pending++
-	d.lends++
-	d.lending[f.Offset] = struct{}{}
-	d.lendingBytes += int64(f.Size)
+	d.grants++
+	d.granting[f.Offset] = struct{}{}
+	d.grantingBytes += int64(f.Size)
 	d.groupAcquire(f.Group, f.Offset)
 	return g
 }
@@ -41,11 +41,11 @@ func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 func (d *Dispatcher) timedLeaseApplied(c *TimedLeaseChange) {
 	switch c.What {
 	case TimedGrant:
-		d.lends--
-		d.lendingBytes -= int64(c.Size)
-		delete(d.lending, c.Offset)
+		d.grants--
+		d.grantingBytes -= int64(c.Size)
+		delete(d.granting, c.Offset)
 	case Claim:
-		delete(d.lending, c.Offset)
+		delete(d.granting, c.Offset)
 	case Forget:
 		delete(d.forgetting, c.Offset)
 	default:
@@ -65,7 +65,7 @@ func (d *Dispatcher) forgetTimedLease(o record.Offset) {
 // active.
 func (d *Dispatcher) timedLease(id ID) (*TimedLease, SettleResult) {
 	l := d.set.TimedLease(id.Offset)
-	_, lending := d.lending[id.Offset]
+	_, lending := d.granting[id.Offset]
 	_, forgetting := d.forgetting[id.Offset]
 	switch {
 	case d.set.Settled(id.Offset):
@@ -118,13 +118,13 @@ func (d *Dispatcher) ExtendTimedLease(id ID, ms int64) SettleResult {
 // Idle and Attempts. It reports false if the record is being given to another receiver, or if
 // the lease has expired in a grouped set.
 func (d *Dispatcher) Claim(l *TimedLease, c TimedLeaseChange) (Grant, bool) {
-	_, busy := d.lending[l.Offset]
+	_, busy := d.granting[l.Offset]
 	if _, forgetting := d.forgetting[l.Offset]; busy || forgetting || l.Over && d.set.settings.Grouped {
 		return Grant{}, false
 	}
 	c.What, c.Offset, c.Term, c.Counter, c.New = Claim, l.Offset, l.Term, l.Counter, d.leases.number()
 	d.unreported.TimedLeases = append(d.unreported.TimedLeases, c)
-	d.lending[l.Offset] = struct{}{}
+	d.granting[l.Offset] = struct{}{}
 	g := Grant{Lease: ID{d.set.id, l.Offset, d.term, c.New}, Redelivered: true, Attempts: d.set.Attempts(l.Offset)}
 	switch {
 	case c.Attempts >= 0:

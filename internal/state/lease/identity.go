@@ -27,5 +27,5 @@ const (
 	ReleaseCounted
 	// Reject dead-letters the record, or drops it if the queue has no dead-letter target.
 	Reject
-	verdicts
+	outcomes
 )

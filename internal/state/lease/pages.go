@@ -262,7 +262,7 @@ func (s *State) restoreRoot(id record.PartitionID, r *reader) {
 	}
 	set.arrived = r.arrivals()
 	if set.firstUnsettled > set.next {
-		r.Fail("floor %d of %d", set.firstUnsettled, set.next)
+		r.Fail("first unsettled offset %d, next offset %d", set.firstUnsettled, set.next)
 	}
 	s.sets[id] = set
 }
@@ -347,7 +347,7 @@ func (s *State) Restored() error {
 	for _, k := range sortedPages(r.timedLeases) {
 		set := s.sets[k.id]
 		if set == nil {
-			return fmt.Errorf("restoring the lease sets: %w: loans of partition %d", codec.ErrMalformed, k.id)
+			return fmt.Errorf("restoring the lease sets: %w: timed leases of partition %d", codec.ErrMalformed, k.id)
 		}
 		set.restoreTimedLeases(k.chunk, r.timedLeases[k])
 		for i := range r.timedLeases[k].list {

@@ -158,7 +158,7 @@ func (d *Dispatcher) Purge() int64 {
 	n := d.Ready()
 	leased := d.leases.sorted()
 	keep := slices.AppendSeq(leased, maps.Keys(d.pendingLevels))
-	keep = slices.AppendSeq(keep, maps.Keys(d.lending))
+	keep = slices.AppendSeq(keep, maps.Keys(d.granting))
 	slices.Sort(keep)
 	keep = slices.Compact(keep)
 	for o := d.set.NextReady(d.set.firstUnsettled); o < d.set.next; {

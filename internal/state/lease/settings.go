@@ -166,10 +166,10 @@ func (s *Settings) Check() error {
 		}
 	}
 	if s.Grouped && s.MaxPriority > 0 {
-		return fmt.Errorf("%w: Grouped, and MaxPriority is %d", ErrInvalidSettings, s.MaxPriority)
+		return fmt.Errorf("%w: Grouped requires MaxPriority 0, not %d", ErrInvalidSettings, s.MaxPriority)
 	}
 	if s.Grouped && s.Fair {
-		return fmt.Errorf("%w: Grouped and Fair", ErrInvalidSettings)
+		return fmt.Errorf("%w: Grouped and Fair cannot be combined", ErrInvalidSettings)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (r *reader) timedLeases(c *Change) {
 		x := &c.TimedLeases[i]
 		x.What, x.Offset = TimedLeaseOp(r.Byte()), r.step(&at)
 		if x.What >= timedLeaseOps {
-			r.Fail("change %d of a loan", x.What)
+			r.Fail("unknown timed lease operation %d", x.What)
 		}
 		r.timedLeaseChange(x)
 	}
@@ -70,8 +70,8 @@ func (r *reader) timedLeaseChange(x *TimedLeaseChange) {
 		x.New, x.Owner, x.For = r.Uvarint(math.MaxUint64), r.String(maxOwner), r.long()
 		x.Priority, x.Group, x.Size = r.Byte(), r.Uvarint(math.MaxUint64), int32(r.Varint(0, math.MaxInt32))
 	case Settle:
-		if x.Outcome = Outcome(r.Byte()); x.Outcome >= verdicts {
-			r.Fail("verdict %d", x.Outcome)
+		if x.Outcome = Outcome(r.Byte()); x.Outcome >= outcomes {
+			r.Fail("unknown outcome %d", x.Outcome)
 		}
 	case Extend:
 		x.For = r.long()
@@ -130,7 +130,7 @@ func (r *reader) timedLeasePage(number uint64) *timedLeasePage {
 		l.Since, l.Until = record.LogTime(r.long()), record.LogTime(r.long())
 		r.timedLeaseEnd(&l)
 		if timedLeasePageOf(at) != number || len(p.list) > 0 && at <= before {
-			r.Fail("a loan of offset %d", at)
+			r.Fail("a timed lease at offset %d", at)
 		}
 		p.list = append(p.list, l)
 	}
@@ -140,7 +140,7 @@ func (r *reader) timedLeasePage(number uint64) *timedLeasePage {
 func (r *reader) timedLeaseEnd(l *TimedLease) {
 	flags := r.Byte()
 	if flags > timedLeaseFlags {
-		r.Fail("a loan with flags %#x", flags)
+		r.Fail("a timed lease with flags %#x", flags)
 	}
 	l.Over, l.First = flags&timedLeaseOver != 0, l.Since
 	if flags&timedLeaseEarlier != 0 {

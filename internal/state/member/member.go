@@ -59,7 +59,7 @@ func (i *Info) Address(protocol string) string {
 
 func (i *Info) check() error {
 	if i.Peers == "" || len(i.Peers) > MaxText || len(i.Rack) > MaxText || len(i.Addresses) > MaxAddresses {
-		return fmt.Errorf("%w: a node has an address for peers, and texts of at most %d bytes", ErrInvalid, MaxText)
+		return fmt.Errorf("%w: a node needs a peer address, and its text fields may have at most %d bytes", ErrInvalid, MaxText)
 	}
 	for _, a := range i.Addresses {
 		if len(a.Protocol) > MaxText || len(a.Address) > MaxText {

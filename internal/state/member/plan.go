@@ -31,7 +31,7 @@ func (s *Snapshot) Plan(f Facts) (places []Place, retire []record.NodeID) {
 	}
 	voters, learners := s.positions(f.Shards)
 	placed := slices.Concat(voters, learners)
-	if (len(voters)+len(learners))%2 == 1 && s.whole(f, learners) {
+	if (len(voters)+len(learners))%2 == 1 && s.caughtUp(f, learners) {
 		voters, learners = append(voters, learners...), nil
 	}
 	for _, id := range f.Shards {
@@ -114,8 +114,8 @@ func (s *Snapshot) positions(shards []record.ShardID) (voters, learners []record
 	return voters, learners
 }
 
-// whole reports whether the successors of these positions have caught up on all shards.
-func (s *Snapshot) whole(f Facts, positions []record.NodeID) bool {
+// caughtUp reports whether the successors of these positions have caught up on all shards.
+func (s *Snapshot) caughtUp(f Facts, positions []record.NodeID) bool {
 	for _, id := range f.Shards {
 		p := s.Placement(id)
 		for _, position := range positions {

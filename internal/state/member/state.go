@@ -98,7 +98,7 @@ func (s *State) found(cmd *Found) error {
 	case s.snapshot.Founded():
 		return ErrFounded
 	case cmd.Node == 0 || cmd.Node > MaxNodeID || !isKey(cmd.Key) || !isKey(cmd.Certificate) || !isKey(cmd.Authority.Key):
-		return fmt.Errorf("%w: a node or key that is none", ErrInvalid)
+		return fmt.Errorf("%w: the node id or key is invalid", ErrInvalid)
 	}
 	if err := cmd.Info.check(); err != nil {
 		return err
@@ -220,7 +220,7 @@ func (s *State) place(cmd *Place) (Result, error) {
 		return Result{}, fmt.Errorf("%w: a shard has 1, 3 or 5 voters, not %d", ErrInvalid, n)
 	}
 	if !ascends(cmd.Voters) || !ascends(cmd.Learners) {
-		return Result{}, fmt.Errorf("%w: nodes are listed in order, once", ErrInvalid)
+		return Result{}, fmt.Errorf("%w: nodes must be sorted and distinct", ErrInvalid)
 	}
 	for i, id := range nodes {
 		if _, err := s.living(id); err != nil {

@@ -58,13 +58,13 @@ func (x *Join) apply(s *State, now record.LogTime, _ Log) (any, error) {
 	case x.Leave, c != nil:
 		return 0, nil
 	}
-	_, _, err := s.meet(now, &x.In, x.Consumer)
+	_, _, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	return 1, err
 }
 
-// meet returns a group and its named consumer, creating the consumer if needed and updating its
+// groupAndConsumer returns a group and its named consumer, creating the consumer if needed and updating its
 // last-seen time. Errors: ErrUnknown, ErrTooMany.
-func (s *State) meet(now record.LogTime, in *In, name string) (*Group, *Consumer, error) {
+func (s *State) groupAndConsumer(now record.LogTime, in *In, name string) (*Group, *Consumer, error) {
 	g := s.Group(in.Partition, in.Group)
 	if g == nil {
 		return nil, nil, ErrUnknown
@@ -93,7 +93,7 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 	if !x.Settled && s.pendingEntries >= MaxPendingEntries {
 		return nil, fmt.Errorf("%w entries are not acknowledged: a shard has room for %d", ErrTooMany, MaxPendingEntries)
 	}
-	g, c, err := s.meet(now, &x.In, x.Consumer)
+	g, c, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 			}
 			t.N++
 			if g.position.advance(&e, id, o); !x.Settled {
-				g.lend(c, PendingEntry{ID: id, Offset: o, Delivered: now, Count: 1})
+				g.assign(c, PendingEntry{ID: id, Offset: o, Delivered: now, Count: 1})
 				c.active = now
 			}
 		}
@@ -146,11 +146,11 @@ func recount(was, how int64) int64 {
 // redeliver assigns a pending entry to a consumer and returns the updated entry.
 func (g *Group) redeliver(now record.LogTime, c *Consumer, l PendingEntry, how Redelivery) PendingEntry {
 	l.Delivered, l.Count = max(now-record.LogTime(how.Idle), 0), recount(l.Count, how.Count)
-	return g.lend(c, l)
+	return g.assign(c, l)
 }
 
 func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g, c, err := s.meet(now, &x.In, x.Consumer)
+	g, c, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (l *PendingEntry) idle(now record.LogTime, ms int64) bool {
 const sweepLooks = 10
 
 func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g, c, err := s.meet(now, &x.In, x.Consumer)
+	g, c, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
 }
 
 func (x *Repeat) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g, c, err := s.meet(now, &x.In, x.Consumer)
+	g, c, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +228,7 @@ func (x *Repeat) apply(s *State, now record.LogTime, log Log) (any, error) {
 }
 
 func (x *Reclaim) apply(s *State, now record.LogTime, log Log) (any, error) {
-	g, c, err := s.meet(now, &x.In, x.Consumer)
+	g, c, err := s.groupAndConsumer(now, &x.In, x.Consumer)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func (x *Release) apply(s *State, _ record.LogTime, log Log) (any, error) {
 			l = PendingEntry{ID: e.ID, Offset: e.Offset}
 		}
 		l.Delivered, l.Count = 0, recount(l.Count, x.Count)
-		g.lend(nil, l)
+		g.assign(nil, l)
 		n++
 	}
 	return n, nil

@@ -124,9 +124,9 @@ func (g *Group) numbered(n uint32) *Consumer {
 	return g.consumers[i]
 }
 
-// lend assigns a pending entry to consumer c, or releases it if c is nil, and returns the
+// assign assigns a pending entry to consumer c, or releases it if c is nil, and returns the
 // updated entry. Any previous owner loses it. The caller has called g.touch.
-func (g *Group) lend(c *Consumer, l PendingEntry) PendingEntry {
+func (g *Group) assign(c *Consumer, l PendingEntry) PendingEntry {
 	g.turns++
 	if l.turn, l.Consumer = g.turns, 0; c != nil {
 		l.Consumer = c.number

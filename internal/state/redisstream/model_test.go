@@ -198,14 +198,14 @@ func (w *world) check() {
 			got[l.ID] = modelPendingEntry{g.Owner(&l), l.Delivered, l.Count}
 		}
 		if !maps.Equal(got, pending) || g.Pending() != len(pending) {
-			w.t.Fatalf("group %s has %d loans, %d by its count; want %d", name, len(got), g.Pending(), len(pending))
+			w.t.Fatalf("group %s has %d pending entries, %d by its count; want %d", name, len(got), g.Pending(), len(pending))
 		}
 		sum := 0
 		for _, c := range g.Consumers() {
 			sum += c.Pending()
 		}
 		if sum != len(pending) {
-			w.t.Fatalf("the consumers of %s have %d loans, want %d", name, sum, len(pending))
+			w.t.Fatalf("the consumers of %s have %d pending entries, want %d", name, sum, len(pending))
 		}
 	}
 }
@@ -251,7 +251,7 @@ func (w *world) restart() {
 	}
 }
 
-func TestGroupsKeepTheirLoans(t *testing.T) {
+func TestGroupsKeepTheirPendingEntries(t *testing.T) {
 	for seed := range uint64(12) {
 		w := &world{
 			t: t, rng: rand.New(rand.NewPCG(seed, 1)), s: New(), log: &plainLog{}, now: 1, disk: map[string]string{},

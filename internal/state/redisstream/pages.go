@@ -180,7 +180,7 @@ func (s *State) Restored() error {
 			if c := g.numbered(l.Consumer); c != nil {
 				c.pendingEntries++
 			} else if l.Consumer != 0 {
-				return fmt.Errorf("%w: group %d has a loan of the unknown consumer %d", codec.ErrMalformed, n, l.Consumer)
+				return fmt.Errorf("%w: group %d has a pending entry of the unknown consumer %d", codec.ErrMalformed, n, l.Consumer)
 			}
 		}
 		s.index(g)

@@ -139,7 +139,7 @@ func readPendingEntries(r *codec.Reader) []PendingEntry {
 		}
 	}
 	if len(list) != n || n == 0 {
-		r.Fail("a page of %d loans has %d", n, len(list))
+		r.Fail("a page of %d pending entries has %d", n, len(list))
 	}
 	return list
 }

@@ -87,7 +87,7 @@ func (c *Catalog) checkBootstrap(cmd *Bootstrap) error {
 	last := record.MetadataShard
 	for _, s := range cmd.Shards {
 		if s <= last {
-			return fmt.Errorf("%w: shards must ascend, and %d is none", ErrStale, record.MetadataShard)
+			return fmt.Errorf("%w: shard ids must ascend and must not be %d", ErrStale, record.MetadataShard)
 		}
 		last = s
 	}
@@ -154,7 +154,7 @@ func (c *CreateTopic) checkName() error {
 	case c.Lease == nil && c.Attributes == nil:
 		return ValidateName(c.Name)
 	case c.Partitions != 1:
-		return fmt.Errorf("%w: a queue has one", ErrInvalidPartitions)
+		return fmt.Errorf("%w: a queue has exactly one partition", ErrInvalidPartitions)
 	case c.Lease == nil && len(c.Attributes) == 0:
 		return fmt.Errorf("%w: the attributes of the stream are empty", ErrInvalidConfig)
 	case c.Lease != nil && len(c.Lease) == 0 || len(c.Lease) > MaxLeaseLen || len(c.Attributes) > MaxAttributesLen:
@@ -223,7 +223,7 @@ func (c *Catalog) alterQueue(cmd *AlterQueue) *Topic {
 
 func checkProtocolAttributes(protocolAttributes []byte) error {
 	if len(protocolAttributes) > MaxProtocolAttributesLen {
-		return fmt.Errorf("%w: the notes of a topic have at most %d bytes", ErrInvalidConfig, MaxProtocolAttributesLen)
+		return fmt.Errorf("%w: the protocol attributes of a topic may have at most %d bytes", ErrInvalidConfig, MaxProtocolAttributesLen)
 	}
 	return nil
 }

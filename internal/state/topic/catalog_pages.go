@@ -275,12 +275,12 @@ func (c *Catalog) Restored() error {
 		}
 	}
 	if n := len(c.restoring.placements) + len(c.restoring.protocolAttributes) + len(c.restoring.lineages) + len(c.restoring.aliases); n > 0 {
-		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, notes, lineages or aliases without a topic", codec.ErrMalformed, n)
+		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, protocol attributes, lineages or aliases without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
 	slices.SortFunc(ids, func(a, b ID) int { return cmp.Compare(c.topics[a].Revision, c.topics[b].Revision) })
 	for _, id := range ids {
-		c.owe(c.topics[id])
+		c.reannounce(c.topics[id])
 	}
 	return nil
 }
@@ -322,9 +322,9 @@ func (c *Catalog) assemble(t *Topic) error {
 	return nil
 }
 
-// owe queues a restored topic for the shards that have not confirmed its last change; compare
+// reannounce queues a restored topic for the shards that have not confirmed its last change; compare
 // announce.
-func (c *Catalog) owe(t *Topic) {
+func (c *Catalog) reannounce(t *Topic) {
 	n := 0
 	for _, s := range c.shardsOf(t) {
 		if s.confirmed < t.Revision {

@@ -12,21 +12,21 @@ import (
 // The first byte of a logged command. They are part of the log's format: never
 // change one, and give a new form a new number.
 const (
-	kindBootstrap           = 1
-	kindCreateTopic         = 2
-	kindDeleteTopic         = 3
-	kindAlterConfigs        = 4
-	kindCreatePartitions    = 5
-	kindAllocateProducerIDs = 6
-	kindConfirm             = 7
-	kindCreateQueue         = 8 // CreateTopic with a lease set
-	kindAlterQueue          = 9
-	kindCreateStream        = 10 // CreateTopic with attributes alone
-	kindCreateNoted         = 11 // protocol attributes, then one of the three other CreateTopic forms
-	kindAnnotate            = 12
-	kindReshard             = 14
-	kindCreatePlaced        = 20 // an affinity, then any other CreateTopic
-	kindCreateDistinct      = 21 // CreateTopic with Distinct, then one of the others
+	kindBootstrap                    = 1
+	kindCreateTopic                  = 2
+	kindDeleteTopic                  = 3
+	kindAlterConfigs                 = 4
+	kindCreatePartitions             = 5
+	kindAllocateProducerIDs          = 6
+	kindConfirm                      = 7
+	kindCreateQueue                  = 8 // CreateTopic with a lease set
+	kindAlterQueue                   = 9
+	kindCreateStream                 = 10 // CreateTopic with attributes alone
+	kindCreateWithProtocolAttributes = 11 // protocol attributes, then one of the three other CreateTopic forms
+	kindAnnotate                     = 12
+	kindReshard                      = 14
+	kindCreatePlaced                 = 20 // an affinity, then any other CreateTopic
+	kindCreateDistinct               = 21 // CreateTopic with Distinct, then one of the others
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -54,7 +54,7 @@ func (c *CreateTopic) AppendTo(dst []byte) []byte {
 		dst = codec.AppendBytes(append(dst, kindCreatePlaced), c.Affinity)
 	}
 	if len(c.ProtocolAttributes) > 0 {
-		dst = codec.AppendBytes(append(dst, kindCreateNoted), c.ProtocolAttributes)
+		dst = codec.AppendBytes(append(dst, kindCreateWithProtocolAttributes), c.ProtocolAttributes)
 	}
 	if c.Lease != nil {
 		dst = codec.AppendBytes(append(dst, kindCreateQueue), c.Lease)
@@ -123,7 +123,7 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 			shards[i] = record.ShardID(r.Uvarint(math.MaxUint32))
 		}
 		cmd = &Bootstrap{Shards: shards}
-	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateNoted, kindCreatePlaced, kindCreateDistinct:
+	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct:
 		cmd = readCreateTopic(&r, kind)
 	case kindAnnotate:
 		c := &Annotate{UUID: readUUID(&r), After: Revision(r.Uvarint(math.MaxUint64)), ProtocolAttributes: readSome(&r)}
@@ -162,7 +162,7 @@ func readCreateTopic(r *codec.Reader, kind byte) *CreateTopic {
 	if kind == kindCreatePlaced {
 		c.Affinity, kind = string(readSome(r)), r.Byte()
 	}
-	if kind == kindCreateNoted {
+	if kind == kindCreateWithProtocolAttributes {
 		c.ProtocolAttributes, kind = readSome(r), r.Byte()
 	}
 	switch kind {

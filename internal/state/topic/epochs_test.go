@@ -8,7 +8,7 @@ import (
 )
 
 func TestEpochsEnd(t *testing.T) {
-	ladder := Epochs{{Epoch: 2, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 6, Start: 25}}
+	epochs := Epochs{{Epoch: 2, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 6, Start: 25}}
 	for _, c := range []struct {
 		ask, epoch record.Epoch
 		end        record.Offset
@@ -23,7 +23,7 @@ func TestEpochsEnd(t *testing.T) {
 		{8, 8, 30}, // the present one
 		{9, -1, -1},
 	} {
-		if e, o := ladder.End(8, 30, c.ask); e != c.epoch || o != c.end {
+		if e, o := epochs.End(8, 30, c.ask); e != c.epoch || o != c.end {
 			t.Errorf("End(%d) = (%d, %d), want (%d, %d)", c.ask, e, o, c.epoch, c.end)
 		}
 	}
@@ -33,9 +33,9 @@ func TestEpochsEnd(t *testing.T) {
 }
 
 func TestEpochsAt(t *testing.T) {
-	ladder := Epochs{{Epoch: 2, Start: 5}, {Epoch: 5, Start: 10}}
+	epochs := Epochs{{Epoch: 2, Start: 5}, {Epoch: 5, Start: 10}}
 	for o, want := range map[record.Offset]record.Epoch{4: -1, 5: 2, 9: 2, 10: 5, 99: 5} {
-		if e := ladder.At(o); e != want {
+		if e := epochs.At(o); e != want {
 			t.Errorf("At(%d) = %d, want %d", o, e, want)
 		}
 	}
@@ -56,19 +56,19 @@ func TestEpochsAreBounded(t *testing.T) {
 }
 
 func TestEpochsFromLogStart(t *testing.T) {
-	ladder := Epochs{{Epoch: 2, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 6, Start: 25}}
+	epochs := Epochs{{Epoch: 2, Start: 0}, {Epoch: 5, Start: 10}, {Epoch: 6, Start: 25}}
 	for start, want := range map[record.Offset]Epochs{
 		0:  {{2, 0}, {5, 10}, {6, 25}},
 		9:  {{2, 9}, {5, 10}, {6, 25}},
 		10: {{5, 10}, {6, 25}},
 		99: {{6, 99}},
 	} {
-		if got := ladder.from(start); !slices.Equal(got, want) {
+		if got := epochs.from(start); !slices.Equal(got, want) {
 			t.Errorf("from %d: %v, want %v", start, got, want)
 		}
 	}
-	if ladder[0].Start != 0 || ladder[2].Start != 25 {
-		t.Errorf("a value changed: %v", ladder)
+	if epochs[0].Start != 0 || epochs[2].Start != 25 {
+		t.Errorf("a value changed: %v", epochs)
 	}
 }
 

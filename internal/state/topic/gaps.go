@@ -46,7 +46,7 @@ func (g *Gaps) With(offsets []record.Offset, start, through record.Offset, holes
 		}
 	}
 	if len(fresh) > 0 {
-		next.offsets = next.offsets.dig(fresh)
+		next.offsets = next.offsets.with(fresh)
 	}
 	next.through, next.total = max(next.through, through), next.total+int64(len(fresh))
 	return &next

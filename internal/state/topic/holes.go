@@ -141,8 +141,8 @@ func (h *Holes) Skip(from record.Offset, n int64) record.Offset {
 	return from + record.Offset(n)
 }
 
-// dig returns a copy of h with the given offsets added.
-func (h *Holes) dig(offsets []record.Offset) *Holes {
+// with returns a copy of h with the given offsets added.
+func (h *Holes) with(offsets []record.Offset) *Holes {
 	next := &Holes{}
 	if h != nil {
 		next.chunks, next.n = slices.Clone(h.chunks), h.n
@@ -189,13 +189,13 @@ func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []r
 	for _, o := range offsets {
 		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
 	}
-	p.holes = p.holes.dig(offsets)
+	p.holes = p.holes.with(offsets)
 	fx.Dug = append(fx.Dug, p)
 	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }
 
-// fillHoles drops the holes below the log start offset; was is its previous value.
-func (s *Partitions) fillHoles(p *Partition, was record.Offset) {
+// trimHoles drops the holes below the log start offset; was is its previous value.
+func (s *Partitions) trimHoles(p *Partition, was record.Offset) {
 	if p.holes.Len() == 0 {
 		return
 	}

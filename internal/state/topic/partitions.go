@@ -242,7 +242,7 @@ func (s *Partitions) Trim(now record.LogTime, p *Partition, o record.Offset, fx 
 func (s *Partitions) raise(p *Partition, o record.Offset, fx *Effects) {
 	was := p.start
 	p.start = o
-	s.fillHoles(p, was)
+	s.trimHoles(p, was)
 	s.cutGaps(p)
 	p.epochs = p.epochs.from(o)
 	s.trimAborted(p)

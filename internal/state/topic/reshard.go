@@ -37,7 +37,7 @@ func (c *Catalog) resharded(now record.LogTime, cmd *Reshard) (*Lineage, error) 
 		return nil, err
 	}
 	if t.Lease != nil || t.Attributes != nil {
-		return nil, fmt.Errorf("%w: %q was declared as a queue or stream, which has one", ErrInvalidPartitions, t.Name)
+		return nil, fmt.Errorf("%w: %q was declared as a queue or stream, which has exactly one partition", ErrInvalidPartitions, t.Name)
 	}
 	old := t.Lineage
 	if old == nil {

@@ -93,7 +93,7 @@ func readLineage(r *codec.Reader) *Lineage {
 		l.KinesisShards[i], least = s, int64(s.Number)+1
 	}
 	if l.index(); !l.covers() {
-		r.Fail("the open stretches do not cover all keys")
+		r.Fail("the open Kinesis shards do not cover all keys")
 	}
 	return l
 }

@@ -93,12 +93,12 @@ func TestEvenRanges(t *testing.T) {
 func TestImpossibleReshards(t *testing.T) {
 	w := newResharding(t, 3)
 	for name, steps := range map[string][]Step{
-		"no such stretch":  {{KinesisShard: 3, At: HashKey{Low: 1}}},
-		"an empty child":   {{KinesisShard: 0}},
-		"a key of another": {{KinesisShard: 0, At: HashKey{High: math.MaxUint64}}},
-		"around the end":   {{KinesisShard: 2, Merge: true, With: 0}},
-		"with itself":      {{KinesisShard: 1, Merge: true, With: 1}},
-		"a closed stretch": {{KinesisShard: 0, At: HashKey{Low: 1}}, {KinesisShard: 0, Merge: true, With: 1}},
+		"no such Kinesis shard":  {{KinesisShard: 3, At: HashKey{Low: 1}}},
+		"an empty child":         {{KinesisShard: 0}},
+		"a key of another":       {{KinesisShard: 0, At: HashKey{High: math.MaxUint64}}},
+		"around the end":         {{KinesisShard: 2, Merge: true, With: 0}},
+		"with itself":            {{KinesisShard: 1, Merge: true, With: 1}},
+		"a closed Kinesis shard": {{KinesisShard: 0, At: HashKey{Low: 1}}, {KinesisShard: 0, Merge: true, With: 1}},
 	} {
 		if err := w.reshard(steps...); !errors.Is(err, ErrInvalidPartitions) || w.topic().Lineage != nil {
 			t.Errorf("%s: %v", name, err)
@@ -114,13 +114,13 @@ func TestImpossibleReshards(t *testing.T) {
 		t.Errorf("more partitions after a reshard: %v", err)
 	}
 	if _, err := w.catalog.Apply(w.now, &Reshard{UUID: UUID{1}, Next: 4, Expired: w.now + 1}); err != nil || len(w.lineage().KinesisShards) != 2 {
-		t.Errorf("expired stretches are kept: %v", err)
+		t.Errorf("expired Kinesis shards are kept: %v", err)
 	}
 }
 
 // This test randomly reshards, appends, trims and restores. The shard learns of reshards only
 // before an append, so it often skips some.
-func TestStretchesKeepTheirRecords(t *testing.T) {
+func TestKinesisShardsKeepTheirRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		most := rapid.IntRange(1, 4).Draw(t, "partitions")
 		w := newResharding(t, int32(most))
@@ -128,7 +128,7 @@ func TestStretchesKeepTheirRecords(t *testing.T) {
 		written := map[int32][]record.Offset{}
 		for range 30 {
 			l := w.lineage()
-			i := rapid.IntRange(0, len(l.Open)-1).Draw(t, "stretch")
+			i := rapid.IntRange(0, len(l.Open)-1).Draw(t, "Kinesis shard")
 			s := l.Open[i]
 			var err error
 			switch what := rapid.IntRange(0, 6).Draw(t, "what"); {
@@ -151,7 +151,7 @@ func TestStretchesKeepTheirRecords(t *testing.T) {
 			}
 			l = w.lineage()
 			if most = max(most, len(l.Open)); err != nil || !l.covers() || len(w.topic().Partitions) != most || l.Generations[0].Resting() {
-				t.Fatalf("%d partitions for at most %d open stretches, %+v: %v", len(w.topic().Partitions), most, l, err)
+				t.Fatalf("%d partitions for at most %d open Kinesis shards, %+v: %v", len(w.topic().Partitions), most, l, err)
 			}
 			for _, c := range cuts {
 				c.whole(t)
@@ -178,7 +178,7 @@ func (w *resharding) checkSpans(t failer, written map[int32][]record.Offset) {
 	for _, s := range l.KinesisShards {
 		for _, child := range l.Children(s.Number) {
 			if child.Second <= s.Second {
-				t.Fatalf("stretch %d is not later than its parent", child.Number)
+				t.Fatalf("Kinesis shard %d is not later than its parent", child.Number)
 			}
 		}
 		if s.Partition == NoPartition {
@@ -192,7 +192,7 @@ func (w *resharding) checkSpans(t failer, written map[int32][]record.Offset) {
 		}
 		want := slices.DeleteFunc(written[s.Number], func(o record.Offset) bool { return o < p.LogStart() })
 		if !slices.Equal(got, want) || (to == Unbounded) != (s.Closed == 0) || p.LastUnfenced() != 0 {
-			t.Fatalf("stretch %+v spans [%d, %d), and was given %v", s, from, to, want)
+			t.Fatalf("Kinesis shard %+v spans [%d, %d), and was given %v", s, from, to, want)
 		}
 	}
 }
