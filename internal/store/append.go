@@ -38,7 +38,7 @@ func (s *Store) Append(batch []Append, done func(error)) {
 		a.add(&batch[i])
 	}
 	s.stats.Appends.Add(1)
-	s.lane.Append(&a.batch)
+	s.wal.Append(&a.batch)
 }
 
 func (a *appending) add(in *Append) {
@@ -125,7 +125,7 @@ func (a *appending) finish(pos []wal.Position, err error) {
 // Flush writes and syncs the queued appends, calls their callbacks, and reports whether
 // there were any.
 func (s *Store) Flush() bool {
-	some := s.lane.Flush()
+	some := s.wal.Flush()
 	if some {
 		s.watchTail()
 	}
@@ -133,7 +133,7 @@ func (s *Store) Flush() bool {
 }
 
 // Pending reports whether Flush has something to write.
-func (s *Store) Pending() bool { return s.lane.Pending() }
+func (s *Store) Pending() bool { return s.wal.Pending() }
 
 // Ready receives a value when there is something to flush.
-func (s *Store) Ready() <-chan struct{} { return s.lane.Ready() }
+func (s *Store) Ready() <-chan struct{} { return s.wal.Ready() }

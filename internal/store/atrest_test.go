@@ -172,7 +172,7 @@ func kindOf(s *Store, path string, from wal.FileNum) string {
 		return "WAL file, spare"
 	case strings.HasSuffix(name, ".wal"):
 		switch n := walNumber(path); {
-		case n == s.lane.Active():
+		case n == s.wal.Active():
 			return "WAL file, newest"
 		case n >= from:
 			return "WAL file, read at the start"
@@ -216,7 +216,7 @@ const (
 
 // outcome opens a damaged directory and compares its contents with the expected ones. It
 // returns one of the outcomes above, or an error if the store misbehaves.
-func (r *rest) verdict(fs *crashfs.FS, path string) (string, error) {
+func (r *rest) outcome(fs *crashfs.FS, path string) (string, error) {
 	before := fs.Kill()
 	o := r.o
 	o.FS = fs
@@ -290,13 +290,13 @@ func (r *rest) refusal(before, after *crashfs.FS, err error, path string) (strin
 
 // readAll reads every entry and every record.
 func (r *rest) readAll(s *Store, path string) (string, error) {
-	verdict := vFine
+	outcome := vFine
 	named := func(err error) bool {
 		var d *DamageError
 		if !errors.As(err, &d) || d.Path != path || d.Hint == "" {
 			return false
 		}
-		verdict = vRead
+		outcome = vRead
 		return true
 	}
 	l := s.Log(0)
@@ -319,12 +319,12 @@ func (r *rest) readAll(s *Store, path string) (string, error) {
 			if err == nil {
 				err = sameRecords(&res, e.data, run.Base)
 			}
-			if res.Release(); err != nil && verdict != vRead {
+			if res.Release(); err != nil && outcome != vRead {
 				return "", fmt.Errorf("partition %d offset %d: %w", run.Partition, run.Base, err)
 			}
 		}
 	}
-	return verdict, nil
+	return outcome, nil
 }
 
 // sameRecords compares the first batch of a read with the bytes appended.
@@ -427,7 +427,7 @@ func TestDamageAtRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
 	}
-	verdicts := map[[2]string]map[string]int{} // kind and harm → outcome → count
+	outcomes := map[[2]string]map[string]int{} // kind and harm → outcome → count
 	cases := 0
 	for _, killed := range []bool{false, true} {
 		r := newRest(t)
@@ -438,7 +438,7 @@ func TestDamageAtRest(t *testing.T) {
 		if !killed {
 			master = r.fs()
 		}
-		if v, err := r.verdict(master.Kill(), ""); v != vFine {
+		if v, err := r.outcome(master.Kill(), ""); v != vFine {
 			t.Fatalf("undamaged: %s %v", v, err)
 		}
 		todo := r.folders()
@@ -453,7 +453,7 @@ func TestDamageAtRest(t *testing.T) {
 				cases++
 				fs := master.Kill()
 				h.do(fs, path)
-				v, err := r.verdict(fs, path)
+				v, err := r.outcome(fs, path)
 				log := kinds[path] == "WAL file, newest" || kinds[path] == "wal/"
 				if killed && log && h.name == olderCopy && errors.Is(err, errShort) {
 					v, err = vEarlier, nil // same state as after an earlier kill
@@ -463,32 +463,32 @@ func TestDamageAtRest(t *testing.T) {
 					continue
 				}
 				key := [2]string{kinds[path], h.name}
-				if verdicts[key] == nil {
-					verdicts[key] = map[string]int{}
+				if outcomes[key] == nil {
+					outcomes[key] = map[string]int{}
 				}
-				verdicts[key][v]++
+				outcomes[key][v]++
 				if kinds[path] == "checkpoint: *.log" && v == vRefused {
-					verdicts[key][vFine]++ // possible if Pebble had already flushed this log
+					outcomes[key][vFine]++ // possible if Pebble had already flushed this log
 				}
 			}
 		}
 	}
 	t.Logf("%d cases", cases)
-	script.Section(t, "../../docs/guide/damage.md", "table", damageTable(verdicts))
+	script.Section(t, "../../docs/guide/damage.md", "table", damageTable(outcomes))
 }
 
 // damageTable has a row per kind of file and a column per harm.
-func damageTable(verdicts map[[2]string]map[string]int) string {
+func damageTable(outcomes map[[2]string]map[string]int) string {
 	columns := []string{"flip a bit", "cut short", "remove", olderCopy}
 	kinds := map[string]bool{}
-	for k := range verdicts {
+	for k := range outcomes {
 		kinds[k[0]] = true
 	}
 	out := "| | " + strings.Join(columns, " | ") + " |\n|---|" + strings.Repeat("---|", len(columns)) + "\n"
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		out += "| " + kind
 		for _, h := range columns {
-			out += " | " + strings.Join(slices.Sorted(maps.Keys(verdicts[[2]string{kind, h}])), ", ")
+			out += " | " + strings.Join(slices.Sorted(maps.Keys(outcomes[[2]string{kind, h}])), ", ")
 		}
 		out += " |\n"
 	}
@@ -521,7 +521,7 @@ func FuzzDamage(f *testing.F) {
 		})
 		x := *r
 		x.t = t
-		if _, err := x.verdict(fs, path); err != nil {
+		if _, err := x.outcome(fs, path); err != nil {
 			t.Errorf("%s, %d bytes at %d: %v", path, len(b), at, err)
 		}
 	})

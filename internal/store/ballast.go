@@ -32,7 +32,7 @@ func (s *Store) findBallast() error {
 	if _, err := s.o.FS.Stat(old); err == nil {
 		if s.o.FS.Rename(old, s.ballastPath()) != nil { // the checkpoint is on another disk
 			if err := wal.DropNow(s.o.FS, old); err != nil {
-				return fmt.Errorf("removing what held room for a checkpoint: %w", err)
+				return fmt.Errorf("removing the checkpoint's reserve file: %w", err)
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func (s *Store) dropBallast() bool {
 		return false
 	}
 	if err := wal.DropNow(s.o.FS, s.ballastPath()); err != nil && !oserror.IsNotExist(err) {
-		s.o.Logger.Warn("the file that holds room for a checkpoint cannot be removed", "error", err)
+		s.o.Logger.Warn("cannot remove the checkpoint's reserve file", "error", err)
 		return false
 	}
 	b.spent.Store(true)

@@ -27,7 +27,7 @@ func (s *Store) missed(f *file) {
 	if f.cached.WAL == 0 {
 		return // a level 1 file of unknown age
 	}
-	files := int64(uint64(s.lane.Active())-f.cached.WAL) + 1
+	files := int64(uint64(s.wal.Active())-f.cached.WAL) + 1
 	if f.level > 0 {
 		files += int64(s.o.Rewriting.MaxFiles) // its age is that of its newest input
 	}

@@ -99,8 +99,8 @@ func (s *Store) newCut(cuts []GroupCut, reset *wal.Position) (*cut, error) {
 		c.Groups = append(c.Groups, gc)
 		c.groups[gc.ID] = gc.Group
 	}
-	active := s.lane.Active() // read before Sealed, so that no file is missed
-	c.sealed = s.lane.Sealed()
+	active := s.wal.Active() // read before Sealed, so that no file is missed
+	c.sealed = s.wal.Sealed()
 	c.WALFrom = uint64(c.walFrom(active))
 	c.NextSegment = s.nextSegment.Load()
 	c.End = s.reached()
@@ -141,7 +141,7 @@ func (s *Store) groupCut(in *GroupCut, reset *wal.Position) (checkpoint.GroupCut
 
 // reached returns the durable end of the log.
 func (s *Store) reached() checkpoint.End {
-	at := s.lane.End()
+	at := s.wal.End()
 	return checkpoint.End{File: uint64(at.File), Offset: at.Offset}
 }
 
@@ -361,7 +361,7 @@ func (s *Store) commit(c *cut) error {
 		s.discard(f)
 	}
 	s.shedRuns()
-	if err := s.lane.Free(c.free...); err != nil {
+	if err := s.wal.Free(c.free...); err != nil {
 		return s.die(fmt.Errorf("freeing wal files: %w", err))
 	}
 	s.stats.FilesFreed.Add(uint64(len(c.free)))
@@ -399,13 +399,13 @@ func (s *Store) removeIndex(x *segment.Index) {
 // Older runs are looked up in the indexes even if their records are cached, because for
 // small batches the runs take as much memory as the records.
 func (s *Store) oldestInMemory() wal.FileNum {
-	if s.lane == nil { // not open yet
+	if s.wal == nil { // not open yet
 		return 0
 	}
 	if oldest, ok := s.cache.Tail(); ok {
 		return wal.FileNum(oldest)
 	}
-	return s.lane.Active()
+	return s.wal.Active()
 }
 
 // shedRuns frees the in-memory runs whose index is final and whose records have been

@@ -45,7 +45,7 @@ func TestDeepDirectoriesSurvive(t *testing.T) {
 }
 
 // Bootstrap refuses a store that has log entries but no node identity.
-func TestNoSecondLife(t *testing.T) {
+func TestNoBootstrapOverALog(t *testing.T) {
 	x := openSimple(t, Options{FS: vfs.NewMem()})
 	defer x.s.Close()
 	x.put(1, 100, 1, 1)

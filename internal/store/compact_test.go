@@ -52,7 +52,7 @@ type keyedOp struct {
 	below     record.Offset // if above 0, compaction is allowed below it
 	marks     bool          // the batch is a marker
 	level     uint8
-	settled   []stretch
+	settled   []offsetRange
 	producer  int64
 	committed bool
 }

@@ -204,7 +204,7 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 		if d.Checkpoint {
 			continue
 		}
-		if s.replays(d.id) && s.lane.Seal(wal.FileNum(d.id.Num)) != nil {
+		if s.replays(d.id) && s.wal.Seal(wal.FileNum(d.id.Num)) != nil {
 			continue // the disk is full or has failed, which is reported elsewhere
 		}
 		f := s.files.get(d.id)
@@ -218,7 +218,7 @@ func (s *Store) RetireDamaged() (checkpointDue bool) {
 // file from the oldest entry of any group on, and none of those files can be freed. So no
 // group may keep entries in or before a damaged file, nor more than maxLogBytes back.
 func (s *Store) CompactAtLeast(g record.ShardID) (to record.Index) {
-	active := uint64(s.lane.Active())
+	active := uint64(s.wal.Active())
 	last := active - min(active, uint64(max(maxLogBytes/s.o.WALFileSize, 1))+1)
 	for _, d := range s.damaged.list() {
 		if d.id.Level == 0 {
@@ -228,7 +228,7 @@ func (s *Store) CompactAtLeast(g record.ShardID) (to record.Index) {
 	if last < s.walFrom.Load() {
 		return 0
 	}
-	for _, f := range s.lane.Sealed() {
+	for _, f := range s.wal.Sealed() {
 		i, ok := slices.BinarySearchFunc(f.MaxIndex, g, func(m wal.GroupIndex, g record.ShardID) int { return cmp.Compare(m.Group, g) })
 		if ok && uint64(f.Num) <= last {
 			to = max(to, f.MaxIndex[i].Index)

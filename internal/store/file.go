@@ -145,7 +145,7 @@ func (t *fileTable) all() []*file {
 func (s *Store) readFile(f *file, b []byte, off int64) error {
 	var err error
 	if f.level == 0 {
-		_, err = s.lane.ReadAt(wal.FileNum(f.num), b, off)
+		_, err = s.wal.ReadAt(wal.FileNum(f.num), b, off)
 	} else {
 		err = s.reader.ReadData(f.path, b, off)
 	}
@@ -156,7 +156,7 @@ func (s *Store) readFile(f *file, b []byte, off int64) error {
 // reads take a quarter of the CPU time of cache misses.
 func (s *Store) prefetch(f *file, off, bytes int64) {
 	if f.level == 0 {
-		s.lane.Prefetch(wal.FileNum(f.num), off, bytes)
+		s.wal.Prefetch(wal.FileNum(f.num), off, bytes)
 	} else {
 		s.reader.PrefetchData(f.path, off, bytes)
 	}
@@ -241,7 +241,7 @@ func (f *file) setPieced(n int64) { f.shared[n/64].Or(1 << (n % 64)) }
 // slower, and a single lagging reader would only evict useful pages. Later reads use
 // the page cache, so any number of readers cost three disk reads.
 func (s *Store) readPiece(f *file, off, size int64) (b *[]byte, at int64, err error) {
-	if f.level > 0 || size < directBytes || !s.lane.Direct() || f.looked(off, size) {
+	if f.level > 0 || size < directBytes || !s.wal.Direct() || f.looked(off, size) {
 		b = getRead(int(size))
 		return b, off, s.readFile(f, *b, off)
 	}
@@ -249,7 +249,7 @@ func (s *Store) readPiece(f *file, off, size int64) (b *[]byte, at int64, err er
 	const page = wal.PageSize
 	at = off &^ (page - 1)
 	b = getRead(int((off+size+page-1)&^(page-1) - at))
-	_, err = s.lane.ReadDirect(wal.FileNum(f.num), *b, at)
+	_, err = s.wal.ReadDirect(wal.FileNum(f.num), *b, at)
 	return b, at, s.readError(f, off, err)
 }
 

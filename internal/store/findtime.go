@@ -34,7 +34,7 @@ func (s *Store) FindMaxTime(p record.PartitionID, from, limit record.Offset) (Fo
 		var best peak
 		for len(q.spans) > 0 {
 			// Search each priority separately, because spans of different priorities overlap.
-			f, ok, err := q.maxOfLevel()
+			f, ok, err := q.maxOfPriority()
 			if err != nil {
 				return Found{}, false, err
 			}
@@ -51,11 +51,11 @@ type query struct {
 	s           *Store
 	p           *partition
 	from, limit record.Offset
-	spans       []levelSpan // spans that overlap the range, grouped by priority
+	spans       []prioritySpan // spans that overlap the range, grouped by priority
 }
 
 // prioritySpan is a span and its priority.
-type levelSpan struct {
+type prioritySpan struct {
 	level uint8
 	span
 }
@@ -90,7 +90,7 @@ func (q *query) look() error {
 	q.from = max(q.from, p.logStart.now)
 	for _, c := range p.chains {
 		for i := c.find(max(q.from, c.logStart.now)); i < len(c.spans) && c.spans[i].first < q.limit; i++ {
-			q.spans = append(q.spans, levelSpan{c.level, c.spans[i]})
+			q.spans = append(q.spans, prioritySpan{c.level, c.spans[i]})
 		}
 	}
 	return nil
@@ -100,7 +100,7 @@ func (q *query) look() error {
 func (q *query) inside(first, last record.Offset) bool { return first >= q.from && last < q.limit }
 
 // runs calls yield for the runs of a span that overlap, until it returns false.
-func (q *query) runs(sp levelSpan, yield func(r *Run) (bool, error)) error {
+func (q *query) runs(sp prioritySpan, yield func(r *Run) (bool, error)) error {
 	var it runIter
 	it.reset(q.s, q.p, sp.level, max(q.from, sp.first))
 	for {
@@ -165,7 +165,7 @@ func (q *query) records(h *record.Header, records []byte, yield func(o record.Of
 }
 
 // after finds the first record of a span with a timestamp of at least ts.
-func (q *query) after(sp levelSpan, ts int64) (f Found, ok bool, err error) {
+func (q *query) after(sp prioritySpan, ts int64) (f Found, ok bool, err error) {
 	err = q.runs(sp, func(r *Run) (bool, error) {
 		if r.MaxTimestamp < ts {
 			return true, nil
@@ -188,7 +188,7 @@ func (q *query) after(sp levelSpan, ts int64) (f Found, ok bool, err error) {
 }
 
 // maxOfPriority removes the spans of one priority from the query and searches them.
-func (q *query) maxOfLevel() (Found, bool, error) {
+func (q *query) maxOfPriority() (Found, bool, error) {
 	var best peak
 	level := q.spans[0].level
 	for len(q.spans) > 0 && q.spans[0].level == level {
@@ -202,7 +202,7 @@ func (q *query) maxOfLevel() (Found, bool, error) {
 	return best.result()
 }
 
-func (q *query) maxOfSpan(sp levelSpan) (Found, bool, error) {
+func (q *query) maxOfSpan(sp prioritySpan) (Found, bool, error) {
 	var best peak
 	if err := q.runs(sp, func(r *Run) (bool, error) {
 		run := *r

@@ -97,7 +97,7 @@ func (s *Store) HasRoom(entryBytes int) bool {
 // can get, or free space is below half the full threshold: a follower can catch up later,
 // but a blocked write stalls all groups.
 func (s *Store) TakesEntries() bool {
-	if sp := s.lane.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
+	if sp := s.wal.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
 		return false
 	}
 	s.disk.mu.Lock()
@@ -131,7 +131,7 @@ func (s *Store) Health() Health {
 
 // room returns the disk state, based on the last check and on failed writes.
 func (s *Store) room() HealthState {
-	if sp := s.lane.Space(); sp.Full && sp.Pool == 0 || s.ballast.spent.Load() {
+	if sp := s.wal.Space(); sp.Full && sp.Pool == 0 || s.ballast.spent.Load() {
 		return DiskFull // the remaining space is for entries already accepted
 	}
 	s.disk.mu.Lock()

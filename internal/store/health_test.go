@@ -69,7 +69,7 @@ func TestEntriesEndBeforeTheLastFile(t *testing.T) {
 		for c.s.Fill() {
 		}
 	}
-	if left := c.s.lane.Space().Active; c.s.short.Load() || left < c.o.WALFileSize/4 {
+	if left := c.s.wal.Space().Active; c.s.short.Load() || left < c.o.WALFileSize/4 {
 		t.Errorf("entries are taken until a write finds no room, or %d bytes are left", left)
 	}
 	c.fs.SetQuota(0)

@@ -220,7 +220,7 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 	l := s.Log(g)
 	hs := l.HardState()
 	var finished atomic.Bool
-	s.lane.Append(&wal.Batch{
+	s.wal.Append(&wal.Batch{
 		Frames: []wal.Frame{{
 			Kind: wal.KindHardState, Group: g, Index: l.FirstIndex(),
 			Body: hs.appendTo(make([]byte, 0, hardStateSize)),
@@ -236,7 +236,7 @@ func (s *Store) markReset(g record.ShardID) (at wal.Position, err error) {
 	// Another goroutine may flush the batch. This does not spin, because flushes exclude
 	// each other.
 	for !finished.Load() {
-		s.lane.Flush()
+		s.wal.Flush()
 	}
 	if err != nil {
 		return at, s.die(fmt.Errorf("writing the log: %w", err))

@@ -199,7 +199,7 @@ func (s *Store) readEntries(found []*entry, out []Entry, cold int) error {
 			end = e.at.Offset + int64(e.size)
 		}
 		buf := make([]byte, end-start)
-		if _, err := s.lane.ReadAt(first.File, buf, start); err != nil {
+		if _, err := s.wal.ReadAt(first.File, buf, start); err != nil {
 			return s.readError(&file{num: uint64(first.File)}, start, err)
 		}
 		for ; i < n; i++ {

@@ -49,7 +49,7 @@ func (s *Store) recover() error {
 	s.giveUpSpare.Store(nil)
 	s.walFrom.Store(st.WALFrom)
 	var skipped []*wal.CorruptionError
-	if s.lane, err = wal.Open(wal.Options{
+	if s.wal, err = wal.Open(wal.Options{
 		FS: s.o.FS, Dir: s.walDir(), FileSize: s.o.WALFileSize, From: wal.FileNum(st.WALFrom),
 		End:    wal.Position{File: wal.FileNum(st.End.File), Offset: st.End.Offset},
 		Accept: func() error { s.plantLoss(); return s.checkLogs(st) },
@@ -65,7 +65,7 @@ func (s *Store) recover() error {
 	for _, damage := range skipped {
 		_ = s.explain(damage) // lists and logs the damage
 	}
-	giveUp = s.lane.GiveUp
+	giveUp = s.wal.GiveUp
 	s.giveUpSpare.Store(&giveUp)
 	if err := s.removeOrphans(st); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (s *Store) removeOrphans(st *checkpoint.State) error {
 	for _, name := range names {
 		if path := s.o.FS.PathJoin(s.segmentDir(), name); !known[path] {
 			if err := s.o.FS.Remove(path); err != nil {
-				return fmt.Errorf("removing what a crash has left: %w", err)
+				return fmt.Errorf("removing files left by a crash: %w", err)
 			}
 		}
 	}
@@ -366,12 +366,12 @@ func (s *Store) checkFiles(st *checkpoint.State, have []wal.FileNum) error {
 // freeFiles frees unreferenced WAL files left by a crash right after a checkpoint.
 func (s *Store) freeFiles(st *checkpoint.State) error {
 	var free []wal.FileNum
-	for _, f := range s.lane.Sealed() {
+	for _, f := range s.wal.Sealed() {
 		if uint64(f.Num) < st.WALFrom && s.files.get(checkpoint.FileID{Num: uint64(f.Num)}) == nil {
 			free = append(free, f.Num)
 		}
 	}
-	if err := s.lane.Free(free...); err != nil {
+	if err := s.wal.Free(free...); err != nil {
 		return errors.Join(errors.New("giving back wal files"), err)
 	}
 	return nil

@@ -463,7 +463,7 @@ func (s *Store) settled(x extent) bool {
 	if x.f.level > 0 {
 		return true
 	}
-	end := s.lane.End()
+	end := s.wal.End()
 	return wal.FileNum(x.f.num) < end.File || wal.FileNum(x.f.num) == end.File && x.at+x.n <= end.Offset
 }
 
@@ -476,7 +476,7 @@ func (s *Store) loadPiece(p *piece) {
 	f, n := p.f, 0
 	var err error
 	if f.level == 0 {
-		n, err = s.lane.ReadDirect(wal.FileNum(f.num), p.buf, p.at)
+		n, err = s.wal.ReadDirect(wal.FileNum(f.num), p.buf, p.at)
 	} else if size := min(p.n, f.info.DataLen-p.at); size <= 0 {
 		err = errGone
 	} else {

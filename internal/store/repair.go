@@ -23,7 +23,7 @@ type Repair struct {
 // NewRepair begins the repair of a range. It returns nil if the range is gone, or still
 // grows because it lies in the active WAL file (see RetireDamaged).
 func (s *Store) NewRepair(bad DamagedRange) *Repair {
-	if bad.file.level == 0 && wal.FileNum(bad.file.num) >= s.lane.Active() {
+	if bad.file.level == 0 && wal.FileNum(bad.file.num) >= s.wal.Active() {
 		return nil
 	}
 	x, ok := s.spanOf(bad)

@@ -161,7 +161,7 @@ func TestScrubAndRepair(t *testing.T) {
 		t.Fatalf("an intact store: %+v", peer.s.Damage())
 	}
 	want, paths := contents(t, peer), dataFiles(t, peer.s.o.FS)
-	end := peer.s.lane.End() // later bytes are left from the file's previous use
+	end := peer.s.wal.End() // later bytes are left from the file's previous use
 	flip := func(at func(int) int) func(*testing.T, vfs.FS, string) {
 		return func(t *testing.T, fs vfs.FS, path string) {
 			flipAt(t, fs, path, func(used int) int {

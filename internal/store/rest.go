@@ -60,14 +60,14 @@ func (s *Store) watchTail() {
 
 // evictIdleTail evicts the tail if it was neither written nor read since the last call.
 func (s *Store) evictIdleTail() {
-	end, read := s.lane.End(), s.stats.TailReads.Load()
+	end, read := s.wal.End(), s.stats.TailReads.Load()
 	if end != s.resting.end || read != s.resting.read {
 		s.resting.end, s.resting.read = end, read
 		s.resting.later(s.o.Clock, timerTail, tailIdleTimeout, s.evictIdleTail)
 		return
 	}
 	s.resting.watched.Store(false)
-	s.lane.ClearCache()
+	s.wal.ClearCache()
 }
 
 // evictIdlePieces frees the piece cache if it is idle, and otherwise rearms its timer.
@@ -79,7 +79,7 @@ func (s *Store) evictIdlePieces() {
 
 // GiveBack frees the read caches. They refill as records are written and read.
 func (s *Store) GiveBack() {
-	s.lane.ClearCache()
+	s.wal.ClearCache()
 	s.pieces.mu.Lock()
 	defer s.pieces.mu.Unlock()
 	s.pieces.empty()

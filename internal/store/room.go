@@ -19,7 +19,7 @@ import (
 // waits only while Run is running.
 func (s *Store) makeRoom() bool {
 	if !s.short.Swap(true) {
-		s.o.Logger.Error("a write found no room on the disk, whatever is said to be free: " +
+		s.o.Logger.Error("a write failed for lack of disk space, regardless of the reported free space: " +
 			"records are refused until there is room again; reads, commits and deletes go on")
 	}
 	defer s.wakeRewriter() // it detects when space is available again
@@ -31,7 +31,7 @@ func (s *Store) makeRoom() bool {
 		return false
 	}
 	if !s.stuck.Swap(true) {
-		s.o.Logger.Error("the disk has no room left at all: what must be written waits until others delete something")
+		s.o.Logger.Error("the disk has no room left at all: writes wait until space is freed")
 	}
 	select {
 	case <-(*running).Done():

@@ -166,7 +166,7 @@ func TestOpenUnderAQuota(t *testing.T) {
 	if c.s.ballast.whole.Load() {
 		t.Error("it opens without the ballast's room")
 	}
-	for c.s.dropBallast() || c.s.lane.GiveUp() {
+	for c.s.dropBallast() || c.s.wal.GiveUp() {
 	}
 	if err := c.s.Close(); err != nil {
 		t.Fatal(err)
@@ -185,7 +185,7 @@ func TestWritesWaitForRoom(t *testing.T) {
 		now := c.o.Clock.(*clock.Virtual)
 		ctx, cancel := context.WithCancel(t.Context())
 		c.s.expectRoom(ctx)
-		for c.s.dropBallast() || c.s.lane.GiveUp() {
+		for c.s.dropBallast() || c.s.wal.GiveUp() {
 		}
 		c.leave(0)
 		done := make(chan error)

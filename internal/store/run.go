@@ -14,7 +14,7 @@ func (s *Store) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	s.expectRoom(ctx)
 	var filler sync.WaitGroup
-	filler.Go(func() { s.lane.RunFill(ctx, s.filled) })
+	filler.Go(func() { s.wal.RunFill(ctx, s.filled) })
 	filler.Go(func() { s.runCacheGrowth(ctx) })
 	for range aheadReads {
 		filler.Go(func() { s.runReadAhead(ctx) })
@@ -25,7 +25,7 @@ func (s *Store) Run(ctx context.Context) error {
 	s.runRewriter(ctx)
 	cancel()
 	filler.Wait()
-	if err := s.lane.Err(); err != nil {
+	if err := s.wal.Err(); err != nil {
 		return s.die(err)
 	}
 	return s.Err()
@@ -33,7 +33,7 @@ func (s *Store) Run(ctx context.Context) error {
 
 // filled starts polling the disk if the WAL had no space for another file.
 func (s *Store) filled() {
-	if s.lane.Space().Full {
+	if s.wal.Space().Full {
 		s.wakeRewriter()
 	}
 }
@@ -47,7 +47,7 @@ func (s *Store) wakeRewriter() {
 
 // Fill runs one step of preallocating WAL files and reports whether there is more to
 // do. Run does this in the background.
-func (s *Store) Fill() bool { return s.lane.Fill() }
+func (s *Store) Fill() bool { return s.wal.Fill() }
 
 // runRewriter rewrites whenever a checkpoint has made files ready for it.
 func (s *Store) runRewriter(ctx context.Context) {
@@ -62,8 +62,8 @@ func (s *Store) runRewriter(ctx context.Context) {
 			s.o.Logger.Warn("no room could be set aside for checkpoints, in case the disk fills up", "error", err)
 		}
 		if s.room() == DiskFull {
-			if err := s.lane.Trim(); err != nil {
-				s.o.Logger.Warn("the log's spare files keep room on a full disk", "error", err)
+			if err := s.wal.Trim(); err != nil {
+				s.o.Logger.Warn("cannot delete the log's spare files on a full disk", "error", err)
 			}
 			for s.Fill() {
 			}
@@ -73,7 +73,7 @@ func (s *Store) runRewriter(ctx context.Context) {
 		}
 		if err := s.rewriteAll(ctx); err != nil && s.Err() == nil {
 			if !IsReported(err) {
-				s.o.Logger.Warn("a rewrite was given up; it will be tried again", "error", err)
+				s.o.Logger.Warn("a segment rewrite failed and will be retried", "error", err)
 			}
 			if again == nil { // a full disk is polled sooner
 				again = s.after(retryInterval)

@@ -75,10 +75,10 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 // restarts often does not verify the same files again and again.
 func (s *Store) toScrub() []checkpoint.FileID {
 	var ids []checkpoint.FileID
-	for _, w := range s.lane.Sealed() {
+	for _, w := range s.wal.Sealed() {
 		ids = append(ids, checkpoint.FileID{Num: uint64(w.Num)})
 	}
-	ids = append(ids, checkpoint.FileID{Num: uint64(s.lane.Active())})
+	ids = append(ids, checkpoint.FileID{Num: uint64(s.wal.Active())})
 	for _, f := range s.files.all() {
 		if f.level > 0 {
 			ids = append(ids, f.id())
@@ -109,7 +109,7 @@ func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err 
 	}
 	switch {
 	case id.Level == 0:
-		c.data = s.lane.NewVerifier(wal.FileNum(id.Num), max(end, s.durableLength(wal.FileNum(id.Num))))
+		c.data = s.wal.NewVerifier(wal.FileNum(id.Num), max(end, s.durableLength(wal.FileNum(id.Num))))
 	case x == nil:
 		return 0, errGone
 	default:
@@ -121,10 +121,10 @@ func (s *Store) scrubIndex(c *scrubber, id checkpoint.FileID) (bytes int64, err 
 // durableLength returns where the durable frames of a WAL file end, or 0 for an old file
 // that recovery has not read.
 func (s *Store) durableLength(n wal.FileNum) int64 {
-	if end := s.lane.End(); end.File == n {
+	if end := s.wal.End(); end.File == n {
 		return end.Offset
 	}
-	sealed := s.lane.Sealed()
+	sealed := s.wal.Sealed()
 	if i, ok := slices.BinarySearchFunc(sealed, n, func(w wal.FileInfo, n wal.FileNum) int { return cmp.Compare(w.Num, n) }); ok {
 		return sealed[i].Length
 	}
@@ -144,7 +144,7 @@ func (s *Store) scrubData(c *scrubber) (bytes int64, err error) {
 	b := getRead(int(bytes))
 	defer putRead(b)
 	if c.f.level == 0 {
-		_, err = s.lane.ReadDirect(wal.FileNum(c.f.num), *b, c.off)
+		_, err = s.wal.ReadDirect(wal.FileNum(c.f.num), *b, c.off)
 	} else if !s.readUncached(c.f.path, *b, c.off) {
 		err = s.reader.ReadData(c.f.path, *b, c.off)
 	}
@@ -183,7 +183,7 @@ func (s *Store) checkLength(f *file, size int64) error {
 func (s *Store) readUncached(path string, b []byte, off int64) bool {
 	fs, ok := s.o.FS.(wal.DirectFS)
 	pages := b[:min((len(b)+wal.PageSize-1)/wal.PageSize*wal.PageSize, cap(b))]
-	if !ok || !s.lane.Direct() || !wal.Aligned(pages) || off%wal.PageSize != 0 {
+	if !ok || !s.wal.Direct() || !wal.Aligned(pages) || off%wal.PageSize != 0 {
 		return false
 	}
 	f, err := fs.OpenDirectRead(path)

@@ -69,10 +69,10 @@ func (t *partitionTable) settlers() (by map[record.ShardID]Settled, ps []*partit
 }
 
 // offsetRange is an inclusive offset range.
-type stretch struct{ first, last record.Offset }
+type offsetRange struct{ first, last record.Offset }
 
 // overlap returns how many offsets x shares with [first, last].
-func (x stretch) overlap(first, last record.Offset) int64 {
+func (x offsetRange) overlap(first, last record.Offset) int64 {
 	return max(int64(min(x.last, last)-max(x.first, first))+1, 0)
 }
 
@@ -87,7 +87,7 @@ type settledPages struct {
 
 	// list caches the settled ranges in [at, upto).
 	at, upto record.Offset
-	list     []stretch
+	list     []offsetRange
 }
 
 // pagesOf returns a reader of p's settled offsets; p.mu is held.
@@ -100,15 +100,15 @@ func (s *Store) pagesOf(p *partition, low record.Offset) settledPages {
 }
 
 // clip excludes the partition's last record from a range.
-func (x *settledPages) clip(first, last record.Offset) stretch {
+func (x *settledPages) clip(first, last record.Offset) offsetRange {
 	if fault.On(fault.DropUnsettled) && first%2 == 0 {
 		last++
 	}
-	return stretch{first, min(last, x.end-1)}
+	return offsetRange{first, min(last, x.end-1)}
 }
 
 // scan calls yield with the settled ranges that overlap [from, to], in order.
-func (x *settledPages) scan(from, to record.Offset, yield func(stretch)) error {
+func (x *settledPages) scan(from, to record.Offset, yield func(offsetRange)) error {
 	if from < x.low {
 		yield(x.clip(from, min(x.low-1, to)))
 	}
@@ -120,20 +120,20 @@ func (x *settledPages) scan(from, to record.Offset, yield func(stretch)) error {
 		})
 	})
 	if err != nil {
-		return x.s.explain(fmt.Errorf("reading what is settled of partition %d: %w", x.p, err))
+		return x.s.explain(fmt.Errorf("reading the settled offsets of partition %d: %w", x.p, err))
 	}
 	return nil
 }
 
 // within returns the settled ranges that overlap [first, last]. Later calls do not
 // modify the result.
-func (x *settledPages) within(first, last record.Offset) ([]stretch, error) {
+func (x *settledPages) within(first, last record.Offset) ([]offsetRange, error) {
 	if x.by == nil {
 		return nil, nil
 	}
 	if first < x.at || last >= x.upto {
 		x.at, x.upto, x.list = first, max(last+1, first+settledAhead), nil
-		if err := x.scan(x.at, x.upto-1, func(y stretch) {
+		if err := x.scan(x.at, x.upto-1, func(y offsetRange) {
 			if n := len(x.list); n > 0 && x.list[n-1].last+1 >= y.first {
 				x.list[n-1].last = max(x.list[n-1].last, y.last)
 			} else {
@@ -144,7 +144,7 @@ func (x *settledPages) within(first, last record.Offset) ([]stretch, error) {
 			return nil, err
 		}
 	}
-	from, _ := slices.BinarySearchFunc(x.list, first, func(y stretch, o record.Offset) int { return cmp.Compare(y.last, o) })
+	from, _ := slices.BinarySearchFunc(x.list, first, func(y offsetRange, o record.Offset) int { return cmp.Compare(y.last, o) })
 	to := from
 	for to < len(x.list) && x.list[to].first <= last {
 		to++
@@ -154,7 +154,7 @@ func (x *settledPages) within(first, last record.Offset) ([]stretch, error) {
 
 // count returns how many offsets in [first, last] are in the listed ranges, which must not
 // overlap.
-func count(list []stretch, first, last record.Offset) (n int64) {
+func count(list []offsetRange, first, last record.Offset) (n int64) {
 	for _, y := range list {
 		n += y.overlap(first, last)
 	}
@@ -178,7 +178,7 @@ func (t *tally) take(s *Store, p *partition) {
 	for _, c := range p.chains {
 		for i := range c.spans {
 			x := talliedSpan{span: c.spans[i]}
-			x.settled = stretch{0, max(p.logStart.durable, c.logStart.durable) - 1}.overlap(x.first, x.last)
+			x.settled = offsetRange{0, max(p.logStart.durable, c.logStart.durable) - 1}.overlap(x.first, x.last)
 			t.spans = append(t.spans, x)
 		}
 	}
@@ -258,7 +258,7 @@ func (s *Store) surveyGroup(g record.ShardID, by Settled, ps []*partition, dead 
 		})
 	})
 	if err != nil {
-		return s.explain(fmt.Errorf("reading what is settled: %w", err))
+		return s.explain(fmt.Errorf("reading settled offsets: %w", err))
 	}
 	end()
 	for _, p := range ps {
@@ -282,7 +282,7 @@ func (x *settledPages) weigh(spans []span) (bytes int64, err error) {
 		return bytes, nil
 	}
 	next := 0
-	err = x.scan(spans[0].first, spans[len(spans)-1].last, func(y stretch) { next = t.add(y.first, y.last, next) })
+	err = x.scan(spans[0].first, spans[len(spans)-1].last, func(y offsetRange) { next = t.add(y.first, y.last, next) })
 	for i := range t.spans {
 		bytes -= t.spans[i].dead()
 	}
@@ -347,7 +347,7 @@ func (j *job) writeSifted(out *output, it *item, body []byte) error {
 
 // siftBatch returns a batch without its settled records, or nil if none remain. The
 // result is valid until the next call.
-func (j *job) siftBatch(b []byte, base record.Offset, wanted int64, gone []stretch) ([]byte, error) {
+func (j *job) siftBatch(b []byte, base record.Offset, wanted int64, gone []offsetRange) ([]byte, error) {
 	if wanted == 0 {
 		return nil, nil
 	}

@@ -38,11 +38,11 @@ func (w *keyed) queueOp(e *keyedEntry, id record.PartitionID, now record.LogTime
 	case p.next > p.logStart:
 		first := p.logStart + record.Offset(w.rng.Int64N(int64(p.next-p.logStart)))
 		if w.rng.IntN(2) == 0 {
-			op.settled = []stretch{{first, min(first+record.Offset(w.rng.IntN(60)), p.next-1)}}
+			op.settled = []offsetRange{{first, min(first+record.Offset(w.rng.IntN(60)), p.next-1)}}
 			break
 		}
 		for o := first; o < p.next; o += 1 + record.Offset(w.rng.IntN(4)) {
-			op.settled = append(op.settled, stretch{o, o})
+			op.settled = append(op.settled, offsetRange{o, o})
 		}
 	}
 	if op.end > 0 || op.logStart > 0 || len(op.settled) > 0 {

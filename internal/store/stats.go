@@ -51,7 +51,7 @@ type Usage struct {
 
 // Stats returns the counters.
 func (s *Store) Stats() *Stats {
-	s.stats.Flushes.Store(s.lane.Steps())
+	s.stats.Flushes.Store(s.wal.Steps())
 	return &s.stats
 }
 
@@ -70,9 +70,9 @@ func (s *Store) Usage() Usage {
 			u.SegmentBytes += f.info.DataLen
 		}
 	}
-	u.WALFiles = s.lane.Space().Files
+	u.WALFiles = s.wal.Space().Files
 	u.WALBytes = int64(u.WALFiles) * s.o.WALFileSize
-	for _, f := range s.lane.Sealed() {
+	for _, f := range s.wal.Sealed() {
 		u.WALBytes += max(0, f.Length-s.o.WALFileSize) // oversized file for one large entry
 	}
 	u.Tail = s.cache.Usage().Chunks

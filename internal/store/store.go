@@ -97,7 +97,7 @@ type Store struct {
 	lock   io.Closer
 	format format
 	db     *checkpoint.DB
-	lane   *wal.Log
+	wal    *wal.Log
 	cache  *cache.Cache
 	reader *segment.Reader
 
@@ -317,8 +317,8 @@ func (s *Store) close() (err error) {
 	}
 	s.cleaning = nil
 	s.rewriting.Unlock()
-	if s.lane != nil {
-		err = errors.Join(err, s.lane.Close())
+	if s.wal != nil {
+		err = errors.Join(err, s.wal.Close())
 	}
 	if s.db != nil {
 		err = errors.Join(err, s.db.Close())

@@ -367,8 +367,8 @@ func TestReadBounds(t *testing.T) {
 		{"one is not above the limit", 30, 39, 0, true, 0, 30, nil},
 		{"at the end", 100, 200, 100, true, 0, 100, nil},
 		{"above the end", 101, 200, 100, true, 0, 0, ErrOffsetOutOfRange},
-		{"at the floor", 25, 100, 1 << 20, false, 8, 100, nil},
-		{"below the floor", 24, 100, 1 << 20, false, 0, 0, ErrOffsetOutOfRange},
+		{"at the log start", 25, 100, 1 << 20, false, 8, 100, nil},
+		{"below the log start", 24, 100, 1 << 20, false, 0, 0, ErrOffsetOutOfRange},
 	} {
 		for _, lasting := range []bool{false, true} {
 			r := Result{Lasting: lasting}

@@ -15,7 +15,7 @@ type item struct {
 	buf int // offset of its body in the window, if not yet moved
 	// records is the number of live records; gone lists the offsets to drop.
 	records int64
-	gone    []stretch
+	gone    []offsetRange
 }
 
 // window holds the runs that one rewrite step moves.

@@ -104,7 +104,7 @@ func members(name string, value []byte) (list []link.Fields, err error) {
 	d := json.NewDecoder(bytes.NewReader(value))
 	d.UseNumber()
 	if d.Decode(&list) != nil {
-		return nil, errors.New("the value of such a parameter is a list of objects")
+		return nil, errors.New("the parameter's value must be a list of objects")
 	}
 	var errs []error
 	for _, fields := range list {

@@ -278,6 +278,6 @@ func (x *exchangeEnd) tidy(ctx context.Context) {
 		c.Close()
 	}
 	if err != nil {
-		x.log.Warn("the upstream keeps the queue of a link that is no longer wanted", "error", err)
+		x.log.Warn("cannot delete the upstream queue of a removed link", "error", err)
 	}
 }

@@ -14,13 +14,13 @@ func TestCheck(t *testing.T) {
 	for _, c := range []struct{ component, value, vhosts, wrong string }{
 		{Upstream, `{"uri":["amqp://","amqp:///other","amqp://u:secret@h/third"]}`, "mine other", ""},
 		{Upstream, `{"uri":"amqp://u:secret@h","expires":5,"max-hops":2,"ack-mode":"no-ack","resource-cleanup-mode":"never","ha-policy":"all"}`, "", ""},
-		{Upstream, `"x"`, "", "is an object"},
+		{Upstream, `"x"`, "", "must be an object"},
 		{Upstream, `{"expires":5}`, "", `Key "uri" not found in name`},
 		{Upstream, `{"uri":"amqp://u:secret@h:x"}`, "", "uri has at place 1 what is not a valid URI"},
 		{Upstream, `{"uri":[{"uri":"amqp://u:secret@h"}]}`, "", "uri should be a URI or a list of them"},
 		{Upstream, `{"uri":"amqp://u:secret@h","foo":1,"expires":"x"}`, "", "expires should be a number"},
 		{UpstreamSet, `[{"upstream":"u","max-hops":2}]`, "", ""},
-		{UpstreamSet, `{"upstream":"u"}`, "", "is a list of objects"},
+		{UpstreamSet, `{"upstream":"u"}`, "", "must be a list of objects"},
 		{UpstreamSet, `[{"exchange":"x"}]`, "", `Key "upstream" not found in name`},
 		{UpstreamSet, `[{"upstream":"u","uri":"amqp://u:secret@h"}]`, "", "Unrecognised terms uri in name"},
 	} {

@@ -81,7 +81,7 @@ func (m *member) Run() {
 }
 
 // errAgain asks for an immediate retry with a plain fanout relay.
-var errAgain = errors.New("the upstream takes no exchanges of federation's own type")
+var errAgain = errors.New("the upstream does not support the exchange type x-federation-upstream")
 
 // once runs a session and returns why it ended.
 func (m *member) once(ctx context.Context) error {

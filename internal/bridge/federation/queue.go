@@ -17,7 +17,7 @@ type queueEnd struct{ *member }
 func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher, error) {
 	can, _ := s.Source.Server().Get("capabilities")
 	if v, _ := wire.Table(can.Raw).Get("consumer_priorities"); v.Tag != wire.TagBool || v.Raw[0] == 0 {
-		return nil, errors.New("the upstream has no priorities of consumers")
+		return nil, errors.New("the upstream does not support consumer priorities")
 	}
 	if err := q.declare(s.Source); err != nil {
 		return nil, fmt.Errorf("declaring the upstream's queue: %w", err)

@@ -115,25 +115,25 @@ func (p *progress) pause() bool {
 
 // tally computes how many publishes a single or cumulative confirm newly covers.
 type tally struct {
-	floor uint64              // all publishes up to this number are confirmed
-	above map[uint64]struct{} // confirmed publishes with higher numbers
+	confirmedTo uint64              // all publishes up to this number are confirmed
+	above       map[uint64]struct{} // confirmed publishes with higher numbers
 }
 
 func (t *tally) answer(number uint64, multiple bool) (n uint64) {
 	switch {
-	case number <= t.floor:
+	case number <= t.confirmedTo:
 		return 0
 	case multiple:
-		n = number - t.floor
+		n = number - t.confirmedTo
 		for a := range t.above {
 			if a <= number {
 				delete(t.above, a)
 				n--
 			}
 		}
-		t.floor = number
-	case number == t.floor+1:
-		t.floor, n = number, 1
+		t.confirmedTo = number
+	case number == t.confirmedTo+1:
+		t.confirmedTo, n = number, 1
 	default:
 		if _, again := t.above[number]; again {
 			return 0
@@ -145,10 +145,10 @@ func (t *tally) answer(number uint64, multiple bool) (n uint64) {
 		return 1
 	}
 	for {
-		if _, is := t.above[t.floor+1]; !is {
+		if _, is := t.above[t.confirmedTo+1]; !is {
 			return n
 		}
-		t.floor++
-		delete(t.above, t.floor)
+		t.confirmedTo++
+		delete(t.above, t.confirmedTo)
 	}
 }

@@ -41,8 +41,8 @@ type Runner struct {
 
 // Causes with which a fleet cancels a runner.
 var (
-	errUnwanted = errors.New("it is no longer wanted")
-	errReplaced = errors.New("it is wanted otherwise")
+	errUnwanted = errors.New("the link was removed")
+	errReplaced = errors.New("the link was reconfigured")
 )
 
 func newRunner(ctx context.Context) *Runner {
@@ -109,7 +109,7 @@ func (r *Runner) Try(log *slog.Logger, delay time.Duration, once func(context.Co
 		}
 		if ctx.Err() == nil {
 			if reason := err.Error(); reason != told { // do not log the same error on every retry
-				log.Warn("the link has failed, and goes on trying", "error", err)
+				log.Warn("the link has failed and will be retried", "error", err)
 				told = reason
 			}
 			r.Report(Terminated, err.Error())

@@ -121,7 +121,7 @@ type Session struct {
 	prepared func() bool
 }
 
-var errCancelled = errors.New("the source has cancelled the consumer: the queue is gone, or moves")
+var errCancelled = errors.New("the source has cancelled the consumer: the queue was deleted or is moving")
 
 // ErrReturned ends a session when the destination returns a mandatory message.
 var ErrReturned = errors.New("the destination's queue is gone")

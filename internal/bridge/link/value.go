@@ -25,7 +25,7 @@ func ReadFields(value []byte) (Fields, error) {
 	d := json.NewDecoder(bytes.NewReader(value))
 	d.UseNumber()
 	if err := d.Decode(&fields); err != nil && string(bytes.TrimSpace(value)) != "[]" {
-		return nil, errors.New("the value of such a parameter is an object")
+		return nil, errors.New("the parameter's value must be an object")
 	}
 	return fields, nil
 }
@@ -148,7 +148,7 @@ func URIs(to *[]*client.URI, v any, vhost string) error {
 		}
 		u, err := client.ParseURI(s, vhost)
 		if err != nil {
-			return fmt.Errorf("has at place %d what is not a valid URI: %w", i+1, err)
+			return fmt.Errorf("has an invalid URI at position %d: %w", i+1, err)
 		}
 		*to = append(*to, u)
 	}

@@ -65,14 +65,14 @@ func TestParse(t *testing.T) {
 func TestParseRefuses(t *testing.T) {
 	const good = `"src-uri":"amqp://u:secret@h","dest-uri":"amqp://","src-queue":"q"`
 	for _, c := range []struct{ value, want string }{
-		{`"x"`, "is an object"},
+		{`"x"`, "must be an object"},
 		{`[]`, "Must specify 'src-exchange' or 'src-queue'\nKey \"src-uri\" not found in name\nKey \"dest-uri\" not found in name"},
 		{`{` + good + `,"src-exchange":"x"}`, "Cannot specify 'src-exchange' and 'src-queue'"},
 		{`{` + good + `,"dest-exchange":"x","dest-queue":"q"}`, "Cannot specify 'dest-exchange' and 'dest-queue'"},
 		{`{` + good + `,"src-delete-after":5,"ack-mode":"no-ack"}`, "Cannot specify 'no-ack' and numerical 'delete-after'"},
 		{`{` + good + `,"delete-after":5,"ack-mode":"no-ack"}`, "Cannot specify 'no-ack' and numerical 'delete-after'"},
-		{`{` + good + `,"src-protocol":"amqp10"}`, "there is no AMQP 1.0 here"},
-		{`{` + good + `,"dest-protocol":"amqp10","dest-address":"a"}`, "there is no AMQP 1.0 here"},
+		{`{` + good + `,"src-protocol":"amqp10"}`, "AMQP 1.0 is not supported"},
+		{`{` + good + `,"dest-protocol":"amqp10","dest-address":"a"}`, "AMQP 1.0 is not supported"},
 		{`{` + good + `,"foo":1,"bar":2}`, "Unrecognised terms bar, foo in name"},
 		{`{` + good + `,"ack-mode":"x"}`, `ack-mode should be one of on-confirm, on-publish, no-ack, actually was "x"`},
 		{`{` + good + `,"reconnect-delay":"x"}`, "reconnect-delay should be a number"},

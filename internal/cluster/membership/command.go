@@ -40,8 +40,8 @@ var errorCodes = []error{
 	member.ErrRetired, member.ErrOldFolder, member.ErrStale, member.ErrInvalid, member.ErrTooMany,
 }
 
-// lasting reports whether err is permanent, so that a retry would not help.
-func lasting(err error) bool {
+// isPermanent reports whether err is permanent, so that a retry would not help.
+func isPermanent(err error) bool {
 	for _, e := range errorCodes[3:] {
 		if errors.Is(err, e) {
 			return true
@@ -64,23 +64,23 @@ func answerOf(r member.Result, err error) answer {
 	return a
 }
 
-// told is an error reported by another node.
-type told struct {
+// remoteError is an error reported by another node.
+type remoteError struct {
 	text string
 	err  error
 }
 
-func (e *told) Error() string { return e.text }
-func (e *told) Unwrap() error { return e.err }
+func (e *remoteError) Error() string { return e.text }
+func (e *remoteError) Unwrap() error { return e.err }
 
 func (a *answer) err() error {
 	switch {
 	case a.Code == 0:
 		return nil
 	case a.Code > 0 && a.Code < len(errorCodes):
-		return &told{a.Text, errorCodes[a.Code]}
+		return &remoteError{a.Text, errorCodes[a.Code]}
 	}
-	return &told{a.Text, nil}
+	return &remoteError{a.Text, nil}
 }
 
 // asks tracks the commands forwarded to another node that await an answer.
@@ -97,11 +97,11 @@ func (m *Manager) command(ctx context.Context, cmd member.Command) (member.Resul
 	defer cancel()
 	for {
 		r, err := m.try(ctx, cmd)
-		if err == nil || lasting(err) {
+		if err == nil || isPermanent(err) {
 			return r, err
 		}
 		if wait(ctx, retryDelay); ctx.Err() != nil {
-			return r, fmt.Errorf("telling the cluster: %w", err)
+			return r, fmt.Errorf("proposing a membership change: %w", err)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (m *Manager) try(ctx context.Context, cmd member.Command) (member.Result, e
 		id := m.asks.begin(done)
 		defer m.asks.end(id)
 		if !m.Work(leader, 0, 0, cmd.AppendTo(binary.LittleEndian.AppendUint64([]byte{sayCommand}, id))) {
-			return member.Result{}, fmt.Errorf("node %d, which leads, cannot be reached", leader)
+			return member.Result{}, fmt.Errorf("the leader, node %d, cannot be reached", leader)
 		}
 	}
 	select {
@@ -198,7 +198,7 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 		err = m.asks.answered(binary.LittleEndian.Uint64(rest), rest[8:])
 	}
 	if err != nil {
-		m.o.Logger.Warn("a node says what cannot be understood", "node", uint64(from), "error", err)
+		m.o.Logger.Warn("cannot decode a message from another node", "node", uint64(from), "error", err)
 	}
 }
 

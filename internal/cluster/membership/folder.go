@@ -81,7 +81,7 @@ func OpenFolder(fs vfs.FS, dir string) (*Folder, error) {
 		return f, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading who the node is: %w", err)
+		return nil, fmt.Errorf("reading the node's identity: %w", err)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxFile))
 	if err = errors.Join(err, file.Close()); err == nil {
@@ -91,7 +91,7 @@ func OpenFolder(fs vfs.FS, dir string) (*Folder, error) {
 		err = fmt.Errorf("it has format %d, this version knows %d", f.Format, folderForm)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading who the node is from %s: %w", path, err)
+		return nil, fmt.Errorf("reading the node's identity from %s: %w", path, err)
 	}
 	return f, nil
 }
@@ -104,12 +104,12 @@ func (f *Folder) save() error {
 	f.Format = folderForm
 	text, err := json.MarshalIndent(&f.identity, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encoding who the node is: %w", err)
+		return fmt.Errorf("encoding the node's identity: %w", err)
 	}
 	temp := f.fs.PathJoin(f.dir, folderTemp)
 	file, err := f.fs.Create(temp, category)
 	if err != nil {
-		return fmt.Errorf("writing who the node is: %w", err)
+		return fmt.Errorf("writing the node's identity: %w", err)
 	}
 	if own, ok := file.(interface{ Chmod(mode os.FileMode) error }); ok { // in-memory files have no mode
 		err = own.Chmod(0o600) // the file holds private keys
@@ -127,7 +127,7 @@ func (f *Folder) save() error {
 		err = f.syncDir()
 	}
 	if err != nil {
-		return fmt.Errorf("writing who the node is: %w", err)
+		return fmt.Errorf("writing the node's identity: %w", err)
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (f *Folder) start() (nonce uint64, err error) {
 func newNonce() (uint64, error) {
 	var b [8]byte
 	if _, err := rand.Read(b[:]); err != nil {
-		return 0, fmt.Errorf("drawing a number: %w", err)
+		return 0, fmt.Errorf("generating a nonce: %w", err)
 	}
 	return binary.LittleEndian.Uint64(b[:]) | 1, nil
 }

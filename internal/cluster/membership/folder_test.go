@@ -78,15 +78,15 @@ func TestStartsAreNotForgotten(t *testing.T) {
 		if err := f.founded(); err != nil {
 			t.Fatal(err)
 		}
-		told, nonces := uint64(0), map[uint64]bool{}
+		highest, nonces := uint64(0), map[uint64]bool{}
 		for range 5 {
 			fs = fs.Crash(rng)
 			f = open(t, fs)
 			nonce, err := f.start()
-			if err != nil || nonce == 0 || nonces[nonce] || f.Starts <= told {
-				t.Fatalf("seed %d: start %d after %d, nonce %d: %v", seed, f.Starts, told, nonce, err)
+			if err != nil || nonce == 0 || nonces[nonce] || f.Starts <= highest {
+				t.Fatalf("seed %d: start %d after %d, nonce %d: %v", seed, f.Starts, highest, nonce, err)
 			}
-			told, nonces[nonce] = f.Starts, true
+			highest, nonces[nonce] = f.Starts, true
 		}
 		fs.FailSyncs(true)
 		if _, err := f.start(); err == nil {
@@ -110,12 +110,12 @@ func TestErrorsTravel(t *testing.T) {
 		if err := json.Unmarshal(text, &got); err != nil {
 			t.Fatal(err)
 		}
-		if err := got.err(); !errors.Is(err, want) || code != got.Code || lasting(err) != (code > 2) {
-			t.Errorf("%v arrives as %v, lasting %v", want, err, lasting(err))
+		if err := got.err(); !errors.Is(err, want) || code != got.Code || isPermanent(err) != (code > 2) {
+			t.Errorf("%v arrives as %v, lasting %v", want, err, isPermanent(err))
 		}
 	}
 	unknown := answerOf(member.Result{}, errors.New("something else"))
-	if err := unknown.err(); err == nil || err.Error() != "something else" || lasting(err) {
+	if err := unknown.err(); err == nil || err.Error() != "something else" || isPermanent(err) {
 		t.Errorf("an error of no kind arrives as %v", err)
 	}
 }

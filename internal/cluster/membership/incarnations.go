@@ -19,8 +19,8 @@ type absence struct {
 
 // endIncarnations deletes the exclusive queues of dead nodes: nodes that have been silent for a
 // long time or have no running process.
-func (m *Manager) endLives() {
-	for id := range m.told {
+func (m *Manager) endIncarnations() {
+	for id := range m.peerAddresses {
 		if m.reports.get(id) != nil || m.reports.reached(id) || m.metadata.CutOff() {
 			delete(m.absent, id)
 			continue
@@ -32,7 +32,7 @@ func (m *Manager) endLives() {
 		}
 		silent := time.Since(a.since)
 		if (silent > broker.IncarnationTimeout || silent > reportEvery && m.Refuses(id)) && !a.ended.Swap(true) {
-			m.o.Logger.Info("a node is taken for dead: its exclusive queues are deleted", "node", uint64(id))
+			m.o.Logger.Info("a node is considered dead: its exclusive queues are deleted", "node", uint64(id))
 			m.metadata.EndIncarnation(id, func(err error) { a.ended.Store(err == nil) })
 		}
 	}

@@ -102,7 +102,7 @@ func (m *Manager) Invite(ctx context.Context, at Addresses) (*transport.Token, e
 	s := m.members()
 	t := &transport.Token{Cluster: m.broker.ClusterID(), Authority: sha256.Sum256(s.Authority().Certificate)}
 	if _, err := rand.Read(t.Secret[:]); err != nil {
-		return nil, fmt.Errorf("drawing a secret: %w", err)
+		return nil, fmt.Errorf("generating a secret: %w", err)
 	}
 	if _, err := m.command(ctx, &member.Invite{Secret: t.Hash()}); err != nil {
 		return nil, fmt.Errorf("opening an invitation: %w", err)
@@ -155,7 +155,7 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Join) (*transport.Admission, error) {
 	joined, err := m.command(ctx, cmd)
 	if err != nil {
-		return nil, &transport.Refusal{Reason: err.Error(), Later: !lasting(err)}
+		return nil, &transport.Refusal{Reason: err.Error(), Later: !isPermanent(err)}
 	}
 	certificate, err := transport.Vouch(s.Authority(), m.broker.ClusterID(), m.Recovery(), joined.Node, cmd.Key)
 	if err != nil {

@@ -112,7 +112,7 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 	m.broker.HandOver(id, to, func(err error) {
 		if errors.Is(err, replica.ErrRefused) {
 			m.refused.Store(id, time.Now())
-			m.o.Logger.Info("a shard's leader does not change", "shard", uint32(id), "to", uint64(to), "reason", err)
+			m.o.Logger.Info("cannot transfer a shard's leadership", "shard", uint32(id), "to", uint64(to), "reason", err)
 		}
 		m.placing.Delete(id)
 	})
@@ -126,7 +126,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 	}
 	c.Damaged, c.Unreadable = m.broker.Health().Damaged > 0, len(m.host.Unreadable()) > 0
 	whole := true
-	for id := range m.told {
+	for id := range m.peerAddresses {
 		whole = whole && (m.hears(id) || !m.reachedByOthers(id))
 	}
 	if whole {
@@ -145,7 +145,7 @@ func (m *Manager) condition(s *member.Snapshot) condition {
 // reachedByOthers reports whether any peer that this node is in contact with can reach the
 // given node.
 func (m *Manager) reachedByOthers(id record.NodeID) bool {
-	for other := range m.told {
+	for other := range m.peerAddresses {
 		if r := m.reports.get(other); r != nil && m.hears(other) && slices.Contains(r.Reaches, id) {
 			return true
 		}

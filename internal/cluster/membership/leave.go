@@ -66,7 +66,7 @@ func (m *Manager) DrainNode(ctx context.Context, id record.NodeID) error {
 	}
 	for _, shard := range m.Status().Shards {
 		if shard.Leader == id && !slices.ContainsFunc(shard.Voters, mayLead) {
-			return fmt.Errorf("%w from node %d: it takes one that votes, is healthy and is not drained", ErrNoSuccessor, id)
+			return fmt.Errorf("%w from node %d: that needs a healthy voter that is not drained", ErrNoSuccessor, id)
 		}
 	}
 	if id == self {
@@ -101,7 +101,7 @@ func (m *Manager) Leave() {
 	ctx, cancel = context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
 	if err := m.Drain(ctx); err != nil {
-		m.o.Logger.Info("the node ends though it leads", "reason", err)
+		m.o.Logger.Info("the node is stopping while it still leads shards", "reason", err)
 	}
 }
 

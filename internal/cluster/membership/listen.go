@@ -128,7 +128,7 @@ func ownHost(ctx context.Context, toward string) (string, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "udp", toward) // sends nothing
 	if err != nil {
-		return "", fmt.Errorf("looking for the way to %s: %w", toward, err)
+		return "", fmt.Errorf("finding a route to %s: %w", toward, err)
 	}
 	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
 	return host, errors.Join(err, conn.Close())

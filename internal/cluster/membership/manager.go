@@ -101,15 +101,15 @@ type Manager struct {
 	diverged atomic.Pointer[[]record.NodeID]
 
 	// Only Run's goroutine uses the fields below.
-	told     map[record.NodeID]string // the addresses last passed to Peers.Know
-	started  bool                     // the Start command has been issued
-	starting atomic.Bool
-	planning atomic.Bool
-	draining atomic.Bool
-	placing  sync.Map // record.ShardID: a step is under way
-	settled  sync.Map // record.ShardID: the placement that was carried out
-	refused  sync.Map // record.ShardID: when a hand-over failed
-	ready    atomic.Bool
+	peerAddresses map[record.NodeID]string // the addresses last passed to Peers.Know
+	started       bool                     // the Start command has been issued
+	starting      atomic.Bool
+	planning      atomic.Bool
+	draining      atomic.Bool
+	placing       sync.Map // record.ShardID: a step is under way
+	settled       sync.Map // record.ShardID: the placement that was carried out
+	refused       sync.Map // record.ShardID: when a hand-over failed
+	ready         atomic.Bool
 	// greet is set when a connection opens or closes, so that the next report is sent at once.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
@@ -127,7 +127,7 @@ type Manager struct {
 
 // New returns a manager. The caller must call Attach before using it.
 func New(o Options) *Manager {
-	m := &Manager{o: o, wake: make(chan struct{}, 1), told: map[record.NodeID]string{}}
+	m := &Manager{o: o, wake: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
 	m.absent, m.began = map[record.NodeID]*absence{}, time.Now()
 	m.asks.waiting = map[uint64]chan answer{}
 	m.reports.of, m.reports.inSync = map[record.NodeID]*report{}, inSync{}
@@ -273,7 +273,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.rememberDiverged(&status, s)
 	if m.metadata.Controller() == m.broker.NodeID() {
 		m.plan(ctx, s)
-		m.endLives()
+		m.endIncarnations()
 		m.finishUpgradeWhenDue(ctx, s)
 	} else {
 		clear(m.absent)
@@ -292,26 +292,26 @@ func (m *Manager) follow(s *member.Snapshot) {
 			now[n.ID] = n.Peers
 		}
 	}
-	if len(now) == 0 || maps.Equal(now, m.told) {
+	if len(now) == 0 || maps.Equal(now, m.peerAddresses) {
 		return
 	}
 	// Pass on only the addresses that have changed in the log. For the others, an address from
 	// the node's hello or from a search of the seeds may be newer.
 	known := maps.Clone(now)
-	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.told[id] == address })
-	for id := range m.told {
+	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.peerAddresses[id] == address })
+	for id := range m.peerAddresses {
 		if now[id] == "" {
 			known[id] = "" // it has left
 		}
 	}
 	m.Know(known)
-	m.told = now
+	m.peerAddresses = now
 	m.folder.Lock()
 	defer m.folder.Unlock()
 	if !maps.Equal(m.o.Folder.Nodes, now) {
 		m.o.Folder.Nodes = now
 		if err := m.o.Folder.save(); err != nil {
-			m.o.Logger.Warn("the addresses of the other nodes are not kept", "error", err)
+			m.o.Logger.Warn("cannot save the addresses of the other nodes", "error", err)
 		}
 	}
 }

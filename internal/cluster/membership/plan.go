@@ -56,7 +56,7 @@ func (m *Manager) place(s *member.Snapshot) {
 			if settled {
 				m.settled.Store(id, want.Revision)
 			} else if err != nil && !errors.Is(err, replica.ErrRefused) {
-				m.o.Logger.Info("a shard's members are not changed", "shard", uint32(id), "reason", err)
+				m.o.Logger.Info("cannot change a shard's members", "shard", uint32(id), "reason", err)
 			}
 			m.placing.Delete(id)
 			if err == nil {

@@ -132,7 +132,7 @@ func (r *reports) holds(g record.ShardID, id record.NodeID) bool {
 // report sends this node's status to all other nodes, if it is due.
 func (m *Manager) report(members *member.Snapshot) {
 	now, leads, last := m.condition(members), m.leads(), m.reports.get(m.broker.NodeID())
-	reaches := slices.DeleteFunc(slices.Sorted(maps.Keys(m.told)), func(id record.NodeID) bool { return !m.hears(id) })
+	reaches := slices.DeleteFunc(slices.Sorted(maps.Keys(m.peerAddresses)), func(id record.NodeID) bool { return !m.hears(id) })
 	sameHolds := func(a, b led) bool { return slices.Equal(a.Holds, b.Holds) }
 	if !m.greet.Swap(false) && last != nil && last.condition == now && last.upgrade == m.upgrade(members) &&
 		maps.EqualFunc(last.Leads, leads, sameHolds) && slices.Equal(last.Reaches, reaches) && time.Since(last.at) < reportEvery {
@@ -148,7 +148,7 @@ func (m *Manager) report(members *member.Snapshot) {
 	if err != nil {
 		return // encoding numbers and text cannot fail
 	}
-	for id := range m.told {
+	for id := range m.peerAddresses {
 		m.Work(id, 0, 0, append([]byte{sayReport}, text...))
 	}
 	m.reports.put(m.broker.NodeID(), r)

@@ -174,7 +174,7 @@ func (p *Peers) readHello(conn *tls.Conn) (*inboundConn, error) {
 }
 
 // judge decides whether to accept a node's connection.
-func (p *Peers) judge(v *inboundConn) verdict {
+func (p *Peers) judge(v *inboundConn) helloResult {
 	self, h, members := p.self.Load(), v.hello, p.o.Members()
 	other, err := vouched(self.Authority, v.ConnectionState().PeerCertificates)
 	if err != nil || other.node != h.from || h.cluster != self.Cluster {
@@ -203,7 +203,7 @@ func (p *Peers) judge(v *inboundConn) verdict {
 // take registers a node's connection, replacing the earlier one of the same traffic class. If
 // another process is connected as that node and answers a ping, the new one is refused as a
 // clone.
-func (p *Peers) take(v *inboundConn) verdict {
+func (p *Peers) take(v *inboundConn) helloResult {
 	h := v.hello
 	p.mu.Lock()
 	other := p.incoming[h.from]

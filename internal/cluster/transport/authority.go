@@ -27,7 +27,7 @@ var errStranger = errors.New("the certificate is not of this cluster")
 func NewKey(random io.Reader) ([]byte, error) {
 	seed := make([]byte, ed25519.SeedSize)
 	if _, err := io.ReadFull(random, seed); err != nil {
-		return nil, fmt.Errorf("drawing a key: %w", err)
+		return nil, fmt.Errorf("generating a key: %w", err)
 	}
 	key, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(seed))
 	if err != nil {
@@ -70,7 +70,7 @@ func NewAuthority(cluster [16]byte, random io.Reader) (a member.Authority, err e
 	t := template(0, cluster)
 	t.IsCA, t.BasicConstraintsValid, t.KeyUsage = true, true, x509.KeyUsageCertSign
 	if a.Certificate, err = x509.CreateCertificate(random, t, t, key.Public(), key); err != nil {
-		return a, fmt.Errorf("making the cluster's authority: %w", err)
+		return a, fmt.Errorf("creating the cluster's certificate authority: %w", err)
 	}
 	return a, nil
 }
@@ -93,7 +93,7 @@ func Vouch(a member.Authority, cluster [16]byte, recovery string, node record.No
 	t.Subject.SerialNumber = recovery
 	certificate, err := x509.CreateCertificate(rand.Reader, t, parent, ed25519.PublicKey(public), key)
 	if err != nil {
-		return nil, fmt.Errorf("making the certificate of node %d: %w", node, err)
+		return nil, fmt.Errorf("creating the certificate of node %d: %w", node, err)
 	}
 	return certificate, nil
 }
@@ -150,7 +150,7 @@ func ownCertificate(key, certificate, authority []byte) (tls.Certificate, error)
 		t := template(0, [16]byte{})
 		own, err := x509.CreateCertificate(rand.Reader, t, t, private.Public(), private)
 		if err != nil {
-			return tls.Certificate{}, fmt.Errorf("making a certificate: %w", err)
+			return tls.Certificate{}, fmt.Errorf("creating a certificate: %w", err)
 		}
 		chain = [][]byte{own}
 	}

@@ -44,10 +44,10 @@ type hello struct {
 }
 
 // helloResult is the reply to a hello. The numbers are part of the protocol.
-type verdict uint8
+type helloResult uint8
 
 const (
-	welcome verdict = iota
+	welcome helloResult = iota
 	otherCluster
 	otherNode // the address now belongs to another node
 	retired
@@ -55,7 +55,7 @@ const (
 	outdated // the node's folder lacks entries that it acknowledged
 	tooOld   // the node does not support the cluster's feature level
 	notNow
-	verdicts
+	helloResults
 )
 
 // Errors that reject a node permanently.
@@ -70,7 +70,7 @@ var (
 	ErrLevel = errors.New("the cluster needs a newer version")
 )
 
-var reasons = [verdicts]error{
+var reasons = [helloResults]error{
 	otherCluster: errors.New("it belongs to another cluster"),
 	otherNode:    errors.New("another node has that address"),
 	retired:      ErrRetired, cloned: ErrCloned, outdated: ErrOutdated, tooOld: ErrLevel,

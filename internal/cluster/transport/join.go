@@ -202,7 +202,7 @@ func (p *Peers) admission(conn *tls.Conn) (*Admission, error) {
 func writeJSON(conn *tls.Conn, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encoding what is said about joining: %w", err)
+		return fmt.Errorf("encoding a join message: %w", err)
 	}
 	return writeBlock(conn, b)
 }
@@ -213,7 +213,7 @@ func readJSON(conn *tls.Conn, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("reading what is said about joining: %w", err)
+		return fmt.Errorf("reading a join message: %w", err)
 	}
 	return nil
 }

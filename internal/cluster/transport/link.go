@@ -116,7 +116,7 @@ func greet(conn net.Conn, h *hello) error {
 	if err != nil {
 		return err
 	}
-	if len(answer) != 1 || verdict(answer[0]) >= verdicts {
+	if len(answer) != 1 || helloResult(answer[0]) >= helloResults {
 		return reasons[notNow]
 	}
 	if why := reasons[answer[0]]; why != nil {
@@ -175,7 +175,7 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 
 // errOverrun ends a work connection that has dropped a message: only a new connection
 // makes its users resend.
-var errOverrun = errors.New("too much waits to be sent")
+var errOverrun = errors.New("the send queue is full")
 
 // listen reads the peer's pings, and returns when the peer closes or falls silent.
 // Without it, a frozen or partitioned node would count as connected for as long as the

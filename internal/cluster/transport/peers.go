@@ -106,7 +106,7 @@ type Peers struct {
 	self        atomic.Pointer[identity]
 	sessions    atomic.Uint64
 	pingTimeout time.Duration   // answerTime, except in tests
-	ctx         context.Context //nolint:containedctx // it is the life of the connections
+	ctx         context.Context //nolint:containedctx // it bounds the lifetime of the connections
 	end         context.CancelFunc
 	running     sync.WaitGroup
 

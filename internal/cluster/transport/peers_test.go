@@ -20,7 +20,7 @@ import (
 )
 
 // testCluster holds a cluster's certificate authority, members and running nodes.
-type town struct {
+type testCluster struct {
 	t         *testing.T
 	cluster   [16]byte
 	authority member.Authority
@@ -29,8 +29,8 @@ type town struct {
 	state     *member.State
 }
 
-func newTown(t *testing.T, name string) *town {
-	w := &town{t: t, state: member.New()}
+func newTestCluster(t *testing.T, name string) *testCluster {
+	w := &testCluster{t: t, state: member.New()}
 	copy(w.cluster[:], name)
 	var err error
 	if w.authority, err = NewAuthority(w.cluster, rand.Reader); err != nil {
@@ -41,7 +41,7 @@ func newTown(t *testing.T, name string) *town {
 }
 
 // apply applies a membership command.
-func (w *town) apply(cmd member.Command) record.NodeID {
+func (w *testCluster) apply(cmd member.Command) record.NodeID {
 	w.t.Helper()
 	r, err := w.state.Apply(1, cmd)
 	if err != nil {
@@ -95,7 +95,7 @@ func (n *node) Linked(_ record.NodeID, session uint64) {
 func (n *node) Admit(_ context.Context, r *Request) (*Admission, error) { return n.admit(r) }
 
 // start runs a node on a port of its own.
-func (w *town) start(id record.NodeID, nonce uint64) *node {
+func (w *testCluster) start(id record.NodeID, nonce uint64) *node {
 	w.t.Helper()
 	n := &node{
 		id: id, heard: make(chan heard, 1024), linked: make(chan uint64, 16), unreachable: make(chan record.NodeID, 16), refused: make(chan error, 16),
@@ -154,7 +154,7 @@ func (n *node) until(to *node, m replica.Message) heard {
 }
 
 func TestNodesTalk(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	a, b := w.start(1, 1), w.start(2, 1)
 	a.Know(map[record.NodeID]string{2: b.address})
 	if h := a.until(b, vote(7)); h.from != 1 || h.message.Raft.GetTerm() != 7 {
@@ -182,7 +182,7 @@ func TestNodesTalk(t *testing.T) {
 }
 
 func TestWhoIsRefused(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	a := w.start(1, 1)
 	key := func(n *node) []byte {
 		public, err := PublicKey(n.self.Key)
@@ -225,7 +225,7 @@ func TestWhoIsRefused(t *testing.T) {
 		t.Errorf("an old program is refused with %v", err)
 	}
 
-	stranger := newTown(t, "elsewhere").start(1, 1)
+	stranger := newTestCluster(t, "elsewhere").start(1, 1)
 	stranger.Know(map[record.NodeID]string{2: a.address})
 	for range 2 { // connection attempts
 		stranger.Send(2, vote(3))
@@ -244,7 +244,7 @@ func TestWhoIsRefused(t *testing.T) {
 
 // A restarted node is accepted as soon as its previous process has exited or stopped answering.
 func TestAProcessReplacesItsPredecessor(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	a, b := w.start(1, 1), w.start(2, 1)
 	b.Know(map[record.NodeID]string{1: a.address})
 	b.until(a, vote(1))
@@ -257,7 +257,7 @@ func TestAProcessReplacesItsPredecessor(t *testing.T) {
 }
 
 func TestJoin(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	a := w.start(1, 1)
 	token := &Token{Cluster: w.cluster, Authority: sha256.Sum256(w.authority.Certificate), Secret: [32]byte{1, 2, 3}, Addresses: []string{a.address}}
 	a.admit = func(r *Request) (*Admission, error) {
@@ -303,7 +303,7 @@ func TestJoin(t *testing.T) {
 }
 
 func TestARolledBackNodeIsRefused(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	a, b := w.start(1, 1), w.start(2, 1)
 	b.Know(map[record.NodeID]string{1: a.address})
 	b.until(a, replica.Message{Group: 1, Raft: &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), Term: new(uint64(3)), Index: new(uint64(10))}})
@@ -332,7 +332,7 @@ func TestARolledBackNodeIsRefused(t *testing.T) {
 // Both sides of a split have the same certificate authority and node ids. A node that joined
 // one side is unknown to the other, so comparing keys cannot detect it.
 func TestTheSidesOfASplitDoNotMix(t *testing.T) {
-	w := newTown(t, "town")
+	w := newTestCluster(t, "town")
 	w.recovery = "first"
 	a := w.start(4, 1)
 	w.recovery = "second"
@@ -348,7 +348,7 @@ func TestTheSidesOfASplitDoNotMix(t *testing.T) {
 	}
 
 	b.probeOutsider(b.address)
-	b.probeOutsider(newTown(t, "elsewhere").start(1, 1).address)
+	b.probeOutsider(newTestCluster(t, "elsewhere").start(1, 1).address)
 	b.probeOutsider(a.address)
 	if got := b.Outsiders(); len(got) != 1 || got[0] != (Outsider{4, a.address}) {
 		t.Errorf("the outsiders are %v", got)

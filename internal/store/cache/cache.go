@@ -25,10 +25,10 @@ type Options struct {
 // Cache holds chunks. Its methods are safe for concurrent use, except that Begin, Trim,
 // Clear and Close belong to the log's writer and must not overlap.
 type Cache struct {
-	o         Options
-	chunkSize int
-	lent      atomic.Int64  // bytes of evicted chunks that are still held
-	crowded   chan struct{} // see Crowded
+	o           Options
+	chunkSize   int
+	evictedHeld atomic.Int64  // bytes of evicted chunks that are still held
+	crowded     chan struct{} // see Crowded
 
 	mu     sync.Mutex
 	limit  int64
@@ -235,4 +235,4 @@ func (c *Cache) Usage() Usage {
 }
 
 // Lent returns the bytes of evicted chunks that are still held.
-func (c *Cache) Lent() int64 { return c.lent.Load() }
+func (c *Cache) Lent() int64 { return c.evictedHeld.Load() }

@@ -84,7 +84,7 @@ func (c *Chunk) Covers(f File, off int64, n int) bool {
 
 // evict frees the chunk's memory, at once or after the last Release.
 func (c *Chunk) evict() {
-	c.cache.lent.Add(int64(len(c.mem)))
+	c.cache.evictedHeld.Add(int64(len(c.mem)))
 	if c.state.Add(evicted) == evicted {
 		c.cache.free(c)
 	}

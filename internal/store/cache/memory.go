@@ -21,7 +21,7 @@ func (c *Cache) newChunk(f File, base int64, need int) *Chunk {
 func (c *Cache) free(k *Chunk) {
 	b := k.mem
 	k.mem = nil
-	c.lent.Add(-int64(len(b)))
+	c.evictedHeld.Add(-int64(len(b)))
 	if !c.o.OffHeap && k.n > 0 {
 		b[0] = poison
 		for done := 1; done < k.n; done *= 2 {

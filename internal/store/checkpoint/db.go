@@ -30,10 +30,10 @@ var ErrMissing = errors.New("there is no checkpoint database")
 
 // ErrMixed reports that the database's files are from different points in time: one was
 // lost, or replaced by an older copy.
-var ErrMixed = errors.New("cuts are missing between those that are there")
+var ErrMixed = errors.New("intermediate checkpoints are missing")
 
 // errUnreadable wraps Pebble's errors on open, other than operating system errors.
-var errUnreadable = errors.New("its files do not fit together")
+var errUnreadable = errors.New("its files are inconsistent")
 
 // IsDamage reports whether an error from Open, Load or Pages means missing or corrupt data, as
 // opposed to a failing or full disk.
@@ -209,7 +209,7 @@ func (d *DB) Reached(e End) error {
 		return err
 	}
 	if err := d.guard(func() error { return d.db.Set([]byte{keyEnd}, appendEnd(e), pebble.Sync) }); err != nil {
-		return fmt.Errorf("noting the end of the log: %w", err)
+		return fmt.Errorf("recording the end of the log: %w", err)
 	}
 	return nil
 }

@@ -319,7 +319,7 @@ func TestCrash(t *testing.T) {
 				if *crashSeed != 0 {
 					seed = *crashSeed
 				}
-				cases += lives(t, seed, disk())
+				cases += crashRepeatedly(t, seed, disk())
 				if *crashSeed != 0 {
 					break
 				}
@@ -329,7 +329,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-func lives(t *testing.T, seed uint64, disk crashFS) (cases int) {
+func crashRepeatedly(t *testing.T, seed uint64, disk crashFS) (cases int) {
 	t.Helper()
 	rng := newRNG(seed)
 	w := &world{t: t, seed: seed, rng: rng, fs: disk}

@@ -179,15 +179,15 @@ func TestDamage(t *testing.T) {
 			names, _ := fs.List("/wal")
 			for _, name := range names {
 				if !bytes.Equal(data(t, fs, "/wal/"+name), data(t, before, "/wal/"+name)) {
-					t.Errorf("opening a damaged lane changed %s", name)
+					t.Errorf("opening a damaged WAL changed %s", name)
 				}
 			}
 		})
 	}
-	t.Run("another lane", func(t *testing.T) {
+	t.Run("another WAL", func(t *testing.T) {
 		o := testOptions(master.Kill(), 1)
 		o.FileSize, o.From, o.LogID = MinFileSize, first, 1
-		if _, _, err := tryOpen(o); err == nil || !strings.Contains(err.Error(), "belongs to lane 0") {
+		if _, _, err := tryOpen(o); err == nil || !strings.Contains(err.Error(), "belongs to log 0") {
 			t.Fatal(err)
 		}
 	})
@@ -260,7 +260,7 @@ func erring(t *testing.T, o Options, n int) (acked []string) {
 		l.Fill()
 	}
 	if dead != nil && !errors.Is(l.Err(), ErrLogDead) {
-		t.Errorf("error at operation %d: the lane does not say that it is dead", n)
+		t.Errorf("error at operation %d: the WAL does not say that it is dead", n)
 	}
 	return acked
 }

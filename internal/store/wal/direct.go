@@ -70,7 +70,7 @@ func (l *Log) probe() {
 		err = errors.Join(err, f.Close(), l.o.FS.Remove(path))
 	}
 	if err != nil {
-		l.o.Logger.Info("the file system takes no direct writes; the log goes through the page cache", "dir", l.o.Dir, "reason", err)
+		l.o.Logger.Info("the file system does not support direct I/O; the log goes through the page cache", "dir", l.o.Dir, "reason", err)
 		return
 	}
 	l.direct = fs

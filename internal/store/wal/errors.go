@@ -9,9 +9,9 @@ var (
 	// ErrLogDead reports that a write or sync of the WAL has failed. The disk's contents are
 	// unknown from then on, so nothing more is acknowledged and no sync is retried. The error
 	// wraps the cause.
-	ErrLogDead = errors.New("wal lane is dead")
+	ErrLogDead = errors.New("the write-ahead log has failed")
 	// ErrClosed reports a call after Close.
-	ErrClosed = errors.New("wal lane is closed")
+	ErrClosed = errors.New("the write-ahead log is closed")
 	// ErrNoSpace reports that the disk has no space for the next file and the pooled ones are
 	// held for batches with Reserve. Nothing was written, and the WAL remains usable.
 	ErrNoSpace = errors.New("no space for another wal file")

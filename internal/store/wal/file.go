@@ -75,7 +75,7 @@ func validSize(n int64) bool { return n >= MinFileSize && n <= maxFileSize && n%
 func (h *fileHeader) check(log uint16, num FileNum) (reason string) {
 	switch {
 	case h.log != log:
-		return fmt.Sprintf("it belongs to lane %d, not %d", h.log, log)
+		return fmt.Sprintf("it belongs to log %d, not %d", h.log, log)
 	case h.num != num:
 		return fmt.Sprintf("it is file %d under the name of file %d", h.num, num)
 	}

@@ -236,7 +236,7 @@ func TestRunFillsThePool(t *testing.T) {
 	write(t, l, entry(1, 1, "little"))
 	run(func() bool { return true })
 	if s := l.Space(); s.Files != 1 {
-		t.Fatalf("a lane that is hardly used has %+v", s)
+		t.Fatalf("a WAL that is hardly used has %+v", s)
 	}
 	write(t, l, entry(1, 1, half))
 	run(full)
@@ -248,7 +248,7 @@ func TestRunFillsThePool(t *testing.T) {
 	run(full)
 }
 
-func TestDeadLaneGoesOnAnswering(t *testing.T) {
+func TestFailedWALKeepsAnswering(t *testing.T) {
 	fail := false
 	o := testOptions(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if fail && op.Kind == errorfs.OpFileSyncData {
@@ -270,7 +270,7 @@ func TestDeadLaneGoesOnAnswering(t *testing.T) {
 		}
 	}
 	if _, err := l.ReadAt(pos[0].File, make([]byte, 3), pos[0].Offset); err != nil {
-		t.Errorf("a dead lane does not read: %v", err)
+		t.Errorf("a dead WAL does not read: %v", err)
 	}
 	stop()
 	if err := <-ran; !errors.Is(err, ErrLogDead) {

@@ -95,7 +95,7 @@ func TestReopenShowsWhatWasWritten(t *testing.T) {
 	fs := vfs.NewMem()
 	l, got := open(t, testOptions(fs, 1))
 	if len(got) != 0 {
-		t.Fatal("a new lane is not empty")
+		t.Fatal("a new WAL is not empty")
 	}
 	pos := write(t, l, entry(1, 1, "one"), hardState(1, "vote"), entry(2, 1, "other"))
 	pos = append(pos, write(t, l, entry(1, 2, "two"))...)

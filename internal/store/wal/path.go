@@ -52,13 +52,13 @@ func DropSpare(fs vfs.FS, dir string) (bool, error) {
 func TakeRoom(fs vfs.FS, path string, size int64) error {
 	h, err := fs.OpenReadWrite(path, category)
 	if err != nil {
-		return fmt.Errorf("make a file that holds room: %w", err)
+		return fmt.Errorf("create a reserve file: %w", err)
 	}
 	if _, err = takeBlocks(h, size); err == nil {
 		err = h.Sync()
 	}
 	if err = errors.Join(err, h.Close()); err != nil {
-		return fmt.Errorf("fill a file that holds room: %w", err)
+		return fmt.Errorf("fill a reserve file: %w", err)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (p *pool) path(id uint64) string { return p.fs.PathJoin(p.dir, spareName(id
 func (p *pool) adopt(s spare) error {
 	info, err := p.fs.Stat(p.path(s.id))
 	if err != nil {
-		return fmt.Errorf("look at a spare wal file: %w", err)
+		return fmt.Errorf("stat a spare wal file: %w", err)
 	}
 	if p.keep(s, info.Size()) {
 		return nil

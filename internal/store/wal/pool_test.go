@@ -56,7 +56,7 @@ func TestPoolReusesFiles(t *testing.T) {
 	o.PoolTarget, o.PoolReserve, o.PoolMax = 2, 1, 3
 	l, _ := open(t, o)
 	if named, spare := count(t, fs); named != 1 || spare != 0 {
-		t.Fatalf("a new lane has %d files and %d spare ones", named, spare)
+		t.Fatalf("a new WAL has %d files and %d spare ones", named, spare)
 	}
 	fill(l)
 	if s := l.Space(); s.Pool != testSize || s.Reserve != testSize || s.Files != 3 {
@@ -71,7 +71,7 @@ func TestPoolReusesFiles(t *testing.T) {
 		}
 	}
 	if named, spare := count(t, fs); named+spare > 4 || removed > 0 {
-		t.Errorf("a lane that frees as it goes has %d files and %d spare ones, and removed %d", named, spare, removed)
+		t.Errorf("a WAL that frees as it goes has %d files and %d spare ones, and removed %d", named, spare, removed)
 	}
 	for i := range 12 { // free nothing, then all at once: the excess is deleted
 		write(t, l, entry(1, record.Index(i+1), half))
@@ -162,7 +162,7 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("with the reserve used up: %v", err)
 	}
 	if err := l.Err(); err != nil {
-		t.Fatalf("a full disk killed the lane: %v", err)
+		t.Fatalf("a full disk killed the WAL: %v", err)
 	}
 	if err := l.Free(1, 2, 3, 4); err != nil {
 		t.Fatal(err)
@@ -275,7 +275,7 @@ func TestFillResumes(t *testing.T) {
 	}
 	l.Close()
 	if l.Fill() {
-		t.Error("a closed lane fills")
+		t.Error("a closed WAL fills")
 	}
 	l, _ = open(t, o)
 	steps := 0

@@ -82,7 +82,7 @@ func TestRecent(t *testing.T) {
 	}
 	size := c.Usage().Chunks
 	if oldest, _ := c.Tail(); inKeep == 0 || gone == 0 || size > 512<<10+100<<10 || oldest == 0 || FileNum(oldest) > l.Active() {
-		t.Fatalf("%d bytes of bodies are kept, %d are gone, the lane says %d from file %d on", inKeep, gone, size, oldest)
+		t.Fatalf("%d bytes of bodies are kept, %d are gone, the WAL says %d from file %d on", inKeep, gone, size, oldest)
 	}
 	if n := c.Lent(); n != 0 {
 		t.Fatalf("%d bytes are lent", n)

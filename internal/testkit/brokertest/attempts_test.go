@@ -18,7 +18,7 @@ func TestRepeatedReceive(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.Grouped = true })
 	keyed(t, n, q, "a.0", "a.1", "b.0", "b.1", "c.0")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "the first", *l.receive(q, 2, 60_000, attempt("x")), "a.0 a.1")
 	first := l.leases["a.1"]
 	n.Advance(50 * time.Second)

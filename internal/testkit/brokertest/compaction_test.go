@@ -246,7 +246,7 @@ func TestCompactionComesAndGoesWithThePolicy(t *testing.T) {
 	n.Advance(2 * time.Minute)
 	n.want(p, "with retention", "")
 	if p.LogStartOffset() != p.HighWatermark() {
-		t.Errorf("floor %d of %d", p.LogStartOffset(), p.HighWatermark())
+		t.Errorf("log start %d of %d", p.LogStartOffset(), p.HighWatermark())
 	}
 }
 

@@ -48,7 +48,7 @@ func TestFullDiskRefusesProducesOnly(t *testing.T) {
 	}}}, func(err error) { committed = err })
 	n.Settle()
 	if deleted != nil || committed != nil || p.LogStartOffset() != 1 {
-		t.Errorf("on a full disk: deleting %v, committing %v, floor %d", deleted, committed, p.LogStartOffset())
+		t.Errorf("on a full disk: deleting %v, committing %v, log start %d", deleted, committed, p.LogStartOffset())
 	}
 	n.Create("u", 1)
 	if err := n.Delete("u"); err != nil {

@@ -80,7 +80,7 @@ func TestDrainBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	for _, name := range []string{"a", "b"} {
 		l.receive(n.Queue("", name), 2, 1000, nil)
 		l.settle(n.Queue("", name), queues.Reject, name+"0", name+"1")
@@ -124,7 +124,7 @@ func TestDelayOfTheQueue(t *testing.T) {
 		}
 	}
 	n.MustAppend(q.Partition(), Batch("log"))
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "at once", *l.receive(q, 10, 60_000, nil), "none")
 	n.Advance(5100 * time.Millisecond)
 	got := strings.Fields(*l.receive(q, 10, 60_000, nil))

@@ -17,7 +17,7 @@ import (
 )
 
 // startFIFO returns a queue with message groups, and a way to receive from it.
-func startFIFO(t *testing.T, change func(*queues.QueueSettings)) (*queues.Queue, *lent) {
+func startFIFO(t *testing.T, change func(*queues.QueueSettings)) (*queues.Queue, *leaseTracker) {
 	t.Helper()
 	n := Start(t, Options{})
 	s := queues.DefaultQueueSettings()
@@ -28,7 +28,7 @@ func startFIFO(t *testing.T, change func(*queues.QueueSettings)) (*queues.Queue,
 	if err != nil {
 		t.Fatal(err)
 	}
-	return q, lending(t, n)
+	return q, trackLeases(t, n)
 }
 
 func TestReceiveStaysWithOneGroup(t *testing.T) {
@@ -177,7 +177,7 @@ func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
 // fifoModel is a FIFO queue as a list of its unsettled messages.
 type fifoModel struct {
 	values []string // "group.number", in order
-	lent   map[string]bool
+	leased map[string]bool
 }
 
 // receive returns the messages of each group whose first message is ready, up to the group's
@@ -193,10 +193,10 @@ func (m *fifoModel) receive(most int) (got []string) {
 			if v[0] != first[0] {
 				continue
 			}
-			if m.lent[v] || len(got) == most {
+			if m.leased[v] || len(got) == most {
 				break
 			}
-			m.lent[v], got = true, append(got, v)
+			m.leased[v], got = true, append(got, v)
 		}
 	}
 	return got
@@ -206,10 +206,10 @@ func (m *fifoModel) receive(most int) (got []string) {
 func TestFIFOAgainstModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	q, l := startFIFO(t, nil)
-	m := &fifoModel{lent: map[string]bool{}}
+	m := &fifoModel{leased: map[string]bool{}}
 	marks := regexp.MustCompile(`\*\d*`)
 	for step := 0; step < 3000 && !t.Failed(); step++ {
-		inFlight := slices.Sorted(maps.Keys(m.lent))
+		inFlight := slices.Sorted(maps.Keys(m.leased))
 		switch op := rng.IntN(100); {
 		case op < 25:
 			m.values = append(m.values, fmt.Sprintf("%c.%d", 'a'+rng.IntN(3), step))
@@ -224,7 +224,7 @@ func TestFIFOAgainstModel(t *testing.T) {
 			q = l.n.Queue("", "q")
 		case len(inFlight) > 0:
 			v := inFlight[rng.IntN(len(inFlight))]
-			if delete(m.lent, v); op < 75 {
+			if delete(m.leased, v); op < 75 {
 				want(t, "returned", l.extend(q, 0, v), "")
 				continue
 			}

@@ -45,7 +45,7 @@ func TestProduceAndRead(t *testing.T) {
 	wantValues(t, n, b, 0, "b0", "b1", "b2")
 	wantValues(t, n, topic.Partitions[2], 0)
 	if a.HighWatermark() != 5 || a.LastStable() != 5 || a.LogStartOffset() != 0 {
-		t.Errorf("high %d stable %d floor %d", a.HighWatermark(), a.LastStable(), a.LogStartOffset())
+		t.Errorf("high %d stable %d log start %d", a.HighWatermark(), a.LastStable(), a.LogStartOffset())
 	}
 	var r shard.Result
 	for _, from := range []record.Offset{-1, 6} {

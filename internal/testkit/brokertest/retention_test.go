@@ -22,7 +22,7 @@ func TestRetentionByTime(t *testing.T) {
 	n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "new"))
 	n.Advance(9 * time.Minute)
 	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
+		t.Fatalf("log start %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	wantValues(t, n, p, 1, "new")
 	var r shard.Result
@@ -33,11 +33,11 @@ func TestRetentionByTime(t *testing.T) {
 	n.Settle()
 	p = n.Metadata.Topic("t").Partitions[0]
 	if p.LogStartOffset() != 1 {
-		t.Errorf("the floor is %d after a crash", p.LogStartOffset())
+		t.Errorf("the log start is %d after a crash", p.LogStartOffset())
 	}
 	n.Advance(time.Hour)
 	if p.LogStartOffset() != 2 || p.HighWatermark() != 2 {
-		t.Errorf("floor %d, high %d, want everything gone", p.LogStartOffset(), p.HighWatermark())
+		t.Errorf("log start %d, high %d, want everything gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	if base := n.MustAppend(p, At(n.Clock.Now().UnixMilli(), "after")); base != 2 {
 		t.Errorf("base %d after everything has expired", base)
@@ -74,29 +74,29 @@ func TestDeleteRecords(t *testing.T) {
 	for i := range 5 {
 		n.MustAppend(p, Batch(fmt.Sprint(i)))
 	}
-	del := func(before record.Offset) (floor record.Offset, err error) {
+	del := func(before record.Offset) (logStart record.Offset, err error) {
 		err = errNoAnswer
-		p.DeleteRecords(before, func(f record.Offset, e error) { floor, err = f, e })
+		p.DeleteRecords(before, func(f record.Offset, e error) { logStart, err = f, e })
 		n.Settle()
-		return floor, err
+		return logStart, err
 	}
-	if floor, err := del(3); floor != 3 || err != nil {
-		t.Errorf("floor %d, %v", floor, err)
+	if logStart, err := del(3); logStart != 3 || err != nil {
+		t.Errorf("log start %d, %v", logStart, err)
 	}
-	if floor, err := del(2); floor != 3 || err != nil {
-		t.Errorf("a floor never falls: %d, %v", floor, err)
+	if logStart, err := del(2); logStart != 3 || err != nil {
+		t.Errorf("a log start never falls: %d, %v", logStart, err)
 	}
 	if _, err := del(6); !errors.Is(err, broker.ErrOffsetOutOfRange) {
 		t.Errorf("beyond the high watermark: %v", err)
 	}
 	wantValues(t, n, p, 3, "3", "4")
-	if floor, err := del(-1); floor != 5 || err != nil {
-		t.Errorf("everything: floor %d, %v", floor, err)
+	if logStart, err := del(-1); logStart != 5 || err != nil {
+		t.Errorf("everything: log start %d, %v", logStart, err)
 	}
 	n = n.Crash(false)
 	n.Settle()
 	if p := n.Metadata.Topic("t").Partitions[0]; p.LogStartOffset() != 5 || p.HighWatermark() != 5 {
-		t.Errorf("after a crash: floor %d, high %d", p.LogStartOffset(), p.HighWatermark())
+		t.Errorf("after a crash: log start %d, high %d", p.LogStartOffset(), p.HighWatermark())
 	}
 }
 
@@ -114,7 +114,7 @@ func TestLeapOfTheClockExpiresNothing(t *testing.T) {
 	n.MustAppend(p, Batch("y"))
 	n.Advance(9 * time.Minute)
 	if p.LogStartOffset() != 0 {
-		t.Fatalf("the floor is %d right after the clock has leapt", p.LogStartOffset())
+		t.Fatalf("the log start is %d right after the clock has leapt", p.LogStartOffset())
 	}
 	n.Advance(30 * time.Minute)
 	if p.LogStartOffset() == 0 {

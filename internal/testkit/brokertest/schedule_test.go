@@ -101,7 +101,7 @@ func TestScheduleCanBeChanged(t *testing.T) {
 	want(t, "the other one", w.take(), "s0")
 	w.settle(queues.Accept, 0, 2)
 	if q.Partition().LogStartOffset() != 3 {
-		t.Errorf("floor %d", q.Partition().LogStartOffset())
+		t.Errorf("log start %d", q.Partition().LogStartOffset())
 	}
 	p := &queues.Publish{
 		Batch: Batch("x"), Targets: n.QueuesOf("", n.Create("topic", 1).Name), Info: queues.BatchInfo{Delay: 5}, Done: func(*queues.Publish) {},

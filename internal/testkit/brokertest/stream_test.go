@@ -42,7 +42,7 @@ func TestStreamKeepsWhatItsAgeAllows(t *testing.T) {
 	n.Advance(45 * time.Minute)
 	p = n.Metadata.Topic("s").Partitions[0]
 	if p.LogStartOffset() != 1 || p.HighWatermark() != 2 {
-		t.Fatalf("floor %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
+		t.Fatalf("log start %d, high %d, want the old record gone", p.LogStartOffset(), p.HighWatermark())
 	}
 	r := q.Read(0)
 	defer r.Close()

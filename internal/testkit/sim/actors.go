@@ -85,7 +85,7 @@ func (w *world) makeQueueActors() {
 			if j == 0 || p.keys == 0 { // queues with message groups drain slowly
 				w.actors = append(w.actors, &publisher{w: w, queue: p, number: 2*i + j})
 			}
-			if p.lends > 0 {
+			if p.leaseTime > 0 {
 				w.actors = append(w.actors, &receiver{w: w, queue: p, name: name})
 			} else {
 				w.actors = append(w.actors, &worker{w: w, queue: p, name: name, patient: j == 0})

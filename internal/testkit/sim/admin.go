@@ -149,7 +149,7 @@ func (a *admin) write(name string) {
 					w.records[id].state = refused
 				}
 				if f.err == nil && len(f.batches) > 0 {
-					w.check(l, n, f.floor, f.batches)
+					w.check(l, n, f.logStart, f.batches)
 				}
 			})
 		}})
@@ -168,11 +168,11 @@ func (a *admin) deleteRecords() {
 		before := p.LogStartOffset() + record.Offset(w.clients.Int64N(int64(p.HighWatermark()-p.LogStartOffset())/4+1))
 		l := w.log(p.ID(), a.short, 0)
 		l.deleted = max(l.deleted, before)
-		p.DeleteRecords(before, func(floor record.Offset, err error) {
+		p.DeleteRecords(before, func(logStart record.Offset, err error) {
 			reply(func() {
-				w.note("%s: deletes records below %d of %s: floor %d, %v", a.name, before, l.name, floor, err)
-				if err == nil && floor < before {
-					w.fail("%s: records below %d of %s were to be deleted, the floor is %d", a.name, before, l.name, floor)
+				w.note("%s: deletes records below %d of %s: log start %d, %v", a.name, before, l.name, logStart, err)
+				if err == nil && logStart < before {
+					w.fail("%s: records below %d of %s were to be deleted, the log start is %d", a.name, before, l.name, logStart)
 				}
 			})
 		})

@@ -78,7 +78,7 @@ func (s *sent) txnOutcome() txnOutcome {
 // verifyCompacted checks that a node has kept the last record of every key of a compacted
 // partition. If that record is an expired tombstone that was removed, no record of the key may
 // remain.
-func (w *world) verifyCompacted(n *node, l *partitionLog, floor, high record.Offset, all []byte) {
+func (w *world) verifyCompacted(n *node, l *partitionLog, logStart, high record.Offset, all []byte) {
 	have, last := map[record.Offset]bool{}, map[string]record.Offset{}
 	err := record.Walk(all, func(b []byte, _ record.Header) error {
 		return record.Records(b, func(r record.Record) error {
@@ -95,12 +95,12 @@ func (w *world) verifyCompacted(n *node, l *partitionLog, floor, high record.Off
 		}
 		return &w.records[l.cells[o].id-1]
 	}
-	for o := floor; o < high; o++ {
+	for o := logStart; o < high; o++ {
 		if r := known(o); r != nil && r.txnOutcome() == committed {
 			last[r.key] = o
 		}
 	}
-	for o := floor; o < high && w.failure == nil; o++ {
+	for o := logStart; o < high && w.failure == nil; o++ {
 		r := known(o)
 		switch {
 		case r == nil, r.txnOutcome() != committed:

@@ -75,7 +75,7 @@ func (w *world) rejoin(left []*node) {
 	}
 	w.growing = true
 	for _, old := range left {
-		w.join(&node{id: old.id, revision: old.revision + 1, lives: old.lives})
+		w.join(&node{id: old.id, revision: old.revision + 1, incarnations: old.incarnations})
 		w.cover.Rejoins++
 	}
 	w.reconfigure(&reconfiguration{voters: w.ids(), then: w.grown})

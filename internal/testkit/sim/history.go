@@ -157,39 +157,39 @@ func (h *history) leaderHigh(l *partitionLog, n *node, epoch record.Epoch, high 
 }
 
 // logStart checks a node's log start offset against the topic's retention.
-func (h *history) floor(l *partitionLog, n *node, floor, high record.Offset) {
-	if floor <= l.deleted || l.gone {
+func (h *history) logStart(l *partitionLog, n *node, logStart, high record.Offset) {
+	if logStart <= l.deleted || l.gone {
 		return
 	}
 	t := l.topic
 	if t.retain == 0 && t.age == 0 {
-		h.w.fail("node %d: the floor of %s is %d, and nothing was to be removed", n.id, l.name, floor)
+		h.w.fail("node %d: the log start of %s is %d, and nothing was to be removed", n.id, l.name, logStart)
 		return
 	}
 	if t.age > 0 {
-		h.aged(l, n, floor)
+		h.aged(l, n, logStart)
 		return
 	}
 	kept, unknown := int64(0), int64(0)
-	for o := floor; o < high && int(o) < len(l.cells); o++ {
+	for o := logStart; o < high && int(o) < len(l.cells); o++ {
 		if c := l.cells[o]; c.id == 0 {
 			unknown++
 		} else {
 			kept += int64(c.size)
 		}
 	}
-	unknown += max(0, int64(high)-max(int64(floor), int64(len(l.cells))))
+	unknown += max(0, int64(high)-max(int64(logStart), int64(len(l.cells))))
 	if kept+unknown*maxRecordSize < t.retain {
-		h.w.fail("node %d: retention of %s has gone too far: %d bytes from floor %d to %d are left of at least %d",
-			n.id, l.name, kept, floor, high, t.retain)
+		h.w.fail("node %d: retention of %s has gone too far: %d bytes from log start %d to %d are left of at least %d",
+			n.id, l.name, kept, logStart, high, t.retain)
 	}
 }
 
 // aged checks that records removed by age were old enough, allowing for leaders whose clocks
 // are ahead.
-func (h *history) aged(l *partitionLog, n *node, floor record.Offset) {
+func (h *history) aged(l *partitionLog, n *node, logStart record.Offset) {
 	now := h.w.clock.Mono() + h.w.fastest
-	for ; l.aged < floor && int(l.aged) < len(l.cells); l.aged++ {
+	for ; l.aged < logStart && int(l.aged) < len(l.cells); l.aged++ {
 		c := l.cells[l.aged]
 		if c.id == 0 || c.id == marker {
 			continue

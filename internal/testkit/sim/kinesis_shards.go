@@ -33,7 +33,7 @@ type resharding struct {
 type put struct {
 	key            topic.HashKey
 	acked, refused bool
-	stretch        int32
+	kinesisShard   int32
 	offset         record.Offset
 }
 
@@ -105,7 +105,7 @@ func (r *resharding) reshard(b *broker.Broker, reply func(func())) {
 	l := t.Lineage()
 	b.Metadata.Reshard(&topic.Reshard{UUID: t.UUID, Next: l.Next(), Steps: l.Scale(1 + r.w.clients.IntN(4))}, func(t *shard.Topic, err error) {
 		reply(func() {
-			r.w.note("reshard from stretch %d on: %v", l.Next(), err)
+			r.w.note("reshard from Kinesis shard %d on: %v", l.Next(), err)
 			if err == nil {
 				r.next = max(r.next, t.Lineage().Next())
 				r.w.cover.Reshards++
@@ -125,7 +125,7 @@ func (r *resharding) sawEnds(t *shard.Topic) {
 			continue
 		}
 		if end, ok := r.ends[s.Number]; ok && end != x.To {
-			r.w.fail("stretch %d has ended at offset %d, and now ends at %d", s.Number, end, x.To)
+			r.w.fail("Kinesis shard %d has ended at offset %d, and now ends at %d", s.Number, end, x.To)
 		}
 		r.ends[s.Number] = x.To
 	}
@@ -147,10 +147,10 @@ func (r *resharding) put(p *putter, b *broker.Broker, reply func(func())) {
 		return
 	}
 	s := t.Lineage().Owner(key)
-	r.puts = append(r.puts, put{key: key, stretch: s.Number})
+	r.puts = append(r.puts, put{key: key, kinesisShard: s.Number})
 	t.AppendTo(s, &shard.Append{Batch: batch, Done: func(a *shard.Append) {
 		reply(func() {
-			r.w.note("put %d to stretch %d: offset %d, %v", id, s.Number, a.Base, a.Err)
+			r.w.note("put %d to Kinesis shard %d: offset %d, %v", id, s.Number, a.Base, a.Err)
 			switch x := &r.puts[id]; {
 			case a.Err == nil:
 				x.acked, x.offset = true, a.Base
@@ -191,19 +191,19 @@ func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 	for _, s := range t.Lineage().KinesisShards {
 		x := t.Extent(&s)
 		if x.Final != (s.Closed != 0) {
-			r.w.fail("node %d: stretch %d is closed and does not end", n.id, s.Number)
+			r.w.fail("node %d: Kinesis shard %d is closed and does not end", n.id, s.Number)
 		}
 		for o := x.From; o < x.To; o++ {
 			id, err := messageAt(t.Partitions[s.Partition], o)
 			if err != nil || id >= len(r.puts) {
-				r.w.fail("node %d: stretch %d has put %d at offset %d: %v", n.id, s.Number, id, o, err)
+				r.w.fail("node %d: Kinesis shard %d has put %d at offset %d: %v", n.id, s.Number, id, o, err)
 				return
 			}
 			switch p := r.puts[id]; {
-			case found[id] || p.refused || p.stretch != s.Number || p.acked && p.offset != o:
-				r.w.fail("node %d: put %d (%+v) is at offset %d of stretch %d", n.id, id, p, o, s.Number)
+			case found[id] || p.refused || p.kinesisShard != s.Number || p.acked && p.offset != o:
+				r.w.fail("node %d: put %d (%+v) is at offset %d of Kinesis shard %d", n.id, id, p, o, s.Number)
 			case p.acked && id < last[p.key]:
-				r.w.fail("node %d: put %d follows put %d of the same key, in stretch %d", n.id, id, last[p.key], s.Number)
+				r.w.fail("node %d: put %d follows put %d of the same key, in Kinesis shard %d", n.id, id, last[p.key], s.Number)
 			case p.acked:
 				last[p.key] = id
 			}
@@ -212,7 +212,7 @@ func (r *resharding) verifyRecords(n *node, t *shard.Topic) {
 	}
 	for id, p := range r.puts {
 		if p.acked && !found[id] {
-			r.w.fail("node %d: put %d was acknowledged by stretch %d and is lost", n.id, id, p.stretch)
+			r.w.fail("node %d: put %d was acknowledged by Kinesis shard %d and is lost", n.id, id, p.kinesisShard)
 		}
 	}
 }

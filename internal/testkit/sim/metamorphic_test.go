@@ -84,7 +84,7 @@ func scriptedWorld(seed uint64) *world {
 
 // script runs the operations that a seed determines and returns the data read back.
 func (w *world) script(seed uint64) (string, error) {
-	s := &scripted{w: w, rng: rand.New(rand.NewPCG(seed, 5)), left: 250, floor: map[string]record.Offset{}, seq: map[string]int32{}}
+	s := &scripted{w: w, rng: rand.New(rand.NewPCG(seed, 5)), left: 250, logStart: map[string]record.Offset{}, seq: map[string]int32{}}
 	w.variant.cast = func() {
 		w.actors = append(w.actors, s)
 		s.next()
@@ -102,13 +102,13 @@ func (w *world) script(seed uint64) (string, error) {
 
 // scripted does one operation after the other, each until it has succeeded.
 type scripted struct {
-	w     *world
-	rng   *rand.Rand
-	left  int
-	made  int
-	floor map[string]record.Offset
-	seq   map[string]int32
-	moved record.Offset
+	w        *world
+	rng      *rand.Rand
+	left     int
+	made     int
+	logStart map[string]record.Offset
+	seq      map[string]int32
+	moved    record.Offset
 }
 
 func (s *scripted) begin()  {}
@@ -213,7 +213,7 @@ func (s *scripted) append(topic string, part int32, shardID record.ShardID) {
 // trim deletes some records that are known to exist.
 func (s *scripted) trim(topic string, part int32, shard record.ShardID) {
 	key := fmt.Sprintf("%s/%d", topic, part)
-	before := s.floor[key] + record.Offset(s.rng.Int64N(int64(record.Offset(s.seq[key])-s.floor[key])/8+1))
+	before := s.logStart[key] + record.Offset(s.rng.Int64N(int64(record.Offset(s.seq[key])-s.logStart[key])/8+1))
 	s.try(shard, func(b *broker.Broker, done func(error)) {
 		p := partitionAt(b, topic, part)
 		if p == nil {
@@ -223,7 +223,7 @@ func (s *scripted) trim(topic string, part int32, shard record.ShardID) {
 		p.DeleteRecords(before, func(_ record.Offset, err error) { done(err) })
 	}, func() {
 		s.w.note("%s trimmed to %d", key, before)
-		s.floor[key] = before
+		s.logStart[key] = before
 	})
 }
 

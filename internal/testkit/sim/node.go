@@ -44,7 +44,7 @@ type node struct {
 	mayFail, damaged bool
 	lazy             bool // it neither rewrites nor compacts until it finds damage
 	touched          bool
-	lives            int
+	incarnations     int
 	// acknowledged is the latest term in which the node acknowledged entries of the metadata
 	// group. rolledBack is set if its disk is an old copy.
 	acknowledged record.Term
@@ -64,11 +64,11 @@ type node struct {
 
 // process is one run of the server on a node, from a start to a crash.
 type process struct {
-	n      *node
-	store  *store.Store
-	host   *replica.Host
-	broker *broker.Broker
-	life   int
+	n           *node
+	store       *store.Store
+	host        *replica.Host
+	broker      *broker.Broker
+	incarnation int
 	// dead is set once the power was cut during a disk operation; whatever the process
 	// does afterwards is ignored. left is the disk as of that moment.
 	dead bool
@@ -87,8 +87,8 @@ type process struct {
 
 // start starts a process on the node's disk.
 func (n *node) start() error {
-	n.lives++
-	p := &process{n: n, life: n.lives}
+	n.incarnations++
+	p := &process{n: n, incarnation: n.incarnations}
 	n.process, n.down, n.paused, n.slow, n.mayFail = p, false, false, 0, false
 	switch {
 	case n.w.variant.cutEvery > 0 && !n.w.healed:
@@ -145,9 +145,9 @@ func (n *node) start() error {
 		n.down = true
 		return fmt.Errorf("node %d does not open: %w", n.id, errors.Join(err, p.store.Close()))
 	}
-	p.broker.Connect(p, uint64(n.lives))
+	p.broker.Connect(p, uint64(n.incarnations))
 	n.connectAll()
-	n.w.note("node %d starts, life %d", n.id, n.lives)
+	n.w.note("node %d starts, incarnation %d", n.id, n.incarnations)
 	n.touch()
 	return nil
 }
@@ -379,8 +379,8 @@ func (t transport) Send(to record.NodeID, m replica.Message) {
 	}
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendData {
 		id := m.Snapshot.Range.Partition
-		floor, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
-		w.servedFloors[id] = max(w.servedFloors[id], floor)
+		logStart, _, _ := t.p.store.Bounds(id) // 0 for a partition that is gone
+		w.servedLogStarts[id] = max(w.servedLogStarts[id], logStart)
 	}
 	copies := 1
 	if !w.healed && w.net.Float64() < w.o.Duplicate {

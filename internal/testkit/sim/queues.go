@@ -29,12 +29,12 @@ type queuePlan struct {
 	keys int
 	// leaseTime is the lease duration in ms for workers that poll with receives; 0 means that
 	// they are consumers.
-	lends int64
+	leaseTime int64
 	// delays makes publishers delay some messages.
 	delays bool
 	// dedup makes publishers resend messages, each with its own deduplication key. Each must be
 	// stored only once.
-	once bool
+	dedup bool
 }
 
 // delay is the delivery delay of delayed messages.
@@ -52,13 +52,13 @@ func queuePlans(seed uint64, more int) []*queuePlan {
 	kinds := []*queuePlan{
 		plan("solo", func(p *queuePlan) { p.settings.SingleActive = true }),
 		plan("groups", func(p *queuePlan) { p.settings.Grouped, p.keys = true, 3 }),
-		plan("loans", func(p *queuePlan) { p.lends = 4000 }),
+		plan("loans", func(p *queuePlan) { p.leaseTime = 4000 }),
 		plan("later", func(p *queuePlan) {
 			p.delays, p.settings.DeliveryLimit = true, 3
 			p.settings.Retry = queues.QueueRetry{First: 1000, Factor: 2000, Cap: 4000, Jitter: 200}
 		}),
 		plan("fifo", func(p *queuePlan) {
-			p.settings.Grouped, p.keys, p.lends, p.once = true, 3, 4000, true
+			p.settings.Grouped, p.keys, p.leaseTime, p.dedup = true, 3, 4000, true
 			p.settings.Delay = minQueueDelay.Milliseconds()
 		}),
 	}
@@ -246,17 +246,17 @@ func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 }
 
 // dedupWindow is how long a queue remembers a deduplication key.
-const onceFor = 5 * time.Minute
+const dedupWindow = 5 * time.Minute
 
 // placed records a message's offset, and checks that a deduplicating queue stores it at only
 // one.
 func (h *queueHistory) placed(id int, o record.Offset) {
 	m := &h.messages[id]
 	switch {
-	case !m.queue.once:
+	case !m.queue.dedup:
 	case m.place == 0:
 		m.place = o + 1
-	case m.place != o+1 && h.w.logged()-m.sent >= onceFor:
+	case m.place != o+1 && h.w.logged()-m.sent >= dedupWindow:
 		m.copied = true
 	case m.place != o+1:
 		h.w.fail("message %d is at offset %d, and at %d", id, m.place-1, o)
@@ -318,7 +318,7 @@ func (h *queueHistory) verifyOrder(who string, m *message, d *queues.Delivery, r
 
 // mayBeDeadLettered reports whether a message may have exceeded the delivery limit, and so be
 // dead-lettered without a rejection.
-func (m *message) mayDie() bool {
+func (m *message) mayBeDeadLettered() bool {
 	limit := m.queue.settings.DeliveryLimit
 	return limit >= 0 && m.dispatched > int(limit)
 }
@@ -358,7 +358,7 @@ func (w *world) verifyQueues() {
 			case n.damaged, m.copied:
 			case m.dead > 1:
 				w.fail("message %d is %d times among the dead letters of node %d", id, m.dead, n.id)
-			case m.dead == 1 && !m.rejecting && !m.mayDie():
+			case m.dead == 1 && !m.rejecting && !m.mayBeDeadLettered():
 				w.fail("message %d is among the dead letters of node %d, and nobody has rejected it", id, n.id)
 			case m.dead == 1 && (m.accepted || m.cancelled):
 				w.fail("message %d is settled, and among the dead letters of node %d", id, n.id)

@@ -86,13 +86,13 @@ func (p *publisher) publish(n *node) {
 // messages.)
 func (p *publisher) send(n *node, id int, batch []byte, facts queues.BatchInfo, times int) {
 	x := &queues.Publish{Batch: slices.Clone(batch), Info: facts}
-	if p.queue.once {
+	if p.queue.dedup {
 		binary.LittleEndian.PutUint64(x.Conditions.DedupKey[:], uint64(id+1)*0x9e3779b97f4a7c15)
 	}
 	answer := func(err error) {
 		p.w.note("message %d at %d: %v", id, x.Base, err)
 		p.answered(id, x.Base, err, times)
-		if p.queue.once && p.w.queues.messages[id].acked && times < 4 && !p.ending && p.w.clients.IntN(2) == 0 {
+		if p.queue.dedup && p.w.queues.messages[id].acked && times < 4 && !p.ending && p.w.clients.IntN(2) == 0 {
 			p.w.after(around(p.w.clients, p.w.o.Pace), func() { p.send(p.w.randomNode(), id, batch, facts, times+1) })
 			return
 		}
@@ -183,7 +183,7 @@ func (k *worker) busy() string {
 		return "the queue is not there"
 	}
 	if s := q.Stats(); s.Ready+s.Unacked+s.DeadLettering+s.Scheduled > 0 || len(k.held)+k.under > 0 {
-		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dying; %d held, %d verdicts under way", k.name, s.Ready, s.Unacked, s.DeadLettering, len(k.held), k.under)
+		return fmt.Sprintf("%s: the queue has %d ready, %d unacked, %d dead-lettering; %d held, %d outcomes under way", k.name, s.Ready, s.Unacked, s.DeadLettering, len(k.held), k.under)
 	}
 	return ""
 }
@@ -304,7 +304,7 @@ func (k *worker) settle() {
 	if len(some) == 0 {
 		return
 	}
-	v := k.w.queues.verdict(k.queue, k.ending)
+	v := k.w.queues.outcome(k.queue, k.ending)
 	k.under++
 	node, session, consumer := k.p.n, k.session, k.consumer
 	if node.process != k.p {
@@ -321,7 +321,7 @@ func (k *worker) settle() {
 		b.Queues.Settle(session, v, ids, func(err error) {
 			reply(func() {
 				k.under--
-				k.w.note("%s: verdict %d on %d messages from %d on: %v", k.name, v, len(some), some[0].id, err)
+				k.w.note("%s: outcome %d on %d messages from %d on: %v", k.name, v, len(some), some[0].id, err)
 				// The settle has no effect if the session has ended meanwhile.
 				if err == nil && k.session == session {
 					k.w.queues.confirmed(v, some, now)
@@ -337,12 +337,12 @@ func (k *worker) settle() {
 }
 
 // outcome picks a random outcome for held messages.
-func (h *queueHistory) verdict(p *queuePlan, ending bool) queues.Outcome {
+func (h *queueHistory) outcome(p *queuePlan, ending bool) queues.Outcome {
 	if ending {
 		return queues.Accept
 	}
 	v := []queues.Outcome{queues.Accept, queues.Accept, queues.Accept, queues.Release, queues.Reject}[h.w.clients.IntN(5)]
-	if v == queues.Release && (p.delays || p.lends > 0) {
+	if v == queues.Release && (p.delays || p.leaseTime > 0) {
 		v = queues.ReleaseCounted
 	}
 	return v
@@ -396,7 +396,7 @@ func (w *world) leadingTerm(p *queuePlan) (latest record.Term) {
 }
 
 // counts reports whether releases increase the delivery count.
-func (p *queuePlan) counts() bool { return p.lends > 0 || p.settings.DeliveryLimit >= 0 }
+func (p *queuePlan) counts() bool { return p.leaseTime > 0 || p.settings.DeliveryLimit >= 0 }
 
 // slow returns the minimum time that has passed when log time has advanced by d. Log time may
 // run a tenth faster.

@@ -28,11 +28,11 @@ func (r *reader) busy() string { return "" }
 
 // fetched is the answer to a read.
 type fetched struct {
-	from, floor, high record.Offset
-	batches           [][]byte
-	next              record.Offset
-	aborted           []topic.Aborted // for readers of committed data
-	err               error
+	from, logStart, high record.Offset
+	batches              [][]byte
+	next                 record.Offset
+	aborted              []topic.Aborted // for readers of committed data
+	err                  error
 }
 
 const readBytes = 16 << 10
@@ -68,14 +68,14 @@ func (w *world) fetch(n *node, p *shard.Partition, l *partitionLog, from record.
 }
 
 func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, limit record.Offset) fetched {
-	f := fetched{from: from, floor: p.LogStartOffset(), high: p.HighWatermark()}
-	if limit < f.floor || limit > f.high {
-		w.fail("node %d: readers of %s stop at %d, floor %d, high watermark %d", n.id, l.name, limit, f.floor, f.high)
+	f := fetched{from: from, logStart: p.LogStartOffset(), high: p.HighWatermark()}
+	if limit < f.logStart || limit > f.high {
+		w.fail("node %d: readers of %s stop at %d, log start %d, high watermark %d", n.id, l.name, limit, f.logStart, f.high)
 	}
 	if p.Leader() == n.id {
 		w.leaderHigh(l, n, p.Epoch(), f.high)
 	}
-	w.floor(l, n, f.floor, f.high)
+	w.logStart(l, n, f.logStart, f.high)
 	var res shard.Result
 	f.err = p.Read(&res, from, limit, readBytes, true)
 	f.next = res.Next
@@ -85,15 +85,15 @@ func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, li
 	res.Release()
 	switch {
 	case f.err == nil:
-		if from < f.floor {
-			w.fail("node %d delivers offset %d of %s below its floor %d", n.id, from, l.name, f.floor)
+		if from < f.logStart {
+			w.fail("node %d delivers offset %d of %s below its log start %d", n.id, from, l.name, f.logStart)
 		}
 		if from < limit && len(f.batches) == 0 && !l.topic.compacted && !w.behind(l, n, limit) {
-			w.fail("node %d has nothing at offset %d of %s, floor %d, high watermark %d", n.id, from, l.name, f.floor, f.high)
+			w.fail("node %d has nothing at offset %d of %s, log start %d, high watermark %d", n.id, from, l.name, f.logStart, f.high)
 		}
 	case is(f.err, broker.ErrOffsetOutOfRange):
-		if from >= f.floor && from <= f.high {
-			w.fail("node %d says that %d is out of the range %d to %d of %s", n.id, from, f.floor, f.high, l.name)
+		if from >= f.logStart && from <= f.high {
+			w.fail("node %d says that %d is out of the range %d to %d of %s", n.id, from, f.logStart, f.high, l.name)
 		}
 	case is(f.err, broker.ErrUnknownPartition):
 	case n.damaged || n.mayFail:
@@ -107,8 +107,8 @@ func (w *world) fetchUpTo(n *node, p *shard.Partition, l *partitionLog, from, li
 func (r *reader) take(l *partitionLog, n *node, f fetched) {
 	switch {
 	case is(f.err, broker.ErrOffsetOutOfRange):
-		if r.pos < f.floor {
-			r.pos = f.floor
+		if r.pos < f.logStart {
+			r.pos = f.logStart
 		}
 		return
 	case f.err != nil:
@@ -120,9 +120,9 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 	r.pos = next
 	switch r.w.clients.IntN(20) {
 	case 0:
-		r.pos = f.floor + record.Offset(r.w.clients.Int64N(int64(f.high-f.floor)+1))
+		r.pos = f.logStart + record.Offset(r.w.clients.Int64N(int64(f.high-f.logStart)+1))
 	case 1:
-		r.pos = max(0, f.floor-1)
+		r.pos = max(0, f.logStart-1)
 	}
 }
 
@@ -131,7 +131,7 @@ func (r *reader) take(l *partitionLog, n *node, f fetched) {
 // harmless: the node's log start offset passes it before the node can lead.
 func (w *world) behind(l *partitionLog, n *node, first record.Offset) bool {
 	p := partitionAt(n.broker, l.topic.name, l.number)
-	return p != nil && p.Leader() != n.id && w.servedFloors[l.id] >= first
+	return p != nil && p.Leader() != n.id && w.servedLogStarts[l.id] >= first
 }
 
 // check checks batches against the history. It returns the next offset, and the number of

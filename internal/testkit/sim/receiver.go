@@ -86,7 +86,7 @@ func (k *receiver) receiveAt(n *node) {
 	if k.ending {
 		most, wait = 20, 0
 	}
-	until := k.w.clock.Mono() + slow(time.Duration(k.queue.lends)*time.Millisecond)
+	until := k.w.clock.Mono() + slow(time.Duration(k.queue.leaseTime)*time.Millisecond)
 	k.w.ask(n, 0, func(b *broker.Broker, reply func(func())) {
 		p, q := n.process, b.Queue("", k.queue.name)
 		if q == nil {
@@ -94,7 +94,7 @@ func (k *receiver) receiveAt(n *node) {
 			return
 		}
 		q.Receive(&queues.ReceiveSpec{
-			Owner: k.name, Max: most, For: k.queue.lends, Wait: wait,
+			Owner: k.name, Max: most, For: k.queue.leaseTime, Wait: wait,
 			Done: func(ds []queues.Delivery, err error) {
 				for i := range ds {
 					if p.over() || k.w.clock.Mono() >= until { // the lease may have expired and moved to another receiver
@@ -128,7 +128,7 @@ func (k *receiver) settle() {
 	if !k.ending && k.w.clients.IntN(8) == 0 {
 		return // their leases expire
 	}
-	v := h.verdict(k.queue, k.ending)
+	v := h.outcome(k.queue, k.ending)
 	k.under++
 	now := k.w.clock.Mono()
 	ids := h.asked(v, some)
@@ -141,7 +141,7 @@ func (k *receiver) settle() {
 		q.SettleTimedLease(v, false, ids, func(each []error, err error) {
 			reply(func() {
 				k.under--
-				k.w.note("%s: verdict %d on %d messages from %d on: %v %v", k.name, v, len(some), some[0].id, each, err)
+				k.w.note("%s: outcome %d on %d messages from %d on: %v %v", k.name, v, len(some), some[0].id, each, err)
 				if err != nil {
 					return
 				}

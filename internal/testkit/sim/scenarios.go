@@ -72,12 +72,12 @@ func (w *world) transferAndDisconnect() {
 	if w.healed {
 		return
 	}
-	heir := w.randomNode()
-	w.transfer(heir.id)
+	successor := w.randomNode()
+	w.transfer(successor.id)
 	for _, other := range w.nodes {
 		for _, at := range []time.Duration{0, 200 * time.Millisecond, 400 * time.Millisecond} {
 			w.after(at, func() {
-				if x := w.connections[[2]record.NodeID{heir.id, other.id}]; x != nil && x.session != 0 {
+				if x := w.connections[[2]record.NodeID{successor.id, other.id}]; x != nil && x.session != 0 {
 					x.reset(200 * time.Millisecond)
 				}
 			})
@@ -138,7 +138,7 @@ func (w *world) fillLeader() {
 func (w *world) declareBehindLeader() {
 	old := w.leader(1)
 	old.paused, old.deafTo = true, []record.ShardID{1}
-	late := &queuePlan{name: "late", settings: queues.DefaultQueueSettings(), lends: 4000}
+	late := &queuePlan{name: "late", settings: queues.DefaultQueueSettings(), leaseTime: 4000}
 	creator := &queueCreator{w: w, left: []metadata.NewTopic{{Name: late.name, Partitions: 1, Replication: -1, Queue: &late.settings}}}
 	w.after(3*time.Second, func() { creator.createAt(w.leader(1)) })
 	w.after(5*time.Second, old.resume)
@@ -219,7 +219,7 @@ func (w *world) floodUnheard() {
 		before := waiting()
 		w.after(2*time.Second, func() {
 			if now := waiting(); now >= before && before > 10 {
-				w.fail("the lane stands still: %d publishes waited 2 s ago, and %d do now", before, now)
+				w.fail("the proposal queue stands still: %d publishes waited 2 s ago, and %d do now", before, now)
 			}
 		})
 	})

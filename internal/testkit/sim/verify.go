@@ -33,7 +33,7 @@ func (w *world) verify() {
 func (w *world) verifyPartition(l *partitionLog) {
 	var want []byte
 	var first *node
-	var floor, high record.Offset
+	var logStart, high record.Offset
 	w.alive(func(n *node) {
 		if w.failure != nil {
 			return
@@ -62,11 +62,11 @@ func (w *world) verifyPartition(l *partitionLog) {
 			w.verifyCompacted(n, l, p.LogStartOffset(), p.HighWatermark(), have)
 		}
 		if first == nil {
-			first, want, floor, high = n, have, p.LogStartOffset(), p.HighWatermark()
+			first, want, logStart, high = n, have, p.LogStartOffset(), p.HighWatermark()
 			return
 		}
-		if p.LogStartOffset() != floor || p.HighWatermark() != high {
-			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, floor, high, first.id, p.LogStartOffset(), p.HighWatermark(), n.id)
+		if p.LogStartOffset() != logStart || p.HighWatermark() != high {
+			w.fail("%s is %d to %d on node %d and %d to %d on node %d", l.name, logStart, high, first.id, p.LogStartOffset(), p.HighWatermark(), n.id)
 		} else if !bytes.Equal(want, have) && !l.topic.compacted && !n.damaged && !first.damaged {
 			w.fail("the records of %s differ on nodes %d and %d", l.name, first.id, n.id)
 		}
@@ -78,11 +78,11 @@ func (w *world) verifyPartition(l *partitionLog) {
 		w.fail("%s ends at %d; it was seen to reach %d", l.name, high, l.high)
 	}
 	for id := range w.records {
-		if r := &w.records[id]; r.state == acked && r.part == l.id && (r.offset >= high || r.offset >= floor && l.cells[r.offset].id != uint64(id)+1) {
+		if r := &w.records[id]; r.state == acked && r.part == l.id && (r.offset >= high || r.offset >= logStart && l.cells[r.offset].id != uint64(id)+1) {
 			w.fail("record %d was acknowledged at offset %d of %s and is lost", id, r.offset, l.name)
 		}
 	}
-	w.note("%s: %d to %d, hash %x", l.name, floor, high, hashOf(string(want)))
+	w.note("%s: %d to %d, hash %x", l.name, logStart, high, hashOf(string(want)))
 }
 
 // readAll reads all of a partition from a node.

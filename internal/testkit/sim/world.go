@@ -40,22 +40,22 @@ type world struct {
 	reshards  *resharding   // nil without putters
 	// servedLogStarts holds, by partition, the highest log start offset of any member that sent
 	// snapshot data.
-	servedFloors map[record.PartitionID]record.Offset
-	cover        Coverage
-	actors       []actor
-	connections  connections
-	sessions     uint64 // counts connection sessions
-	planned      *reconfiguration
-	growing      bool
-	fastest      time.Duration // the most that any clock has been ahead
-	slowest      time.Duration // the most that any has been behind (negative)
-	newest       record.NodeID // the latest node's id
-	variant      variant
-	plan         []plannedFault
-	healed       bool // the faults have ended
-	loss         float64
-	disturbed    time.Duration // end of the current disturbance; see disturb
-	failure      error
+	servedLogStarts map[record.PartitionID]record.Offset
+	cover           Coverage
+	actors          []actor
+	connections     connections
+	sessions        uint64 // counts connection sessions
+	planned         *reconfiguration
+	growing         bool
+	fastest         time.Duration // the most that any clock has been ahead
+	slowest         time.Duration // the most that any has been behind (negative)
+	newest          record.NodeID // the latest node's id
+	variant         variant
+	plan            []plannedFault
+	healed          bool // the faults have ended
+	loss            float64
+	disturbed       time.Duration // end of the current disturbance; see disturb
+	failure         error
 	// unrepeatable says that Pebble's files were made to fail.
 	unrepeatable bool
 }
@@ -126,7 +126,7 @@ func newWorld(o Options) *world {
 	w := &world{
 		o: o, clock: clock.NewVirtual(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)),
 		cut: map[[2]record.NodeID]bool{}, connections: connections{}, loss: o.Loss,
-		promises: map[replica.MemberID]*replica.Promises{}, servedFloors: map[record.PartitionID]record.Offset{},
+		promises: map[replica.MemberID]*replica.Promises{}, servedLogStarts: map[record.PartitionID]record.Offset{},
 	}
 	for i, r := range []**rand.Rand{&w.net, &w.disks, &w.clients, &w.faults, &w.secrets} {
 		*r = rand.New(rand.NewPCG(o.Seed, uint64(i)+100))
@@ -180,7 +180,7 @@ func (w *world) phases() error {
 	if w.failure != nil {
 		return w.failure
 	}
-	w.note("--- verdict")
+	w.note("--- final checks")
 	w.verify()
 	return w.failure
 }

@@ -73,7 +73,7 @@ var (
 var bans = []ban{
 	{
 		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go"},
-		because: "time is told by log time or by internal/lib/clock, so that the simulator owns it",
+		because: "use log time or internal/lib/clock, so that the simulator controls time",
 	},
 	{
 		path: "time", names: []string{"Sleep"}, tests: testsOnly,
@@ -89,16 +89,16 @@ var bans = []ban{
 	},
 	{
 		path: "net", in: belowProtocols,
-		because: "who has the socket is the protocols' business, and the transport's",
+		because: "only the protocols and the cluster transport may use sockets",
 	},
 	{
 		path: "net/", in: belowProtocols,
-		because: "who has the socket is the protocols' business, and the transport's",
+		because: "only the protocols and the cluster transport may use sockets",
 	},
 	{
 		path: "net", names: socketCalls, in: []string{"internal/protocol"}, except: []string{"internal/protocol/listen"},
 		exceptFiles: []string{"conn.go", "server.go"},
-		because:     "codecs, sessions and operations are driven without a connection: conn.go alone has it",
+		because:     "only conn.go may use the connection, so that codecs, sessions and operations can run without one",
 	},
 	{
 		path: "math/rand", tests: codeAndTests,
@@ -122,7 +122,7 @@ var bans = []ban{
 	},
 	{
 		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest"},
-		because: "packages take an Options struct; only what starts a server knows settings",
+		because: "packages take an Options struct; only the code that starts a server may read the configuration",
 	},
 	clientSDK("github.com/twmb/franz-go/pkg/kgo"),
 	clientSDK("github.com/twmb/franz-go/pkg/kadm"),

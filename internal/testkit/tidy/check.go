@@ -11,23 +11,23 @@ import (
 )
 
 // violation is one broken rule at one place.
-type breach struct {
+type violation struct {
 	file string
 	line int
 	what string
 }
 
-func (b breach) String() string { return fmt.Sprintf("%s:%d: %s", b.file, b.line, b.what) }
+func (b violation) String() string { return fmt.Sprintf("%s:%d: %s", b.file, b.line, b.what) }
 
 // inspector collects violations.
-type inspector struct{ found []breach }
+type inspector struct{ found []violation }
 
 func (in *inspector) report(f *file, at token.Pos, format string, args ...any) {
-	in.found = append(in.found, breach{f.name, f.line(at), fmt.Sprintf(format, args...)})
+	in.found = append(in.found, violation{f.name, f.line(at), fmt.Sprintf(format, args...)})
 }
 
 // check checks the packages against every rule.
-func check(pkgs []pkg) []breach {
+func check(pkgs []pkg) []violation {
 	in := &inspector{}
 	for _, p := range pkgs {
 		in.packageComment(p)
@@ -121,11 +121,11 @@ func (in *inspector) shipped(pkgPath string, f *file) {
 // import from the other rules.
 func (in *inspector) names(f *file) {
 	if vague.MatchString(path.Base(f.name)) {
-		in.report(f, f.ast.Package, "the file's name says nothing: name it after what is in it")
+		in.report(f, f.ast.Package, "the file's name says nothing: name it after its contents")
 	}
 	f.imports(func(name, target string, at token.Pos) {
 		if name == "." {
-			in.report(f, at, "import of %s by a dot: nobody sees where a name comes from", target)
+			in.report(f, at, "import of %s by a dot: it hides where a name comes from", target)
 		}
 	})
 }

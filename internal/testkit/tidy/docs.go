@@ -24,7 +24,7 @@ var (
 
 // deadLinks returns the links between a repository's pages whose file or heading does not
 // exist. External links are not followed.
-func deadLinks(repo fs.FS) (dead []breach, err error) {
+func deadLinks(repo fs.FS) (dead []violation, err error) {
 	err = fs.WalkDir(repo, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -41,7 +41,7 @@ func deadLinks(repo fs.FS) (dead []breach, err error) {
 		for i, line := range strings.Split(withoutCode(string(text)), "\n") {
 			for _, m := range link.FindAllStringSubmatch(line, -1) {
 				if why := followed(repo, name, m[1], m[2]); why != "" {
-					dead = append(dead, breach{name, i + 1, why})
+					dead = append(dead, violation{name, i + 1, why})
 				}
 			}
 		}
@@ -83,13 +83,13 @@ func followed(repo fs.FS, from, target, anchor string) string {
 }
 
 // uncited returns the pages that comments name and that do not exist.
-func uncited(repo fs.FS, pkgs []pkg) (dead []breach) {
+func uncited(repo fs.FS, pkgs []pkg) (dead []violation) {
 	for _, p := range pkgs {
 		for _, f := range p.files {
 			for _, group := range f.ast.Comments {
 				for _, page := range cited.FindAllString(group.Text(), -1) {
 					if _, err := fs.Stat(repo, page); err != nil {
-						dead = append(dead, breach{f.name, f.line(group.Pos()), "a comment names " + page + ", which does not exist"})
+						dead = append(dead, violation{f.name, f.line(group.Pos()), "a comment names " + page + ", which does not exist"})
 					}
 				}
 			}

@@ -13,7 +13,7 @@ import (
 
 // TestProjectRules checks the whole repository against the rules, including the test and
 // benchmark modules.
-func TestHouse(t *testing.T) {
+func TestProjectRules(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ var planted = []struct {
 	{"no layer", "internal/util/u.go", doc + `package p`, "is in no layer"},
 	{"import of no layer", "internal/server/u.go", doc + `package p; import _ "` + module + `/internal/util"`, "is in no layer"},
 	{"config below server", "internal/broker/c.go", doc + `package p; import _ "` + module + `/internal/server/config"`, "only downward"},
-	{"config outside server and cli", "internal/web/api/c.go", doc + `package p; import _ "` + module + `/internal/server/config"`, "only what starts a server knows settings"},
+	{"config outside server and cli", "internal/web/api/c.go", doc + `package p; import _ "` + module + `/internal/server/config"`, "only the code that starts a server may read the configuration"},
 
 	{"state imports store", "internal/state/topic/t.go", doc + `package p; import _ "` + module + `/internal/store"`, "state is pure"},
 	{"state imports a module", "internal/state/topic/t.go", doc + `package p; import _ "github.com/google/uuid"`, "state is pure"},
@@ -163,10 +163,10 @@ var planted = []struct {
 	{"sleep in the test module", "test/crash/s_test.go", doc + `package p; import "time"; func f() { time.Sleep(1) }`, "a test that sleeps"},
 	{"files past the seam", "internal/store/s.go", doc + `package p; import "os"; var _ = os.Open`, "through pebble's vfs"},
 	{"a walk past the seam", "internal/store/s.go", doc + `package p; import "path/filepath"; var _ = filepath.WalkDir`, "through pebble's vfs"},
-	{"a socket in the broker", "internal/broker/b.go", doc + `package p; import _ "net"`, "who has the socket"},
-	{"HTTP in the broker", "internal/broker/b.go", doc + `package p; import _ "net/http"`, "who has the socket"},
-	{"a connection in a codec", "internal/protocol/kafka/wire/w.go", doc + `package p; import "net"; var _ net.Conn`, "conn.go alone"},
-	{"a connection in an operation", "internal/protocol/amqp/basic_get.go", doc + `package p; import "net"; var _ = net.Dial`, "conn.go alone"},
+	{"a socket in the broker", "internal/broker/b.go", doc + `package p; import _ "net"`, "may use sockets"},
+	{"HTTP in the broker", "internal/broker/b.go", doc + `package p; import _ "net/http"`, "may use sockets"},
+	{"a connection in a codec", "internal/protocol/kafka/wire/w.go", doc + `package p; import "net"; var _ net.Conn`, "only conn.go"},
+	{"a connection in an operation", "internal/protocol/amqp/basic_get.go", doc + `package p; import "net"; var _ = net.Dial`, "only conn.go"},
 	{"a connection in the connection", "internal/protocol/amqp/conn.go", doc + `package p; import "net"; var _ net.Conn`, ""},
 	{"buffers in a codec", "internal/protocol/kafka/wire/w.go", doc + `package p; import "net"; var _ net.Buffers`, ""},
 	{"a test's package shipped", "internal/store/s.go", doc + `package p; import _ "` + module + `/internal/testkit/crashfs"`, "which serves tests"},
@@ -240,7 +240,7 @@ func TestEveryBanIsPlanted(t *testing.T) {
 }
 
 // checkSources checks files that are all of one package.
-func checkSources(t *testing.T, sources map[string]string) []breach {
+func checkSources(t *testing.T, sources map[string]string) []violation {
 	t.Helper()
 	var p pkg
 	for name, src := range sources {

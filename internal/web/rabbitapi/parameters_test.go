@@ -26,7 +26,7 @@ func TestParameters(t *testing.T) {
 	m.ok(404, "DELETE", limits, "")
 	m.ok(404, "GET", limits, "")
 	for component, why := range map[string]string{
-		"shovel": "Must specify 'src-exchange' or 'src-queue'", "federation-upstream": `Key \"uri\" not found in p`, "federation-upstream-set": "is a list", "operator_policy": "policies may not be set", "mine": "component mine not found",
+		"shovel": "Must specify 'src-exchange' or 'src-queue'", "federation-upstream": `Key \"uri\" not found in p`, "federation-upstream-set": "must be a list", "operator_policy": "policies may not be set", "mine": "component mine not found",
 	} {
 		if body := m.ok(400, "PUT", "/api/parameters/"+component+"/%2F/p", `{"value":{}}`); !strings.Contains(body, why) {
 			t.Errorf("%s: %s", component, body)

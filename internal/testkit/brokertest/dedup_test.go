@@ -9,7 +9,7 @@ import (
 )
 
 // publishWithKey publishes a batch with a deduplication key.
-func once(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.Answer {
+func publishWithKey(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.Answer {
 	t.Helper()
 	p := &queues.Publish{Batch: Batch(value), Targets: []*queues.Queue{q}, Info: queues.BatchInfo{Bytes: int64(len(value))}, Done: func(*queues.Publish) {}}
 	p.Conditions.DedupKey[0] = key
@@ -23,11 +23,11 @@ func once(t *testing.T, n *Node, q *queues.Queue, key byte, value string) shard.
 
 // Deduplication survives a crash between a publish and its answer, and a crash after a
 // checkpoint.
-func TestOnceSurvives(t *testing.T) {
+func TestDeduplicationSurvives(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	first := once(t, n, q, 1, "a")
-	once(t, n, q, 2, "bcd")
+	first := publishWithKey(t, n, q, 1, "a")
+	publishWithKey(t, n, q, 2, "bcd")
 	for _, crash := range []bool{true, false} {
 		if crash {
 			n = n.Crash(false)
@@ -36,7 +36,7 @@ func TestOnceSurvives(t *testing.T) {
 			n = n.Restart()
 		}
 		q = n.Queue("", "q")
-		if got := once(t, n, q, 1, "a"); !got.Repeat || got.Base != first.Base || got.Time != first.Time {
+		if got := publishWithKey(t, n, q, 1, "a"); !got.Repeat || got.Base != first.Base || got.Time != first.Time {
 			t.Errorf("the repeat: %+v, the first: %+v", got, first)
 		}
 	}
@@ -45,7 +45,7 @@ func TestOnceSurvives(t *testing.T) {
 		t.Errorf("%d bytes", s.Bytes)
 	}
 	n.Advance(5 * time.Minute)
-	if got := once(t, n, q, 1, "a"); got.Repeat || got.Base != first.Base+2 {
+	if got := publishWithKey(t, n, q, 1, "a"); got.Repeat || got.Base != first.Base+2 {
 		t.Errorf("after five minutes: %+v", got)
 	}
 }

@@ -13,20 +13,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// lent tracks the leases from receives and claims, keyed by record value.
-type lent struct {
+// leaseTracker tracks the leases from receives and claims, keyed by record value.
+type leaseTracker struct {
 	t      *testing.T
 	n      *Node
 	leases map[string]queues.LeaseID
 }
 
-func lending(t *testing.T, n *Node) *lent {
-	return &lent{t: t, n: n, leases: map[string]queues.LeaseID{}}
+func trackLeases(t *testing.T, n *Node) *leaseTracker {
+	return &leaseTracker{t: t, n: n, leases: map[string]queues.LeaseID{}}
 }
 
 // describe records the leases and formats the deliveries: each value, "*" if it was
 // redelivered, and how often it was released.
-func (l *lent) describe(ds []queues.Delivery) string {
+func (l *leaseTracker) describe(ds []queues.Delivery) string {
 	var got []string
 	for _, d := range ds {
 		v := string(d.Record.Value)
@@ -47,7 +47,7 @@ func (l *lent) describe(ds []queues.Delivery) string {
 
 // receive starts a receive and returns its formatted result, which is "waits" until it is
 // answered.
-func (l *lent) receive(q *queues.Queue, most int, ms int64, change func(*queues.ReceiveSpec)) *string {
+func (l *leaseTracker) receive(q *queues.Queue, most int, ms int64, change func(*queues.ReceiveSpec)) *string {
 	l.t.Helper()
 	out := "waits"
 	s := &queues.ReceiveSpec{Max: most, For: ms, Done: func(ds []queues.Delivery, err error) {
@@ -64,7 +64,7 @@ func (l *lent) receive(q *queues.Queue, most int, ms int64, change func(*queues.
 }
 
 // answers formats the result of a request for each lease.
-func (l *lent) answers(ask func([]queues.LeaseID, func([]error, error)), values ...string) string {
+func (l *leaseTracker) answers(ask func([]queues.LeaseID, func([]error, error)), values ...string) string {
 	l.t.Helper()
 	var ids []queues.LeaseID
 	for _, v := range values {
@@ -86,12 +86,12 @@ func (l *lent) answers(ask func([]queues.LeaseID, func([]error, error)), values 
 	return out
 }
 
-func (l *lent) settle(q *queues.Queue, v queues.Outcome, values ...string) string {
+func (l *leaseTracker) settle(q *queues.Queue, v queues.Outcome, values ...string) string {
 	l.t.Helper()
 	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.SettleTimedLease(v, false, ids, done) }, values...)
 }
 
-func (l *lent) extend(q *queues.Queue, ms int64, values ...string) string {
+func (l *leaseTracker) extend(q *queues.Queue, ms int64, values ...string) string {
 	l.t.Helper()
 	return l.answers(func(ids []queues.LeaseID, done func([]error, error)) { q.Extend(ids, ms, 20_000, done) }, values...)
 }
@@ -99,7 +99,7 @@ func (l *lent) extend(q *queues.Queue, ms int64, values ...string) string {
 func TestReceiveForATime(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "empty", *l.receive(q, 1, 1000, nil), "")
 	mustPublish(t, n, q, values(0, 4)...)
 	want(t, "two", *l.receive(q, 2, 1000, nil), "m0 m1")
@@ -133,7 +133,7 @@ func TestReceiveForATime(t *testing.T) {
 func TestReceiveWaits(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	wait := func(s *queues.ReceiveSpec) { s.Wait = 20 * time.Second }
 	a, b := l.receive(q, 5, 1000, wait), l.receive(q, 5, 1000, wait)
 	n.Advance(10 * time.Second)
@@ -159,7 +159,7 @@ func TestReceiveWaits(t *testing.T) {
 func TestReceiveForNoTime(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	mustPublish(t, n, q, "m0", "m1")
 	want(t, "the first time", *l.receive(q, 10, 0, nil), "m0 m1")
 	n.Advance(time.Millisecond)
@@ -173,7 +173,7 @@ func TestReceiveForNoTime(t *testing.T) {
 func TestReceivesStandInLineWithConsumers(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	wait := func(s *queues.ReceiveSpec) { s.Wait = 20 * time.Second }
 	var receives []*string
 	w := work(t, n, q, nil)
@@ -211,7 +211,7 @@ func TestReceiveLimit(t *testing.T) {
 		return func(s *queues.QueueSettings) { s.ReceiveLimit, s.DeadLetter, s.DeadLetterKey = 2, true, to }
 	}
 	q := n.CreateQueue("q", limit("dead"))
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	mustPublish(t, n, q, "m0")
 	for i, got := range []string{"m0", "m0*1", "m0*2"} {
 		want(t, fmt.Sprint("without a queue for dead letters, receive ", i), *l.receive(q, 1, 1000, nil), got)
@@ -238,7 +238,7 @@ func TestAge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	mustPublish(t, n, q, "m0", "m1", "m2")
 	want(t, "two are out", *l.receive(q, 1, 90_000, nil)+" "+*l.receive(q, 1, 10_000, nil), "m0 m1")
 	n.Advance(30 * time.Second)
@@ -255,10 +255,10 @@ func TestAge(t *testing.T) {
 }
 
 // Deleting records also deletes those that are leased.
-func TestDeletedWhileLent(t *testing.T) {
+func TestDeletedWhileLeased(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	mustPublish(t, n, q, "m0", "m1")
 	if err := publish(t, n, queues.BatchInfo{Delay: 5000, Bytes: 1}, Batch("late"), q); err != nil {
 		t.Fatal(err)
@@ -279,7 +279,7 @@ func TestDeletedWhileLent(t *testing.T) {
 func TestReceiveIsCancelled(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	answers := 0
 	begin := func() (cancel func()) {
 		return q.Receive(&queues.ReceiveSpec{Max: 5, For: 60_000, Wait: 20 * time.Second, Done: func(ds []queues.Delivery, err error) {
@@ -305,13 +305,13 @@ func TestReceiveIsCancelled(t *testing.T) {
 	want(t, "it has gone back, and that does not count", *l.receive(q, 1, 1000, nil), "m0*")
 }
 
-func TestLentSurvives(t *testing.T) {
+func TestLeasesSurvive(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash ", crash), func(t *testing.T) {
 			n := Start(t, Options{})
 			q := n.CreateQueue("q")
 			mustPublish(t, n, q, values(0, 40)...)
-			l := lending(t, n)
+			l := trackLeases(t, n)
 			l.receive(q, 20, 60_000, nil)
 			l.receive(q, 10, -1, func(s *queues.ReceiveSpec) { s.Owner = "bob" })
 			l.settle(q, queues.Accept, "m0", "m25")
@@ -339,7 +339,7 @@ func TestReceiveWithinLimits(t *testing.T) {
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.InFlightLimit, s.RateLimit = 5, 100 })
 	mustPublish(t, n, q, values(0, 20)...)
 	n.Advance(time.Second)
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "in flight", *l.receive(q, 10, 60_000, nil)+"|"+*l.receive(q, 10, 1000, nil), "m0 m1 m2 m3 m4|")
 	l.settle(q, queues.Accept, "m0", "m1")
 	want(t, "room for two", *l.receive(q, 10, 60_000, nil), "m5 m6")
@@ -361,7 +361,7 @@ func TestDeliveryLimitOfReceives(t *testing.T) {
 		s.Retry.First = 500
 	})
 	mustPublish(t, n, q, "m0", "m1")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "first", *l.receive(q, 10, 1000, nil), "m0 m1")
 	want(t, "rejected", l.settle(q, queues.Reject, "m1"), "")
 	n.Advance(1100 * time.Millisecond)
@@ -402,7 +402,7 @@ func TestMessageGroups(t *testing.T) {
 	a.close()
 	n.Settle()
 	want(t, "given back", b.take(), "a.0*")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "a is busy", *l.receive(q, 10, 1000, nil), "")
 	keyed(t, n, q, "d.0", "d.1", "d.2", "e.0")
 	want(t, "to who had credit", b.take(), "d.0")
@@ -431,7 +431,7 @@ func TestManyInAGroup(t *testing.T) {
 		keyed(t, n, q, vs...)
 	}
 	keyed(t, n, q, "cool.0")
-	l := lending(t, n)
+	l := trackLeases(t, n)
 	want(t, "the first", *l.receive(q, 1, 60_000, nil), "hot.0")
 	want(t, "too far behind", *l.receive(q, 1, 60_000, nil), "")
 	for i := range 5000 {

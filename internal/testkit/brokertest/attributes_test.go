@@ -15,7 +15,7 @@ func changed(n *Node, q *queues.Queue, c metadata.QueueChange) error {
 }
 
 // A queue's protocol attributes change atomically with its settings, and survive a crash.
-func TestNotes(t *testing.T) {
+func TestProtocolAttributes(t *testing.T) {
 	n := Start(t, Options{})
 	q, created, err := n.Declare(broker.QueueSpec{Name: "jobs", Durable: true, Settings: queues.DefaultQueueSettings(), ProtocolAttributes: []byte("one")})
 	if err != nil || !created || string(q.Topic().ProtocolAttributes) != "one" {

@@ -18,9 +18,9 @@ import (
 // records, stalls past its lock timeouts, leaves, and sometimes disappears silently.
 type shareConsumer struct {
 	*shareHistory
-	number, lives int
-	ending        bool
-	life          *shareConsumerSession
+	number, sessions int
+	ending           bool
+	current          *shareConsumerSession
 }
 
 // shareConsumerSession is one session of a share consumer, under a member id of its own.
@@ -35,24 +35,24 @@ func (k *shareConsumer) finish()      { k.ending = true }
 func (k *shareConsumer) busy() string { return "" }
 
 func (k *shareConsumer) tick() {
-	if k.life != nil && (k.life.at.over() || k.w.clients.IntN(40) == 0) {
+	if k.current != nil && (k.current.at.over() || k.w.clients.IntN(40) == 0) {
 		k.leave()
 	}
-	if k.life == nil && !k.connect() {
+	if k.current == nil && !k.connect() {
 		k.begin()
 		return
 	}
-	life, sent := k.life, k.w.clock.Mono()
-	vanish := func() { k.life = nil; k.begin() }
-	k.w.ask(life.at.n, 0, func(b *broker.Broker, reply func(func())) {
-		if life.at.over() {
+	current, sent := k.current, k.w.clock.Mono()
+	vanish := func() { k.current = nil; k.begin() }
+	k.w.ask(current.at.n, 0, func(b *broker.Broker, reply func(func())) {
+		if current.at.over() {
 			return
 		}
-		req := k.request(life, b.Metadata.Topic(k.topic.name))
+		req := k.request(current, b.Metadata.Topic(k.topic.name))
 		asked := slices.Clone(req.Parts)
 		epochs := epochsOf(req)
-		life.session.Prepare(req, func() {
-			life.session.Exchange(req, func() {
+		current.session.Prepare(req, func() {
+			current.session.Exchange(req, func() {
 				if req.Release(); !slices.Equal(epochs, epochsOf(req)) {
 					clear(epochs)
 				}
@@ -76,45 +76,45 @@ func (k *shareConsumer) connect() bool {
 	if !k.ready || n == nil || n.down || !n.broker.Metadata.GroupConfig(shareGroup).Has("share.auto.offset.reset") || n.broker.Metadata.Topic(k.topic.name) == nil {
 		return false
 	}
-	k.lives++
-	session, err := n.broker.ShareGroups.OpenShareSession(shareGroup, fmt.Sprintf("sharer-%d-%d", k.number, k.lives))
+	k.sessions++
+	session, err := n.broker.ShareGroups.OpenShareSession(shareGroup, fmt.Sprintf("sharer-%d-%d", k.number, k.sessions))
 	if err != nil {
 		panic(err)
 	}
-	k.life = &shareConsumerSession{at: n.process, session: session}
+	k.current = &shareConsumerSession{at: n.process, session: session}
 	for range k.topic.partitions {
-		k.life.held = append(k.life.held, map[record.Offset]*shareDelivery{})
+		k.current.held = append(k.current.held, map[record.Offset]*shareDelivery{})
 	}
 	return true
 }
 
 // leave ends the session, in half of the cases without telling the node.
 func (k *shareConsumer) leave() {
-	life := k.life
-	if k.life = nil; life.at.over() || k.w.clients.IntN(2) == 0 {
+	current := k.current
+	if k.current = nil; current.at.over() || k.w.clients.IntN(2) == 0 {
 		return
 	}
-	for _, held := range life.held {
+	for _, held := range current.held {
 		for _, d := range held {
 			d.until = 0
 		}
 	}
-	life.at.run(func() { life.session.Close(func() {}) })
+	current.at.run(func() { current.session.Close(func() {}) })
 }
 
 // request builds a request that acknowledges held records and fetches more.
-func (k *shareConsumer) request(life *shareConsumerSession, t *shard.Topic) *sharegroups.Request {
+func (k *shareConsumer) request(current *shareConsumerSession, t *shard.Topic) *sharegroups.Request {
 	req := &sharegroups.Request{MaxRecords: 1 + k.w.clients.IntN(20), MaxBytes: 1 << (8 + k.w.clients.IntN(12)), Exact: k.w.clients.IntN(2) == 0}
 	if k.ending {
 		req.MaxRecords, req.MaxBytes = 1000, 1<<20
 	}
-	verdicts := []lease.AckType{lease.AckRelease, lease.AckRelease, lease.AckReject, lease.AckRenew}
-	for _, i := range k.w.clients.Perm(len(life.held)) {
+	outcomes := []lease.AckType{lease.AckRelease, lease.AckRelease, lease.AckReject, lease.AckRenew}
+	for _, i := range k.w.clients.Perm(len(current.held)) {
 		p := sharegroups.Part{Partition: t.Partitions[i], Fetch: true}
-		for _, o := range slices.Sorted(maps.Keys(life.held[i])) {
-			d, v := life.held[i][o], lease.AckAccept
-			if n := k.w.clients.IntN(16); n < len(verdicts) && !k.ending {
-				v = verdicts[n]
+		for _, o := range slices.Sorted(maps.Keys(current.held[i])) {
+			d, v := current.held[i][o], lease.AckAccept
+			if n := k.w.clients.IntN(16); n < len(outcomes) && !k.ending {
+				v = outcomes[n]
 			}
 			if k.record(d.sharePlace).asked[v] = true; v != lease.AckRenew {
 				d.until = 0
@@ -130,7 +130,7 @@ func (k *shareConsumer) answered(req *sharegroups.Request, asked []sharegroups.P
 	acquired := false
 	for i, p := range req.Parts {
 		part := p.Partition.Number()
-		held := k.life.held[part]
+		held := k.current.held[part]
 		k.w.note("sharer %d: partition %d: %v: %v; %v: %v", k.number, part, asked[i].Acks, p.AckErr, p.Acquired, p.Err)
 		for _, a := range asked[i].Acks {
 			d := held[a.First]
