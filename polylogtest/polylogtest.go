@@ -44,9 +44,7 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "memory", shards
-	for _, listen := range []*string{&c.Kafka.Listen, &c.AMQP.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.HTTP.Listen} {
-		*listen = "127.0.0.1:0"
-	}
+	c.ListenOn("127.0.0.1:0")
 	c.Kafka.GroupInitialRebalanceDelay = 0 // nobody waits for more members
 	s, err := server.Start(t.Context(), server.Options{
 		Config: c, Version: "polylogtest", FS: vfs.NewMem(), Embedded: true,
@@ -57,11 +55,11 @@ func Start(t testing.TB) *Server {
 	}
 	t.Cleanup(s.Stop)
 	return &Server{
-		Kafka: s.KafkaAddress(),
-		AMQP:  "amqp://guest:guest@" + s.AMQPAddress() + "/%2f",
+		Kafka: s.Address("kafka", false),
+		AMQP:  "amqp://guest:guest@" + s.Address("amqp", false) + "/%2f",
 		AWS:   "http://" + s.Address("aws", false),
 		Redis: "redis://" + s.Address("redis", false),
-		HTTP:  "http://" + s.HTTPAddress(),
+		HTTP:  "http://" + s.Address("http", false),
 	}
 }
 

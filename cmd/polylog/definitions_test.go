@@ -36,7 +36,7 @@ func start(t *testing.T) *polylog {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	return &polylog{t, s.HTTPAddress(), s}
+	return &polylog{t, s.Address("http", false), s}
 }
 
 // run runs a command and returns what it said.
@@ -196,7 +196,7 @@ func TestConnectionsByCommandLine(t *testing.T) {
 // TestTopicsAreNoQueues: a topic can be used as a queue, but was not declared as one.
 func TestTopicsAreNoQueues(t *testing.T) {
 	p := start(t)
-	p.want("topic create orders -p 2 -b "+p.s.KafkaAddress(), "", "created")
+	p.want("topic create orders -p 2 -b "+p.s.Address("kafka", false), "", "created")
 	p.want("queue create orders", "", "orders is a topic already, and can be used as a queue\n")
 	p.want("queue list -o json", "", "[]\n")
 	for _, verb := range []string{"describe", "delete", "purge"} {

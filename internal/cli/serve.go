@@ -9,12 +9,14 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -155,27 +157,19 @@ func (a *App) logger(c *config.Config) *slog.Logger {
 func (a *App) welcome(s *server.Server, c *config.Config) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Polylog %s, data in %s\n\n", s.Version(), c.Data.Dir)
-	kafka, amqp, http := s.KafkaAddress(), s.AMQPAddress(), s.HTTPAddress()
-	if kafka != "" {
-		fmt.Fprintf(&text, "  kafka  %s\n", kafka)
-	}
-	if amqp != "" {
-		fmt.Fprintf(&text, "  amqp   %s   guest, guest\n", amqp)
-	}
-	if aws := s.Address("aws", false); aws != "" {
-		fmt.Fprintf(&text, "  aws    %s   SQS, Kinesis\n", aws)
-	}
-	if redis := s.Address("redis", false); redis != "" {
-		fmt.Fprintf(&text, "  redis  %s   streams\n", redis)
-	}
-	if http != "" {
-		fmt.Fprintf(&text, "  http   %s   the console, in a browser; /livez /readyz /metrics\n", http)
-	}
-	for _, protocol := range []string{"kafka", "amqp", "aws", "redis", "http"} {
-		if address := s.Address(protocol, true); address != "" {
-			fmt.Fprintf(&text, "  %-6s %s   TLS\n", protocol+"s", address)
+	// localhost is bound to two addresses; the first is shown.
+	listeners := slices.CompactFunc(s.Listening(), func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
+	for _, l := range listeners {
+		if !l.TLS {
+			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-6s %s   %s", l.Protocol, l.Address, l.Hint), " "))
 		}
 	}
+	for _, l := range listeners {
+		if l.TLS {
+			fmt.Fprintf(&text, "  %-6s %s   TLS\n", l.Protocol+"s", l.Address)
+		}
+	}
+	kafka := s.Address("kafka", false)
 	if kafka != "" {
 		own := ""
 		if kafka != defaultBrokers {
@@ -186,7 +180,7 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 			"  kcat -C -b %[1]s -t greetings -o beginning\n"+
 			"  %[3]s topic list%[2]s\n", kafka, own, cmp.Or(a.Name, "polylog"))
 	}
-	text.WriteString(forwarding(s.Address("kafka", false), c.Kafka.Advertise, "--kafka-advertise"))
+	text.WriteString(forwarding(kafka, c.Kafka.Advertise, "--kafka-advertise"))
 	text.WriteString(forwarding(s.Address("kafka", true), c.Kafka.TLSAdvertise, "--kafka-tls-advertise"))
 	_, err := fmt.Fprint(a.Out, text.String()+"\nReady.\n")
 	return err

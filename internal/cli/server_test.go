@@ -35,7 +35,7 @@ func serve(t *testing.T) *served {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	return &served{t, s.KafkaAddress(), s}
+	return &served{t, s.Address("kafka", false), s}
 }
 
 func (s *served) run(stdin string, args ...string) (out, errs string, code int) {
@@ -238,7 +238,7 @@ func TestWelcome(t *testing.T) {
 		if err := app.welcome(s, &c); err != nil {
 			t.Fatal(err)
 		}
-		if want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.KafkaAddress() + "\n"; !strings.Contains(out.String(), want) {
+		if want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.Address("kafka", false) + "\n"; !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in %s", want, out.String())
 		}
 	}

@@ -13,8 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/protocol/kafka"
-	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -29,6 +27,9 @@ type Node interface {
 
 	// Listening returns the addresses that are bound.
 	Listening() []Listener
+	// Protocols returns the running protocols that track their connections. There are none
+	// until the node serves, and after it has failed.
+	Protocols() []Protocol
 	// Set changes a setting until the node stops. It fails if the value is invalid, or if the
 	// setting needs a restart.
 	Set(key, value string) error
@@ -67,8 +68,6 @@ type Components interface {
 
 	// These return nil until the node serves, and after it has failed.
 	AMQP() *amqp.Server
-	Kafka() *kafka.Server
-	Redis() *redis.Server
 	Shovels() *shovel.Shovels
 	Federation() *federation.Links
 }
@@ -105,8 +104,11 @@ func (s State) String() string {
 // Listener describes a bound address.
 type Listener struct {
 	Protocol string // the prefix of the protocol's settings, such as "kafka"
-	Address  string // host:port
-	TLS      bool
+	Title    string // the protocol's name for people, such as "Kafka"
+	// Hint is a few words for a new user, such as the default login. It may be empty.
+	Hint    string
+	Address string // host:port
+	TLS     bool
 	// Expires is the certificate's expiry, zero without TLS.
 	Expires time.Time
 }

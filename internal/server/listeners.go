@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"syscall"
@@ -13,31 +12,23 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/server/config"
-	"github.com/polylog-mq/polylog/internal/web"
-)
-
-// The protocols' names, which are also the prefixes of their settings.
-const (
-	protocolKafka = "kafka"
-	protocolAMQP  = "amqp"
-	protocolAWS   = "aws"
-	protocolRedis = "redis"
-	protocolHTTP  = "http"
 )
 
 // listener is an address that is bound.
 type listener struct {
 	net.Listener
-	protocol string
+	protocol *protocol
 	secured  *tls.Config // nil without TLS
 }
 
-// Listening returns the addresses that are bound.
+// Listening returns the addresses that are bound, in the order of the table of protocols.
 func (s *Server) Listening() []ops.Listener {
 	var all []ops.Listener
 	for _, l := range s.listeners {
-		all = append(all, ops.Listener{Protocol: l.protocol, Address: l.Addr().String(), TLS: l.secured != nil, Expires: listen.Expires(l.secured)})
+		all = append(all, ops.Listener{
+			Protocol: l.protocol.name, Title: l.protocol.title, Hint: l.protocol.hint,
+			Address: l.Addr().String(), TLS: l.secured != nil, Expires: listen.Expires(l.secured),
+		})
 	}
 	return all
 }
@@ -53,11 +44,10 @@ func (s *Server) listen(ctx context.Context) error {
 
 // listenAll binds every address that it can, and returns the errors of the others.
 func (s *Server) listenAll(ctx context.Context) (errs []error) {
-	c := &s.opts.Config
 	settings := map[string]string{} // by address
-	bind := func(protocol, setting, address string, secured *tls.Config) {
-		key := protocol + "." + setting
-		err := s.bind(ctx, protocol, setting, address, secured)
+	bind := func(p *protocol, setting, address string, secured *tls.Config) {
+		key := p.name + "." + setting
+		err := s.bind(ctx, p, setting, address, secured)
 		if err != nil && settings[address] != "" {
 			err = &Refusal{Setting: key, Err: fmt.Errorf("%s has the address %s too", settings[address], address), Way: "give each listener a port of its own"}
 		}
@@ -65,50 +55,40 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 			errs = append(errs, err)
 		}
 	}
-	for _, p := range []struct {
-		protocol, address string
-		tls               config.TLS
-		require           bool // a client certificate, where clients cannot identify otherwise
-		alpn              []string
-	}{
-		{protocolKafka, c.Kafka.Listen, c.Kafka.TLS, true, nil},
-		{protocolAMQP, c.AMQP.Listen, c.AMQP.TLS, false, nil},
-		{protocolAWS, c.AWS.Listen, c.AWS.TLS, true, []string{"h2", "http/1.1"}},
-		{protocolRedis, c.Redis.Listen, c.Redis.TLS, true, nil},
-		{protocolHTTP, c.HTTP.Listen, c.HTTP.TLS, true, []string{"h2", "http/1.1"}},
-	} {
-		bind(p.protocol, "listen", p.address, nil)
-		if p.tls.Listen == "" {
+	for _, p := range protocols() {
+		at := p.endpoint(&s.opts.Config)
+		bind(p, "listen", at.Listen, nil)
+		if at.TLS.Listen == "" {
 			continue
 		}
 		secured, err := listen.TLS(osfs.New(), listen.Files{
-			Cert: p.tls.Cert, Key: p.tls.Key, ClientCA: p.tls.ClientCA, Require: p.require, Protocols: p.alpn,
-		}, s.log.With("protocol", p.protocol))
+			Cert: at.TLS.Cert, Key: at.TLS.Key, ClientCA: at.TLS.ClientCA, Require: !p.optionalClientCert, Protocols: p.alpn,
+		}, s.log.With("protocol", p.name))
 		if err != nil {
-			errs = append(errs, refuseTLS(p.protocol, err))
+			errs = append(errs, refuseTLS(p.name, err))
 			continue
 		}
-		bind(p.protocol, "tls-listen", p.tls.Listen, secured)
+		bind(p, "tls-listen", at.TLS.Listen, secured)
 	}
 	return errs
 }
 
 // bind listens on an address, unless it is empty.
-func (s *Server) bind(ctx context.Context, protocol, setting, address string, secured *tls.Config) error {
+func (s *Server) bind(ctx context.Context, p *protocol, setting, address string, secured *tls.Config) error {
 	if address == "" {
 		return nil
 	}
 	ls, err := bound(ctx, address)
-	if (address == config.DefaultAWS || address == config.DefaultRedis) && errors.Is(err, syscall.EADDRINUSE) {
+	if address == p.optionalAddress && errors.Is(err, syscall.EADDRINUSE) {
 		// A server that had no such listener before it was upgraded must start as it did.
-		s.log.Warn("another program has the default port of a protocol, which is off", "protocol", protocol, "address", address, "choose another with", "--"+protocol+"-"+setting)
+		s.log.Warn("another program has the default port of a protocol, which is off", "protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
 		return nil
 	}
 	if err != nil {
-		return refuseListen(protocol+"."+setting, "--"+protocol+"-"+setting, address, err)
+		return refuseListen(p.name+"."+setting, "--"+p.name+"-"+setting, address, err)
 	}
 	for _, l := range ls {
-		s.listeners = append(s.listeners, listener{listen.Secure(l, secured), protocol, secured})
+		s.listeners = append(s.listeners, listener{listen.Secure(l, secured), p, secured})
 	}
 	return nil
 }
@@ -146,7 +126,7 @@ func bound(ctx context.Context, address string) ([]net.Listener, error) {
 // of returns the listeners of a protocol.
 func (s *Server) of(protocol string) (all []listener) {
 	for _, l := range s.listeners {
-		if l.protocol == protocol {
+		if l.protocol.name == protocol {
 			all = append(all, l)
 		}
 	}
@@ -164,34 +144,16 @@ func (s *Server) accept(protocol string, serve func(net.Listener) error) {
 	}
 }
 
-func (s *Server) serveHTTP() {
-	if len(s.of(protocolHTTP)) == 0 {
-		return
-	}
-	protocols := new(http.Protocols)
-	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
-	protocols.SetUnencryptedHTTP2(true)
-	s.http = &http.Server{
-		Handler: paced(budgeted(web.New(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
-		Protocols: protocols, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
-		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
-		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
-	}
-	s.http.Handler = listen.Recover(s.http.Handler, s.log)
-	s.accept(protocolHTTP, s.http.Serve)
-}
-
 // closeListeners closes either the HTTP listeners or all the others.
 func (s *Server) closeListeners(ofHTTP bool) {
 	for _, l := range s.listeners {
-		if (l.protocol == protocolHTTP) == ofHTTP {
-			s.closing("a listener of "+l.protocol, l.Close())
+		if (l.protocol.name == protocolHTTP) == ofHTTP {
+			s.closing("a listener of "+l.protocol.name, l.Close())
 		}
 	}
 }
 
-// Address returns the address that a protocol (kafka, amqp, aws, redis, http) is bound to,
+// Address returns the address that the named protocol is bound to,
 // with TLS or without; "" if it is switched off, the first if it has two.
 func (s *Server) Address(protocol string, secure bool) string {
 	for _, l := range s.of(protocol) {
@@ -201,13 +163,3 @@ func (s *Server) Address(protocol string, secure bool) string {
 	}
 	return ""
 }
-
-// KafkaAddress returns the address that is bound without TLS, "" if the protocol is
-// switched off; so do AMQPAddress and HTTPAddress.
-func (s *Server) KafkaAddress() string { return s.Address(protocolKafka, false) }
-
-// AMQPAddress is like KafkaAddress.
-func (s *Server) AMQPAddress() string { return s.Address(protocolAMQP, false) }
-
-// HTTPAddress is like KafkaAddress.
-func (s *Server) HTTPAddress() string { return s.Address(protocolHTTP, false) }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
-	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -33,22 +32,6 @@ func (s *Server) prepareLogins() error {
 
 func refuseAuditFile(err error) error {
 	return &Refusal{Setting: "log.audit-file", Err: err, Way: "name a file that the server may write, or none"}
-}
-
-// prepareOAuth reads a key set that is a file. One at a URL is fetched at the first login.
-func (s *Server) prepareOAuth() error {
-	c := &s.opts.Config.Kafka.OAuth
-	if c.JWKS == "" {
-		return nil
-	}
-	tokens, err := oauth.New(oauth.Options{
-		Keys: c.JWKS, Issuer: c.Issuer, Audience: c.Audience, UserClaim: c.UserClaim, Clock: s.opts.Clock, Logger: s.log,
-	})
-	if err != nil {
-		return &Refusal{Setting: "kafka.oauth-jwks", Err: err, Way: "name the file or the URL of the provider's JSON Web Key Set"}
-	}
-	s.oauth = tokens
-	return nil
 }
 
 // auditWriter writes to the audit file. A line that the file refuses goes to the server's log,

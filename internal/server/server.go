@@ -29,19 +29,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/protocol/aws"
-	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
-	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/protocol/redis"
-	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -73,6 +66,7 @@ type Server struct {
 	changed sync.Map // settings changed by Set, by key
 
 	listeners []listener
+	services  []runningService // written only while the server starts
 	audit     *audit.Log
 	auditFile *os.File            // nil without log.audit-file
 	oauth     kafka.TokenVerifier // nil without kafka.oauth-jwks
@@ -80,11 +74,8 @@ type Server struct {
 	store  *store.Store
 	host   *replica.Host
 	broker atomic.Pointer[broker.Broker] // nil while the folder is opened
-	kafka  *kafka.Server
 	amqp   *amqp.Server
 	keys   *accessKeys
-	aws    *aws.Server
-	redis  *redis.Server
 	http   *http.Server
 
 	tracer     *tracing.Tracer
@@ -185,10 +176,9 @@ func (s *Server) start(ctx context.Context) error {
 			return fmt.Errorf("beginning the cluster of the seeds: %w", err)
 		}
 	}
-	s.serveKafka()
-	s.serveAMQP()
-	s.serveAWS()
-	s.serveRedis()
+	if err := s.startProtocols(); err != nil {
+		return err
+	}
 	s.runLinks()
 	s.members.Ready()
 	return nil
@@ -273,72 +263,6 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 		}
 	})
 	return e, nil
-}
-
-// self describes this node to clients. Without an address of its own a
-// protocol advertises the one that the client came in by.
-func (s *Server) self(id record.NodeID) broker.Node {
-	k := &s.opts.Config.Kafka
-	return broker.Node{ID: id, Addresses: map[string]string{"kafka": k.Advertise, "kafka+tls": k.TLSAdvertise}}
-}
-
-// groups are the settings of consumer groups.
-func (s *Server) groups() group.Settings {
-	g := group.DefaultSettings()
-	g.InitialDelay = int32(s.opts.Config.Kafka.GroupInitialRebalanceDelay.Milliseconds())
-	g.Retention = s.opts.Config.Kafka.OffsetsRetention.Milliseconds()
-	return g
-}
-
-func (s *Server) serveKafka() {
-	if len(s.of(protocolKafka)) == 0 {
-		return
-	}
-	c := &s.opts.Config.Kafka
-	subjects, err := listen.ParseMapping(c.TLSPrincipalMapping)
-	if err != nil {
-		s.fail(fmt.Errorf("kafka.tls-principal-mapping: %w", err)) // it was checked
-		return
-	}
-	s.kafka = kafka.New(kafka.Options{
-		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
-		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
-		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit, Budget: s.Budget(),
-	})
-	s.accept(protocolKafka, s.kafka.Serve)
-}
-
-func (s *Server) serveAMQP() {
-	c := &s.opts.Config.AMQP
-	s.amqp = amqp.New(amqp.Options{
-		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
-		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
-		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
-	})
-	s.accept(protocolAMQP, s.amqp.Serve)
-}
-
-func (s *Server) serveAWS() {
-	if len(s.of(protocolAWS)) == 0 {
-		return
-	}
-	s.aws = aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
-		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
-		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
-		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
-	}})
-	s.accept(protocolAWS, s.aws.Serve)
-}
-
-func (s *Server) serveRedis() {
-	if len(s.of(protocolRedis)) == 0 {
-		return
-	}
-	s.redis = redis.New(redis.Options{
-		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
-		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(),
-	})
-	s.accept(protocolRedis, s.redis.Serve)
 }
 
 func (s *Server) runLinks() {
@@ -453,17 +377,8 @@ func (s *Server) shutdown(drain context.Context) {
 		defer context.AfterFunc(drain, func() { b.Drain() })()
 	}
 	var all sync.WaitGroup
-	if s.kafka != nil {
-		all.Go(func() { s.kafka.Shutdown(drain) })
-	}
-	if s.amqp != nil {
-		all.Go(func() { s.amqp.Shutdown(drain) })
-	}
-	if s.aws != nil {
-		all.Go(func() { s.aws.Shutdown(drain) })
-	}
-	if s.redis != nil {
-		all.Go(func() { s.redis.Shutdown(drain) })
+	for _, service := range s.services {
+		all.Go(func() { service.Shutdown(drain) })
 	}
 	all.Wait()
 }
@@ -500,32 +415,6 @@ func (s *Server) Store() *store.Store {
 
 // Version returns the version that the server was built as.
 func (s *Server) Version() string { return s.opts.Version }
-
-// AMQP returns the AMQP server, nil until the node serves and once it has failed. It
-// exists even without a listener, for clients within the process.
-func (s *Server) AMQP() *amqp.Server {
-	if state := s.State(); state == ops.Serving || state == ops.Stopping {
-		return s.amqp
-	}
-	return nil // start may still be creating it
-}
-
-// Kafka returns the Kafka server, nil until the node serves, once it has failed, and if
-// it has no listener.
-func (s *Server) Kafka() *kafka.Server {
-	if state := s.State(); state == ops.Serving || state == ops.Stopping {
-		return s.kafka
-	}
-	return nil
-}
-
-// Redis returns the Redis server, nil in the same cases as Kafka.
-func (s *Server) Redis() *redis.Server {
-	if state := s.State(); state == ops.Serving || state == ops.Stopping {
-		return s.redis
-	}
-	return nil
-}
 
 // Shovels returns the shovels, nil when AMQP is.
 func (s *Server) Shovels() *shovel.Shovels {

@@ -20,8 +20,7 @@ import (
 func settings() config.Config {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
-	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.HTTP.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	c.Redis.Listen = ""
+	c.ListenOn("127.0.0.1:0")
 	return c
 }
 
@@ -42,15 +41,15 @@ func TestLife(t *testing.T) {
 		if s.State() != ops.Serving {
 			t.Errorf("the server is %v", s.State())
 		}
-		nc, err := net.Dial("tcp", s.KafkaAddress())
+		nc, err := net.Dial("tcp", s.Address("kafka", false))
 		if err != nil {
 			t.Fatal(err)
 		}
-		amqp, err := net.Dial("tcp", s.AMQPAddress())
+		amqp, err := net.Dial("tcp", s.Address("amqp", false))
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := http.Get("http://" + s.HTTPAddress() + "/readyz")
+		resp, err := http.Get("http://" + s.Address("http", false) + "/readyz")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +72,7 @@ func TestLife(t *testing.T) {
 		}
 		nc.Close()
 		amqp.Close()
-		if _, err := net.Dial("tcp", s.KafkaAddress()); err == nil {
+		if _, err := net.Dial("tcp", s.Address("kafka", false)); err == nil {
 			t.Error("a stopped server accepts connections")
 		}
 		s.Stop() // again does nothing
@@ -82,10 +81,10 @@ func TestLife(t *testing.T) {
 
 func TestProtocolsCanBeSwitchedOff(t *testing.T) {
 	c := settings()
-	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.HTTP.Listen = "", "", "", ""
+	c.ListenOn("")
 	s := start(t, vfs.NewMem(), c)
-	if s.KafkaAddress() != "" || s.AMQPAddress() != "" || s.HTTPAddress() != "" {
-		t.Errorf("bound: %q, %q, %q", s.KafkaAddress(), s.AMQPAddress(), s.HTTPAddress())
+	if s.Address("kafka", false) != "" || s.Address("amqp", false) != "" || s.Address("http", false) != "" {
+		t.Errorf("bound: %q, %q, %q", s.Address("kafka", false), s.Address("amqp", false), s.Address("http", false))
 	}
 }
 
@@ -93,7 +92,7 @@ func TestRefusalsToStart(t *testing.T) {
 	fs := vfs.NewMem()
 	first := start(t, fs, settings())
 	busy, locked := settings(), settings()
-	busy.Kafka.Listen = first.KafkaAddress()
+	busy.Kafka.Listen = first.Address("kafka", false)
 	for _, c := range []struct {
 		name string
 		with config.Config
@@ -119,7 +118,7 @@ func TestRefusedStartLeavesNothing(t *testing.T) {
 	start(t, fs, settings())
 	s := prepare(Options{Config: settings(), FS: fs})
 	err := s.startOrClose(t.Context())
-	bound := s.KafkaAddress()
+	bound := s.Address("kafka", false)
 	if err == nil || bound == "" {
 		t.Fatalf("it starts (%v), or was never bound (%q)", err, bound)
 	}
@@ -149,9 +148,9 @@ func TestLocalhostIsEveryLoopbackAddress(t *testing.T) {
 	c := settings()
 	c.AMQP.Listen = "localhost:0"
 	s := start(t, vfs.NewMem(), c)
-	host, port, err := net.SplitHostPort(s.AMQPAddress())
+	host, port, err := net.SplitHostPort(s.Address("amqp", false))
 	if err != nil || host != "127.0.0.1" {
-		t.Errorf("listening on %s, %v", s.AMQPAddress(), err)
+		t.Errorf("listening on %s, %v", s.Address("amqp", false), err)
 	}
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		nc, err := net.Dial("tcp", net.JoinHostPort(host, port))

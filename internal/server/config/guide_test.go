@@ -37,7 +37,7 @@ func TestGuide(t *testing.T) {
 		return
 	}
 	if !*rewrite {
-		t.Fatalf("the table in %s is not that of settings.go: run go test ./internal/server/config -rewrite", path)
+		t.Fatalf("the table in %s is out of date: run go test ./internal/server/config -rewrite", path)
 	}
 	if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
 		t.Fatal(err)

@@ -150,20 +150,8 @@ func (l *Loaded) set(key string, value any) error {
 // check judges settings that depend on each other.
 func (l *Loaded) check() error {
 	var errs []error
-	for _, s := range []struct {
-		protocol string
-		TLS
-	}{{"kafka", l.Kafka.TLS}, {"amqp", l.AMQP.TLS}, {"aws", l.AWS.TLS}, {"redis", l.Redis.TLS}, {"http", l.HTTP.TLS}} {
-		errs = append(errs, s.TLS.check(s.protocol))
-	}
-	if l.Kafka.TLS.Listen == "" {
-		errs = append(errs, idle("kafka", "tls-advertise", l.Kafka.TLSAdvertise))
-	}
-	if l.AMQP.LoginFrom != "none" && l.AMQP.TLS.ClientCA == "" {
-		errs = append(errs, errors.New("amqp.tls-login-from: nobody can log in with a certificate that none are asked for; name the authorities with --amqp-tls-client-ca"))
-	}
-	if o := &l.Kafka.OAuth; (o.JWKS == "") != (o.Issuer == "") || (o.JWKS == "") != (o.Audience == "") {
-		errs = append(errs, errors.New("kafka.oauth-jwks, kafka.oauth-issuer and kafka.oauth-audience: set all three or none; without the last two, tokens meant for other services would be accepted"))
+	for _, p := range l.protocols() {
+		errs = append(errs, p.check())
 	}
 	c := &l.Cluster
 	if c.Join != "" && c.Seeds != "" {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,9 @@ type setting struct {
 
 // settings is the table of everything that can be set, in the order in which
 // it is shown.
-var settings = []setting{
+var settings = slices.Concat(dataSettings, protocolSettings(), nodeSettings)
+
+var dataSettings = []setting{
 	{
 		"data.dir", "folder that holds everything the server keeps; made if missing",
 		func(c *Config) any { return &c.Data.Dir }, notEmpty,
@@ -30,204 +33,9 @@ var settings = []setting{
 		"data.shards", "number of data shards in a new data folder; an existing folder keeps its own",
 		func(c *Config) any { return &c.Data.Shards }, between(1, 1024),
 	},
+}
 
-	{
-		"kafka.listen", "address of the Kafka protocol; empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.Kafka.Listen }, listenAddress,
-	},
-	{
-		"kafka.advertise", "host:port that Kafka clients are told to connect to; empty: the address they connected to",
-		func(c *Config) any { return &c.Kafka.Advertise }, advertisedAddress,
-	},
-	{
-		"kafka.auto-create-topics", "create a topic when a client first names it (Kafka: auto.create.topics.enable)",
-		func(c *Config) any { return &c.Kafka.AutoCreateTopics }, nil,
-	},
-	{
-		"kafka.default-partitions", "partitions of a topic that is created without a number (Kafka: num.partitions)",
-		func(c *Config) any { return &c.Kafka.DefaultPartitions }, between(1, 10_000),
-	},
-	{
-		"kafka.group-initial-rebalance-delay", "how long a new consumer group waits for more members, unless each partition has one (Kafka: group.initial.rebalance.delay.ms)",
-		func(c *Config) any { return &c.Kafka.GroupInitialRebalanceDelay }, atMost(time.Hour),
-	},
-	{
-		"kafka.offsets-retention", "how long the offsets of a group without members are kept (Kafka: offsets.retention.minutes)",
-		func(c *Config) any { return &c.Kafka.OffsetsRetention }, nil,
-	},
-	{
-		"kafka.compaction-memory", "memory for the keys of the topic that is being compacted, 24 bytes each, and taken only then (Kafka: log.cleaner.dedupe.buffer.size)",
-		func(c *Config) any { return &c.Kafka.CompactionMemory }, sizeBetween(1<<20, 64<<30),
-	},
-	{
-		"kafka.tls-listen", "address of the Kafka protocol over TLS (usually port 9093); empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.Kafka.TLS.Listen }, listenAddress,
-	},
-	{
-		"kafka.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
-		func(c *Config) any { return &c.Kafka.TLS.Cert }, nil,
-	},
-	{
-		"kafka.tls-key", "PEM file of the certificate's key",
-		func(c *Config) any { return &c.Kafka.TLS.Key }, nil,
-	},
-	{
-		"kafka.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
-		func(c *Config) any { return &c.Kafka.TLS.ClientCA }, nil,
-	},
-	{
-		"kafka.tls-advertise", "host:port that TLS clients of Kafka are told to connect to; empty: the address they connected to",
-		func(c *Config) any { return &c.Kafka.TLSAdvertise }, advertisedAddress,
-	},
-	{
-		"kafka.tls-principal-mapping", "how the subject of a client's certificate becomes the name of its user; empty: as it is (Kafka: ssl.principal.mapping.rules)",
-		func(c *Config) any { return &c.Kafka.TLSPrincipalMapping }, subjectMapping,
-	},
-	{
-		"kafka.login-lifetime", "how long a SASL login is valid before the client has to log in again; 0: for ever (Kafka: connections.max.reauth.ms)",
-		func(c *Config) any { return &c.Kafka.LoginLifetime }, atMost(365 * 24 * time.Hour),
-	},
-	{
-		"kafka.allow-without-rules", "let Kafka clients that have logged in do everything with a resource that no access rule matches (Kafka: allow.everyone.if.no.acl.found)",
-		func(c *Config) any { return &c.Kafka.AllowWithoutRules }, nil,
-	},
-	{
-		"kafka.oauth-jwks", "file or URL of an OAuth provider's public keys; empty: OAUTHBEARER is not offered (Kafka: sasl.oauthbearer.jwks.endpoint.url)",
-		func(c *Config) any { return &c.Kafka.OAuth.JWKS }, nil,
-	},
-	{
-		"kafka.oauth-issuer", "the issuer (iss) that tokens must have (Kafka: sasl.oauthbearer.expected.issuer)",
-		func(c *Config) any { return &c.Kafka.OAuth.Issuer }, nil,
-	},
-	{
-		"kafka.oauth-audience", "the audience (aud) that tokens must include (Kafka: sasl.oauthbearer.expected.audience)",
-		func(c *Config) any { return &c.Kafka.OAuth.Audience }, nil,
-	},
-	{
-		"kafka.oauth-user-claim", "the claim that holds the user's name (Kafka: sasl.oauthbearer.sub.claim.name)",
-		func(c *Config) any { return &c.Kafka.OAuth.UserClaim }, notEmpty,
-	},
-
-	{
-		"amqp.listen", "address of the AMQP 0-9-1 protocol; empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.AMQP.Listen }, listenAddress,
-	},
-	{
-		"amqp.product", "what AMQP clients are told the server is; several choose their behaviour by it",
-		func(c *Config) any { return &c.AMQP.Product }, notEmpty,
-	},
-	{
-		"amqp.product-version", "the version that AMQP clients are told: digits and dots",
-		func(c *Config) any { return &c.AMQP.ProductVersion }, versionNumber,
-	},
-	{
-		"amqp.max-message-size", "largest body of a message that AMQP clients may publish (RabbitMQ: max_message_size)",
-		func(c *Config) any { return &c.AMQP.MaxMessageSize }, sizeBetween(1, 128<<20),
-	},
-	{
-		"amqp.consumer-timeout", "how long a consumer may hold a message without acknowledging it, unless its queue sets a timeout; 0: for ever (RabbitMQ: consumer_timeout)",
-		func(c *Config) any { return &c.AMQP.ConsumerTimeout }, atMost(10 * 365 * 24 * time.Hour),
-	},
-	{
-		"amqp.tls-listen", "address of the AMQP protocol over TLS (usually port 5671); empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.AMQP.TLS.Listen }, listenAddress,
-	},
-	{
-		"amqp.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
-		func(c *Config) any { return &c.AMQP.TLS.Cert }, nil,
-	},
-	{
-		"amqp.tls-key", "PEM file of the certificate's key",
-		func(c *Config) any { return &c.AMQP.TLS.Key }, nil,
-	},
-	{
-		"amqp.tls-client-ca", "PEM file of the authorities of clients' certificates: clients with one may log in with EXTERNAL, see amqp.tls-login-from; empty: none are asked for",
-		func(c *Config) any { return &c.AMQP.TLS.ClientCA }, nil,
-	},
-	{
-		"amqp.tls-login-from", "offer EXTERNAL, with this part of a client's certificate as the user's name: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
-		func(c *Config) any { return &c.AMQP.LoginFrom }, oneOf("none", "distinguished_name", "common_name"),
-	},
-
-	{
-		"aws.listen", "address of Amazon's services (SQS, Kinesis); empty switches them off, port 0 takes a free one; they are off if another program has the default port",
-		func(c *Config) any { return &c.AWS.Listen }, listenAddress,
-	},
-	{
-		"aws.sqs-pauses", "refuse to purge a queue, or to create one under the name of a deleted one, for 60 seconds after the last time, as Amazon does",
-		func(c *Config) any { return &c.AWS.SQSPauses }, nil,
-	},
-	{
-		"aws.secrets-key", "file with the key by which the secrets of access keys are encrypted, 64 hexadecimal digits, the same for all nodes; empty: secrets.key in data.dir, made if missing",
-		func(c *Config) any { return &c.AWS.SecretsKey }, nil,
-	},
-	{
-		"aws.tls-listen", "address of the same over TLS; empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.AWS.TLS.Listen }, listenAddress,
-	},
-	{
-		"aws.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
-		func(c *Config) any { return &c.AWS.TLS.Cert }, nil,
-	},
-	{
-		"aws.tls-key", "PEM file of the certificate's key",
-		func(c *Config) any { return &c.AWS.TLS.Key }, nil,
-	},
-	{
-		"aws.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
-		func(c *Config) any { return &c.AWS.TLS.ClientCA }, nil,
-	},
-
-	{
-		"redis.listen", "address of the Redis protocol; empty switches it off, port 0 takes a free one; it is off if another program has the default port",
-		func(c *Config) any { return &c.Redis.Listen }, listenAddress,
-	},
-	{
-		"redis.flush", "let FLUSHALL and FLUSHDB delete every stream and value, topics of Kafka among them; otherwise they are refused",
-		func(c *Config) any { return &c.Redis.Flush }, nil,
-	},
-	{
-		"redis.tls-listen", "address of the Redis protocol over TLS (usually port 6380); empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.Redis.TLS.Listen }, listenAddress,
-	},
-	{
-		"redis.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
-		func(c *Config) any { return &c.Redis.TLS.Cert }, nil,
-	},
-	{
-		"redis.tls-key", "PEM file of the certificate's key",
-		func(c *Config) any { return &c.Redis.TLS.Key }, nil,
-	},
-	{
-		"redis.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
-		func(c *Config) any { return &c.Redis.TLS.ClientCA }, nil,
-	},
-
-	{
-		"http.listen", "address of health, metrics and the HTTP API; empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.HTTP.Listen }, listenAddress,
-	},
-	{
-		"http.max-connections", "most HTTP connections at a time, half of them from one remote address; a low limit of open files lowers it",
-		func(c *Config) any { return &c.HTTP.MaxConnections }, between(1, 10_000),
-	},
-	{
-		"http.tls-listen", "address of the same over TLS (usually port 15671); empty switches it off, port 0 takes a free one",
-		func(c *Config) any { return &c.HTTP.TLS.Listen }, listenAddress,
-	},
-	{
-		"http.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
-		func(c *Config) any { return &c.HTTP.TLS.Cert }, nil,
-	},
-	{
-		"http.tls-key", "PEM file of the certificate's key",
-		func(c *Config) any { return &c.HTTP.TLS.Key }, nil,
-	},
-	{
-		"http.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
-		func(c *Config) any { return &c.HTTP.TLS.ClientCA }, nil,
-	},
-
+var nodeSettings = []setting{
 	{
 		"cluster.listen", "address where other nodes reach this one; only a member of a cluster listens. Empty: its last address, or the one from which it reaches the cluster that it joins (port 7633 or a free one)",
 		func(c *Config) any { return &c.Cluster.Listen }, listenAddress,

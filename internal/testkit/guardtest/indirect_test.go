@@ -47,7 +47,7 @@ func TestShovelsNeedTheRightsOfTheirUser(t *testing.T) {
 	n.define("PUT /v1/queues/vault", `{"durable":true}`)
 	n.addPolicymaker("denied", ".*", topicRule("denied", "vault", true))
 	n.addPolicymaker("narrow", "^mine")
-	address := n.AMQPAddress()
+	address := n.Address("amqp", false)
 	_, port, _ := strings.Cut(address, ":")
 	for i, x := range []struct {
 		user, uri, ends string
@@ -85,7 +85,7 @@ func TestLocalUpstreamsNeedEveryRight(t *testing.T) {
 	n.addPolicymaker("narrow", "^mine")
 	n.addPolicymaker("free", ".*")
 	for _, user := range []string{"free", "denied", "narrow"} {
-		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/tcp", `{"value":{"uri":"amqp://`+n.AMQPAddress()+`"}}`)
+		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/tcp", `{"value":{"uri":"amqp://`+n.Address("amqp", false)+`"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"amqp://"}}`)
 		n.wantHTTP(user == "free", user, "PUT /api/parameters/federation-upstream-set/%2F/set", `{"value":[{"upstream":"up","queue":"vault"}]}`)
 		n.wantHTTP(user == "free", user, "PUT /api/policies/%2F/p", `{"pattern":"^mine$","definition":{"federation-upstream":"up"}}`)

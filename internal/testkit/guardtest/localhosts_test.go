@@ -17,7 +17,8 @@ import (
 func TestOtherHostNames(t *testing.T) {
 	const free = "127.0.0.1:0"
 	c := config.Default()
-	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.Redis.Listen, c.HTTP.Listen, c.Cluster.Listen = free, free, free, free, free, free
+	c.ListenOn(free)
+	c.Cluster.Listen = free
 	c.Data.Dir, c.Data.Shards, c.LocalHosts = "data", 2, "first.test, allowed.test"
 	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), Embedded: true})
 	if err != nil {

@@ -51,7 +51,8 @@ func start(t *testing.T) *node {
 	t.Helper()
 	const free = "127.0.0.1:0"
 	c := config.Default()
-	c.Kafka.Listen, c.AMQP.Listen, c.AWS.Listen, c.Redis.Listen, c.HTTP.Listen, c.Cluster.Listen = free, free, free, free, free, free
+	c.ListenOn(free)
+	c.Cluster.Listen = free
 	c.Data.Dir, c.Data.Shards, c.Log.AuditFile = "data", 2, filepath.Join(t.TempDir(), "audit.json")
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
 	if err != nil {

@@ -107,7 +107,7 @@ func (f *folder) client(s *server.Server) *node {
 	if f.t.Failed() {
 		f.t.FailNow()
 	}
-	return &node{f, s, dial(f.t, s.KafkaAddress())}
+	return &node{f, s, dial(f.t, s.Address("kafka", false))}
 }
 
 // open starts a single node on an archive, the given time after it was written.

@@ -2,23 +2,26 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
+
+// connectionsTime bounds how long a page waits for connections to describe themselves.
+const connectionsTime = 2 * time.Second
 
 // connectionRow is an open connection.
 type connectionRow struct {
 	Name, Client, Protocol, Address, User, Software string
 	Verdict                                         verdict
-	Channels, Consumers, Holds                      int
-	Sent, Received                                  int64
+	Holds                                           int // unacknowledged messages; -1 if the protocol has none
 	Since                                           time.Time
 	TLS                                             bool
-	end                                             func(name string) bool
+	clients                                         ops.Clients
 }
 
 type connectionsPage struct {
@@ -30,26 +33,11 @@ type connectionsPage struct {
 // openConnections returns those of all protocols that the user may see: without a tag for
 // it, only the user's own.
 func (q *request) openConnections() (all []*connectionRow) {
-	for _, c := range q.connections() {
-		r := newConnectionRow(&c)
-		r.end = func(name string) bool { return q.c.node.AMQP().CloseConnection(name, "closed in the console") }
-		all = append(all, r)
-	}
-	works := verdict{Word: "Works", rank: 2}
-	if s := q.c.node.Kafka(); s != nil {
-		for _, c := range s.Connections() {
-			all = append(all, &connectionRow{
-				Name: c.Name, Client: cmp.Or(c.ClientID, c.Software, "no name"), Protocol: "Kafka", Address: hostOf(c.Client), User: c.User,
-				Software: c.Software, Verdict: works, Holds: -1, Since: c.Since, TLS: c.TLS, end: s.CloseConnection,
-			})
-		}
-	}
-	if s := q.c.node.Redis(); s != nil {
-		for _, c := range s.Connections() {
-			all = append(all, &connectionRow{
-				Name: c.Name, Client: cmp.Or(c.ClientName, c.Software, "no name"), Protocol: "Redis", Address: hostOf(c.Client), User: c.User,
-				Software: c.Software, Verdict: works, Holds: -1, Since: c.Since, end: s.CloseConnection,
-			})
+	ctx, cancel := context.WithTimeout(q.Context(), connectionsTime)
+	defer cancel()
+	for _, p := range q.c.node.Protocols() {
+		for _, c := range p.Connections(ctx) {
+			all = append(all, newConnectionRow(p, &c))
 		}
 	}
 	return slices.DeleteFunc(all, func(r *connectionRow) bool { return !q.sees && r.User != q.who.Name })
@@ -79,42 +67,21 @@ func connections(q *request) (*view, error) {
 	return &view{page: "connections", Title: "Connections", Data: p}, nil
 }
 
-func newConnectionRow(c *amqp.ConnectionInfo) *connectionRow {
+func newConnectionRow(p ops.Protocol, c *ops.Connection) *connectionRow {
 	r := &connectionRow{
-		Name: c.Name, Client: clientOf(c), Protocol: "AMQP", Address: hostOf(c.Client), User: c.User, Channels: len(c.Channels),
-		Sent: c.Traffic.Sent, Received: c.Traffic.Received, Since: c.Since, TLS: c.TLS != nil, Verdict: verdict{Word: "Works", rank: 2},
+		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: p.Title, Address: hostOf(c.Address), User: c.User, Software: c.Software,
+		Holds: -1, Since: c.Since, TLS: c.TLS, Verdict: verdict{Word: "Works", rank: 2}, clients: p.Clients,
 	}
-	var acked int64
-	for _, ch := range c.Channels {
-		r.Holds += ch.Unacked
-		r.Consumers += len(ch.Consumers)
-		acked += ch.Counts.Acknowledged
-	}
-	if name, ok := c.Properties.Get("product"); ok {
-		product, _ := name.Str()
-		version, _ := c.Properties.Get("version")
-		number, _ := version.Str()
-		r.Software = strings.TrimSpace(string(product) + " " + string(number))
+	if c.Deliveries != nil {
+		r.Holds = c.Deliveries.Unacknowledged
 	}
 	switch {
 	case c.Blocked:
 		r.Verdict = verdict{"warn", "Blocked", "it publishes, and the server is short of room", 0}
-	case r.Holds > 0 && acked == 0 && time.Since(c.Since) > holdTime:
+	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(c.Since) > holdTime:
 		r.Verdict = verdict{"warn", "Never acks", "", 1}
 	}
 	return r
-}
-
-// clientOf returns what a client calls itself.
-func clientOf(c *amqp.ConnectionInfo) string {
-	for _, name := range []string{"connection_name", "product"} {
-		if v, ok := c.Properties.Get(name); ok {
-			if text, ok := v.Str(); ok && len(text) > 0 {
-				return string(text)
-			}
-		}
-	}
-	return cmp.Or(c.User, c.Client)
 }
 
 func hostOf(address string) string {
@@ -141,7 +108,7 @@ func (p *connectionsPage) say(all []*connectionRow) {
 func closeConnection(q *request) (*view, error) {
 	name := q.FormValue("connection")
 	for _, c := range q.openConnections() {
-		if c.Name == name && c.end(name) {
+		if c.Name == name && c.clients.CloseConnection(name, "closed in the console") {
 			return q.done("connections", nil, "The connection of %s was closed.", c.Client)
 		}
 	}

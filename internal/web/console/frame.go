@@ -93,19 +93,18 @@ func newHeading(f *frame, sort, column, words, class string, numeric bool) headi
 }
 
 var functions = template.FuncMap{
-	"count":    func(n any, word ...string) string { return countAny(n, word...) },
-	"size":     func(n any) string { return size(whole(n)) },
-	"span":     span,
-	"millis":   millis,
-	"rate":     rate,
-	"when":     when,
-	"moment":   moment,
-	"json":     toJSON,
-	"join":     strings.Join,
-	"list":     list,
-	"capital":  capital,
-	"protocol": protocolName,
-	"column":   newHeading,
+	"count":   func(n any, word ...string) string { return countAny(n, word...) },
+	"size":    func(n any) string { return size(whole(n)) },
+	"span":    span,
+	"millis":  millis,
+	"rate":    rate,
+	"when":    when,
+	"moment":  moment,
+	"json":    toJSON,
+	"join":    strings.Join,
+	"list":    list,
+	"capital": capital,
+	"column":  newHeading,
 	"blank": func() map[string]string {
 		return map[string]string{"key": "", "value": "", "headers": "", "as": "text"}
 	},
@@ -139,13 +138,6 @@ func headOf(name string) int {
 		at--
 	}
 	return at
-}
-
-func protocolName(p string) string {
-	if name, ok := map[string]string{"kafka": "Kafka", "amqp": "AMQP", "aws": "SQS, Kinesis", "http": "HTTP", "redis": "Redis"}[p]; ok {
-		return name
-	}
-	return strings.ToUpper(p)
 }
 
 func whole(n any) int64 {

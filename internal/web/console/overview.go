@@ -174,4 +174,4 @@ func (q *request) describeNode(p *overviewPage) {
 	}
 }
 
-func portOf(l ops.Listener) port { return port{Name: l.Protocol, Address: l.Address} }
+func portOf(l ops.Listener) port { return port{Name: l.Title, Address: l.Address} }

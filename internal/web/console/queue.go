@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -153,7 +154,7 @@ func (q *request) connections() []amqp.ConnectionInfo {
 	if s == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(q.Context(), connectionsTime)
 	defer cancel()
 	return s.Connections(ctx)
 }
@@ -171,7 +172,7 @@ func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 			for _, consumer := range ch.Consumers {
 				if consumer.Queue == x.Name() {
 					all = append(all, consumerRow{
-						Client: clientOf(&c), Address: hostOf(c.Client), Tag: consumer.Tag, Connection: c.Name, Holds: ch.Unacked,
+						Client: ops.AMQPClientName(&c), Address: hostOf(c.Client), Tag: consumer.Tag, Connection: c.Name, Holds: ch.Unacked,
 						Prefetch: consumer.Prefetch, NoAck: consumer.NoAck, Since: c.Since,
 					})
 				}

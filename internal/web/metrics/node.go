@@ -69,14 +69,8 @@ func writeBacklog(s *scrape, queues []*queue) {
 // connections counts the open connections by protocol.
 func (s *scrape) connections() map[string]float64 {
 	open := map[string]float64{}
-	if x := s.node.Kafka(); x != nil {
-		open["kafka"] = float64(len(x.Connections()))
-	}
-	if x := s.node.AMQP(); x != nil {
-		open["amqp"] = float64(x.Counts().Connections)
-	}
-	if x := s.node.Redis(); x != nil {
-		open["redis"] = float64(len(x.Connections()))
+	for _, p := range s.node.Protocols() {
+		open[p.Name] = float64(p.CountConnections())
 	}
 	return open
 }
@@ -97,8 +91,12 @@ func writeClients(s *scrape) {
 // writeKafkaLatency writes a histogram whose label key is "produce" or fetchName.
 func writeKafkaLatency(s *scrape, name, key, fetchName string) {
 	s.family(histogram, name, "Time to answer Produce, with its sync, and Fetch, with its wait for records.")
-	if k := s.node.Kafka(); k != nil {
-		produce, fetch := k.Latencies()
+	for _, p := range s.node.Protocols() {
+		timed, ok := p.Clients.(ops.Timed)
+		if !ok || p.Name != "kafka" {
+			continue
+		}
+		produce, fetch := timed.Latencies()
 		count, sum, below := produce.Read()
 		s.buckets(name, count, sum, below, key, "produce")
 		count, sum, below = fetch.Read()

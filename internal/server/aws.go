@@ -1,0 +1,27 @@
+package server
+
+import (
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+func awsProtocol() *protocol {
+	return &protocol{
+		name: "aws", title: "SQS, Kinesis", hint: "SQS, Kinesis",
+		endpoint:        func(c *config.Config) config.Endpoint { return c.AWS.Endpoint },
+		optionalAddress: config.DefaultAWS,
+		alpn:            []string{"h2", "http/1.1"},
+		start:           startAWS,
+	}
+}
+
+func startAWS(s *Server) (service, error) {
+	return aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), Clock: s.opts.Clock, Budget: s.Budget(), Services: []aws.Service{
+		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
+		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
+	}}), nil
+}

@@ -1,0 +1,78 @@
+package config
+
+import (
+	"errors"
+	"time"
+)
+
+// AMQP holds the settings amqp.*.
+type AMQP struct {
+	Endpoint
+	Product         string
+	ProductVersion  string
+	LoginFrom       string
+	MaxMessageSize  Size
+	ConsumerTimeout time.Duration
+}
+
+func (a *AMQP) setDefaults() {
+	a.Listen = "localhost:5672"
+	a.Product = "RabbitMQ"
+	a.ProductVersion = "3.13.7"
+	a.LoginFrom = "none"
+	a.MaxMessageSize = 128 << 20
+	a.ConsumerTimeout = 30 * time.Minute
+}
+
+func (a *AMQP) check() error {
+	errs := []error{a.TLS.check("amqp")}
+	if a.LoginFrom != "none" && a.TLS.ClientCA == "" {
+		errs = append(errs, errors.New("amqp.tls-login-from: nobody can log in with a certificate that none are asked for; name the authorities with --amqp-tls-client-ca"))
+	}
+	return errors.Join(errs...)
+}
+
+func (*AMQP) settings() []setting {
+	return []setting{
+		{
+			"amqp.listen", "address of the AMQP 0-9-1 protocol; empty switches it off, port 0 takes a free one",
+			func(c *Config) any { return &c.AMQP.Listen }, listenAddress,
+		},
+		{
+			"amqp.product", "what AMQP clients are told the server is; several choose their behaviour by it",
+			func(c *Config) any { return &c.AMQP.Product }, notEmpty,
+		},
+		{
+			"amqp.product-version", "the version that AMQP clients are told: digits and dots",
+			func(c *Config) any { return &c.AMQP.ProductVersion }, versionNumber,
+		},
+		{
+			"amqp.max-message-size", "largest body of a message that AMQP clients may publish (RabbitMQ: max_message_size)",
+			func(c *Config) any { return &c.AMQP.MaxMessageSize }, sizeBetween(1, 128<<20),
+		},
+		{
+			"amqp.consumer-timeout", "how long a consumer may hold a message without acknowledging it, unless its queue sets a timeout; 0: for ever (RabbitMQ: consumer_timeout)",
+			func(c *Config) any { return &c.AMQP.ConsumerTimeout }, atMost(10 * 365 * 24 * time.Hour),
+		},
+		{
+			"amqp.tls-listen", "address of the AMQP protocol over TLS (usually port 5671); empty switches it off, port 0 takes a free one",
+			func(c *Config) any { return &c.AMQP.TLS.Listen }, listenAddress,
+		},
+		{
+			"amqp.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			func(c *Config) any { return &c.AMQP.TLS.Cert }, nil,
+		},
+		{
+			"amqp.tls-key", "PEM file of the certificate's key",
+			func(c *Config) any { return &c.AMQP.TLS.Key }, nil,
+		},
+		{
+			"amqp.tls-client-ca", "PEM file of the authorities of clients' certificates: clients with one may log in with EXTERNAL, see amqp.tls-login-from; empty: none are asked for",
+			func(c *Config) any { return &c.AMQP.TLS.ClientCA }, nil,
+		},
+		{
+			"amqp.tls-login-from", "offer EXTERNAL, with this part of a client's certificate as the user's name: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
+			func(c *Config) any { return &c.AMQP.LoginFrom }, oneOf("none", "distinguished_name", "common_name"),
+		},
+	}
+}

@@ -1,0 +1,43 @@
+package config
+
+// HTTP holds the settings http.*.
+type HTTP struct {
+	Endpoint
+	MaxConnections int
+}
+
+func (h *HTTP) setDefaults() {
+	h.Listen = "localhost:15672"
+	h.MaxConnections = 10_000
+}
+
+func (h *HTTP) check() error { return h.TLS.check("http") }
+
+func (*HTTP) settings() []setting {
+	return []setting{
+		{
+			"http.listen", "address of health, metrics and the HTTP API; empty switches it off, port 0 takes a free one",
+			func(c *Config) any { return &c.HTTP.Listen }, listenAddress,
+		},
+		{
+			"http.max-connections", "most HTTP connections at a time, half of them from one remote address; a low limit of open files lowers it",
+			func(c *Config) any { return &c.HTTP.MaxConnections }, between(1, 10_000),
+		},
+		{
+			"http.tls-listen", "address of the same over TLS (usually port 15671); empty switches it off, port 0 takes a free one",
+			func(c *Config) any { return &c.HTTP.TLS.Listen }, listenAddress,
+		},
+		{
+			"http.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			func(c *Config) any { return &c.HTTP.TLS.Cert }, nil,
+		},
+		{
+			"http.tls-key", "PEM file of the certificate's key",
+			func(c *Config) any { return &c.HTTP.TLS.Key }, nil,
+		},
+		{
+			"http.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
+			func(c *Config) any { return &c.HTTP.TLS.ClientCA }, nil,
+		},
+	}
+}

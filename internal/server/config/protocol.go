@@ -1,0 +1,57 @@
+package config
+
+import (
+	"reflect"
+)
+
+// protocol is implemented by each field of Config that holds a protocol's settings. Declaring
+// the field registers them.
+type protocol interface {
+	// endpoint is implemented by embedding Endpoint.
+	endpoint() *Endpoint
+	setDefaults()
+	// settings returns the protocol's rows of the table. It does not read the receiver.
+	settings() []setting
+	// check validates settings that depend on each other.
+	check() error
+}
+
+// Endpoint says where a protocol listens.
+type Endpoint struct {
+	Listen string // without TLS; "" for none
+	TLS    TLS
+}
+
+func (e *Endpoint) endpoint() *Endpoint { return e }
+
+// TLS is a protocol's listener with TLS.
+type TLS struct {
+	Listen              string
+	Cert, Key, ClientCA string
+}
+
+// protocols returns the fields of c that implement protocol, in the order of their declaration.
+func (c *Config) protocols() (all []protocol) {
+	fields := reflect.ValueOf(c).Elem()
+	for i := range fields.NumField() {
+		if p, ok := fields.Field(i).Addr().Interface().(protocol); ok {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func protocolSettings() (all []setting) {
+	for _, p := range new(Config).protocols() {
+		all = append(all, p.settings()...)
+	}
+	return all
+}
+
+// ListenOn sets the address without TLS of every protocol. Useful values are "", which switches
+// them off, and an address with port 0.
+func (c *Config) ListenOn(address string) {
+	for _, p := range c.protocols() {
+		p.endpoint().Listen = address
+	}
+}

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"log/slog"
+	"net/http"
+
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/web"
+)
+
+const protocolHTTP = "http"
+
+func httpProtocol() *protocol {
+	return &protocol{
+		name: protocolHTTP, title: "HTTP", hint: "the console, in a browser; /livez /readyz /metrics",
+		endpoint: func(c *config.Config) config.Endpoint { return c.HTTP.Endpoint },
+		alpn:     []string{"h2", "http/1.1"},
+	}
+}
+
+// serveHTTP mounts package web. HTTP starts before the data folder is opened and stops after the
+// other protocols, so that probes are answered throughout.
+func (s *Server) serveHTTP() {
+	if len(s.of(protocolHTTP)) == 0 {
+		return
+	}
+	versions := new(http.Protocols)
+	versions.SetHTTP1(true)
+	versions.SetHTTP2(true)
+	versions.SetUnencryptedHTTP2(true)
+	s.http = &http.Server{
+		Handler: paced(budgeted(web.New(s), s.Budget()), httpBodyTime), ConnContext: listen.WithConn,
+		Protocols: versions, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
+		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
+		ConnState: newCrowd(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
+	}
+	s.http.Handler = listen.Recover(s.http.Handler, s.log)
+	s.accept(protocolHTTP, s.http.Serve)
+}

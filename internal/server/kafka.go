@@ -1,0 +1,93 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/security/oauth"
+	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/group"
+)
+
+const protocolKafka = "kafka"
+
+func kafkaProtocol() *protocol {
+	return &protocol{
+		name: protocolKafka, title: "Kafka",
+		endpoint: func(c *config.Config) config.Endpoint { return c.Kafka.Endpoint },
+		start:    startKafka,
+	}
+}
+
+func startKafka(s *Server) (service, error) {
+	c := &s.opts.Config.Kafka
+	subjects, err := listen.ParseMapping(c.TLSPrincipalMapping)
+	if err != nil {
+		return nil, fmt.Errorf("kafka.tls-principal-mapping: %w", err)
+	}
+	return kafkaService{kafka.New(kafka.Options{
+		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
+		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
+		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit, Budget: s.Budget(),
+	})}, nil
+}
+
+// kafkaService adapts the Kafka server to ops.Clients and ops.Timed.
+type kafkaService struct{ *kafka.Server }
+
+// Connections implements ops.Clients.
+func (k kafkaService) Connections(context.Context) (all []ops.Connection) {
+	for _, c := range k.Server.Connections() {
+		all = append(all, ops.Connection{
+			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientID, c.Software), Software: c.Software, User: c.User, Since: c.Since, TLS: c.TLS,
+		})
+	}
+	return all
+}
+
+// CountConnections implements ops.Clients.
+func (k kafkaService) CountConnections() int { return len(k.Server.Connections()) }
+
+// CloseConnection implements ops.Clients.
+func (k kafkaService) CloseConnection(name, _ string) bool { return k.Server.CloseConnection(name) }
+
+// Latencies implements ops.Timed.
+func (k kafkaService) Latencies() (produce, fetch ops.Histogram) { return k.Server.Latencies() }
+
+// self describes this node to clients. Without an address of its own a
+// protocol advertises the one that the client came in by.
+func (s *Server) self(id record.NodeID) broker.Node {
+	k := &s.opts.Config.Kafka
+	return broker.Node{ID: id, Addresses: map[string]string{"kafka": k.Advertise, "kafka+tls": k.TLSAdvertise}}
+}
+
+// groups are the settings of consumer groups.
+func (s *Server) groups() group.Settings {
+	g := group.DefaultSettings()
+	g.InitialDelay = int32(s.opts.Config.Kafka.GroupInitialRebalanceDelay.Milliseconds())
+	g.Retention = s.opts.Config.Kafka.OffsetsRetention.Milliseconds()
+	return g
+}
+
+// prepareOAuth reads a key set that is a file. One at a URL is fetched at the first login.
+func (s *Server) prepareOAuth() error {
+	c := &s.opts.Config.Kafka.OAuth
+	if c.JWKS == "" {
+		return nil
+	}
+	tokens, err := oauth.New(oauth.Options{
+		Keys: c.JWKS, Issuer: c.Issuer, Audience: c.Audience, UserClaim: c.UserClaim, Clock: s.opts.Clock, Logger: s.log,
+	})
+	if err != nil {
+		return &Refusal{Setting: "kafka.oauth-jwks", Err: err, Way: "name the file or the URL of the provider's JSON Web Key Set"}
+	}
+	s.oauth = tokens
+	return nil
+}

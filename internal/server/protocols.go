@@ -1,0 +1,87 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+// protocols is the table of protocols, in the order in which they are started and shown. Each
+// is described in the file of its name.
+func protocols() []*protocol {
+	return []*protocol{kafkaProtocol(), amqpProtocol(), awsProtocol(), redisProtocol(), httpProtocol()}
+}
+
+// protocol describes how to bind and start one protocol.
+type protocol struct {
+	// name is the prefix of the protocol's settings, and its label in logs, metrics and /v1/node.
+	name string
+	// title and hint are those of ops.Listener.
+	title, hint string
+	endpoint    func(*config.Config) config.Endpoint
+
+	// optionalAddress is a default address that another program may already have. The protocol
+	// then stays off, and the server starts anyway.
+	optionalAddress string
+	// optionalClientCert admits TLS clients without a certificate although tls-client-ca is set.
+	optionalClientCert bool
+	// alpn lists the application protocols that TLS offers.
+	alpn []string
+
+	// start creates the protocol's server, once the broker is ready. It is called only if the
+	// protocol has a listener, or if inProcess is set. It is nil for HTTP, which starts earlier.
+	start func(*Server) (service, error)
+	// inProcess means that the protocol also has clients inside this process.
+	inProcess bool
+}
+
+// service is a protocol's server. If it also implements ops.Clients, its connections appear in
+// the console and the metrics.
+type service interface {
+	// Serve accepts connections until the listener is closed.
+	Serve(net.Listener) error
+	// Shutdown answers the requests in flight until ctx ends, and closes all connections.
+	Shutdown(ctx context.Context)
+}
+
+type runningService struct {
+	service
+	protocol *protocol
+}
+
+// startProtocols starts the protocols that are switched on, and accepts their connections.
+func (s *Server) startProtocols() error {
+	for _, p := range protocols() {
+		if p.start == nil || !p.inProcess && len(s.of(p.name)) == 0 {
+			continue
+		}
+		service, err := p.start(s)
+		if err != nil {
+			return err
+		}
+		s.services = append(s.services, runningService{service, p})
+		s.accept(p.name, service.Serve)
+	}
+	return nil
+}
+
+// protocolsStarted reports whether the fields that the protocols set when they start may be read.
+func (s *Server) protocolsStarted() bool {
+	state := s.State()
+	return state == ops.Serving || state == ops.Stopping
+}
+
+// Protocols implements ops.Node.
+func (s *Server) Protocols() (all []ops.Protocol) {
+	if !s.protocolsStarted() {
+		return nil
+	}
+	for _, r := range s.services {
+		if clients, ok := r.service.(ops.Clients); ok {
+			all = append(all, ops.Protocol{Name: r.protocol.name, Title: r.protocol.title, Clients: clients})
+		}
+	}
+	return all
+}

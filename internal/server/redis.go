@@ -1,0 +1,45 @@
+package server
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+func redisProtocol() *protocol {
+	return &protocol{
+		name: "redis", title: "Redis", hint: "streams",
+		endpoint:        func(c *config.Config) config.Endpoint { return c.Redis.Endpoint },
+		optionalAddress: config.DefaultRedis,
+		start:           startRedis,
+	}
+}
+
+func startRedis(s *Server) (service, error) {
+	return redisService{redis.New(redis.Options{
+		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
+		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(),
+	})}, nil
+}
+
+// redisService adapts the Redis server to ops.Clients.
+type redisService struct{ *redis.Server }
+
+// Connections implements ops.Clients.
+func (r redisService) Connections(context.Context) (all []ops.Connection) {
+	for _, c := range r.Server.Connections() {
+		all = append(all, ops.Connection{
+			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientName, c.Software), Software: c.Software, User: c.User, Since: c.Since,
+		})
+	}
+	return all
+}
+
+// CountConnections implements ops.Clients.
+func (r redisService) CountConnections() int { return len(r.Server.Connections()) }
+
+// CloseConnection implements ops.Clients.
+func (r redisService) CloseConnection(name, _ string) bool { return r.Server.CloseConnection(name) }
