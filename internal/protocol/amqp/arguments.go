@@ -46,7 +46,7 @@ var arguments = []argument{
 		integer(0, math.MaxInt64, func(d *declaration, n int64) { d.MaxLength = n }),
 	},
 	{
-		"x-max-length-bytes", "integer, not negative", "limit of the bodies of ready messages together",
+		"x-max-length-bytes", "integer, not negative", "limit of the total body size of ready messages",
 		integer(0, math.MaxInt64, func(d *declaration, n int64) { d.MaxBytes = n }),
 	},
 	{
@@ -62,7 +62,7 @@ var arguments = []argument{
 		text(func(d *declaration, s string) { d.DeadLetter, d.DeadLetterExchange = true, s }),
 	},
 	{
-		"x-dead-letter-routing-key", "string, with an exchange", "the routing key for dead letters; by default their own",
+		"x-dead-letter-routing-key", "string, with an exchange", "the routing key for dead letters; by default the original key",
 		text(func(d *declaration, s string) { d.keySet, d.DeadLetterKey = true, s }),
 	},
 	{
@@ -78,11 +78,11 @@ var arguments = []argument{
 		boolean(func(d *declaration, on bool) { d.SingleActive = on }),
 	},
 	{
-		"x-delivery-limit", "integer", "after that many returns a message dies; negative: never",
+		"x-delivery-limit", "integer", "a message is dead-lettered after that many returns; negative: never",
 		integer(math.MinInt64, math.MaxInt32, func(d *declaration, n int64) { d.DeliveryLimit = int32(max(n, -1)) }),
 	},
 	{
-		"x-consumer-timeout", "integer, 0 to 10 years in ms", "how long a delivery may stay unacknowledged; default `amqp.consumer-timeout`; 0: for ever",
+		"x-consumer-timeout", "integer, 0 to 10 years in ms", "how long a delivery may stay unacknowledged; default `amqp.consumer-timeout`; 0: no limit",
 		integer(0, lease.MaxTime, func(d *declaration, n int64) { d.ConsumerTimeout = lease.Timeout(n) }),
 	},
 	{
@@ -90,7 +90,7 @@ var arguments = []argument{
 		oneOf("queue type", map[string]func(*declaration){"classic": nil, "quorum": func(d *declaration) { d.quorum = true }, typeStream: nil}),
 	},
 	{
-		"x-max-age", "number and unit: `Y`, `M`, `D`, `h`, `m`, `s`", "of streams: how long messages are kept",
+		"x-max-age", "number and unit: `Y`, `M`, `D`, `h`, `m`, `s`", "for streams: how long messages are kept",
 		func(_ *declaration, v wire.Value) error {
 			s, ok := v.Str()
 			if !ok {
@@ -103,7 +103,7 @@ var arguments = []argument{
 		},
 	},
 	{
-		"x-stream-max-segment-size-bytes", "integer, 0 to 3,000,000,000", "of streams: retention removes whole segments; between 1 MiB and 2 GiB count",
+		"x-stream-max-segment-size-bytes", "integer, 0 to 3,000,000,000", "for streams: retention removes whole segments; the value is clamped to between 1 MiB and 2 GiB",
 		integer(0, math.MaxInt64, func(d *declaration, n int64) { d.tooLong = n > maxStreamSegment }),
 	},
 	{
@@ -119,7 +119,7 @@ var arguments = []argument{
 		oneOf("queue mode", map[string]func(*declaration){"default": nil, "lazy": nil}),
 	},
 	{
-		"x-queue-version", "1 or 2", "ignored: there is one way of storing",
+		"x-queue-version", "1 or 2", "ignored: there is only one storage format",
 		func(_ *declaration, v wire.Value) error {
 			if n, ok := v.Int(); ok && n != 1 && n != 2 {
 				return fmt.Errorf("\"unsupported queue version '%d'\"", n)

@@ -35,15 +35,15 @@ func (a *AMQP) check() error {
 func (*AMQP) settings() []setting {
 	return []setting{
 		{
-			"amqp.listen", "address of the AMQP 0-9-1 protocol; empty switches it off, port 0 takes a free one",
+			"amqp.listen", "address of the AMQP 0-9-1 protocol; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.AMQP.Listen }, listenAddress,
 		},
 		{
-			"amqp.product", "what AMQP clients are told the server is; several choose their behaviour by it",
+			"amqp.product", "product name reported to AMQP clients, some of which adapt their behaviour to it",
 			func(c *Config) any { return &c.AMQP.Product }, notEmpty,
 		},
 		{
-			"amqp.product-version", "the version that AMQP clients are told: digits and dots",
+			"amqp.product-version", "product version reported to AMQP clients: digits and dots",
 			func(c *Config) any { return &c.AMQP.ProductVersion }, versionNumber,
 		},
 		{
@@ -51,15 +51,15 @@ func (*AMQP) settings() []setting {
 			func(c *Config) any { return &c.AMQP.MaxMessageSize }, sizeBetween(1, 128<<20),
 		},
 		{
-			"amqp.consumer-timeout", "how long a consumer may hold a message without acknowledging it, unless its queue sets a timeout; 0: for ever (RabbitMQ: consumer_timeout)",
+			"amqp.consumer-timeout", "how long a consumer may hold a message without acknowledging it, unless its queue sets a timeout; 0: no limit (RabbitMQ: consumer_timeout)",
 			func(c *Config) any { return &c.AMQP.ConsumerTimeout }, atMost(10 * 365 * 24 * time.Hour),
 		},
 		{
-			"amqp.tls-listen", "address of the AMQP protocol over TLS (usually port 5671); empty switches it off, port 0 takes a free one",
+			"amqp.tls-listen", "address of the AMQP protocol over TLS (usually port 5671); empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.AMQP.TLS.Listen }, listenAddress,
 		},
 		{
-			"amqp.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			"amqp.tls-cert", "PEM file of the listener's certificate, followed by any intermediates; reloaded when it changes",
 			func(c *Config) any { return &c.AMQP.TLS.Cert }, nil,
 		},
 		{
@@ -67,7 +67,7 @@ func (*AMQP) settings() []setting {
 			func(c *Config) any { return &c.AMQP.TLS.Key }, nil,
 		},
 		{
-			"amqp.tls-client-ca", "PEM file of the authorities of clients' certificates: clients with one may log in with EXTERNAL, see amqp.tls-login-from; empty: none are asked for",
+			"amqp.tls-client-ca", "PEM file of the CAs for client certificates: clients with one may log in with EXTERNAL, see amqp.tls-login-from; empty: no certificate is requested",
 			func(c *Config) any { return &c.AMQP.TLS.ClientCA }, nil,
 		},
 		{

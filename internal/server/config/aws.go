@@ -19,23 +19,23 @@ func (a *AWS) check() error { return a.TLS.check("aws") }
 func (*AWS) settings() []setting {
 	return []setting{
 		{
-			"aws.listen", "address of Amazon's services (SQS, Kinesis); empty switches them off, port 0 takes a free one; they are off if another program has the default port",
+			"aws.listen", "address of Amazon's services (SQS, Kinesis); empty disables them, port 0 takes a free one; disabled if the default port is busy",
 			func(c *Config) any { return &c.AWS.Listen }, listenAddress,
 		},
 		{
-			"aws.sqs-pauses", "refuse to purge a queue, or to create one under the name of a deleted one, for 60 seconds after the last time, as Amazon does",
+			"aws.sqs-pauses", "refuse to purge a queue, or to create one under the name of a deleted one, for 60 seconds after the purge or deletion, as Amazon does",
 			func(c *Config) any { return &c.AWS.SQSPauses }, nil,
 		},
 		{
-			"aws.secrets-key", "file with the key by which the secrets of access keys are encrypted, 64 hexadecimal digits, the same for all nodes; empty: secrets.key in data.dir, made if missing",
+			"aws.secrets-key", "file with the key that encrypts the secrets of access keys, 64 hexadecimal digits, the same for all nodes; empty: secrets.key in data.dir, created if missing",
 			func(c *Config) any { return &c.AWS.SecretsKey }, nil,
 		},
 		{
-			"aws.tls-listen", "address of the same over TLS; empty switches it off, port 0 takes a free one",
+			"aws.tls-listen", "address of the same over TLS; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.AWS.TLS.Listen }, listenAddress,
 		},
 		{
-			"aws.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			"aws.tls-cert", "PEM file of the listener's certificate, followed by any intermediates; reloaded when it changes",
 			func(c *Config) any { return &c.AWS.TLS.Cert }, nil,
 		},
 		{
@@ -43,7 +43,7 @@ func (*AWS) settings() []setting {
 			func(c *Config) any { return &c.AWS.TLS.Key }, nil,
 		},
 		{
-			"aws.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
+			"aws.tls-client-ca", "PEM file of the CAs for client certificates: clients without one are refused; empty: no certificate is requested",
 			func(c *Config) any { return &c.AWS.TLS.ClientCA }, nil,
 		},
 	}

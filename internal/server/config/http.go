@@ -16,19 +16,19 @@ func (h *HTTP) check() error { return h.TLS.check("http") }
 func (*HTTP) settings() []setting {
 	return []setting{
 		{
-			"http.listen", "address of health, metrics and the HTTP API; empty switches it off, port 0 takes a free one",
+			"http.listen", "address of health, metrics and the HTTP API; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.HTTP.Listen }, listenAddress,
 		},
 		{
-			"http.max-connections", "most HTTP connections at a time, half of them from one remote address; a low limit of open files lowers it",
+			"http.max-connections", "maximum number of HTTP connections; one remote address may use half; a low limit of open files lowers it",
 			func(c *Config) any { return &c.HTTP.MaxConnections }, between(1, 10_000),
 		},
 		{
-			"http.tls-listen", "address of the same over TLS (usually port 15671); empty switches it off, port 0 takes a free one",
+			"http.tls-listen", "address of the same over TLS (usually port 15671); empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.HTTP.TLS.Listen }, listenAddress,
 		},
 		{
-			"http.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			"http.tls-cert", "PEM file of the listener's certificate, followed by any intermediates; reloaded when it changes",
 			func(c *Config) any { return &c.HTTP.TLS.Cert }, nil,
 		},
 		{
@@ -36,7 +36,7 @@ func (*HTTP) settings() []setting {
 			func(c *Config) any { return &c.HTTP.TLS.Key }, nil,
 		},
 		{
-			"http.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
+			"http.tls-client-ca", "PEM file of the CAs for client certificates: clients without one are refused; empty: no certificate is requested",
 			func(c *Config) any { return &c.HTTP.TLS.ClientCA }, nil,
 		},
 	}

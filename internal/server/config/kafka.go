@@ -55,7 +55,7 @@ func (*Kafka) settings() []setting {
 func kafkaSettings() []setting {
 	return []setting{
 		{
-			"kafka.listen", "address of the Kafka protocol; empty switches it off, port 0 takes a free one",
+			"kafka.listen", "address of the Kafka protocol; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.Kafka.Listen }, listenAddress,
 		},
 		{
@@ -71,7 +71,7 @@ func kafkaSettings() []setting {
 			func(c *Config) any { return &c.Kafka.DefaultPartitions }, between(1, 10_000),
 		},
 		{
-			"kafka.group-initial-rebalance-delay", "how long a new consumer group waits for more members, unless each partition has one (Kafka: group.initial.rebalance.delay.ms)",
+			"kafka.group-initial-rebalance-delay", "how long a new consumer group waits for more members, unless every partition already has a member (Kafka: group.initial.rebalance.delay.ms)",
 			func(c *Config) any { return &c.Kafka.GroupInitialRebalanceDelay }, atMost(time.Hour),
 		},
 		{
@@ -79,7 +79,7 @@ func kafkaSettings() []setting {
 			func(c *Config) any { return &c.Kafka.OffsetsRetention }, nil,
 		},
 		{
-			"kafka.compaction-memory", "memory for the keys of the topic that is being compacted, 24 bytes each, and taken only then (Kafka: log.cleaner.dedupe.buffer.size)",
+			"kafka.compaction-memory", "memory for the keys of the topic that is being compacted, 24 bytes each; allocated only during compaction (Kafka: log.cleaner.dedupe.buffer.size)",
 			func(c *Config) any { return &c.Kafka.CompactionMemory }, sizeBetween(1<<20, 64<<30),
 		},
 	}
@@ -88,11 +88,11 @@ func kafkaSettings() []setting {
 func kafkaSecuritySettings() []setting {
 	return []setting{
 		{
-			"kafka.tls-listen", "address of the Kafka protocol over TLS (usually port 9093); empty switches it off, port 0 takes a free one",
+			"kafka.tls-listen", "address of the Kafka protocol over TLS (usually port 9093); empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.Kafka.TLS.Listen }, listenAddress,
 		},
 		{
-			"kafka.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			"kafka.tls-cert", "PEM file of the listener's certificate, followed by any intermediates; reloaded when it changes",
 			func(c *Config) any { return &c.Kafka.TLS.Cert }, nil,
 		},
 		{
@@ -100,7 +100,7 @@ func kafkaSecuritySettings() []setting {
 			func(c *Config) any { return &c.Kafka.TLS.Key }, nil,
 		},
 		{
-			"kafka.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
+			"kafka.tls-client-ca", "PEM file of the CAs for client certificates: clients without one are refused; empty: no certificate is requested",
 			func(c *Config) any { return &c.Kafka.TLS.ClientCA }, nil,
 		},
 		{
@@ -108,11 +108,11 @@ func kafkaSecuritySettings() []setting {
 			func(c *Config) any { return &c.Kafka.TLSAdvertise }, advertisedAddress,
 		},
 		{
-			"kafka.tls-principal-mapping", "how the subject of a client's certificate becomes the name of its user; empty: as it is (Kafka: ssl.principal.mapping.rules)",
+			"kafka.tls-principal-mapping", "how the subject of a client's certificate becomes the name of its user; empty: the subject is used unchanged (Kafka: ssl.principal.mapping.rules)",
 			func(c *Config) any { return &c.Kafka.TLSPrincipalMapping }, subjectMapping,
 		},
 		{
-			"kafka.login-lifetime", "how long a SASL login is valid before the client has to log in again; 0: for ever (Kafka: connections.max.reauth.ms)",
+			"kafka.login-lifetime", "how long a SASL login is valid before the client has to log in again; 0: no limit (Kafka: connections.max.reauth.ms)",
 			func(c *Config) any { return &c.Kafka.LoginLifetime }, atMost(365 * 24 * time.Hour),
 		},
 		{

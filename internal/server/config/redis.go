@@ -18,19 +18,19 @@ func (r *Redis) check() error { return r.TLS.check("redis") }
 func (*Redis) settings() []setting {
 	return []setting{
 		{
-			"redis.listen", "address of the Redis protocol; empty switches it off, port 0 takes a free one; it is off if another program has the default port",
+			"redis.listen", "address of the Redis protocol; empty disables it, port 0 takes a free one; disabled if the default port is busy",
 			func(c *Config) any { return &c.Redis.Listen }, listenAddress,
 		},
 		{
-			"redis.flush", "let FLUSHALL and FLUSHDB delete every stream and value, topics of Kafka among them; otherwise they are refused",
+			"redis.flush", "let FLUSHALL and FLUSHDB delete every stream and value, including Kafka topics; otherwise they are refused",
 			func(c *Config) any { return &c.Redis.Flush }, nil,
 		},
 		{
-			"redis.tls-listen", "address of the Redis protocol over TLS (usually port 6380); empty switches it off, port 0 takes a free one",
+			"redis.tls-listen", "address of the Redis protocol over TLS (usually port 6380); empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.Redis.TLS.Listen }, listenAddress,
 		},
 		{
-			"redis.tls-cert", "PEM file of its certificate, followed by any intermediate ones; read again when it changes",
+			"redis.tls-cert", "PEM file of the listener's certificate, followed by any intermediates; reloaded when it changes",
 			func(c *Config) any { return &c.Redis.TLS.Cert }, nil,
 		},
 		{
@@ -38,7 +38,7 @@ func (*Redis) settings() []setting {
 			func(c *Config) any { return &c.Redis.TLS.Key }, nil,
 		},
 		{
-			"redis.tls-client-ca", "PEM file of the authorities of clients' certificates: clients without one are refused; empty: none are asked for",
+			"redis.tls-client-ca", "PEM file of the CAs for client certificates: clients without one are refused; empty: no certificate is requested",
 			func(c *Config) any { return &c.Redis.TLS.ClientCA }, nil,
 		},
 	}

@@ -26,7 +26,7 @@ var settings = slices.Concat(dataSettings, protocolSettings(), nodeSettings)
 
 var dataSettings = []setting{
 	{
-		"data.dir", "folder that holds everything the server keeps; made if missing",
+		"data.dir", "folder for all of the server's data; created if missing",
 		func(c *Config) any { return &c.Data.Dir }, notEmpty,
 	},
 	{
@@ -53,11 +53,11 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Join }, nil,
 	},
 	{
-		"cluster.seeds", "comma-separated addresses of the nodes (cluster.listen), the same on all: a node with an empty data folder joins the cluster that one of them is in; if all are empty, the one with the lowest address begins one",
+		"cluster.seeds", "comma-separated addresses of the nodes (cluster.listen), the same on all: a node with an empty data folder joins the cluster that one of them is in; if all are empty, the node with the lowest address creates a cluster",
 		func(c *Config) any { return &c.Cluster.Seeds }, seedAddresses,
 	},
 	{
-		"cluster.secret-file", "file with a secret of at least 16 bytes that all nodes have in common; cluster.seeds needs it",
+		"cluster.secret-file", "file with a secret of at least 16 bytes that all nodes share; cluster.seeds needs it",
 		func(c *Config) any { return &c.Cluster.SecretFile }, nil,
 	},
 	{
@@ -74,7 +74,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Disk.WarnFree }, nil,
 	},
 	{
-		"disk.refuse-free", "refuse produces, and nothing else, when less than this is free; 0: a 25th of the disk, at most 1GiB",
+		"disk.refuse-free", "refuse new messages when less than this is free; 0: a 25th of the disk, at most 1GiB",
 		func(c *Config) any { return &c.Disk.RefuseFree }, nil,
 	},
 	{
@@ -82,15 +82,15 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Disk.ScrubRate }, nil,
 	},
 	{
-		"disk.scrub-interval", "least time from the start of one such pass over all data to the start of the next",
+		"disk.scrub-interval", "minimum time between the starts of two scrubber passes",
 		func(c *Config) any { return &c.Disk.ScrubInterval }, atMost(365 * 24 * time.Hour),
 	},
 	{
-		"memory.refuse-above", "refuse produces, and nothing else, while the process has more memory than this, its cache aside: a size, or a share of the machine's or the container's (RabbitMQ: vm_memory_high_watermark); 100% of it: never",
+		"memory.refuse-above", "refuse new messages while the process uses more memory than this, excluding its cache: a size, or a share of the machine's or the container's (RabbitMQ: vm_memory_high_watermark); 100%: never",
 		func(c *Config) any { return &c.Memory.RefuseAbove }, amount,
 	},
 	{
-		"memory.cache", "memory for recent records, so that consumers that are behind need no disk: a size, or a share of what the machine or the container has free; it is given back when others need it",
+		"memory.cache", "memory for recent records, so that lagging consumers need no disk reads: a size, or a share of what the machine or the container has free; released when other processes need it",
 		func(c *Config) any { return &c.Memory.Cache }, amount,
 	},
 
@@ -107,7 +107,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Log.AuditFile }, nil,
 	},
 	{
-		"tracing.endpoint", "OpenTelemetry collector (OTLP over HTTP, like http://localhost:4318) for the spans of messages with a traceparent; empty switches tracing off",
+		"tracing.endpoint", "OpenTelemetry collector (OTLP over HTTP, like http://localhost:4318) for the spans of messages with a traceparent; empty disables tracing",
 		func(c *Config) any { return &c.Tracing.Endpoint }, collectorURL,
 	},
 

@@ -25,7 +25,7 @@ func writeKafkaExporter(s *scrape) {
 	})
 	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while there is a leader: none is preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
 	parts.ints(gauge, "kafka_topic_partition_replicas", "Replicas that vote.", func(p partition) int64 { return shards[p.Shard()].all })
-	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Those of them that can be reached.", func(p partition) int64 { return shards[p.Shard()].alive })
+	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Voting replicas that are reachable.", func(p partition) int64 { return shards[p.Shard()].alive })
 	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica cannot be reached.", func(p partition) float64 {
 		return truth(shards[p.Shard()].alive < shards[p.Shard()].all)
 	})

@@ -10,7 +10,7 @@ import (
 
 // writeServer writes the part of /metrics that needs no open data folder.
 func writeServer(s *scrape) {
-	s.one(gauge, "polylog_build_info", "What runs; always 1.", 1, "go", runtime.Version(), "version", s.node.Version())
+	s.one(gauge, "polylog_build_info", "Polylog and Go versions; always 1.", 1, "go", runtime.Version(), "version", s.node.Version())
 	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
 	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
 	s.one(counter, "polylog_panics_total", "Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
@@ -48,7 +48,7 @@ func writeBacklog(s *scrape, queues []*queue) {
 		dead += q.Ready
 	}
 	s.one(gauge, "polylog_queues", "Queues that this node leads.", float64(count))
-	s.by(gauge, "polylog_queued_messages", "Messages in them: ready, unacked or delayed.", "state",
+	s.by(gauge, "polylog_queued_messages", "Messages in the queues that this node leads: ready, unacked or delayed.", "state",
 		map[string]float64{"ready": float64(ready), "unacked": float64(unacked), "delayed": float64(delayed)})
 	s.one(gauge, "polylog_dead_letters", "Messages that wait in dead-letter queues.", float64(dead))
 
@@ -62,8 +62,8 @@ func writeBacklog(s *scrape, queues []*queue) {
 		lag, behind = lag+g.Lag, max(behind, g.Behind)
 	}
 	s.one(gauge, "polylog_groups", "Groups of all kinds that this node coordinates.", float64(len(groups)))
-	s.one(gauge, "polylog_lag_records", "Records that wait for them.", float64(lag))
-	s.one(gauge, "polylog_lag_max_seconds", "How long the oldest of those has waited.", behind.Seconds())
+	s.one(gauge, "polylog_lag_records", "Total lag of the groups that this node coordinates, in records.", float64(lag))
+	s.one(gauge, "polylog_lag_max_seconds", "Largest lag of those groups, in seconds.", behind.Seconds())
 }
 
 // connections counts the open connections by protocol.
@@ -77,7 +77,7 @@ func (s *scrape) connections() map[string]float64 {
 
 func writeClients(s *scrape) {
 	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP and Redis.", "protocol", s.connections())
-	s.one(gauge, "polylog_connections_limit", "How many there may be, all together.", float64(listen.Clients().Limit()))
+	s.one(gauge, "polylog_connections_limit", "Maximum number of connections of all protocols together.", float64(listen.Clients().Limit()))
 	expiry := map[string]float64{}
 	for _, l := range s.node.Listening() {
 		if !l.Expires.IsZero() {
@@ -111,31 +111,31 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_disk_state", "0 ok, 1 filling up, 2 full (produces are refused), 3 failed.", float64(h.State))
 	s.one(gauge, "polylog_damaged_files", "Files with damage that is not repaired yet.", float64(h.Damaged))
 	s.one(gauge, "polylog_memory_used_bytes", "Memory of the process, without the cache of recent records.", float64(h.Memory.Used))
-	s.one(gauge, "polylog_memory_limit_bytes", "Above this much produces are refused; 0: never.", float64(h.Memory.Limit))
+	s.one(gauge, "polylog_memory_limit_bytes", "Memory above which produces are refused; 0: never.", float64(h.Memory.Limit))
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
 	items, itemLimit := s.broker.Items.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
-	s.one(gauge, "polylog_memory_items_limit_bytes", "Above this much they may not grow; 0: no limit.", float64(itemLimit))
+	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values and DynamoDB items; 0: no limit.", float64(itemLimit))
 	writeBudget(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a share of what is allowed; at 1 producers wait.", h.Debt)
 }
 
 func writeStore(s *scrape) {
 	n, u := s.node.Store().Stats(), s.node.Store().Usage()
-	s.one(counter, "polylog_wal_appended_bytes_total", "Entries given to the write-ahead log.", float64(n.Appended.Load()))
+	s.one(counter, "polylog_wal_appended_bytes_total", "Bytes appended to the write-ahead log.", float64(n.Appended.Load()))
 	s.one(counter, "polylog_wal_flushes_total", "Writes of the write-ahead log, each with one sync.", float64(n.Flushes.Load()))
 	s.by(counter, "polylog_read_bytes_total", "Record bytes read, from memory or from files.", "from",
 		map[string]float64{"memory": float64(n.TailReads.Load()), "files": float64(n.FileReads.Load())})
-	s.by(counter, "polylog_written_bytes_total", "Bytes written beside the one write of every record.", "by", map[string]float64{
+	s.by(counter, "polylog_written_bytes_total", "Bytes written in addition to the first write of each record.", "by", map[string]float64{
 		"index": float64(n.IndexWritten.Load()), "rewrite": float64(n.RewriteWritten.Load()), "checkpoint": float64(n.CheckpointWritten.Load()),
 	})
-	s.one(counter, "polylog_checkpoints_total", "Checkpoints made.", float64(n.Checkpoints.Load()))
+	s.one(counter, "polylog_checkpoints_total", "Checkpoints written.", float64(n.Checkpoints.Load()))
 	s.one(counter, "polylog_rewrites_total", "Rewrites of level 0 files finished.", float64(n.Rewrites.Load()))
 	s.one(counter, "polylog_compactions_total", "Compactions of a partition finished.", float64(n.Compactions.Load()))
 	s.one(counter, "polylog_compacted_bytes_total", "Record bytes that compaction has removed.", float64(n.Compacted.Load()))
 	s.one(gauge, "polylog_compaction_last_timestamp_seconds", "When the last compaction was finished; 0: none since the start.", float64(n.LastCompaction.Load())/1000)
 	s.one(gauge, "polylog_compaction_max_dirty_ratio", "The largest share of uncompacted bytes among compacted partitions.", float64(n.DirtyPermille.Load())/1000)
-	s.one(counter, "polylog_files_freed_total", "Files given back for reuse.", float64(n.FilesFreed.Load()))
+	s.one(counter, "polylog_files_freed_total", "Files freed for reuse.", float64(n.FilesFreed.Load()))
 	s.one(counter, "polylog_damage_found_total", "Files in which damage was found.", float64(n.DamageFound.Load()))
 	s.one(counter, "polylog_repair_fetched_bytes_total", "Record bytes fetched from other nodes to repair damage.", float64(n.RepairFetched.Load()))
 	s.one(counter, "polylog_scrubbed_bytes_total", "Bytes that the scrubber has verified.", float64(n.Scrubbed.Load()))
@@ -144,7 +144,7 @@ func writeStore(s *scrape) {
 	s.by(gauge, "polylog_file_bytes", "Size of the store's files.", "kind",
 		map[string]float64{"wal": float64(u.WALBytes), "segment": float64(u.SegmentBytes), "index": float64(u.IndexBytes)})
 	s.one(gauge, "polylog_wanted_bytes", "Record bytes that are still retained.", float64(u.Wanted))
-	s.one(gauge, "polylog_tail_bytes", "Recent records in memory, which is given back when others need it.", float64(u.Tail))
+	s.one(gauge, "polylog_tail_bytes", "Size of the cache of recent records.", float64(u.Tail))
 }
 
 func writeCluster(s *scrape) {
@@ -173,12 +173,12 @@ func writeCluster(s *scrape) {
 		map[string]float64{"alive": alive, "unreachable": unreachable})
 	s.one(gauge, "polylog_cluster_diverged_nodes", "Members whose data differs from that of others. One that has stopped also counts as unreachable.", float64(status.Diverging()))
 	s.one(gauge, "polylog_cluster_split_nodes", "Running nodes of another cluster with the same id, after a wrong 'cluster recover'.", float64(len(status.Outsiders)))
-	s.by(gauge, "polylog_cluster_shards", "Shards, metadata among them, of which this node is leader or follower.", "role",
+	s.by(gauge, "polylog_cluster_shards", "Shards, including the metadata, of which this node is leader or follower.", "role",
 		map[string]float64{"leader": leads, "follower": float64(len(status.Shards)) - leads})
 	s.one(gauge, "polylog_cluster_shards_without_leader", "Shards of which this node knows no leader.", leaderless)
-	s.one(gauge, "polylog_cluster_behind_entries", "Entries that the furthest member lacks of a shard that this node leads.", behind)
+	s.one(gauge, "polylog_cluster_behind_entries", "Largest follower lag, in log entries, among the shards that this node leads.", behind)
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
-	s.one(gauge, "polylog_disk_stalled_seconds", "For how long the disk has not finished a write that other nodes wait for.", stalled)
+	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
 }
 
 func writeTracing(s *scrape) {

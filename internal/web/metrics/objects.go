@@ -20,12 +20,12 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t := newTable(s, queues, (*queue).labels)
 	t.ints(gauge, "polylog_queue_ready_messages", "Messages that can be delivered.", func(q *queue) int64 { return q.Ready })
 	t.ints(gauge, "polylog_queue_unacked_messages", "Messages that were delivered and not acknowledged.", func(q *queue) int64 { return q.Unacked })
-	t.ints(gauge, "polylog_queue_delayed_messages", "Messages that wait for their time.", func(q *queue) int64 { return q.QueueStats.Scheduled })
-	t.ints(gauge, "polylog_queue_consumers", "Connected consumers; clients that poll are none.", func(q *queue) int64 { return q.Consumers })
+	t.ints(gauge, "polylog_queue_delayed_messages", "Messages that are delayed or wait for a retry.", func(q *queue) int64 { return q.QueueStats.Scheduled })
+	t.ints(gauge, "polylog_queue_consumers", "Connected consumers; polling clients are not counted.", func(q *queue) int64 { return q.Consumers })
 	t.floats(gauge, "polylog_queue_oldest_message_age_seconds", "Age of the oldest message that is ready or held by a connected consumer.", func(q *queue) float64 {
 		return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
 	})
-	t.ints(counter, "polylog_queue_published_total", "Messages that came in.", func(q *queue) int64 { return q.Published })
+	t.ints(counter, "polylog_queue_published_total", "Messages written to the queue.", func(q *queue) int64 { return q.Published })
 	t.ints(counter, "polylog_queue_delivered_total", "Deliveries, repeated ones included.", func(q *queue) int64 { return q.Delivered })
 	t.ints(counter, "polylog_queue_redelivered_total", "Repeated deliveries.", func(q *queue) int64 { return q.Redelivered })
 	t.ints(counter, "polylog_queue_settled_total", "Messages that consumers have finished with.", func(q *queue) int64 { return q.Settled })
@@ -62,12 +62,12 @@ func writeEachGroup(s *scrape) {
 		floats(gauge, "polylog_group_last_rebalance_timestamp_seconds", "When the last rebalance began, and why.", func(g *ops.Group) float64 { return float64(g.Cause.At) / 1000 })
 	shares := slices.DeleteFunc(ofKafka, func(g *ops.Group) bool { return g.Kind != ops.Share })
 	newTable(s, shares, func(g *ops.Group) labels { return label("group", g.Name) }).
-		ints(gauge, "polylog_group_archived_records", "Records that a share `group` has given up and can get again.", func(g *ops.Group) int64 { return g.Archived })
+		ints(gauge, "polylog_group_archived_records", "Records that a share `group` has archived and can redrive.", func(g *ops.Group) int64 { return g.Archived })
 	t := newTable(s, positionsOf(groups), func(p position) labels {
 		return label("group", p.group.Name, "kind", string(p.group.Kind), "partition", number(p.Number), "topic", p.Topic, "vhost", p.group.Tenant)
 	})
-	t.ints(gauge, "polylog_group_offset", "Offset at which a group goes on.", position.offset)
+	t.ints(gauge, "polylog_group_offset", "Offset from which a group continues.", position.offset)
 	t.ints(gauge, "polylog_group_lag_records", "Records that wait for a group.", position.lag)
-	t.floats(gauge, "polylog_group_lag_seconds", "How long the oldest of them has waited.", func(p position) float64 { return p.Behind.Seconds() })
+	t.floats(gauge, "polylog_group_lag_seconds", "How long the group's oldest unread record has waited.", func(p position) float64 { return p.Behind.Seconds() })
 	t.ints(gauge, "polylog_group_pending_records", "Records that were delivered and not acknowledged; 0 for groups that commit offsets.", func(p position) int64 { return p.Pending })
 }
