@@ -31,7 +31,7 @@ type Broker struct {
 	// ShareGroups leases records to the members of Kafka's share groups.
 	ShareGroups *sharegroups.Shares
 	// RedisGroups holds the consumer groups of Redis streams.
-	RedisGroups *redisgroups.Cursors
+	RedisGroups *redisgroups.Groups
 	// Items holds Redis strings and DynamoDB items.
 	Items *items.Items
 

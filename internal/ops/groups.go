@@ -98,7 +98,7 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker) ([]Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading consumer groups: %w", err)
 	}
-	for _, p := range b.RedisGroups.CursorPartitions() {
+	for _, p := range b.RedisGroups.Partitions() {
 		some, err := m.redisGroups(ctx, b, p)
 		if err != nil {
 			return nil, fmt.Errorf("reading the groups of streams: %w", err)

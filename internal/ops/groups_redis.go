@@ -18,7 +18,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	}
 	all, err := Await(ctx, func(done func([]Group, error)) {
 		var found []Group
-		b.RedisGroups.LookAtCursors(log, func(groups []*redisstream.Group, ends shard.Ends) {
+		b.RedisGroups.Inspect(log, func(groups []*redisstream.Group, ends shard.Ends) {
 			for _, g := range groups {
 				found = append(found, redisGroup(log, g, ends))
 			}

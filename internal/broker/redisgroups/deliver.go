@@ -78,7 +78,7 @@ func (g *Group) Deliver(d *Delivery) {
 		return
 	}
 	k.inFlight.Add(1)
-	g.component.x.ProposeCursor(g.part, nil, cmd, func(result any, err error) {
+	g.component.x.Propose(g.part, nil, cmd, func(result any, err error) {
 		t, _ := result.(redisstream.Taken)
 		d.Done(t, g.finishDelivery(cmd, t, err))
 	})

@@ -84,17 +84,17 @@ func (g *Group) end() {
 	g.waiters.wakeAll()
 }
 
-// ProposeCursor proposes a command, as part of a bundle unless that is nil, and calls done with
+// Propose proposes a command, as part of a bundle unless that is nil, and calls done with
 // the result of applying it; see the commands of package redisstream and redisstream.Encode for
 // results and errors. done is called as by shard.Proposer.
-func (x *Cursors) ProposeCursor(p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
+func (x *Groups) Propose(p *shard.Partition, with *shard.Bundle, c redisstream.Command, done func(result any, err error)) {
 	switch body, err := redisstream.Encode(c); {
 	case err != nil:
 		done(nil, err)
 	case with != nil:
-		with.Propose(shard.KindCursor, body, done)
+		with.Propose(shard.KindRedisStream, body, done)
 	default:
-		x.node.Proposer(p.Shard()).Propose(shard.KindCursor, body, done)
+		x.node.Proposer(p.Shard()).Propose(shard.KindRedisStream, body, done)
 	}
 }
 
@@ -104,9 +104,9 @@ type View struct {
 	Log   redisstream.Log
 }
 
-// ViewCursors calls fn and then done, on the loop of the partition's shard. fn must not retain
+// View calls fn and then done, on the loop of the partition's shard. fn must not retain
 // any part of the view. Errors: redisstream.ErrUnknown if the partition is deleted, ErrStopped.
-func (x *Cursors) ViewCursors(p *shard.Partition, fn func(View), done func(error)) {
+func (x *Groups) View(p *shard.Partition, fn func(View), done func(error)) {
 	s := x.node.Shard(p.Shard())
 	if s.Closed() {
 		done(replica.ErrStopped)
@@ -117,7 +117,7 @@ func (x *Cursors) ViewCursors(p *shard.Partition, fn func(View), done func(error
 			done(redisstream.ErrUnknown)
 			return
 		}
-		c := s.Component(shard.KindCursor).(*component)
+		c := s.Component(shard.KindRedisStream).(*component)
 		fn(View{c.state, c.logOf(0, p)})
 		done(nil)
 	})

@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// CursorPartitions returns the partitions that have at least one group, in no order.
-func (x *Cursors) CursorPartitions() (all []*shard.Partition) {
+// Partitions returns the partitions that have at least one group, in no order.
+func (x *Groups) Partitions() (all []*shard.Partition) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	seen := map[*shard.Partition]bool{}
@@ -22,10 +22,10 @@ func (x *Cursors) CursorPartitions() (all []*shard.Partition) {
 	return all
 }
 
-// LookAtCursors is like ViewCursors, but passes fn the partition's groups, sorted by name, and
+// Inspect is like View, but passes fn the partition's groups, sorted by name, and
 // the bounds of its log.
-func (x *Cursors) LookAtCursors(p *shard.Partition, fn func(groups []*redisstream.Group, ends shard.Ends), done func(error)) {
-	x.ViewCursors(p, func(v View) { fn(v.State.Groups(p.ID()), shard.EndsOf(p)) }, done)
+func (x *Groups) Inspect(p *shard.Partition, fn func(groups []*redisstream.Group, ends shard.Ends), done func(error)) {
+	x.View(p, func(v View) { fn(v.State.Groups(p.ID()), shard.EndsOf(p)) }, done)
 }
 
 // Stream holds a partition's groups and settings, for exporting definitions.
@@ -36,7 +36,7 @@ type Stream struct {
 
 // SurveyStreams calls done with the partitions that have a group or a non-default deduplication
 // window, according to this node's replicas. It visits each shard once. Error: ErrStopped.
-func (x *Cursors) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
+func (x *Groups) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
 	var mu sync.Mutex
 	found, ids := map[*shard.Partition]Stream{}, x.node.Shards()
 	answered := shard.Gather(len(ids), func(err error) { done(found, err) })
@@ -47,7 +47,7 @@ func (x *Cursors) SurveyStreams(done func(map[*shard.Partition]Stream, error)) {
 			continue
 		}
 		s.FinishWith(func() {
-			state := s.Component(shard.KindCursor).(*component).state
+			state := s.Component(shard.KindRedisStream).(*component).state
 			mu.Lock()
 			for _, p := range state.Configured() {
 				stream := Stream{Window: state.Stream(p).Window}

@@ -31,10 +31,10 @@ const (
 	KindSchedule Kind = 9 // a command about scheduled messages
 	// KindSequenced is the origin header of a command that came through a proposal queue. (10
 	// is a PageKind.)
-	KindSequenced Kind = 11
-	KindCursor    Kind = 12 // redisstream.Command
-	KindItem      Kind = 13 // item.Put
-	KindShare     Kind = 18 // lease.ShareCommand
+	KindSequenced   Kind = 11
+	KindRedisStream Kind = 12 // redisstream.Command
+	KindItem        Kind = 13 // item.Put
+	KindShare       Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle
 

@@ -35,7 +35,7 @@ type Conditions struct {
 	Message redisstream.Message
 }
 
-// Streams evaluates the conditions Trim and Message. The component for KindCursor implements
+// Streams evaluates the conditions Trim and Message. The component for KindRedisStream implements
 // it. It is called on the shard's loop; see redisstream.State.
 type Streams interface {
 	Trim(now record.LogTime, p *Partition, t redisstream.Trim)
@@ -43,7 +43,7 @@ type Streams interface {
 	Remember(now record.LogTime, p record.PartitionID, m redisstream.Message, id record.EntryID)
 }
 
-func (s *Shard) streams() Streams { return s.owners[KindCursor].(Streams) }
+func (s *Shard) streams() Streams { return s.owners[KindRedisStream].(Streams) }
 
 // ErrIDOrder refuses an entry id that is not above that of the last record.
 var ErrIDOrder = errors.New("the entry id is not above the last one")

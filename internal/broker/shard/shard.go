@@ -181,7 +181,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 			}
 		}
 	}
-	for _, st := range s.fx.Dug {
+	for _, st := range s.fx.HolesAdded {
 		if p := s.parts[st.ID()]; p != nil {
 			p.holes.Store(st.Holes())
 			p.gaps.logged.Store(st.Gaps())

@@ -74,7 +74,7 @@ func (t *transfer) run() {
 			t.end(err)
 			return
 		}
-		cmd := lease.BuryLetters{Share: t.id, Through: t.deaths[len(letters)-1].Number}
+		cmd := lease.SettleLetters{Share: t.id, Through: t.deaths[len(letters)-1].Number}
 		t.c.shard.ProposeOwn(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { t.end(err) })
 	})
 }

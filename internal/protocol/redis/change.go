@@ -22,7 +22,7 @@ func in(st *stream, group []byte) redisstream.In {
 // propose proposes a command to the stream's shard and waits for its result.
 func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
-		s.server.opts.Broker.RedisGroups.ProposeCursor(st.part, nil, c, func(r any, err error) {
+		s.server.opts.Broker.RedisGroups.Propose(st.part, nil, c, func(r any, err error) {
 			result, _ = r.(T)
 			done(err)
 		})
@@ -39,7 +39,7 @@ func (s *session) submit(st *stream, c redisstream.Command) {
 	x := &submitted{command: c}
 	s.leave(x, 0)
 	s.began()
-	s.server.opts.Broker.RedisGroups.ProposeCursor(st.part, s.bundle(st.part), c, func(result any, err error) {
+	s.server.opts.Broker.RedisGroups.Propose(st.part, s.bundle(st.part), c, func(result any, err error) {
 		x.result, x.err = result, err
 		s.ended()
 	})
@@ -92,7 +92,7 @@ func (s *session) onlyAcks() bool {
 
 // look calls fn with the state of a stream, on the loop of its shard.
 func (s *session) look(st *stream, fn func(redisgroups.View)) error {
-	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.ViewCursors(st.part, fn, done) })
+	return s.await(func(done func(error)) { s.server.opts.Broker.RedisGroups.View(st.part, fn, done) })
 }
 
 // lookAtGroup is like look, for one group. It returns redisstream.ErrUnknown if the group does

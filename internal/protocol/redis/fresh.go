@@ -119,11 +119,11 @@ func (s *session) group(st *stream, name []byte) (*redisgroups.Group, error) {
 	if st == nil {
 		return nil, redisstream.ErrUnknown
 	}
-	if g := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, name); g != nil {
+	if g := s.server.opts.Broker.RedisGroups.Group(st.part, name); g != nil {
 		return g, nil
 	}
 	err := s.barrier(st.part.Shard())
-	if g := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, name); g != nil {
+	if g := s.server.opts.Broker.RedisGroups.Group(st.part, name); g != nil {
 		return g, nil
 	}
 	return nil, cmp.Or(err, redisstream.ErrUnknown)

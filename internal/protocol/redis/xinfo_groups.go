@@ -36,7 +36,7 @@ func (s *session) describe(st *stream, g *redisstream.Group, maxPending int, lef
 		return some
 	}
 	x := groupInfo{name: g.Name(), position: g.Position(), pending: g.Pending(), released: g.Released(), entries: list(nil)}
-	here := s.server.opts.Broker.RedisGroups.CursorGroup(st.part, []byte(x.name))
+	here := s.server.opts.Broker.RedisGroups.Group(st.part, []byte(x.name))
 	for _, c := range g.Consumers() {
 		x.consumers = append(x.consumers, consumerInfo{c.Name(), c.Pending(), max(c.Seen(), here.LastPoll(c.Name())), c.Active(), list(c)})
 	}

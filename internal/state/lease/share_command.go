@@ -98,8 +98,8 @@ type ReleaseLocks struct {
 	Member string
 }
 
-// BuryLetters reports that the dead letters up to a number have arrived.
-type BuryLetters struct {
+// SettleLetters reports that the dead letters up to a number have arrived.
+type SettleLetters struct {
 	Share   ShareID
 	Through uint64
 }
@@ -186,7 +186,7 @@ func (c *ReleaseLocks) AppendTo(dst []byte) []byte {
 }
 
 // AppendTo implements ShareCommand.
-func (c *BuryLetters) AppendTo(dst []byte) []byte {
+func (c *SettleLetters) AppendTo(dst []byte) []byte {
 	return codec.AppendUvarint(codec.AppendUvarint(append(dst, shareBury), c.Share), c.Through)
 }
 
@@ -216,7 +216,7 @@ func DecodeShareCommand(b []byte) (c ShareCommand, err error) {
 	case shareRelease:
 		c = &ReleaseLocks{Share: r.shareID(), Member: r.String(MaxMemberLen)}
 	case shareBury:
-		c = &BuryLetters{Share: r.shareID(), Through: r.Uvarint(math.MaxUint64)}
+		c = &SettleLetters{Share: r.shareID(), Through: r.Uvarint(math.MaxUint64)}
 	case shareDrop:
 		drop := &DropShares{Group: r.String(MaxGroupLen)}
 		for range r.Count(math.MaxInt32, 1) {

@@ -159,7 +159,7 @@ func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share))
 		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) {
 			s.releaseLocks(now, x, func(l *lock) bool { return c.Member == "" || l.member == c.Member })
 		})
-	case *BuryLetters:
+	case *SettleLetters:
 		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { s.settleDead(x, c.Through) })
 	case *DropShares:
 		s.dropGroup(c, changed)

@@ -193,7 +193,7 @@ func (s *Partitions) exclude(cmd *Exclude, fx *Effects) error {
 		next.lastMarker = p.next - 1 // earlier markers were not tracked
 	}
 	p.gaps = next
-	fx.Dug = append(fx.Dug, p)
+	fx.HolesAdded = append(fx.HolesAdded, p)
 	return nil
 }
 

@@ -190,7 +190,7 @@ func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []r
 		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
 	}
 	p.holes = p.holes.with(offsets)
-	fx.Dug = append(fx.Dug, p)
+	fx.HolesAdded = append(fx.HolesAdded, p)
 	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
 }
 

@@ -78,16 +78,16 @@ type Effects struct {
 	LogStarts []LogStart           // raised log starts
 	// Compactions are the partitions that may be compacted further.
 	Compactions []*Partition
-	// Dug are the partitions that have new holes or gaps.
-	Dug []*Partition
+	// HolesAdded are the partitions that have new holes or gaps.
+	HolesAdded []*Partition
 }
 
 // Reset empties e and keeps its memory.
 func (e *Effects) Reset() {
 	clear(e.Defined)
 	clear(e.Compactions)
-	clear(e.Dug)
-	e.Dug = e.Dug[:0]
+	clear(e.HolesAdded)
+	e.HolesAdded = e.HolesAdded[:0]
 	e.Defined, e.Dropped, e.LogStarts, e.Compactions = e.Defined[:0], e.Dropped[:0], e.LogStarts[:0], e.Compactions[:0]
 }
 

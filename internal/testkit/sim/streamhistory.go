@@ -95,7 +95,7 @@ func (h *streamHistory) audit() streamStep {
 				at.end(err, nil)
 				return
 			}
-			at.b.RedisGroups.ViewCursors(at.jobs, func(v redisgroups.View) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
+			at.b.RedisGroups.View(at.jobs, func(v redisgroups.View) { h.verify(at, v, asked, last) }, func(err error) { at.end(err, func() {}) })
 		})
 	}
 }

@@ -128,7 +128,7 @@ func (c *streamClient) keep() streamStep {
 		cmd := [setUpSteps]redisstream.Command{
 			&redisstream.Configure{In: at.in, Window: all}, &redisstream.Configure{In: redisstream.In{Partition: at.done.ID()}, Window: all}, &redisstream.Create{In: at.in},
 		}[n]
-		at.b.RedisGroups.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) {
+		at.b.RedisGroups.Propose(at.jobs, nil, cmd, func(_ any, err error) {
 			if is(err, redisstream.ErrExists) {
 				err = nil
 			}
@@ -191,7 +191,7 @@ func (c *streamClient) consume() streamStep {
 	case dice == 0 && !c.ending:
 		return func(at *streamCall) {
 			cmd := &redisstream.Release{In: at.in, Entries: runsOf(held), Count: redisstream.CountSame}
-			at.b.RedisGroups.ProposeCursor(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
+			at.b.RedisGroups.Propose(at.jobs, nil, cmd, func(_ any, err error) { at.end(err, func() {}) })
 		}
 	}
 	return c.move(held, dice%2 == 0)
@@ -213,7 +213,7 @@ func (c *streamClient) batchSize() int {
 }
 
 func (c *streamClient) read(at *streamCall) {
-	g := at.b.RedisGroups.CursorGroup(at.jobs, []byte(jobGroup))
+	g := at.b.RedisGroups.Group(at.jobs, []byte(jobGroup))
 	if g == nil {
 		at.end(redisstream.ErrUnknown, nil)
 		return
@@ -242,7 +242,7 @@ func (c *streamClient) read(at *streamCall) {
 func (c *streamClient) reclaim() streamStep {
 	asked := c.h.moment()
 	return func(at *streamCall) {
-		at.b.RedisGroups.ProposeCursor(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
+		at.b.RedisGroups.Propose(at.jobs, nil, &redisstream.Reclaim{In: at.in, Consumer: c.name, MinIdle: 1000, Most: c.batchSize()}, func(r any, err error) {
 			at.end(err, func() {
 				for _, l := range r.(redisstream.Reclaimed).PendingEntries {
 					j := c.h.byID[l.ID]
@@ -266,7 +266,7 @@ func (c *streamClient) move(jobs []*streamJob, deleting bool) streamStep {
 		if deleting {
 			cmd = &redisstream.Delete{In: at.in, Ack: true, Refs: redisstream.OnlyAcked, Entries: runsOf(jobs)}
 		}
-		at.b.RedisGroups.ProposeCursor(at.jobs, bundle, cmd, func(any, error) {})
+		at.b.RedisGroups.Propose(at.jobs, bundle, cmd, func(any, error) {})
 		bundle.Commit(func(err error) { at.end(err, func() { c.h.acknowledged(jobs) }) })
 	}
 }

@@ -253,7 +253,7 @@ func (q *request) moveCursor(name string, m *move) error {
 }
 
 func (q *request) changeCursor(log *shard.Partition, c redisstream.Command) error {
-	_, err := await(q, func(done func(any, error)) { q.b.RedisGroups.ProposeCursor(log, nil, c, done) })
+	_, err := await(q, func(done func(any, error)) { q.b.RedisGroups.Propose(log, nil, c, done) })
 	return err
 }
 

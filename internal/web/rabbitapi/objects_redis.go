@@ -113,7 +113,7 @@ func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 	}
 	var has redisstream.Window
 	err := wait(func(done func(error)) {
-		b.RedisGroups.ViewCursors(p, func(v redisgroups.View) { has = v.State.Stream(p.ID()).Window }, done)
+		b.RedisGroups.View(p, func(v redisgroups.View) { has = v.State.Stream(p.ID()).Window }, done)
 	})
 	if errors.Is(err, redisstream.ErrUnknown) { // this node's replica has yet to create the stream
 		has, err = redisstream.DefaultWindow(), nil
@@ -129,5 +129,5 @@ func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 }
 
 func proposeCursor(b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
-	return wait(func(done func(error)) { b.RedisGroups.ProposeCursor(p, nil, c, func(_ any, err error) { done(err) }) })
+	return wait(func(done func(error)) { b.RedisGroups.Propose(p, nil, c, func(_ any, err error) { done(err) }) })
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Cursors holds the Redis consumer groups of a node's shards. All methods may be called from
+// Groups holds the Redis consumer groups of a node's shards. All methods may be called from
 // any goroutine.
-type Cursors struct {
+type Groups struct {
 	node *shard.Node
 	// remove deletes a topic whose time to live has passed.
 	remove func(*shard.Topic, func(error))
@@ -29,13 +29,13 @@ type key struct {
 
 // New returns the groups of a node, and the constructor of each shard's
 // component. remove deletes a topic, without blocking.
-func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Cursors, func(*shard.Shard) shard.Component) {
-	x := &Cursors{node: n, remove: remove, groups: map[key]*Group{}}
+func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Groups, func(*shard.Shard) shard.Component) {
+	x := &Groups{node: n, remove: remove, groups: map[key]*Group{}}
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: redisstream.New()} }
 }
 
-// CursorGroup returns a group of a partition, nil if there is none of this name.
-func (x *Cursors) CursorGroup(p *shard.Partition, name []byte) *Group {
+// Group returns a group of a partition, nil if there is none of this name.
+func (x *Groups) Group(p *shard.Partition, name []byte) *Group {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.groups[key{p.ID(), string(name)}]
@@ -43,7 +43,7 @@ func (x *Cursors) CursorGroup(p *shard.Partition, name []byte) *Group {
 
 // component holds the groups of one shard. It belongs to the shard's loop.
 type component struct {
-	x         *Cursors
+	x         *Groups
 	shard     *shard.Shard
 	state     *redisstream.State
 	log       partitionLog   // see logOf
@@ -52,7 +52,7 @@ type component struct {
 }
 
 // Kinds implements shard.Component.
-func (c *component) Kinds() []shard.Kind { return []shard.Kind{shard.KindCursor} }
+func (c *component) Kinds() []shard.Kind { return []shard.Kind{shard.KindRedisStream} }
 
 // Apply implements shard.Component.
 func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, local *shard.Command) error {
@@ -196,7 +196,7 @@ func (c *component) Reset() {
 
 // Sections implements shard.Component.
 func (c *component) Sections(add func(shard.Kind, shard.Section)) {
-	add(shard.KindCursor, section{c.state, c})
+	add(shard.KindRedisStream, section{c.state, c})
 }
 
 // section publishes the handles of a checkpoint's groups when it is restored.
