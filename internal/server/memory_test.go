@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
+	"time"
 )
 
 func TestMemoryLimitOfContainer(t *testing.T) {
@@ -89,8 +90,10 @@ func TestPaceOfTheCollector(t *testing.T) {
 	}
 	wait := func(want func(uint64) bool) {
 		t.Helper()
+		// Servers of earlier tests stay in the heap until their console's next sample is due.
+		deadline := time.Now().Add(time.Minute)
 		for i := 0; !want(percent()); i++ {
-			if i == 1000 {
+			if time.Now().After(deadline) {
 				t.Fatalf("%d %% after %d collections", percent(), i)
 			}
 			runtime.GC()

@@ -116,6 +116,7 @@ func (s *Server) startOrClose(ctx context.Context) error {
 	close(s.begun)
 	if err != nil {
 		s.close()
+		s.state.Store(int32(ops.Failed)) // the console samples until the node stops or fails
 	}
 	return err
 }

@@ -122,6 +122,9 @@ func TestRefusedStartLeavesNothing(t *testing.T) {
 	if err == nil || bound == "" {
 		t.Fatalf("it starts (%v), or was never bound (%q)", err, bound)
 	}
+	if s.State() != ops.Failed {
+		t.Errorf("the server is %v, so the console goes on sampling it", s.State())
+	}
 	l, err := net.Listen("tcp", bound)
 	if err != nil {
 		t.Fatalf("the port is still bound: %v", err)
