@@ -25,27 +25,27 @@ import (
 
 // Server is a running server. Its fields say where clients find it.
 type Server struct {
-	// Kafka is host and port, as clients want for their bootstrap servers.
+	// Kafka is the host:port to use as a client's bootstrap server.
 	Kafka string
 	// AMQP is a URL with the user guest, for clients of RabbitMQ.
 	AMQP string
 	// AWS is the endpoint's URL for Amazon's SDKs. Any credentials will do.
 	AWS string
-	// Redis is a URL for Redis' clients, which find streams there.
+	// Redis is the URL for Redis Streams clients.
 	Redis string
 	// HTTP is the base URL of /readyz, /metrics, /v1/ and RabbitMQ's management API.
 	HTTP string
 }
 
-// Start runs a server until the test and its subtests have ended. What it has to say
-// goes to the test's log. The test fails at once if there can be no server, and fails if
-// the server panics while it answers a request.
+// Start runs a server until the test and its subtests have ended. Server warnings and errors go
+// to the test's log. The test fails immediately if the server cannot start, and also fails if
+// the server panics while it handles a request.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "memory", shards
 	c.ListenOn("127.0.0.1:0")
-	c.Kafka.GroupInitialRebalanceDelay = 0 // nobody waits for more members
+	c.Kafka.GroupInitialRebalanceDelay = 0 // groups start without waiting for more members
 	s, err := server.Start(t.Context(), server.Options{
 		Config: c, Version: "polylogtest", FS: vfs.NewMem(), Embedded: true,
 		Logger: slog.New(slog.NewMultiHandler(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}), testlog.New(t).Handler())),
@@ -63,5 +63,5 @@ func Start(t testing.TB) *Server {
 	}
 }
 
-// shards is enough for a test: each costs a little of the start.
+// shards is small, because each shard adds to the startup time.
 const shards = 2

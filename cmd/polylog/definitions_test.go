@@ -48,7 +48,7 @@ func (p *polylog) run(in string, args ...string) (out, errs string, code int) {
 	return o.String(), e.String(), code
 }
 
-// want runs a command, given as one line, that must succeed and say something.
+// want runs a command line that must succeed and print the wanted texts.
 func (p *polylog) want(line, in string, want ...string) {
 	p.t.Helper()
 	out, errs, code := p.run(in, strings.Fields(line)...)
@@ -248,7 +248,7 @@ func TestRedriveInSteps(t *testing.T) {
 	p.want("queue redrive dead --to work", "", "0 messages moved from queue dead to work")
 }
 
-// TestRefusalsByCommandLine is about what goes wrong, and with which exit code.
+// TestRefusalsByCommandLine checks error messages and exit codes.
 func TestRefusalsByCommandLine(t *testing.T) {
 	p := start(t)
 	p.want("queue create dead later", "")

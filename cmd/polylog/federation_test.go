@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestFederation: an upstream is named, a link fetches from it, and both go.
+// TestFederation defines an upstream, has a link fetch from it, and deletes both.
 func TestFederation(t *testing.T) {
 	p := start(t)
 	p.want("vhost create other", "")

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// TestShovel: messages are moved from one queue to another, until that is no longer
-// wanted.
+// TestShovel: a shovel moves messages between queues until it is deleted.
 func TestShovel(t *testing.T) {
 	p := start(t)
 	p.want("queue create from", "")

@@ -64,9 +64,9 @@ func write(binary, arch, tag, version, out string) error {
 	return nil
 }
 
-// settings say how the container runs: as a container of this server is of no use to
-// itself alone, it listens on all of its addresses. Who may reach them is decided by
-// the ports that are published.
+// settings returns the container's configuration. The server listens on all addresses, since
+// loopback is unreachable from outside the container. The published ports decide who can
+// connect.
 func settings(version string) v1.Config {
 	return v1.Config{
 		User:       fmt.Sprintf("%d:%d", user, user),

@@ -25,8 +25,8 @@ func signing(s *harness.Server, id, secret string) *sqs.Client {
 	})
 }
 
-// TestAccessKeys has Amazon's SDK sign with access keys: who has one does what its user may,
-// and nobody else does anything, as soon as there is one.
+// TestAccessKeys signs requests with Amazon's SDK. A key has the rights of its user, and once
+// any key exists, requests without a valid key are refused.
 func TestAccessKeys(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	s := harness.Start(t)

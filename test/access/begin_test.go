@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestBeginning: a server that is told how to begin has the users and queues when it is
-// ready, and after a restart the same.
+// TestBeginning: the initial users and queues exist when the server is ready, and are the same
+// after a restart.
 func TestBeginning(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "definitions.json")
 	if err := os.WriteFile(file, []byte(`{"users":[{"name":"eve","password":"pw","tags":""}],"queues":[{"name":"jobs","vhost":"/"}]}`), 0o600); err != nil {

@@ -1,4 +1,4 @@
-// Package access has real clients log in, and do what they may.
+// Package access tests authentication and authorization with real clients.
 package access
 
 import (
@@ -81,8 +81,8 @@ func TestKafkaLogins(t *testing.T) {
 	}
 }
 
-// TestKafkaACLs has a client that is allowed by ACLs alone do what they say, and a user
-// made by Kafka's own request log in.
+// TestKafkaACLs: ACLs alone can authorize a client, and a user created through the Kafka API
+// can log in.
 func TestKafkaACLs(t *testing.T) {
 	s := harness.Start(t)
 	ctx := within(t)

@@ -27,7 +27,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// session is a client that does not retry, by the one request that it repeats.
+// session is a client without retries, reduced to the one request that the test repeats.
 type session struct {
 	request func(context.Context) error
 	close   func()

@@ -173,8 +173,8 @@ func kafka(t *testing.T, s *harness.Server, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// TestQueueReadByKafka: what workers have not settled yet, Kafka's clients read
-// from the start, with readable headers; and what they produce, workers get.
+// TestQueueReadByKafka: Kafka clients read a queue's unsettled messages from the start, with
+// readable headers, and workers receive the records that Kafka clients produce.
 func TestQueueReadByKafka(t *testing.T) {
 	s := harness.Start(t)
 	ch := channel(t, dial(t, s))
@@ -254,8 +254,8 @@ func TestTopicDrainedByWorkers(t *testing.T) {
 	}
 }
 
-// TestDeadLettersAndRetry: a message that is rejected goes where the queue says,
-// with its history.
+// TestDeadLettersAndRetry: a rejected message goes to the queue's dead-letter target, with its
+// history.
 func TestDeadLettersAndRetry(t *testing.T) {
 	s := harness.Start(t)
 	ch := channel(t, dial(t, s))
@@ -281,7 +281,7 @@ func TestDeadLettersAndRetry(t *testing.T) {
 	}
 }
 
-// deaf is a connection whose client reads nothing more once it is told so.
+// deaf is a client connection that stops reading when now is set.
 type deaf struct {
 	net.Conn
 	now atomic.Bool
@@ -296,8 +296,8 @@ func (d *deaf) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// TestStopWithADeafClient: a client that does not answer holds up a server that
-// stops, but not for a second, and what was settled before stays settled.
+// TestStopWithADeafClient: an unresponsive client delays shutdown by less than a second, and
+// settled messages stay settled.
 func TestStopWithADeafClient(t *testing.T) {
 	s := harness.Start(t)
 	var conn *deaf
@@ -321,7 +321,7 @@ func TestStopWithADeafClient(t *testing.T) {
 	if err := ch.Ack(messages, true); err != nil {
 		t.Fatal(err)
 	}
-	// A stop that overtakes the ack settles nothing.
+	// Wait for the ack to be applied: a shutdown before that would leave the message unsettled.
 	for begun := time.Now(); ; {
 		out, errs, code := s.CLI("", "queue", "describe", "work", "--http", s.HTTP(), "-o", "json")
 		if code != 0 || time.Since(begun) > limit {
@@ -344,7 +344,6 @@ func TestStopWithADeafClient(t *testing.T) {
 	}
 }
 
-// TestStoppingServerTellsItsClients.
 func TestStoppingServerTellsItsClients(t *testing.T) {
 	s := harness.Start(t)
 	c := dial(t, s)
@@ -363,7 +362,7 @@ func TestStoppingServerTellsItsClients(t *testing.T) {
 	}
 }
 
-// A vhost's connections end with it, whoever deletes it.
+// Deleting a vhost closes its connections, however it is deleted.
 func TestVhostDeleted(t *testing.T) {
 	s := harness.Start(t)
 	for _, args := range [][]string{{"vhost", "create", "shop"}, {"permission", "set", "guest", "--vhost", "shop"}} {

@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestBlockedWhileTheDiskIsFull: who publishes is told so and waits, who consumes
-// notices nothing, and room sets the publisher free: nothing is lost.
+// TestBlockedWhileTheDiskIsFull: publishers are notified and blocked, and consumers are
+// unaffected. Freeing space unblocks the publishers, and nothing is lost.
 func TestBlockedWhileTheDiskIsFull(t *testing.T) {
 	dir := harness.SmallDisk(t, "500m")
 	s := harness.StartIn(t, dir, "--disk-warn-free", "80MiB", "--disk-refuse-free", "64MiB")
 	publisher, other := dial(t, s), dial(t, s)
-	t.Cleanup(s.Kill) // first: a blocked connection waits for room with its end too
+	t.Cleanup(s.Kill) // runs first: closing a blocked connection would block too
 	news := publisher.NotifyBlocked(make(chan amqp.Blocking, 2))
 	ch := channel(t, publisher)
 	declare(t, ch, "q", nil)
@@ -29,8 +29,8 @@ func TestBlockedWhileTheDiskIsFull(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	// The server sees it when its log needs another file: until then publishes are
-	// confirmed.
+	// The server notices the full disk when the WAL needs another file. Until then publishes
+	// are confirmed.
 	more := make([]byte, 100_000)
 	var waiting *amqp.DeferredConfirmation
 	for n := 2; waiting == nil; n++ {
@@ -86,7 +86,7 @@ func TestBlockedWhileMemoryIsLow(t *testing.T) {
 		}
 	}
 	publisher, other := dial(t, s), dial(t, s)
-	t.Cleanup(s.Kill) // first: a blocked connection waits for room with its end too
+	t.Cleanup(s.Kill) // runs first: closing a blocked connection would block too
 	news := publisher.NotifyBlocked(make(chan amqp.Blocking, 2))
 	ch := channel(t, publisher)
 	declare(t, ch, "q", nil)

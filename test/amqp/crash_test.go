@@ -18,8 +18,8 @@ var (
 	seed   = flag.Uint64("seed", 0, "chooses the moments; 0: at random")
 )
 
-// What becomes of a message depends on its number: some are delayed, some are
-// always rejected, and have to come as dead letters.
+// A message's number decides whether it is delayed, and whether it is always rejected and must
+// arrive as a dead letter.
 func delayed(n int) bool  { return n%10 == 1 }
 func rejected(n int) bool { return n%7 == 3 }
 
@@ -33,15 +33,14 @@ type ledger struct {
 	confirmed map[int]bool
 	delivered map[int]int
 	dead      map[int]int
-	// unmarked are deliveries of a message that had come before in the same queue,
-	// without the redelivered flag; early came before their time, astray as dead
-	// letters though nobody rejected them.
+	// unmarked lists redeliveries that lacked the redelivered flag, early lists messages
+	// delivered before their delay ended, and astray lists dead letters that were never
+	// rejected.
 	unmarked, early, astray []int
 	changed                 chan struct{}
 }
 
-// missing returns a confirmed message that has not come where it has to, -1 if
-// there is none.
+// missing returns a confirmed message that has not reached its destination, or -1.
 func (l *ledger) missing() int {
 	for n := range l.confirmed {
 		if l.delivered[n] == 0 || rejected(n) && l.dead[n] == 0 {
@@ -131,7 +130,7 @@ func (l *ledger) worker(c *amqp.Connection) {
 	})
 }
 
-// undertaker takes the dead letters.
+// undertaker consumes the dead letters.
 func (l *ledger) undertaker(c *amqp.Connection) {
 	l.consume(c, "dead", func(n int, d *amqp.Delivery) error {
 		if l.dead[n] > 0 && !d.Redelivered {
@@ -144,7 +143,7 @@ func (l *ledger) undertaker(c *amqp.Connection) {
 	})
 }
 
-// consume hands what a queue delivers to take, under the ledger's lock.
+// consume calls take for each delivery from a queue, under the ledger's lock.
 func (l *ledger) consume(c *amqp.Connection, queue string, take func(n int, d *amqp.Delivery) error) {
 	ch, err := c.Channel()
 	if err != nil || ch.Qos(50, 0, false) != nil {
@@ -167,9 +166,9 @@ func (l *ledger) consume(c *amqp.Connection, queue string, take func(n int, d *a
 	}
 }
 
-// TestKill9 kills the server at random moments under publishers and workers:
-// every confirmed message is delivered, not before its time, and those that are
-// rejected come as dead letters; what comes twice says so.
+// TestKill9 kills the server at random moments under load. Every confirmed message must be
+// delivered, and not early. Rejected messages must arrive as dead letters, and duplicates must
+// have the redelivered flag.
 func TestKill9(t *testing.T) {
 	if *seed == 0 {
 		*seed = rand.Uint64()
@@ -212,7 +211,7 @@ func TestKill9(t *testing.T) {
 	l.report(t)
 }
 
-// report says what is wrong, and how much there was.
+// report reports the violations and logs the totals.
 func (l *ledger) report(t *testing.T) {
 	t.Helper()
 	twice := 0

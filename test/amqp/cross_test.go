@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// run runs a command of the binary, which must end well and say what is wanted.
+// run runs a CLI command, which must succeed and print the text in says.
 func run(t *testing.T, s *harness.Server, says string, args ...string) {
 	t.Helper()
 	out, errs, code := s.CLI("", args...)
@@ -43,8 +43,7 @@ func read(t *testing.T, k *kgo.Client, n int) map[string]bool {
 	return seen
 }
 
-// drain takes n messages from workers, each once, and rejects those that it is
-// told to.
+// drain receives n distinct messages from the workers, and rejects those that reject selects.
 func drain(t *testing.T, n int, reject func(body string) bool, workers ...<-chan amqp.Delivery) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -62,7 +61,7 @@ func drain(t *testing.T, n int, reject func(body string) bool, workers ...<-chan
 		}
 		seen[string(d.Body)] = true
 		if reject(string(d.Body)) {
-			_ = d.Reject(false) // a broken connection shows in what is missing
+			_ = d.Reject(false) // a broken connection shows up as missing messages
 		} else {
 			_ = d.Ack(false)
 		}
@@ -131,8 +130,8 @@ func TestQueueReplayedWhileWorkersDrain(t *testing.T) {
 	read(t, kafka(t, s, kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), n)
 }
 
-// TestDeadLettersRedrivenAcross: what AMQP's workers have rejected goes to a topic
-// where Kafka's clients read it, and from the command line back to work.
+// TestDeadLettersRedrivenAcross: messages that AMQP workers reject go to a topic that Kafka
+// clients read, and the CLI redrives them.
 func TestDeadLettersRedrivenAcross(t *testing.T) {
 	s := harness.Start(t)
 	ch := channel(t, dial(t, s))

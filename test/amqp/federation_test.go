@@ -8,8 +8,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestFederationLosesNothing: whichever end of a link is killed, what was published at
-// the upstream arrives at the queue work.
+// TestFederationLosesNothing: whichever end of a link is killed, every message published
+// upstream arrives in the queue "work".
 func TestFederationLosesNothing(t *testing.T) {
 	const messages = 20_000
 	for kind, exchange := range map[string]string{"exchanges": "x", "queues": ""} {
@@ -42,7 +42,7 @@ func TestFederationLosesNothing(t *testing.T) {
 			all, up := bodies(messages), channel(t, dial(t, from))
 			publishTo(t, up, exchange, "work", all[:messages/2]...)
 			to.Stop()
-			publishTo(t, up, exchange, "work", all[messages/2:]...) // an exchange's queue is there still
+			publishTo(t, up, exchange, "work", all[messages/2:]...) // the upstream queue of a federated exchange still exists
 			to.Restart()
 			seen := map[string]bool{}
 			for i, victim := range []*harness.Server{from, to, from, to} {
@@ -55,7 +55,7 @@ func TestFederationLosesNothing(t *testing.T) {
 	}
 }
 
-// take consumes the queue work until so many different messages were seen.
+// take consumes the queue "work" until it has seen n distinct messages.
 func take(t *testing.T, s *harness.Server, seen map[string]bool, n int) {
 	t.Helper()
 	c := dial(t, s)

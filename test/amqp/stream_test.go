@@ -26,8 +26,8 @@ func replay(t *testing.T, ch *amqp.Channel, stream string, prefetch int, args am
 	return ds
 }
 
-// TestStreamReadByMany: consumers of AMQP read a stream from where they want to,
-// while it is written and again, and Kafka's clients read it and write into it.
+// TestStreamReadByMany: AMQP consumers read a stream from any offset, during and after the
+// writes. Kafka clients read and write the same stream.
 func TestStreamReadByMany(t *testing.T) {
 	s := harness.Start(t)
 	c := dial(t, s)
@@ -92,8 +92,8 @@ func TestStreamReadByMany(t *testing.T) {
 	}
 }
 
-// TestTopicReadAsStream: a topic of Kafka's is read by offset and nothing is taken
-// from it, until somebody consumes it as a worker.
+// TestTopicReadAsStream: reading a Kafka topic by offset removes no messages, until a client
+// consumes it as a work queue.
 func TestTopicReadAsStream(t *testing.T) {
 	s := harness.Start(t)
 	k := kafka(t, s, kgo.DefaultProduceTopic("events"))

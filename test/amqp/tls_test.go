@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/test/pki"
 )
 
-// TestTLS has clients of all protocols come in by TLS, one of them as whom its
-// certificate says it is, and the server take a renewed certificate.
+// TestTLS connects clients of all protocols over TLS, one of them authenticated by its
+// certificate, and has the server load a renewed certificate.
 func TestTLS(t *testing.T) {
 	p, err := pki.New(t.TempDir())
 	if err != nil {
@@ -102,7 +102,7 @@ func browse(t *testing.T, p *pki.Authority, s *harness.Server, guest tls.Certifi
 	}
 }
 
-// types runs commands of ours against the listeners with TLS.
+// types runs CLI commands against the TLS listeners.
 func types(t *testing.T, p *pki.Authority, s *harness.Server) {
 	t.Helper()
 	ca := "--tls-ca=" + p.Path("ca")
@@ -128,7 +128,7 @@ func types(t *testing.T, p *pki.Authority, s *harness.Server) {
 	}
 }
 
-// shovels has the server fetch a message by TLS, as whom its certificate says it is.
+// shovels has a shovel fetch a message over TLS, authenticated by its certificate.
 func shovels(t *testing.T, p *pki.Authority, s *harness.Server) {
 	t.Helper()
 	ch := channel(t, dial(t, s))
@@ -144,7 +144,7 @@ func shovels(t *testing.T, p *pki.Authority, s *harness.Server) {
 	}
 }
 
-// carries sends a large message there and back.
+// carries publishes a large message and reads it back.
 func carries(t *testing.T, c *amqp.Connection) {
 	t.Helper()
 	ch := channel(t, c)

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// sendTo sends a message to a group; its body is what it is known by.
+// sendTo sends a message to a message group. The body identifies the message.
 func sendTo(t *testing.T, c *sqs.Client, queue, group, body string) *sqs.SendMessageOutput {
 	t.Helper()
 	out, err := c.SendMessage(t.Context(), &sqs.SendMessageInput{QueueUrl: &queue, MessageBody: &body, MessageGroupId: &group})
@@ -25,7 +25,7 @@ func sendTo(t *testing.T, c *sqs.Client, queue, group, body string) *sqs.SendMes
 	return out
 }
 
-// bodies returns what messages say, in their order.
+// bodies returns the messages' bodies, in order.
 func bodies(all []types.Message) string {
 	var list []string
 	for _, m := range all {
@@ -43,8 +43,8 @@ func remove(t *testing.T, c *sqs.Client, queue string, all []types.Message) {
 	}
 }
 
-// TestFIFO: groups are worked on one after the other and beside each other, and the order,
-// the repeats and the receipts hold over a crash.
+// TestFIFO: each message group is delivered in order, and different groups in parallel. Order,
+// deduplication and receipt handles survive a crash.
 func TestFIFO(t *testing.T) {
 	s := harness.Start(t)
 	c := client(s)
@@ -96,7 +96,7 @@ func TestFIFO(t *testing.T) {
 	}
 }
 
-// TestDeduplication has repeats within a group, within a queue, and after a purge.
+// TestDeduplication sends duplicates within a group, within a queue, and after a purge.
 func TestDeduplication(t *testing.T) {
 	c := client(harness.Start(t))
 	for scope, want := range map[string]string{"queue": "x y", "messageGroup": "x x y"} {

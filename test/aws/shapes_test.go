@@ -24,8 +24,8 @@ var refused = map[string]string{
 	"QueueCount":        "nor has Kinesis its queues",
 }
 
-// shapes are the structures of testdata/shapes.txt: of each its members with their
-// types, and of each operation its input and output.
+// shapes holds testdata/shapes.txt: each structure's members and their types, and each
+// operation's input and output.
 type shapes struct {
 	operations map[string][2]string
 	members    map[string]map[string]string
@@ -55,8 +55,8 @@ func readShapes(t *testing.T, path string) shapes {
 	return s
 }
 
-// TestShapes compares what the service knows with what the newest client library can
-// say: an operation or a member that is missing is found here first.
+// TestShapes compares the service's API with the newest SDK, to detect missing operations and
+// members.
 func TestShapes(t *testing.T) {
 	readShapes(t, "../../internal/protocol/sqs/testdata/shapes.txt").compareClient(t, reflect.TypeFor[*sqs.Client]())
 	s := readShapes(t, "../../internal/protocol/kinesis/testdata/shapes.txt")
@@ -88,7 +88,7 @@ func (s shapes) compareClient(t *testing.T, client reflect.Type, absent ...strin
 	}
 }
 
-// compare holds a structure against the library's.
+// compare compares a structure with the SDK's.
 func (s shapes) compare(t *testing.T, path, name string, theirs reflect.Type) {
 	for f := range theirs.Fields() {
 		if !f.IsExported() || f.Name == "ResultMetadata" || refused[f.Name] != "" {

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// client returns a client of a server, with nothing but another endpoint.
+// client returns an SQS client whose endpoint is the server.
 func client(s *harness.Server) *sqs.Client {
 	return sqs.New(sqs.Options{
 		BaseEndpoint: aws.String("http://" + s.Address("aws")), Region: "eu-west-1",
@@ -43,7 +43,8 @@ func send(t *testing.T, c *sqs.Client, queue, body string) {
 	}
 }
 
-// receive receives up to 10 messages for so many seconds, 0 for as many as the queue says.
+// receive receives up to 10 messages. visible is the visibility timeout in seconds, or 0 for
+// the queue's default.
 func receive(t *testing.T, c *sqs.Client, queue string, visible, wait int32) []types.Message {
 	t.Helper()
 	out, err := c.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{
@@ -56,8 +57,8 @@ func receive(t *testing.T, c *sqs.Client, queue string, visible, wait int32) []t
 	return out.Messages
 }
 
-// TestOverCrashes kills the server with messages that are sent, received and deleted: what
-// was deleted stays so, receipts hold, and attributes are there.
+// TestOverCrashes kills the server after messages were sent, received and deleted. Deletions,
+// receipt handles and attributes must survive.
 func TestOverCrashes(t *testing.T) {
 	s := harness.Start(t)
 	c := client(s)
@@ -102,7 +103,7 @@ func TestOverCrashes(t *testing.T) {
 	}
 }
 
-// TestDeadLetters has a message received too often, and moves it back.
+// TestDeadLetters receives a message until it is dead-lettered, and redrives it.
 func TestDeadLetters(t *testing.T) {
 	c := client(harness.Start(t))
 	dead := create(t, c, "dead", map[string]string{"VisibilityTimeout": "0"})
@@ -180,8 +181,8 @@ func TestMoveOverCrash(t *testing.T) {
 	}
 }
 
-// TestLongPoll: a receive that waits is answered when a message comes, and one whose client
-// hangs up takes none.
+// TestLongPoll: a waiting receive returns when a message arrives, and takes no message if its
+// client has disconnected.
 func TestLongPoll(t *testing.T) {
 	c := client(harness.Start(t))
 	queue := create(t, c, "jobs", nil)

@@ -16,8 +16,8 @@ import (
 // clientTimeout is when most clients of these tests give up.
 const clientTimeout = 3 * time.Second
 
-// overtaking is a request that its client gives up at one node, and the later requests that
-// it sends to another. Then look must be answered with want.
+// overtaking is a scenario: a client abandons a request at one node and sends later requests to
+// another. The response to look must then contain want.
 type overtaking struct {
 	name      string
 	setUp     request
@@ -163,7 +163,7 @@ func atCoordinator(t *testing.T, r request, nodes ...*asker) (answer string) {
 }
 
 // TestRequestsAbandonedAtANodeThatIsCutOff: the clients time out and continue at the other
-// nodes. When the cut heals, what they have given up must not undo what they did since.
+// nodes. When the partition heals, the abandoned requests must not undo the later ones.
 func TestRequestsAbandonedAtANodeThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	network := threeProxied(t)

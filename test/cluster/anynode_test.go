@@ -16,8 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestAnyNode: what depends on one process's memory works at a node that leads nothing,
-// and between the clients of two nodes.
+// TestAnyNode: features that rely on one process's memory work at a node that leads nothing,
+// and between clients of different nodes.
 func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one cluster, in order
 	t.Parallel()
 	servers := three(t)
@@ -40,7 +40,7 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 	}
 }
 
-// next returns what a channel brings next.
+// next returns the next value from a channel.
 func next[T any](t *testing.T, from <-chan T) (v T) {
 	t.Helper()
 	select {

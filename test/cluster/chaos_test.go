@@ -75,9 +75,9 @@ func (l *lab) kill(ids ...uint64) (undo func()) {
 	}
 }
 
-// TestChaos injects one fault after the other while Kafka and AMQP clients work. While a
-// majority is left, clients at the other nodes must get on; afterwards all must; and in
-// the end nothing acknowledged is lost, or doubled without its flag.
+// TestChaos injects one fault after another under Kafka and AMQP load. While a majority is
+// left, clients of the other nodes must make progress; after the fault all clients must. No
+// acknowledged message may be lost, or duplicated without the redelivered flag.
 func TestChaos(t *testing.T) {
 	router := os.Getenv(labVariable)
 	if *chaosTime == 0 {
@@ -109,7 +109,8 @@ func TestChaos(t *testing.T) {
 	t.Logf("%d faults in %s; %d Kafka records and %d AMQP messages checked", rounds, time.Since(began).Round(time.Second), records.total, len(messages.all))
 }
 
-// endure keeps up a fault for a random time, and at least until clients have got on.
+// endure maintains a fault for a random time, and at least until the clients have made
+// progress.
 func (l *lab) endure(f failure, random *rand.Rand, records *load, messages *queueLoad) {
 	order := random.Perm(3)
 	a, b, c := uint64(order[0]+1), uint64(order[1]+1), uint64(order[2]+1)
@@ -129,7 +130,7 @@ func (l *lab) endure(f failure, random *rand.Rand, records *load, messages *queu
 // restartHung restarts nodes that gave up on their disk. No other exit is expected.
 func (l *lab) restartHung() {
 	for id, s := range l.servers {
-		// A node that is giving up may still be on its way out.
+		// A node that has given up may not have exited yet.
 		eventually(l.t, "a node answers or exits", func() bool {
 			_, _, code := s.CLI("", "cluster", "status")
 			return code == 0 || s.Exited()

@@ -25,7 +25,7 @@ const (
 	damageMessage = "stored data is damaged"
 )
 
-// eagerScrubber are flags for one pass after the other.
+// eagerScrubber holds flags that make the scrubber run continuously.
 var eagerScrubber = []string{"--disk-scrub-interval", "200ms", "--disk-scrub-rate", "64MiB"}
 
 func archivedValue(n int) []byte { return fmt.Appendf(nil, "archived-%06d-%01000d", n, n) }
@@ -171,8 +171,8 @@ func leaveAlone(t *testing.T, servers map[uint64]*harness.Server, s *harness.Ser
 	s.Restart()
 }
 
-// TestReaderMeetsDamage: every node has another record damaged, so whichever leads has to be
-// repaired or relieved before the consumer can go on.
+// TestReaderMeetsDamage: each node has a different record damaged, so the leader must be
+// repaired or replaced before the consumer can continue.
 func TestReaderMeetsDamage(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -199,8 +199,8 @@ func TestReaderMeetsDamage(t *testing.T) {
 	readArchive(t, met.Kafka())
 }
 
-// TestNewNodeCopiesFromDamagedOnes: the two nodes that are left both have damage. One meets it
-// when it starts, the other when it supplies the newcomer or the first.
+// TestNewNodeCopiesFromDamagedOnes: both remaining nodes have damage. One detects it at
+// startup, the other while it sends data to a peer.
 func TestNewNodeCopiesFromDamagedOnes(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -286,8 +286,8 @@ func TestNoGoodCopy(t *testing.T) {
 	readArchive(t, servers[1].Kafka())
 }
 
-// TestUpgradeWithDamage: until the upgrade is final nothing is fetched, so the consumer can go on
-// only because another node takes the shard over.
+// TestUpgradeWithDamage: no repair is fetched before the upgrade is final, so the consumer can
+// continue only because another node takes over the shard.
 func TestUpgradeWithDamage(t *testing.T) {
 	t.Parallel()
 	servers := threeReleased(t)

@@ -1,3 +1,3 @@
-// Package cluster lets real servers form a cluster while real clients work with it, kills
-// them, and counts what clients were promised.
+// Package cluster runs clusters of real servers under real clients, injects faults, and checks
+// the guarantees that the clients were given.
 package cluster

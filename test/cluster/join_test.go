@@ -58,14 +58,15 @@ func TestALostNodeIsReplaced(t *testing.T) {
 	})
 	t.Logf("%+v; the longest pause was %s", st, l.progress(20))
 	safe(t, fourth, 1)
-	servers[1].Kill() // the new one counts
+	servers[1].Kill() // the majority now needs the new node
 	l.progress(20)
 	l.end(fourth.Kafka())
 
 	refusedWith(t, servers[2], "retired")
 }
 
-// TestSeeds: three empty nodes with the same list find each other, and one begins.
+// TestSeeds: three empty nodes with the same seed list find each other, and one of them creates
+// the cluster.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -121,8 +122,8 @@ func TestTheMajorityIsLost(t *testing.T) {
 	until(t, servers[2], "a node with a copy", func(s *status) bool { return s.Health == "copying" && len(s.Nodes) == 2 && s.Nodes[1].Keeps > 1 })
 }
 
-// TestFirstInvitation: it takes the address from the server's settings, and says what is
-// missing where they do not suffice.
+// TestFirstInvitation: the invitation takes its address from the server's settings. If they do
+// not suffice, the error says what is missing.
 func TestFirstInvitation(t *testing.T) {
 	t.Parallel()
 	address := harness.Reserve(t)

@@ -120,7 +120,7 @@ func (l *lab) reconnect() { l.nft("flush chain ip lab cuts") }
 // fillDisk takes all the room that is left on a node's disk.
 func (l *lab) fillDisk(id uint64) (undo func()) {
 	filler := filepath.Join(l.disks[id], "filler")
-	cmd := exec.Command("fallocate", "-l", "2G", filler) // it keeps what it got
+	cmd := exec.Command("fallocate", "-l", "2G", filler) // fails, but keeps the space that it allocated
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
 	if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), "No space left") {
 		l.t.Fatalf("the disk did not fill up: %v %s", err, out)

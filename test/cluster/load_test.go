@@ -21,8 +21,8 @@ const (
 
 var pace = flag.Duration("pace", 40*time.Millisecond, "time between two messages of a client")
 
-// load is a producer that writes the numbers from 0 on to each partition, and what it
-// was told of them.
+// load is a producer that writes consecutive numbers from 0 to each partition, and records the
+// acknowledgements.
 type load struct {
 	t    *testing.T
 	stop context.CancelFunc
@@ -117,8 +117,7 @@ func (l *load) write(ctx context.Context, c *kgo.Client) error {
 	}
 }
 
-// answered notes an acknowledgement. Those of a partition come in the order of the
-// numbers.
+// answered records an acknowledgement. A partition's acknowledgements arrive in order.
 func (l *load) answered(partition int32, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +157,8 @@ func (l *load) end(seeds ...string) {
 	l.check(seeds...)
 }
 
-// check reads everything: each number once, in order, where it was said to be.
+// check reads everything back: each number must appear once, in order, at its acknowledged
+// offset.
 func (l *load) check(seeds ...string) {
 	l.t.Helper()
 	at, left := map[int32]kgo.Offset{}, 0

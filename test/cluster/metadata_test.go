@@ -56,8 +56,8 @@ func TestEveryReplicaDescribesProducers(t *testing.T) {
 	}
 }
 
-// TestOnlyLiveBrokersAreListed: a node that is alone lists all, so that its clients can
-// find the others if it is the one that is cut off.
+// TestOnlyLiveBrokersAreListed: an isolated node is the exception. It lists all brokers, so
+// that its clients can find the others.
 func TestOnlyLiveBrokersAreListed(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -78,8 +78,8 @@ func TestOnlyLiveBrokersAreListed(t *testing.T) {
 	}
 }
 
-// TestAMemberFindsTheNextCoordinator: the one that it was told is dead when it first
-// connects to it, and stays so.
+// TestAMemberFindsTheNextCoordinator: the coordinator that the member was given is already down
+// when the member first connects, and stays down.
 func TestAMemberFindsTheNextCoordinator(t *testing.T) {
 	t.Parallel()
 	servers := three(t)

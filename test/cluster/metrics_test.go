@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/test/sharework"
 )
 
-// TestGroupMetricsOutliveTheMajority: a share group does not keep the node that is left
-// from showing what it last knew of groups.
+// TestGroupMetricsOutliveTheMajority: the surviving node still exports its last known group
+// metrics, even if there is a share group.
 func TestGroupMetricsOutliveTheMajority(t *testing.T) {
 	t.Parallel()
 	servers := three(t)

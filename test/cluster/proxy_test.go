@@ -42,7 +42,7 @@ type proxiedConn struct {
 	accepted time.Time
 
 	mu      sync.Mutex
-	checked *partition // the latest one that crosses is known for
+	checked *partition // the partition for which crosses was computed
 	crosses bool
 }
 
@@ -63,7 +63,7 @@ func (c *proxiedConn) affectedBy(cut *partition) bool {
 	return c.crosses
 }
 
-// threeProxied starts such a cluster.
+// threeProxied starts a cluster of three nodes behind proxies.
 func threeProxied(t *testing.T) *proxied {
 	t.Helper()
 	p := &proxied{t: t}

@@ -42,12 +42,13 @@ type fate struct {
 	delivered, unflagged int
 }
 
-// noticed counts what a client sees of trouble.
+// noticed counts the disruptions that a client has seen.
 type noticed struct{ closes, nacks, cancels, redeliveries int }
 
 func queueName(i int) string { return "queue-" + strconv.Itoa(i) }
 
-// urlOf returns how to log in at a node: guest cannot from another machine.
+// urlOf returns a node's AMQP URL with credentials. The guest user cannot log in from another
+// machine.
 func urlOf(s *harness.Server) string {
 	if s.Machine.Namespace != "" {
 		return "amqp://" + labUser + "@" + s.Address("amqp")

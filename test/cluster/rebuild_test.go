@@ -72,7 +72,8 @@ func TestRunningNodeIsRebuilt(t *testing.T) {
 	l.check(victim.Kafka())
 }
 
-// TestStartingNodeIsRebuilt, but only once the other two run.
+// TestStartingNodeIsRebuilt: a node that finds damage at startup is rebuilt, but only once the
+// other two nodes run.
 func TestStartingNodeIsRebuilt(t *testing.T) {
 	t.Parallel()
 	servers := three(t)

@@ -98,8 +98,8 @@ func recoverFrom(t *testing.T, s *harness.Server) {
 
 const divergedReason = "differs from that of the majority"
 
-// TestSnapshotsOfDifferentMoments: two nodes go on from earlier snapshots than the third, which
-// must not serve what only it has.
+// TestSnapshotsOfDifferentMoments: two nodes restart from older snapshots than the third, which
+// must not serve the data that only it has.
 func TestSnapshotsOfDifferentMoments(t *testing.T) {
 	t.Parallel()
 	servers := three(t, fewShards...)

@@ -54,7 +54,8 @@ func TestRollingRestart(t *testing.T) {
 	roll(t, three(t), "")
 }
 
-// refusedWith starts a node that must end with a reason, before it is ready or after.
+// refusedWith starts a node that must exit with the given reason, before or after it becomes
+// ready.
 func refusedWith(t *testing.T, s *harness.Server, reason string) {
 	t.Helper()
 	before := strings.Count(s.Log(), reason)
@@ -86,7 +87,7 @@ func TestBackup(t *testing.T) {
 	refusedWith(t, s, "--cluster-replace")
 	servers[1].Kill()
 	servers[3].Kill()
-	refusedWith(t, s, "--cluster-replace") // it remembers
+	refusedWith(t, s, "--cluster-replace") // the node remembers the refusal
 	if out, errs, code := s.CLI("", "cluster", "recover", "--data-dir", s.Data(), "--lose-the-others"); code != 0 {
 		t.Fatalf("recover: %s%s", out, errs)
 	}

@@ -147,7 +147,7 @@ func TestStatusWhileNodesAreMissing(t *testing.T) {
 	first()
 }
 
-// TestAWipedNodeIsToldToReplace: it starts with the invitation that it once joined by.
+// TestAWipedNodeIsToldToReplace: a wiped node starts with its original invitation.
 func TestAWipedNodeIsToldToReplace(t *testing.T) {
 	t.Parallel()
 	first := harness.Start(t, fewShards...)

@@ -11,7 +11,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// TestWithoutAMajorityEveryProtocolSaysUnavailable, and an election before that fails no write.
+// TestWithoutAMajorityEveryProtocolSaysUnavailable also checks that an ordinary election fails
+// no write.
 func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 	t.Parallel()
 	servers := three(t)
@@ -55,7 +56,8 @@ func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 	servers[1+(first+1)%3].Freeze()
 	expectUnavailable(t, last, writes)
 
-	// By now the node knows, and it does not claim that something is missing either.
+	// By now the node knows that it has no majority. It must answer "unavailable", never "not
+	// found".
 	expectUnavailable(t, last, map[string]expectation{
 		"AMQP consume":     {consume, forced},
 		"Redis":            {viaRedis("XADD stream * n 2"), "CLUSTERDOWN"},

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// patience bounds every wait: whoever runs into it has failed.
+// patience bounds every wait; exceeding it fails the test.
 const patience = 2 * time.Minute
 
 // status is what 'polylog cluster status --format json' shows.
@@ -29,7 +29,7 @@ type status struct {
 	}
 }
 
-// statusOf asks a node how the cluster is.
+// statusOf returns the cluster status as one node reports it.
 func statusOf(t *testing.T, s *harness.Server) (st status) {
 	t.Helper()
 	out, errs, code := s.CLI("", "cluster", "status", "--format", "json")
@@ -42,7 +42,7 @@ func statusOf(t *testing.T, s *harness.Server) (st status) {
 	return st
 }
 
-// until asks a node how the cluster is until that is as wanted.
+// until polls a node's cluster status until ok accepts it.
 func until(t *testing.T, s *harness.Server, what string, ok func(*status) bool) status {
 	t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -105,7 +105,7 @@ func three(t *testing.T, flags ...string) map[uint64]*harness.Server {
 	return map[uint64]*harness.Server{1: first, 2: second, 3: third}
 }
 
-// safe waits until a node can be stopped, as another one says.
+// safe waits until the node ask reports that node id is safe to stop.
 func safe(t *testing.T, ask *harness.Server, id uint64) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("node %d is safe to stop", id), func() bool {

@@ -1,5 +1,5 @@
-// Package console does in a browser what people do in the console, while real clients of
-// Kafka, AMQP and SQS work.
+// Package console tests the web console in a browser, under traffic from real Kafka, AMQP and
+// SQS clients.
 package console
 
 import (
@@ -21,17 +21,17 @@ import (
 // patience bounds how long a page may take on a busy machine.
 const patience = 3 * time.Minute
 
-// browser is a headless Chromium. Its methods fail the test when something does not come.
+// browser is a headless Chromium. Its methods fail the test on a timeout.
 type browser struct {
 	t    *testing.T
 	ctx  context.Context
 	base string
 	mu   sync.Mutex
-	said []string // exceptions of scripts, and what the pages' policy forbids
+	said []string // script exceptions and Content Security Policy violations
 }
 
-// open starts a browser. To pages it is known that broker.example is this machine, but not
-// to the server, which then asks who comes.
+// open starts a browser that resolves broker.example to this machine. The server does not treat
+// that name as local, so it requires a login there.
 func open(t *testing.T, address string) *browser {
 	t.Helper()
 	var path string
@@ -170,7 +170,8 @@ func (b *browser) shoot(name string) {
 	}
 }
 
-// quiet fails the test if a script of a page has failed, or wanted what its policy forbids.
+// quiet fails the test if a page's script has thrown or has violated the Content Security
+// Policy.
 func (b *browser) quiet() {
 	b.t.Helper()
 	b.mu.Lock()

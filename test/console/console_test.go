@@ -27,7 +27,7 @@ func TestConsole(t *testing.T) {
 	b.quiet()
 }
 
-// mend has a consumer reject messages, and sends them back with another value.
+// mend has a consumer reject messages, and redrives them with an edited value.
 func mend(t *testing.T, s *harness.Server, b *browser) {
 	conn, err := amqp.Dial("amqp://guest:guest@" + s.Address("amqp") + "/")
 	if err != nil {
@@ -115,7 +115,7 @@ func givenUp(t *testing.T, s *harness.Server, b *browser) {
 	b.see("jobs")
 }
 
-// move lets a group go on behind what it has not read.
+// move moves a group's offsets past its unread records.
 func move(t *testing.T, s *harness.Server, b *browser) {
 	client := func(more ...kgo.Opt) *kgo.Client {
 		c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.Address("kafka")), kgo.AllowAutoTopicCreation()}, more...)...)
@@ -188,7 +188,7 @@ func follow(t *testing.T, s *harness.Server, b *browser) {
 	b.shoot("avro")
 }
 
-// login comes from elsewhere, as a user who may read some queues.
+// login logs in under a non-local host name, as a user who may read some queues.
 func login(t *testing.T, s *harness.Server, b *browser) {
 	b.to("users", "New user")
 	b.press("[data-ask=user]")

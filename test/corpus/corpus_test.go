@@ -21,12 +21,12 @@ const (
 	topic      = "packages"
 	partitions = 12
 	members    = 3
-	// What separates key and value, and records, on the way to kcat; neither
-	// occurs in the index.
+	// The key and record separators for kcat's input. Neither occurs in the index.
 	keyEnd, recordEnd = "\x1f", "\x1e"
 )
 
-// TestMain is also the member's main: the test runs itself again for each.
+// TestMain is also the main function of a group member: the test starts its own binary once per
+// member.
 func TestMain(m *testing.M) {
 	if address := os.Getenv("CORPUS_MEMBER_OF"); address != "" {
 		if err := member(address); err != nil {
@@ -98,7 +98,7 @@ func produce(t *testing.T, kcat, address string, input []stanza) {
 	}
 }
 
-// delivery is what a member says of a record.
+// delivery is a member's report of one record.
 type delivery struct {
 	partition int
 	offset    int64
@@ -177,8 +177,8 @@ func startMember(t *testing.T, address string, said chan<- delivery) *exec.Cmd {
 	return cmd
 }
 
-// check holds what came against the input: every stanza once, byte for byte,
-// those of one key in one partition and in order, offsets without a gap.
+// check compares the deliveries with the input: every stanza once, byte for byte, each key in
+// one partition and in order, and no gap in the offsets.
 func check(t *testing.T, input []stanza, got map[[2]int64]delivery) {
 	t.Helper()
 	var logs [partitions][]delivery

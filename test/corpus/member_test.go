@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// member consumes as part of the group until it is killed: it says what it got,
-// then commits, so that what it did not say is delivered to another.
+// member consumes in the group until it is killed. It prints records before it commits them, so
+// unprinted records go to another member.
 func member(address string) error {
 	c, err := kgo.NewClient(
 		kgo.SeedBrokers(address), kgo.ConsumerGroup("crew"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
@@ -35,7 +35,7 @@ func member(address string) error {
 			return err
 		}
 		if err := c.CommitUncommittedOffsets(ctx); err != nil {
-			fmt.Fprintln(os.Stderr, "committing:", err) // a rebalance: it comes again
+			fmt.Fprintln(os.Stderr, "committing:", err) // a rebalance: the records are redelivered
 		}
 		c.AllowRebalance()
 	}

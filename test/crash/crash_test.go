@@ -1,5 +1,5 @@
-// Package crash kills and freezes the real binary under load, again and again,
-// and holds what it kept against what it had acknowledged.
+// Package crash repeatedly kills and freezes the real binary under load, and compares the
+// stored data with the acknowledged writes.
 package crash
 
 import (
@@ -16,11 +16,11 @@ var (
 	pad    = flag.Int("pad", 1000, "bytes that a record holds at most beside its number")
 )
 
-// A round lasts until so many records are acknowledged, at least and at most; two
-// of three rounds, until the consumers have got on as well.
+// The bounds on the number of acknowledged records per round. Two rounds in three also wait for
+// the consumers to make progress.
 const fewest, most = 50, 5000
 
-// random returns what chooses the moments, and says how to choose them again.
+// random returns the random source for the faults' timing, and logs its seed.
 func random(t *testing.T) *rand.Rand {
 	if *seed == 0 {
 		*seed = rand.Uint64()
@@ -47,11 +47,10 @@ func TestKill9(t *testing.T) {
 	t.Logf("%d rounds of kill -9; slowest restart %s", *rounds, w.slowest.Round(time.Millisecond))
 }
 
-// TestPause freezes the server (SIGSTOP) at random moments for random times,
-// and every third time kills it while it is frozen. Some pauses outlast the
-// clients' requests, some the sessions of the groups' members. A frozen server
-// acknowledges nothing; a thawed one serves again, and what clients sent twice
-// meanwhile is there once.
+// TestPause freezes the server (SIGSTOP) at random moments for random times, and every third
+// time kills it while it is frozen. Some pauses exceed the request timeout, some the session
+// timeout. A frozen server acknowledges nothing. After it resumes, retried records are stored
+// only once.
 func TestPause(t *testing.T) {
 	rng := random(t)
 	w := begin(t)

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// crew is a group of consumers and what it was told: what it was given, and
-// which commits were answered.
+// crew is a consumer group, with the records that it received and the commits that were
+// acknowledged.
 type crew struct {
 	mu    sync.Mutex
 	given book
@@ -36,7 +36,7 @@ func groupOptions(group, topic string) []kgo.Opt {
 	}
 }
 
-// read is one member. It notes what it is given and commits it.
+// read runs one member, which records and commits the records that it receives.
 func (c *crew) read(ctx context.Context, address string) error {
 	client, err := client(address, groupOptions("readers", topic)...)
 	if err != nil {
@@ -53,7 +53,8 @@ func (c *crew) read(ctx context.Context, address string) error {
 			c.take(r)
 			at[r.Partition] = r.Offset + 1
 		})
-		// A failure says nothing: the records come again, or were committed.
+		// After a failure the outcome is unknown: the records were committed, or will be
+		// redelivered.
 		if len(at) > 0 && c.commit(ctx, client, fetches) {
 			c.committed(at)
 		}
@@ -104,7 +105,7 @@ func (c *crew) delivered() int {
 	return c.total
 }
 
-// check holds what the group was given against what is there.
+// check compares the records that the group received with the stored records.
 func (c *crew) check(t errorer, read map[int32][]found) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,8 +159,8 @@ func groupOffsets(t *testing.T, address, group string) map[int32]int64 {
 	return at
 }
 
-// retried asks again while the answer is that it should: a shard is on its way
-// up, or a transaction on its way out.
+// retried repeats a request while its error is retriable: a shard is starting, or a transaction
+// is completing.
 func retried(ctx context.Context, ask func() (*kmsg.OffsetFetchResponse, error)) (*kmsg.OffsetFetchResponse, error) {
 	for {
 		resp, err := ask()
@@ -241,8 +242,8 @@ func copyBatch(s *kgo.GroupTransactSession, fetches kgo.Fetches, giveUp bool) (b
 	if giveUp {
 		end = kgo.TryAbort
 	}
-	// A member that is thrown out during a poll waits for the poll to end, and
-	// the transaction's end for the member: the client leaves it to this bound.
+	// A member that is evicted during a poll waits for the poll to end, and End waits for that
+	// member. Only this timeout breaks the wait.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*sessionTime)
 	defer cancel()
 	committed, err := s.End(ctx, end)

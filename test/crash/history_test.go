@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// history is what the producers were told.
+// history records the acknowledgements that the producers received.
 type history struct {
 	mu    sync.Mutex
 	acked book
@@ -21,8 +21,8 @@ type place struct {
 	offset    int64
 }
 
-// book holds what lies at which place, millions of them: by partition, then
-// offset. The zero payload is none, since producers count from 1.
+// book holds millions of payloads, by partition and then offset. The zero payload marks an
+// empty slot, since producers count from 1.
 type book map[int32][]payload
 
 func (b book) put(at place, p payload) {
@@ -97,8 +97,8 @@ type errorer interface {
 	Errorf(format string, args ...any)
 }
 
-// check holds the partitions against the history and returns how many records
-// were acknowledged.
+// check compares the partitions with the history and returns how many records were
+// acknowledged.
 func (h *history) check(t errorer, read map[int32][]found) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -138,7 +138,7 @@ func (h *history) check(t errorer, read map[int32][]found) int {
 	return h.total
 }
 
-// complaints counts what a checker finds.
+// complaints collects a checker's errors.
 type complaints struct{ said []string }
 
 func (c *complaints) Errorf(format string, _ ...any) { c.said = append(c.said, format) }

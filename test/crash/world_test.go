@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// topic takes all that producers can write, and a group reads it. The
-	// records of orders come slowly; transactions copy them to ledger.
+	// topic is written at full speed and read by a group. orders is written slowly, and
+	// transactions copy it to ledger.
 	topic, orders, ledger = "crash", "orders", "ledger"
 
 	partitions = 6
@@ -26,8 +26,7 @@ const (
 
 	// sessionTime is how long a group waits for a silent member.
 	sessionTime = 6 * time.Second
-	// settle is how long answers that a server gave before it froze may be on
-	// their way.
+	// settle is how long responses sent before a freeze may still be in transit.
 	settle = 300 * time.Millisecond
 )
 
@@ -42,7 +41,7 @@ type world struct {
 
 	stopProducing, stopReading context.CancelFunc
 	producing, reading         chan error
-	slowest                    time.Duration // restart
+	slowest                    time.Duration // the longest restart
 }
 
 // begin starts a server and the load.
@@ -89,8 +88,7 @@ func (w *world) progress(round, n int) {
 	}
 }
 
-// everyone waits until the group has been given something more, and another
-// transaction has ended.
+// everyone waits until the group has received more records and another transaction has ended.
 func (w *world) everyone(round int) {
 	w.t.Helper()
 	given, done := w.crew.delivered(), w.copied.done.Load()
@@ -125,7 +123,7 @@ func (w *world) restart() {
 	w.t.Helper()
 	w.server.Restart()
 	w.slowest = max(w.slowest, w.server.Took())
-	acked := w.crew.commits() // first, since more are made meanwhile
+	acked := w.crew.commits() // read first, since commits continue meanwhile
 	now := committed(w.t, w.server.Kafka())
 	for p, at := range acked {
 		if now[p] < at {
@@ -198,8 +196,7 @@ func (w *world) settled(ctx context.Context, group string, ends map[int32]int64)
 	}
 }
 
-// compare holds the copies against the source: the same records in the same
-// order.
+// compare checks that the copies have the source's records in the same order.
 func compare(t errorer, source, copies map[int32][]found) (n int) {
 	for p := range int32(partitions) {
 		for i, r := range source[p] {

@@ -5,11 +5,11 @@ import (
 	"net/http"
 )
 
-// AWSTransport sends the requests of Amazon's Go SDK by a transport.
+// AWSTransport adapts a RoundTripper to the HTTP client interface of Amazon's Go SDK.
 type AWSTransport struct{ http.RoundTripper }
 
-// Do hides the WriteTo of the request's body. The SDK closes that body when the answer begins,
-// after which WriteTo fails; if net/http has not looked for its end by then, it drops the
+// Do hides the request body's WriteTo method. The SDK closes the body when the response starts,
+// and WriteTo then fails. If net/http has not read the body to EOF by then, it drops the
 // connection, and a retry would send or receive a second time.
 func (h AWSTransport) Do(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// SmallDisk mounts a file system of so many megabytes, or skips the test.
+// SmallDisk mounts a tmpfs of the given size, such as "500m", or skips the test.
 func SmallDisk(t testing.TB, size string) string {
 	t.Helper()
 	dir := t.TempDir()

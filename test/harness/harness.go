@@ -69,7 +69,7 @@ func repository() string {
 	return "."
 }
 
-// Server is a server process, and what starts it anew.
+// Server is a server process and the configuration needed to restart it.
 type Server struct {
 	t    testing.TB
 	args []string
@@ -115,8 +115,8 @@ func StartOn(t testing.TB, m Machine, dir string, flags ...string) *Server {
 	return s
 }
 
-// Refuses starts a server that is to refuse to, with an empty folder, and returns what it
-// says.
+// Refuses starts a server with an empty data folder, expects startup to fail, and returns the
+// error output.
 func Refuses(t testing.TB, flags ...string) string {
 	t.Helper()
 	return RefusesOn(t, Machine{}, flags...)
@@ -146,8 +146,7 @@ func (s *Server) Restart() {
 	}
 }
 
-// TryRestart is Restart for a server that may refuse; the error holds what it
-// said.
+// TryRestart is like Restart, but returns the server's output as an error if startup fails.
 func (s *Server) TryRestart() error {
 	address := func(protocol string) string {
 		if a := s.bound[protocol]; a != "" {
@@ -189,7 +188,8 @@ func (s *Server) TryRestart() error {
 	}
 }
 
-// watch reads the first lines: addresses until "Ready.", then whatever comes.
+// watch parses listener addresses from the server's output until "Ready.", then drains the
+// rest.
 func (s *Server) watch(out io.Reader, ready chan struct{}) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
@@ -205,11 +205,11 @@ func (s *Server) watch(out io.Reader, ready chan struct{}) {
 	}
 }
 
-// protocols are the words by which the server says where it listens.
+// protocols are the listener names in the server's startup output.
 var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https"}
 
-// Address returns the address of a protocol: "kafka", "amqp", "aws" or "http", with an
-// "s" behind it for the listener with TLS.
+// Address returns the address of a listener, such as "kafka" or "http". Append "s" for the TLS
+// listener.
 func (s *Server) Address(protocol string) string { return s.bound[protocol] }
 
 // Kafka returns the address of the Kafka listener.

@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestIdleClientsLeaveTheLogItsFiles: clients that take all connections there are
-// do not keep the log from opening its next file.
+// TestIdleClientsLeaveTheLogItsFiles: the WAL can open its next file even when clients hold
+// every available connection.
 func TestIdleClientsLeaveTheLogItsFiles(t *testing.T) {
 	frugal := filepath.Join(t.TempDir(), "polylog")
 	script := fmt.Sprintf("#!/bin/sh\nulimit -n 700 && exec '%s' \"$@\"\n", harness.Binary(t))

@@ -1,6 +1,5 @@
-// Package hostile sends the real binary what no client should, while a polite
-// client goes on: the server's memory stays bounded, and the polite client does
-// not notice.
+// Package hostile sends abusive traffic to the real binary while a well-behaved client works.
+// The server's memory must stay bounded, and the well-behaved client must be unaffected.
 package hostile
 
 import (
@@ -29,7 +28,7 @@ const (
 	maxRoundTrip = 5 * time.Second
 	// maxGrowth bounds what an attack adds to the server's memory.
 	maxGrowth = 256 << 20
-	// attackTime is how long one that ends by nothing else lasts.
+	// attackTime is the duration of an attack that has no natural end.
 	attackTime = 4 * time.Second
 
 	connections = 5000
@@ -89,7 +88,7 @@ func courteous(t *testing.T, s *harness.Server) *polite {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p := &polite{t: t, stop: stop, done: make(chan error, 1)}
-	// The topic is there, and both ways are open, before the attack begins.
+	// Create the topic and open the produce and fetch connections before the attack starts.
 	if err := p.trip(context.Background(), c, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -190,12 +189,12 @@ func send(c net.Conn, b []byte) bool {
 	return err == nil
 }
 
-// request frames one.
+// request returns the frame of a Kafka request.
 func request(req kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("hostile")).AppendRequest(nil, req, 1)
 }
 
-// idle is thousands of clients that ask once and then say nothing.
+// idle opens thousands of connections that send one request and then stay silent.
 func idle(t *testing.T, address string) {
 	hello := request(kmsg.NewPtrApiVersionsRequest())
 	for _, c := range dial(t, address, connections) {
@@ -204,7 +203,7 @@ func idle(t *testing.T, address string) {
 	<-time.After(attackTime)
 }
 
-// drip is clients that announce a large request and send a byte now and then.
+// drip opens connections that announce a large request and send a byte now and then.
 func drip(t *testing.T, address string) {
 	all := dial(t, address, 200)
 	for _, c := range all {
@@ -219,8 +218,8 @@ func drip(t *testing.T, address string) {
 	}
 }
 
-// hugeLengths is clients that announce more than any request may have, or as
-// much as one may, and send little.
+// hugeLengths opens connections that announce a request of the maximum size or more, and send
+// little.
 func hugeLengths(t *testing.T, address string) {
 	all := dial(t, address, 600)
 	for i, c := range all {
@@ -235,9 +234,9 @@ func hugeLengths(t *testing.T, address string) {
 	<-time.After(attackTime / 2)
 }
 
-// hugeCounts is requests whose arrays claim more elements than they have bytes.
+// hugeCounts sends requests whose arrays claim more elements than they have bytes.
 func hugeCounts(t *testing.T, address string) {
-	heads := map[string][]byte{ // operation, version; what is before the count
+	heads := map[string][]byte{ // API key, version, and the fields before the count
 		"metadata":      {0, 3, 0, 1},
 		"list offsets":  {0, 2, 0, 1, 0xff, 0xff, 0xff, 0xff},
 		"fetch":         {0, 1, 0, 4, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 0, 0, 0},
@@ -265,13 +264,13 @@ func hugeCounts(t *testing.T, address string) {
 	}
 }
 
-// halfOpen is clients that close their half, and clients that vanish in the
-// middle of a request, or without a word to the server's answer.
+// halfOpen half-closes some connections, resets others in the middle of a request, and abandons
+// others without reading the response.
 func halfOpen(t *testing.T, address string) {
 	hello := request(kmsg.NewPtrApiVersionsRequest())
 	for i, c := range dial(t, address, 1500) {
 		switch i % 3 {
-		case 0: // what was asked is answered, then the server closes too
+		case 0: // the server answers the request, then closes too
 			send(c, hello)
 			if err := c.CloseWrite(); err != nil {
 				t.Fatal(err)
@@ -289,9 +288,8 @@ func halfOpen(t *testing.T, address string) {
 	}
 }
 
-// deaf is clients that ask for as much as a server lets a client have under way,
-// and read nothing. (More requests than that would only fill the kernel's
-// buffers, and keep this machine busy with itself.)
+// deaf sends the maximum number of in-flight requests per connection and reads nothing. More
+// requests would only fill the kernel's buffers and load the test machine.
 func deaf(t *testing.T, address string) {
 	req := kmsg.NewPtrFetchRequest()
 	req.SetVersion(11)

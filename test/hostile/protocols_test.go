@@ -39,7 +39,7 @@ var protocols = map[string]func(context.Context, *testing.T, *harness.Server) pr
 // baitMessages is how many large messages a slow reader asks for.
 const baitMessages = 4
 
-// base is what all clients have.
+// base holds the fields common to all clients.
 type base struct {
 	ctx context.Context // bounds the test
 	t   *testing.T

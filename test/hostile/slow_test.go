@@ -131,7 +131,8 @@ func (f *flood) run(ctx context.Context, script []byte, p protocol, half func(no
 	}
 }
 
-// smallBuffers keeps the kernel from taking a slow client's bytes off the server's hands.
+// smallBuffers shrinks the socket buffers, so that the server rather than the kernel holds a
+// slow client's bytes.
 func smallBuffers(_, _ string, raw syscall.RawConn) error {
 	return raw.Control(func(fd uintptr) {
 		_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4<<10)

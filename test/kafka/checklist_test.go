@@ -17,10 +17,10 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// The tests of this file are what other servers of this protocol got wrong, as
-// the suites of Kafka's clients found out.
+// This file tests mistakes that Kafka client test suites have found in other Kafka-compatible
+// servers.
 
-// request asks and checks that an answer came.
+// request sends a request and fails the test if there is no response.
 func request[R kmsg.Response](t *testing.T, c *kgo.Client, req kmsg.Request) R {
 	t.Helper()
 	resp, err := c.Request(within(t, 30*time.Second), req)
@@ -53,7 +53,8 @@ func makeTopic(t *testing.T, c *kgo.Client, name string, partitions int32, setti
 	code(t, "creating "+name, request[*kmsg.CreateTopicsResponse](t, c, req).Topics[0].ErrorCode, nil)
 }
 
-// offsetAt asks where a time lies in partition 0, or one of the special ones.
+// offsetAt sends ListOffsets for partition 0, with a timestamp or one of the special negative
+// values.
 func offsetAt(t *testing.T, c *kgo.Client, topic string, timestamp int64, isolation int8) kmsg.ListOffsetsResponseTopicPartition {
 	t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -95,8 +96,8 @@ func TestTimestampsInsideBatches(t *testing.T) {
 	}
 }
 
-// TestEmptyArraysAndNames: what is empty means nothing, or all, and never an
-// error of the connection.
+// TestEmptyArraysAndNames: an empty array or name means "none" or "all", and never breaks the
+// connection.
 func TestEmptyArraysAndNames(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s)
@@ -129,7 +130,7 @@ func TestEmptyArraysAndNames(t *testing.T) {
 	}
 }
 
-// TestCommitsKeepTheirMetadata, to the byte, and over a restart.
+// TestCommitsKeepTheirMetadata: commit metadata is kept byte for byte, also across a restart.
 func TestCommitsKeepTheirMetadata(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s)
@@ -158,8 +159,8 @@ func TestCommitsKeepTheirMetadata(t *testing.T) {
 	}
 }
 
-// TestWhatATopicRefuses: records without keys where it compacts, and batches
-// that are too large, whatever the client thinks of them.
+// TestWhatATopicRefuses: the server refuses keyless records in a compacted topic, and oversized
+// batches, whatever the client's own limits.
 func TestWhatATopicRefuses(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(1))
@@ -189,8 +190,8 @@ func TestWhatATopicRefuses(t *testing.T) {
 	}
 }
 
-// TestAbortedRecordsStayHidden from who reads committed ones, in the middle of
-// others, and the last stable offset holds back what is undecided.
+// TestAbortedRecordsStayHidden: read_committed consumers skip aborted records among others, and
+// the last stable offset holds back open transactions.
 func TestAbortedRecordsStayHidden(t *testing.T) {
 	s := harness.Start(t)
 	plain := newClient(t, s)
@@ -228,7 +229,7 @@ func TestAbortedRecordsStayHidden(t *testing.T) {
 	}
 }
 
-// strangers counts how often a client was told that its group does not know it.
+// strangers counts the UNKNOWN_MEMBER_ID errors that clients receive.
 type strangers struct{ n atomic.Int64 }
 
 func (s *strangers) OnGroupManageError(err error) {
@@ -237,8 +238,8 @@ func (s *strangers) OnGroupManageError(err error) {
 	}
 }
 
-// TestManyJoinAndLeaveAtOnce: members come and go while others rebalance, and
-// none is told that the group does not know it.
+// TestManyJoinAndLeaveAtOnce: members join and leave during rebalances, and none receives
+// UNKNOWN_MEMBER_ID.
 func TestManyJoinAndLeaveAtOnce(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s)

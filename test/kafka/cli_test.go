@@ -78,7 +78,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestRefusals: each reason not to start says what to do.
+// TestRefusals: every startup error says how to fix it.
 func TestRefusals(t *testing.T) {
 	s := harness.Start(t)
 	occupied := s.Kafka()
@@ -102,7 +102,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// expectRefusal starts a server on a folder that must not do.
+// expectRefusal starts a server on a folder that it must refuse.
 func expectRefusal(t *testing.T, folder string, want ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)

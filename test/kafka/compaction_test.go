@@ -84,9 +84,8 @@ func (u *updates) write(keys []string, deletes bool) {
 	}
 }
 
-// read reads all of the topic, holds it against what was written, and returns
-// the offsets that are left. Of a key the last record must be among them, unless
-// it is a tombstone.
+// read reads the whole topic, compares it with the writes, and returns the remaining offsets.
+// They must include each key's last record, unless that is a tombstone.
 func (u *updates) read(s *harness.Server) (left []int64) {
 	u.t.Helper()
 	c := newClient(u.t, s, kgo.ConsumeTopics(u.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -117,7 +116,7 @@ func (u *updates) read(s *harness.Server) (left []int64) {
 	return left
 }
 
-// until reads until what is left is as wanted.
+// until rereads the topic until ok accepts the remaining offsets.
 func (u *updates) until(s *harness.Server, what string, ok func(left []int64) bool) []int64 {
 	u.t.Helper()
 	tick := time.NewTicker(500 * time.Millisecond)
@@ -135,9 +134,8 @@ func (u *updates) until(s *harness.Server, what string, ok func(left []int64) bo
 	}
 }
 
-// A topic that becomes compacted keeps the last record of each key; tombstones
-// take their keys along and go themselves; and what a client reads stays in
-// order, the same after a crash.
+// Compaction keeps the last record of each key. Tombstones remove their keys and are later
+// removed themselves. Records stay in order, also after a crash.
 func TestCompaction(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s, kgo.MaxBufferedRecords(1<<20))
@@ -159,7 +157,7 @@ func TestCompaction(t *testing.T) {
 	u.until(s, "1,000 and those of the last segment", func(left []int64) bool { return len(left) < 11_000 })
 
 	u.write(gone, true)
-	for i := range 10_000 { // so much that the segment with the tombstones closes
+	for i := range 10_000 { // enough to close the segment with the tombstones
 		filler = append(filler, fmt.Sprintf("filler%d", i%500))
 	}
 	u.write(filler, false)
@@ -175,10 +173,10 @@ func TestCompaction(t *testing.T) {
 		return n, old
 	}
 	u.until(s, "tombstones without older records", func(left []int64) bool { n, old := tombstones(left); return n <= 100 && old == 0 })
-	u.write(filler, false) // what makes another compaction worth while
+	u.write(filler, false) // enough to trigger another compaction
 	u.until(s, "no tombstones", func(left []int64) bool { n, _ := tombstones(left); return n == 0 })
 
-	// What no checkpoint has covered yet comes back, and goes again.
+	// Compaction that no checkpoint covers yet is undone by the crash, and then repeated.
 	s.Kill()
 	s.Restart()
 	u.read(s)

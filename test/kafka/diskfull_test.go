@@ -15,8 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestDiskFull fills a small disk: produces are refused, clearly; reads,
-// commits, a restart and deletes go on; and room heals it.
+// TestDiskFull fills a small disk. Produce requests fail with a clear error, while reads,
+// commits, deletes and a restart work. Freeing space ends the errors.
 func TestDiskFull(t *testing.T) {
 	dir := harness.SmallDisk(t, "400m")
 	s := harness.StartIn(t, dir)
@@ -77,8 +77,7 @@ func fill(t *testing.T, p *kgo.Client) error {
 	return p.Flush(ctx)
 }
 
-// TestReadOnlyFolder: a folder that cannot be written is refused with the way
-// out.
+// TestReadOnlyFolder: a read-only data folder is refused, with advice on how to fix it.
 func TestReadOnlyFolder(t *testing.T) {
 	dir := harness.SmallDisk(t, "10m")
 	if err := os.Mkdir(dir+"/data", 0o700); err != nil {
@@ -90,8 +89,8 @@ func TestReadOnlyFolder(t *testing.T) {
 	expectRefusal(t, dir+"/data", "data.dir", "cannot be written", "--data-dir")
 }
 
-// TestNoRoomToBegin: a disk that is full from the start is refused with the way
-// out.
+// TestNoRoomToBegin: a disk that is full at the first start is refused, with advice on how to
+// fix it.
 func TestNoRoomToBegin(t *testing.T) {
 	dir := harness.SmallDisk(t, "1m")
 	if err := os.WriteFile(dir+"/filler", make([]byte, 1<<20), 0o600); err == nil {

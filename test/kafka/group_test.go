@@ -15,8 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// crew is a group of consumers that note what they were given and what they
-// have read.
+// crew is a consumer group that records its assignments and the records that it reads.
 type crew struct {
 	t      *testing.T
 	server *harness.Server
@@ -63,7 +62,7 @@ func (c *crew) await(what string, holds func() bool) {
 	}
 }
 
-// hand is one member: it reads, and commits what it has read.
+// hand is a group member that reads and commits.
 type hand struct {
 	*kgo.Client
 	stop context.CancelFunc
@@ -110,14 +109,14 @@ func (c *crew) hire(opts ...kgo.Opt) *hand {
 				return
 			}
 			c.note(func() { fetches.EachRecord(func(r *kgo.Record) { c.seen[string(r.Value)]++ }) })
-			_ = h.CommitUncommittedOffsets(context.Background()) // what is not committed comes again
+			_ = h.CommitUncommittedOffsets(context.Background()) // uncommitted records are redelivered
 			h.AllowRebalance()
 		}
 	}()
 	return h
 }
 
-// quit ends a member in good order.
+// quit stops a member cleanly.
 func (h *hand) quit() {
 	h.stop()
 	<-h.done
@@ -189,10 +188,10 @@ func TestRollingRestartOfMembers(t *testing.T) {
 	}
 }
 
-// TestRollingRestartOfStaticMembers: a static member that comes back within its
-// session has its partitions again, and nobody else notices. The balancer is one
-// whose plan follows from the instance ids alone: a leader that comes back makes
-// a plan, and asks for a rebalance if it is another than the one in force.
+// TestRollingRestartOfStaticMembers: a static member that returns within its session timeout
+// keeps its partitions, without a rebalance. The test uses a balancer that depends only on
+// instance ids, because a returning leader recomputes the assignment and forces a rebalance if
+// it differs.
 func TestRollingRestartOfStaticMembers(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "6")
 	p := newClient(t, s)
@@ -231,7 +230,7 @@ func TestRollingRestartOfStaticMembers(t *testing.T) {
 	}
 }
 
-// await asks again and again until it holds.
+// await polls until a condition holds.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -246,8 +245,8 @@ func await(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// TestServerRestartsUnderAGroup: the next server knows member and generation;
-// nothing is lost on consumers.
+// TestServerRestartsUnderAGroup: members and generation survive a restart, and consumers miss
+// no records.
 func TestServerRestartsUnderAGroup(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "6")
 	p := newClient(t, s)
@@ -273,7 +272,7 @@ func TestServerRestartsUnderAGroup(t *testing.T) {
 	}
 }
 
-// byHand is a member of a group that does only what it is told to.
+// byHand is a group member whose requests the test sends itself.
 type byHand struct{ group, member string }
 
 // joinByHand makes a group of one member, in generation 1.
@@ -319,7 +318,7 @@ func (m byHand) heartbeat(t *testing.T, c *kgo.Client) int16 {
 	return resp.ErrorCode
 }
 
-// TestServerDiesDuringARebalance: the members come to terms with the next one.
+// TestServerDiesDuringARebalance: the members complete the rebalance with the restarted server.
 func TestServerDiesDuringARebalance(t *testing.T) {
 	s := harness.Start(t, "--kafka-default-partitions", "6")
 	p := newClient(t, s)
@@ -339,8 +338,8 @@ func TestServerDiesDuringARebalance(t *testing.T) {
 	})
 }
 
-// TestOffsetsAreKept: what a client commits comes back as it was, until it is
-// deleted; a topic that was made again has no offsets.
+// TestOffsetsAreKept: committed offsets are returned unchanged until they are deleted. A
+// recreated topic has no offsets.
 func TestOffsetsAreKept(t *testing.T) {
 	s := harness.Start(t)
 	c := newClient(t, s)

@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestNobodyWaitsForOneTooMany: a new group waits for more members only as long
-// as there are partitions for them. A minute is more than this test has.
+// TestNobodyWaitsForOneTooMany: a new group waits for more members only while there are
+// partitions for them. Waiting for the full one-minute delay would time out the test.
 func TestNobodyWaitsForOneTooMany(t *testing.T) {
 	s := harness.Start(t, "--kafka-group-initial-rebalance-delay", "1m")
 	admin := newClient(t, s)

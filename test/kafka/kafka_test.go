@@ -23,7 +23,7 @@ func newClient(t *testing.T, s *harness.Server, opts ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(s.Kafka()), kgo.AllowAutoTopicCreation(), kgo.AlwaysRetryEOF(),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.MetadataMinAge(20 * time.Millisecond),
-		kgo.UnknownTopicRetries(100), // half a second has more than four times twenty milliseconds
+		kgo.UnknownTopicRetries(100), // at 20 ms each, the default 4 retries end too soon
 	}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -142,8 +142,8 @@ func TestGroup(t *testing.T) {
 	}
 }
 
-// mortal makes connections that can all be cut at once, and none after that:
-// a process that was killed, as its server sees it.
+// mortal is a dialer that can cut all its connections and refuse new ones. To the server, the
+// client then looks like a killed process.
 type mortal struct {
 	mu    sync.Mutex
 	conns []net.Conn
@@ -226,7 +226,7 @@ func get(t *testing.T, url string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// TestKcat: the client of the README.
+// TestKcat tests kcat, the client that the README uses.
 func TestKcat(t *testing.T) {
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {

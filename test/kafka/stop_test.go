@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// TestStopDoesNotWaitForGroups: a member that waits for the rest of its group
-// does not hold up a server that stops; it is told to ask again.
+// TestStopDoesNotWaitForGroups: a pending JoinGroup does not delay shutdown. The member
+// receives a retriable error.
 func TestStopDoesNotWaitForGroups(t *testing.T) {
 	s := harness.Start(t, "--kafka-group-initial-rebalance-delay", "1m")
 	c := newClient(t, s, kgo.RequestRetries(0))

@@ -20,8 +20,8 @@ import (
 	"github.com/polylog-mq/polylog/test/streams"
 )
 
-// clients are one of each protocol. A destination whose name ends in "queue" is a queue, and
-// any other a stream.
+// clients holds one client per protocol. A destination whose name ends in "queue" is a queue,
+// and any other a stream.
 type clients struct {
 	t       *testing.T
 	ctx     context.Context

@@ -23,7 +23,7 @@ var (
 	messages = flag.Int("messages", 60, "random messages that each protocol writes")
 )
 
-// names are those that the rules treat specially, and some that they do not.
+// names are header names: some that the mapping rules treat specially, and some ordinary ones.
 var names = []string{
 	"key", "key", "value", "value", "payload", "body", "data", "content-type", "trace", "a.b", "Ünï", "with space", "",
 	"header.key", "header.key", "header.value", "header.header.key", "header.header.value", "header.body", "header.trace",

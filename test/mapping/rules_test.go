@@ -56,7 +56,7 @@ func hasReserved(headers []header, fields ...string) bool {
 	return slices.ContainsFunc(headers, func(h header) bool { return reserved(h.Key, fields...) })
 }
 
-// show tells null from empty.
+// show formats bytes so that null and empty differ.
 func show(b []byte) string {
 	if b == nil {
 		return "null"

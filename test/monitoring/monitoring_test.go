@@ -76,7 +76,7 @@ func TestCommandsAndMetrics(t *testing.T) {
 	s := harness.Start(t)
 	fallBehind(t, s)
 	run(t, s, "", "health --exit-when-healthy", 0, "a single node")
-	run(t, s, "", "check lag --max-lag 24h --timeout 3m", 0, "no group is") // lag counts from the append
+	run(t, s, "", "check lag --max-lag 24h --timeout 3m", 0, "no group is") // lag is measured from the append time
 	run(t, s, "", "check lag billing --max-lag 0s --timeout 3m", 1, "(lag 2)")
 	run(t, s, "", "check certificates --days 7 -o json --timeout 3m", 0, `"healthy": true`)
 	run(t, s, "", "check disc", 2, "")

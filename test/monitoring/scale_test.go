@@ -29,7 +29,7 @@ const (
 	requests    = 11               // for each median
 )
 
-// TestScale is a measurement; it asserts only that the load is what it says.
+// TestScale is a measurement. It asserts only that the intended load was created.
 func TestScale(t *testing.T) {
 	if *scale == "" {
 		t.Skip("-scale FILE runs it")

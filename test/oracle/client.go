@@ -22,7 +22,7 @@ const (
 	frameEnd       = 0xCE
 )
 
-// bodyMax is how much of a body one frame of ours holds.
+// bodyMax is the maximum number of body bytes in a frame that this client sends.
 const bodyMax = 100_000
 
 // event is something that a server did, as a dialogue writes it.
@@ -39,10 +39,10 @@ type client struct {
 	nc     net.Conn
 	events chan<- event
 	done   sync.WaitGroup
-	hungUp atomic.Bool // by the dialogue: the end that follows is no event
+	hungUp atomic.Bool // the dialogue hung up, so the EOF is not an event
 }
 
-// dial connects; the handshake is the dialogue's or handshake's.
+// dial connects without performing the AMQP handshake.
 func dial(name, address string, events chan<- event) (*client, error) {
 	nc, err := net.DialTimeout("tcp", address, 10*time.Second)
 	if err != nil {
@@ -71,8 +71,8 @@ func appendFrame(b []byte, kind byte, channel uint16, payload []byte) []byte {
 	return append(append(b, payload...), frameEnd)
 }
 
-// command appends the frames of a written command: a method, and behind a bar
-// its content.
+// command appends the frames of a command in text form: a method, optionally followed by "|"
+// and its content.
 func command(b []byte, channel uint16, text string) ([]byte, error) {
 	parts := splitAt(text, '|')
 	words := splitAt(strings.TrimSpace(parts[0]), ' ')
@@ -120,15 +120,15 @@ func values(words []string) map[string]string {
 	return m
 }
 
-// content is one that is arriving.
+// content is a partly received message.
 type content struct {
 	text string // the method, and once the header is there the properties
 	left uint64
 	body []byte
 }
 
-// read turns frames into events until the connection ends. Who closes the socket
-// after a connection.close-ok is open: that end is no event.
+// read turns frames into events until the connection ends. Either side may close the socket
+// after connection.close-ok, so that EOF is not an event.
 func (c *client) read() {
 	r := bufio.NewReader(c.nc)
 	open := map[uint16]*content{}
@@ -159,7 +159,7 @@ func (c *client) read() {
 	}
 }
 
-// frame takes one frame and returns what is complete with it.
+// frame processes one frame and returns the text of the command that it completes, if any.
 func (c *client) frame(open map[uint16]*content, kind byte, channel uint16, payload []byte) string {
 	switch kind {
 	case frameHeartbeat:
@@ -223,7 +223,7 @@ func describe(m *method, fields []string) string {
 	return text.String()
 }
 
-// clientProperties are what a client of today says it can do.
+// clientProperties are the capabilities that a current client announces.
 const clientProperties = `{product:S:oracle,capabilities:F:{consumer_cancel_notify:t:true,basic.nack:t:true,` +
 	`publisher_confirms:t:true,authentication_failure_close:t:true,connection.blocked:t:true}}`
 
@@ -248,7 +248,7 @@ func handshake(name, address, vhost string, events chan event) (*client, error) 
 		select {
 		case e := <-mine:
 			if e.text == "connection.open-ok" {
-				go func() { // from now on they are the dialogue's
+				go func() { // forward later events to the dialogue
 					c.done.Wait()
 					close(mine)
 				}()

@@ -15,7 +15,8 @@ import (
 
 var moving = flag.Bool("definitions", false, "move definitions from RabbitMQ to Polylog and back")
 
-// everything is what a RabbitMQ is filled with before its definitions move.
+// everything holds the objects that the test creates in RabbitMQ before it exports the
+// definitions.
 var everything = [][2]string{
 	{"vhosts/shop", `{}`},
 	{"users/app", `{"password":"s3cret","tags":"management"}`},
@@ -71,8 +72,8 @@ func ask(t *testing.T, method, url, body string) (status int, got string) {
 	return answer.StatusCode, string(text)
 }
 
-// listed returns the definitions of each kind, a text each, sorted: without what
-// is a cluster's own, or a matter of versions.
+// listed returns the definitions of each kind as sorted strings, without cluster-specific and
+// version-specific fields.
 func listed(t *testing.T, definitions string) map[string][]string {
 	t.Helper()
 	var all map[string]any

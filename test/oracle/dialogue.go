@@ -36,7 +36,7 @@ type dialogue struct {
 	steps []step
 }
 
-// step is a line that the client says, and what follows it.
+// step is one line that the client sends, and the server's answers.
 type step struct {
 	comment []string
 	say     string
@@ -109,10 +109,10 @@ type run struct {
 	prefix  string // what "$" stands for
 	events  chan event
 	clients map[string]*client
-	// made numbers the names that the server has chosen.
+	// made maps server-generated names to their numbered placeholders.
 	made map[string]string
-	// patience is how long to wait for an answer that is expected, and quiet
-	// how long nothing must come for the server to have said all.
+	// patience is how long to wait for an expected answer. After a silence of quiet, the server
+	// is assumed to have finished answering.
 	patience, quiet time.Duration
 }
 
@@ -126,10 +126,9 @@ func (r *run) begin() (stop func()) {
 	}
 }
 
-// hold runs a dialogue and returns what the server says after each step. With
-// expect it waits no longer than until as much has come as is recorded, and ends
-// when for the second time it has not; without, until the answers are there that
-// methods have.
+// hold runs a dialogue and returns the server's answers to each step. With expect, it waits for
+// the recorded number of answers, and stops at the second step that falls short. Otherwise it
+// waits for the replies that the methods require.
 func (r *run) hold(d *dialogue, expect bool) ([][]string, error) {
 	stop := r.begin()
 	defer stop()
@@ -214,7 +213,7 @@ func (r *run) say(line string) error {
 	return nil
 }
 
-// resolve puts in the names that stand for others.
+// resolve replaces placeholders with the real names.
 func (r *run) resolve(text string) string {
 	text = strings.ReplaceAll(text, "$", r.prefix)
 	return numbered.ReplaceAllStringFunc(text, func(name string) string {
@@ -233,7 +232,7 @@ var (
 	// later are headers that RabbitMQ has only since 3.13.
 	later  = regexp.MustCompile(`,x-last-death-[a-z]+:S:[^,}]*`)
 	recent = regexp.MustCompile(`\bT:\d{10}\b|timestamp=\d{10}\b`)
-	// theirs are the names of connections and nodes in what is traced.
+	// theirs matches the names of connections and nodes in trace messages.
 	theirs = regexp.MustCompile(`\b(connection|node):S:("[^"]*"|[^,}]*)`)
 )
 
@@ -253,8 +252,8 @@ func (r *run) readable(text string) string {
 	return recent.ReplaceAllStringFunc(text, func(t string) string { return t[:len(t)-10] + "now" })
 }
 
-// listen gathers what the server says: exactly wanted events, or, if that is
-// negative, all until it is quiet, after at least as many as are recorded.
+// listen collects exactly wanted events. If wanted is negative, it waits for the recorded
+// number and then collects until the server is quiet.
 func (r *run) listen(wanted, recorded int) []string {
 	var got []event
 	timer := time.NewTimer(0)

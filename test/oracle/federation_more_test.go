@@ -19,15 +19,15 @@ func TestFederationHops(t *testing.T) {
 	for _, ring := range [][3]broker{
 		{rabbit, rabbit, rabbit}, {rabbit, polylog, rabbit}, {polylog, rabbit, polylog}, {polylog, polylog, polylog},
 	} {
-		// First m is published at 0; when it is at 1, end is published there, and when
-		// that is at 2, stop.
+		// The test publishes "m" at vhost 0, then "end" at vhost 1 once "m" is there, then
+		// "stop" at vhost 2 once "end" is there.
 		for hops, want := range map[int][3]string{1: {"m stop", "m end", "end stop"}, 2: {"m end stop", "m end stop", "m end stop"}, 3: {"m end stop", "m end stop", "m end stop"}} {
 			t.Run(fmt.Sprintf("%s-%s-%s/%d", ring[0].name, ring[1].name, ring[2].name, hops), func(t *testing.T) { round(t, ring, hops, want) })
 		}
 	}
 }
 
-// federators returns a RabbitMQ and a Polylog, which the test ends with.
+// federators starts a RabbitMQ and a Polylog, which stop when the test ends.
 func federators(t *testing.T) (rabbit, polylog broker) {
 	t.Helper()
 	if !*federating {
@@ -92,7 +92,7 @@ func waiting(t *testing.T, b broker, vhost string) string {
 	return strings.Join(all, " ")
 }
 
-// eventually waits until look is content.
+// eventually waits until look returns true.
 func eventually(t *testing.T, what string, look func() (got string, ok bool)) {
 	t.Helper()
 	for began := time.Now(); ; <-time.After(20 * time.Millisecond) {
@@ -188,7 +188,7 @@ func send(t *testing.T, b broker, exchange, key string, from, to int) {
 	}
 }
 
-// receive consumes a queue until so many different messages were seen.
+// receive consumes a queue until it has seen n distinct messages.
 func receive(t *testing.T, b broker, queue string, seen map[string]bool, n int) {
 	t.Helper()
 	ch, end := channel(t, b)
@@ -213,7 +213,7 @@ func receive(t *testing.T, b broker, queue string, seen map[string]bool, n int) 
 	}
 }
 
-// channel returns one of a connection of its own, and what ends that.
+// channel returns a channel on a new connection, and a function that closes the connection.
 func channel(t *testing.T, b broker) (ch *rabbitmq.Channel, end func()) {
 	t.Helper()
 	c, err := rabbitmq.Dial(b.address)

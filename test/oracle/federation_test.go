@@ -12,7 +12,7 @@ import (
 
 var federating = flag.Bool("federation", false, "federate with RabbitMQ")
 
-// upstreamValues are what an upstream's parameter can be, or not.
+// upstreamValues are valid and invalid values of an upstream parameter.
 var upstreamValues = []string{
 	`{}`, `{"uri":"amqp://h"}`, `{"uri":["amqp://h","amqps://i"]}`, `{"uri":"http://h"}`, `{"uri":5}`, `{"uri":[5]}`, `{"uri":"amqp://h","unheard-of":1}`,
 	`{"uri":"amqp://h","exchange":"x","queue":"q","consumer-tag":"t"}`, `{"uri":"amqp://h","exchange":5}`, `{"uri":"amqp://h","queue":null}`,
@@ -35,9 +35,8 @@ var federationPolicies = []string{
 // broker is one server: RabbitMQ or Polylog.
 type broker struct{ name, address, api string }
 
-// TestFederation has both servers judge the same parameters, and each federate an
-// exchange and a queue of each: messages arrive the same, and the links say the same of
-// themselves.
+// TestFederation has both servers validate the same parameters, and federate an exchange and a
+// queue in every combination. The messages and the link statuses must be equal.
 func TestFederation(t *testing.T) {
 	rabbit, polylog := federators(t)
 	for path, values := range map[string][]string{
@@ -70,11 +69,11 @@ func TestFederation(t *testing.T) {
 	}
 }
 
-// own is what differs from server to server, and from now to then.
+// own matches the fields that vary between servers and between runs.
 var own = regexp.MustCompile(`"(node|timestamp|id|local_connection|properties_key)":"[^"]*",|"forwarded":\d+,|oracle\d+@[a-zA-Z0-9.-]+|polylog(-[0-9a-f]{8})?|127\.0\.0\.1:\d+`)
 
-// federated returns what came over a federated exchange and a federated queue, and what
-// their links say of themselves.
+// federated returns the messages that arrived over a federated exchange and a federated queue,
+// and the links' statuses.
 func federated(t *testing.T, up, down broker) (all []string) {
 	t.Helper()
 	api(t, "PUT", up.api+"vhosts/up", `{}`)
@@ -114,8 +113,7 @@ func federated(t *testing.T, up, down broker) (all []string) {
 	return all
 }
 
-// running waits until the link of the exchange, or that of the queue, runs, and returns
-// what it says of itself.
+// running waits until the exchange's or the queue's link is running, and returns its status.
 func running(t *testing.T, down broker, kind string) string {
 	t.Helper()
 	for began := time.Now(); ; <-time.After(20 * time.Millisecond) {
@@ -126,7 +124,7 @@ func running(t *testing.T, down broker, kind string) string {
 		}
 		for _, l := range links {
 			if l["type"] == kind && l["status"] == "running" {
-				// RabbitMQ has the channel once it has counted something.
+				// RabbitMQ reports the channel only after it has collected statistics.
 				delete(l, "local_channel")
 				text, _ := json.Marshal(l)
 				return own.ReplaceAllString(string(text), "")

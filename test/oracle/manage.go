@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// manager is who a request to a management API is an event of.
+// manager is the connection name in events from the management API.
 const manager = "management"
 
 // manageTime bounds a request to a management API.

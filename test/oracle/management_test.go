@@ -41,8 +41,8 @@ var shown = []string{
 	"policies/shop/missing", "queues?page=0", "queues?page=x", "queues?page=99", "channels/missing", "connections/missing", "nothing",
 }
 
-// absent are the fields of RabbitMQ's that are not here, each with what is behind
-// it, and why. A field is written as path and name, [] for each of a list.
+// absent lists the RabbitMQ fields that Polylog omits, including their nested fields, with the
+// reason. A field is written as path and name; [] stands for every element of a list.
 var absent = []struct{ field, why string }{
 	{`garbage_collection|reductions|gc_[a-z_]*_details|context_switches|run_queue`, "Erlang's processes"},
 	{`cowboy_opts|ssl_opts|socket_opts`, "options of Erlang's servers"},
@@ -66,7 +66,7 @@ func fieldsOf(v any, path string, fields map[string][]string) {
 	case map[string]any:
 		for name, field := range v {
 			at := path + name
-			if strings.Contains(name, "@") { // a node's
+			if strings.Contains(name, "@") { // a node name
 				at = path + "{node}"
 			}
 			fields[at] = append(fields[at], fmt.Sprintf("%T", field))
@@ -165,9 +165,8 @@ func (m *managed) look(t *testing.T, path string) (status int, fields map[string
 	return answer.StatusCode, fields
 }
 
-// TestManagementFields looks at every path that shows something in both servers:
-// the statuses are the same, and every field of RabbitMQ's is here, with a value
-// of its kind, or is listed above.
+// TestManagementFields compares every read-only path on both servers. The statuses must match,
+// and every RabbitMQ field must be present with the same type, or be listed in absent.
 func TestManagementFields(t *testing.T) {
 	if !*shaping {
 		t.Skip("-management starts RabbitMQ")

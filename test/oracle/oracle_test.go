@@ -19,8 +19,8 @@ var (
 	count  = flag.Int("random", 0, "hold so many random dialogues with RabbitMQ and with Polylog")
 	seed   = flag.Uint64("seed", 1, "the first random dialogue's seed")
 	only   = flag.String("only", "", "only dialogues whose name contains this")
-	// together: they wait most of the time. RabbitMQ loses one of two vhosts whose
-	// tracing begins at the same time: to record such, one.
+	// Dialogues run concurrently because they mostly wait. Record tracing dialogues with
+	// -together 1: RabbitMQ loses one of two vhosts whose tracing starts at the same time.
 	together = flag.Int("together", 24, "how many dialogues are held at once")
 )
 
@@ -101,8 +101,8 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// TestRandom makes dialogues up with RabbitMQ and holds them with Polylog;
-// without -random it is skipped. A failure names the seed that repeats it.
+// TestRandom records random dialogues with RabbitMQ and replays them against Polylog. It runs
+// only with -random. A failure names its seed.
 func TestRandom(t *testing.T) {
 	if *count == 0 {
 		t.Skip("-random N asks RabbitMQ")
@@ -207,10 +207,9 @@ func TestDialogues(t *testing.T) {
 	t.Logf("%d dialogues, %d the same frame by frame, %d listed as different", len(seen), same, len(meant))
 }
 
-// hold holds a dialogue and shows where it differs, nothing if it does not. What
-// has no answer on one channel may be overtaken by what comes on another, as it
-// may with RabbitMQ: a difference counts if it stays when there is more time
-// between the steps.
+// hold runs a dialogue and returns the first difference, or "". A method without a reply may be
+// overtaken by one on another channel, as in RabbitMQ, so a difference is reported only if it
+// persists with longer pauses between the steps.
 func hold(s *harness.Server, d *dialogue, n int) (differs string, err error) {
 	for try, quiet := range []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
 		r := &run{address: s.Address("amqp"), api: s.HTTP() + "/api/", prefix: fmt.Sprintf("o%d-%d-", n, try), patience: 3 * time.Second, quiet: quiet}
@@ -238,9 +237,9 @@ func compare(d *dialogue, answers [][]string) string {
 	return ""
 }
 
-// sameTogether reports whether step i has a channel closed, the next one answers
-// that, and what follows both is the same: what the channel held goes back when
-// it is closed, with RabbitMQ when the client has answered.
+// sameTogether reports whether step i closes a channel, the next step confirms the close, and
+// their combined answers match. Polylog requeues the channel's messages at the close, RabbitMQ
+// only at the close-ok.
 func sameTogether(d *dialogue, answers [][]string, i int) bool {
 	if i < 0 || i+1 >= len(d.steps) || !strings.HasSuffix(d.steps[i+1].say, " channel.close-ok") {
 		return false

@@ -22,9 +22,8 @@ const rabbitPlugins = "[rabbitmq_management,rabbitmq_shovel,rabbitmq_shovel_mana
 // rabbitStart bounds how long RabbitMQ may take to listen.
 const rabbitStart = 90 * time.Second
 
-// startRabbit starts RabbitMQ with its data in dir, on free ports of this
-// machine, and returns its address, that of its management API up to "/api/", and
-// what ends it.
+// startRabbit starts RabbitMQ on free local ports with its data in dir. It returns the AMQP
+// address, the management URL up to "/api/", and a function that stops it.
 func startRabbit(dir string) (address, api string, stop func(), err error) {
 	var ports rabbitPorts
 	for i := range ports {
@@ -39,7 +38,8 @@ func startRabbit(dir string) (address, api string, stop func(), err error) {
 // API.
 type rabbitPorts [4]string
 
-// runRabbit is startRabbit on these ports, with what is in dir. stop is a crash.
+// runRabbit is like startRabbit, with the given ports and the existing data in dir. stop kills
+// the server.
 func runRabbit(dir string, ports rabbitPorts) (address, api string, stop func(), err error) {
 	if _, err := os.Stat(rabbitProgram); err != nil {
 		return "", "", nil, fmt.Errorf("RabbitMQ is missing; on Debian: apt-get install rabbitmq-server")
@@ -87,8 +87,8 @@ func runRabbit(dir string, ports rabbitPorts) (address, api string, stop func(),
 	return "", "", nil, fmt.Errorf("RabbitMQ did not listen within %s; its output is in %s", rabbitStart, log.Name())
 }
 
-// freePort returns a port of this machine that nobody listens on just now, and that the
-// system gives to no connection: a server that is started again finds it free.
+// freePort returns an unused local port below the ephemeral range, so that a restarted server
+// finds it still free.
 func freePort() (port string, err error) {
 	for range 100 {
 		port = strconv.Itoa(20_000 + rand.IntN(12_000))

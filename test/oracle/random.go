@@ -11,10 +11,9 @@ import (
 // randomSteps is how many lines a random dialogue has at most.
 const randomSteps = 60
 
-// random makes up a dialogue from a seed as it goes on: what comes next depends
-// on what the server has answered. It publishes and asks on channel a1, and
-// consumes on a2 and b1, one queue each, so that what the server says in one
-// step has only one order.
+// random generates a dialogue from a seed, choosing each line from the server's answers so far.
+// It publishes and queries on channel a1, and consumes one queue each on a2 and b1, so that the
+// answers to a step have only one possible order.
 type random struct {
 	rng    *rand.Rand
 	queue  []string // lines that must come next
@@ -22,23 +21,24 @@ type random struct {
 	tags   map[string]int // deliveries that each channel has had
 	// consuming says which channels have a consumer.
 	consuming map[string]bool
-	// consumers counts them, for their tags: RabbitMQ takes an ack of what a
-	// cancelled consumer had for one of the next consumer of its tag.
+	// consumers counts the consumers, to give each a unique tag. RabbitMQ credits an ack for a
+	// cancelled consumer to the next consumer with the same tag.
 	consumers int
-	current   map[string]int // the last one of each channel
-	// mortal says that messages may expire: what enqueues one is followed by a
-	// wait that is longer than they live.
+	current   map[string]int // each channel's latest consumer
+	// mortal is set if messages may expire. Every step that enqueues a message is then followed
+	// by a wait longer than the TTL.
 	mortal bool
-	// rejecting says that queues refuse what is too much, and have no dead letters
-	// then: those wait here until they are taken, where RabbitMQ loses them.
+	// rejecting is set if full queues reject publishes. Queues then have no dead-letter target,
+	// because Polylog holds dead letters until the target accepts them, whereas RabbitMQ drops
+	// them.
 	rejecting bool
 }
 
-// The lifetime of what is to expire, in ms, and the wait for it.
+// The message TTL in ms, and a wait that exceeds it.
 const (
 	lifetime = "60"
 	outlive  = "wait 250ms"
-	// settling is what policies take to be followed.
+	// settling is the wait for a policy change to take effect.
 	settling = "wait 150ms"
 )
 
@@ -48,7 +48,7 @@ func newRandom(seed uint64) *random {
 		queue: []string{"a1 channel.open", "a2 channel.open", "b1 channel.open"},
 	}
 	g.mortal, g.rejecting = g.rng.IntN(4) == 0, g.rng.IntN(3) == 0
-	// Most often there is something to talk about.
+	// Most dialogues start by declaring queues and exchanges.
 	for _, n := range []string{"1", "2"} {
 		if g.rng.IntN(8) > 0 {
 			g.queue = append(g.queue, "a1 queue.declare queue=$q"+n+g.arguments(), "a1 exchange.declare exchange=$x"+n+g.kind())
@@ -96,7 +96,7 @@ func due(say string) int {
 	return 1
 }
 
-// heard takes notice of an answer.
+// heard updates the generator's state from an answer.
 func (g *random) heard(answer string) {
 	channel, text, _ := strings.Cut(answer, " ")
 	switch word, _, _ := strings.Cut(text, " "); word {
@@ -168,7 +168,7 @@ func (g *random) publish() string {
 		" headers={BCC:A:[S:"+g.name("q")+"],CC:A:[S:"+g.key()+"]}", " expiration=100000", lives, lives)
 }
 
-// oddity is something that is done seldom.
+// oddity returns a rarely used command.
 func (g *random) oddity() string {
 	channel := g.pick("a2", "b1")
 	return g.pick("a1 queue.declare queue=\"\"", "a1 basic.get queue=\"\"", "a1 queue.bind queue=\"\" exchange="+g.name("x"),
@@ -208,7 +208,7 @@ func (g *random) policy() string {
 		map[string]string{"q": "queues", "x": "exchanges"}[what], value)
 }
 
-// overflow is text where queues refuse what is too much.
+// overflow returns text if full queues reject publishes in this dialogue, and "" otherwise.
 func (g *random) overflow(text string) string {
 	if !g.rejecting {
 		return ""
@@ -216,7 +216,7 @@ func (g *random) overflow(text string) string {
 	return text
 }
 
-// dying are the arguments that give a queue dead letters.
+// dying returns random dead-letter arguments for a queue.
 func (g *random) dying() string {
 	if g.rejecting {
 		return ""
@@ -224,7 +224,7 @@ func (g *random) dying() string {
 	return g.pick("", ",x-dead-letter-exchange:S:"+g.name("x"), `,x-dead-letter-exchange:S:"",x-dead-letter-routing-key:S:`+g.name("q"))
 }
 
-// arguments are those of a queue.
+// arguments returns random queue arguments.
 func (g *random) arguments() string {
 	lives := ""
 	if g.mortal {
@@ -261,7 +261,7 @@ func (g *random) consume() string {
 	return channel + " basic.qos prefetch-count=" + g.pick("1", "2", "0")
 }
 
-// settle acknowledges or returns something, most often something that is there.
+// settle acks, nacks or rejects a delivery tag, usually a valid one.
 func (g *random) settle() string {
 	channel := g.pick("a1", "a2", "b1")
 	tag := 1 + g.rng.IntN(g.tags[channel]+1)

@@ -13,8 +13,7 @@ import (
 
 var shovelling = flag.Bool("shovels", false, "hold shovels with RabbitMQ's")
 
-// shovelValues are what a shovel's parameter can be, or not, with both URIs before
-// each.
+// shovelValues are valid and invalid shovel parameters. The test prepends both URIs to each.
 var shovelValues = []string{
 	``, `"src-queue":"q"`, `"src-queue":"q","dest-queue":"d"`, `"src-queue":"q","src-exchange":"x"`, `"src-queue":"q","dest-queue":"d","dest-exchange":"x"`,
 	`"src-queue":5`, `"src-queue":null`, `"src-queue":"","dest-queue":""`, `"src-queue":"q","unheard-of":1`, `"src-exchange":"x","src-exchange-key":"k"`,
@@ -39,8 +38,8 @@ var moves = []string{
 	`"src-exchange":"x","src-exchange-key":"k.#","dest-exchange":"y","dest-add-forward-headers":true,"dest-add-timestamp-header":true,"dest-publish-properties":{"delivery_mode":2,"type":"t"}`,
 }
 
-// TestShovels has both servers judge the same parameters, and move messages: they
-// arrive the same, and the shovels say the same of themselves.
+// TestShovels has both servers validate the same parameters and move messages. The messages and
+// the shovel statuses must be equal.
 func TestShovels(t *testing.T) {
 	if !*shovelling {
 		t.Skip("-shovels starts RabbitMQ")
@@ -77,10 +76,10 @@ func judged(t *testing.T, base, value string) (status int, said string) {
 	return status, said
 }
 
-// differing is what of an answer differs from server to server, and from now to then.
+// differing matches the fields that vary between servers and between runs.
 var differing = regexp.MustCompile(`"(node|timestamp|shovelled-by|x-shovelled-timestamp|forwarded|blocked_status)":("[^"]*"|\d+),?`)
 
-// moved returns what a shovel says of itself, and the message that it moved.
+// moved returns a shovel's status and the message that it moved.
 func moved(t *testing.T, base, value string) string {
 	t.Helper()
 	for _, x := range []string{"x", "y"} {
@@ -106,8 +105,8 @@ func moved(t *testing.T, base, value string) string {
 	return said + "\n" + message
 }
 
-// until asks until the answer has something in it, and returns that with its fields
-// in order.
+// until repeats a request until the response contains has, and returns the response with its
+// fields sorted.
 func until(t *testing.T, base, method, path, body, has string) string {
 	t.Helper()
 	for began := time.Now(); ; <-time.After(20 * time.Millisecond) {

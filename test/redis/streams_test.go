@@ -1,4 +1,4 @@
-// Package redis holds Polylog's streams against Redis' own clients.
+// Package redis tests Polylog's streams with real Redis clients.
 package redis
 
 import (
@@ -80,7 +80,7 @@ func TestGroupOverCrashes(t *testing.T) {
 	}
 }
 
-// TestKafkaReadsAStream: an entry is a record whose value is the field that it is about.
+// TestKafkaReadsAStream: an entry is a record whose value is the entry's payload field.
 func TestKafkaReadsAStream(t *testing.T) {
 	s := harness.Start(t)
 	c := client(t, s, 3)
@@ -116,8 +116,8 @@ func TestKafkaReadsAStream(t *testing.T) {
 	}
 }
 
-// TestWaiting: a client that waits is answered by the next entry, and one that hangs up
-// takes none.
+// TestWaiting: a blocked client receives the next entry, and one that has disconnected takes
+// none.
 func TestWaiting(t *testing.T) {
 	s := harness.Start(t)
 	c := client(t, s, 3)
@@ -154,7 +154,7 @@ func TestWaiting(t *testing.T) {
 	}
 }
 
-// awaitBlocked returns when so many clients wait.
+// awaitBlocked returns when n clients are blocked.
 func awaitBlocked(t *testing.T, c *redis.Client, n int) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; {

@@ -54,8 +54,8 @@ func (c *clientLog) String() string {
 	return strings.Join(all, "")
 }
 
-// explain returns what tells a stuck client from a stuck server: what the nodes say of
-// leaders and of the group, the clients' logs, and where their goroutines wait.
+// explain returns diagnostics that distinguish a stuck client from a stuck server: each node's
+// view of the leaders and the group, the clients' logs, and a goroutine dump.
 func (l *Load) explain() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d deliveries, %d verdicts confirmed\n", l.deliveries.Load(), l.finals.Load())

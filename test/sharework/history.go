@@ -20,12 +20,13 @@ type fate struct {
 	value                string
 	seen                 [deliveryLimit + 1]bool // by delivery count
 	accepting, rejecting bool
-	// verdict is the one that was confirmed, 0 for none.
+	// verdict is the confirmed acknowledgement type, or 0.
 	verdict kgo.AckStatus
 	letters int
 }
 
-// history is what producer and workers were told. Any goroutine may add to it.
+// history records the responses that the producer and the workers received. It is safe for
+// concurrent use.
 type history struct {
 	t                                      *testing.T
 	deliveries, finals, renewals, vanished atomic.Int64
@@ -90,8 +91,9 @@ func (h *history) letter(r *kgo.Record) {
 	})
 }
 
-// judge finds every record accepted or, once, among the dead letters. One that came back
-// after a confirmed verdict was confirmed twice, or has a dead letter too many.
+// judge checks that every record was either accepted or dead-lettered exactly once. A record
+// redelivered after a confirmed outcome shows up as a second confirmation or an extra dead
+// letter.
 func (h *history) judge() {
 	letters := 0
 	for at, f := range h.records {

@@ -1,6 +1,6 @@
-// Package sharework is a load for tests that kill servers: a share group of franz-go
-// clients that accept, release, reject, renew and vanish, and a record of what they were
-// told.
+// Package sharework is a load for tests that kill servers: a share group of franz-go clients
+// that accept, release, reject, renew and vanish, and a history of the responses that they
+// received.
 package sharework
 
 import (
@@ -115,12 +115,12 @@ func (l *Load) produce(ctx context.Context) {
 	}
 }
 
-// worker is one life of a member.
+// worker is one incarnation of a group member.
 type worker struct {
 	*kgo.Client
 	mu sync.Mutex
-	// answers has the partitions of whose acknowledgements something was heard, and whether
-	// all of that was good.
+	// answers records, for each partition with acknowledgement results, whether all of them
+	// succeeded.
 	answers map[int32]bool
 }
 
@@ -211,7 +211,7 @@ func (l *Load) await(what string, ok func() bool) {
 	}
 }
 
-// Progress waits until so many more acceptances and rejections are confirmed.
+// Progress waits until n more acceptances and rejections are confirmed.
 func (l *Load) Progress(n int) {
 	l.t.Helper()
 	want := l.finals.Load() + int64(n)

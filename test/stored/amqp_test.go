@@ -13,7 +13,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// definitions are all that can be declared, with ERA in the names.
+// definitions holds one of every kind of declarable object, with the placeholder ERA in the
+// names.
 //
 //go:embed definitions.json
 var definitions string
@@ -75,8 +76,8 @@ func (w *world) take(ch *amqp.Channel, queue string) amqp.Delivery {
 	return d
 }
 
-// holds waits until so many messages are ready in a queue. What was settled on the
-// same channel is committed then.
+// holds waits until a queue has n ready messages. Earlier acknowledgements on the same channel
+// are committed by then.
 func (w *world) holds(ch *amqp.Channel, queue string, n int) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("%d messages in %s", n, queue), func() bool {
@@ -92,7 +93,8 @@ func (w *world) queues(era string) {
 	ch := w.channel("/")
 	name := func(queue string) string { return era + "." + queue }
 
-	// Acknowledged, held when the server ends, given back, and not touched.
+	// One message each: acknowledged, unacknowledged at shutdown, requeued, and never
+	// delivered.
 	w.sendAll(ch, name("classic"), "acknowledged", "held", "given back")
 	if !w.send(ch, "", name("classic"), amqp.Publishing{
 		ContentType: "text/plain", ContentEncoding: "utf-8", Priority: 4, CorrelationId: "correlation", ReplyTo: "reply", MessageId: "message",
@@ -105,7 +107,7 @@ func (w *world) queues(era string) {
 	w.must(first.Ack(false), third.Nack(false, true))
 	w.holds(ch, name("classic"), 2)
 
-	// Returned once, and so often that it died.
+	// One message is requeued once, the other until it is dead-lettered.
 	w.sendAll(ch, name("quorum"), "returned too often", "returned once")
 	for range 3 {
 		d := w.take(ch, name("quorum"))
@@ -123,7 +125,7 @@ func (w *world) queues(era string) {
 		w.send(ch, "", name("priority"), amqp.Publishing{Body: fmt.Appendf(nil, "priority %d", p), Priority: p})
 	}
 
-	// Too many for their queue: the first dies; the last is refused.
+	// Overflow: one queue dead-letters its oldest message, the other refuses the newest.
 	w.sendAll(ch, name("short"), "pushed out", "second", "third")
 	w.holds(ch, name("dead"), 2)
 	w.sendAll(ch, name("full"), "first", "second")
@@ -136,7 +138,7 @@ func (w *world) queues(era string) {
 	w.shop(era)
 }
 
-// later leaves messages that something happens to within the hour.
+// later leaves messages whose timers fire within the hour.
 func (w *world) later(ch *amqp.Channel, era string) {
 	w.t.Helper()
 	w.send(ch, "", era+".ttl", amqp.Publishing{Body: []byte("expired"), Expiration: "1"})
@@ -153,7 +155,7 @@ func (w *world) later(ch *amqp.Channel, era string) {
 	w.holds(ch, era+".retry", 0)
 }
 
-// settled leaves queues of which something is done with.
+// settled leaves queues in which some messages are settled.
 func (w *world) settled(ch *amqp.Channel, era string) {
 	w.t.Helper()
 	w.sendAll(ch, era+".kept", "one", "two")
@@ -193,7 +195,7 @@ func (w *world) settleMore(era string) {
 	w.cli("group", "delete", era+".gone")
 }
 
-// shop leaves a vhost of its own.
+// shop fills a separate vhost.
 func (w *world) shop(era string) {
 	w.t.Helper()
 	ch := w.channel(era + "-shop")
@@ -201,7 +203,7 @@ func (w *world) shop(era string) {
 	w.send(ch, "direct", "unknown", amqp.Publishing{Body: []byte("by the alternate exchange")})
 	w.holds(ch, "work", 1)
 	w.holds(ch, "odd name/ü", 1)
-	// What is not durable ends with the server.
+	// Non-durable objects do not survive a restart.
 	_, err := ch.QueueDeclare("transient", false, false, false, false, nil)
 	w.must(err)
 	w.must(ch.ExchangeDeclare("transient", "fanout", false, false, false, false, nil))

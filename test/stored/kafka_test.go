@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// then is when records say that they were written.
+// then is the records' timestamp.
 var then = time.UnixMilli(1_700_000_000_000)
 
 func (w *world) client(opts ...kgo.Opt) *kgo.Client {
@@ -41,7 +41,8 @@ func (w *world) createTopic(name string, partitions int32, settings ...string) {
 	w.ids[name] = resp.Topics[0].TopicID
 }
 
-// records returns records for a partition of a topic, each different in what it has.
+// records returns records for a partition, with different combinations of key, value and
+// headers.
 func records(topic string, partition int32) []*kgo.Record {
 	all := []*kgo.Record{
 		{Key: []byte("key"), Value: []byte(strings.Repeat("value of "+topic+" ", 20)), Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("1")}, {Key: "a", Value: nil}}},
@@ -54,7 +55,7 @@ func records(topic string, partition int32) []*kgo.Record {
 	return all
 }
 
-// topics makes one under each codec, and others by what can be set and done.
+// topics creates one topic per codec, and more to cover topic settings and operations.
 func (w *world) topics(era string) {
 	w.t.Helper()
 	for _, x := range []struct {
@@ -88,7 +89,7 @@ func (w *world) topics(era string) {
 	w.cli("topic", "delete", era+".deleted")
 }
 
-// table fills a topic that is compacted, and waits until it was.
+// table fills a compacted topic and waits for compaction.
 func (w *world) table(era string) {
 	w.t.Helper()
 	topic := era + ".table"
@@ -142,7 +143,7 @@ func (w *world) groups(era string) {
 	w.commit(era+".plain", era+".lz4", "", 0)
 	w.commit(era+".gone", topic, "", 1)
 
-	// A static member, who is still one when the server ends.
+	// A static member, which is still in the group when the server stops.
 	member := w.client(kgo.ConsumerGroup(era+".members"), kgo.InstanceID(era+"-member"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()), kgo.SessionTimeout(5*time.Minute))
 	for n := 0; n < 4; {

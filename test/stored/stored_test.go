@@ -32,7 +32,7 @@ import (
 
 var write = flag.String("write", "", "folder to put the packed data folders into")
 
-// limit is how long all of a folder may take.
+// limit bounds the time to write one data folder.
 const limit = 5 * time.Minute
 
 func TestWrite(t *testing.T) {
@@ -47,7 +47,7 @@ func TestWrite(t *testing.T) {
 			w := begin(t)
 			w.fill("old")
 			w.checkpoint()
-			w.settleMore("old") // what the checkpoint has changes in the log
+			w.settleMore("old") // the WAL changes state that is in the checkpoint
 			w.fill("new")
 			end.by(w.server) // while clients hold messages and transactions
 			w.pack(w.server.Data(), end.name)
@@ -123,13 +123,13 @@ func (w *world) until(what string, holds func() bool) {
 	}
 }
 
-// checkpoint has the server write a checkpoint: it does when enough could be freed.
+// checkpoint triggers a checkpoint by writing enough data that can then be freed.
 func (w *world) checkpoint() {
 	w.t.Helper()
 	before := w.metric("polylog_checkpoints_total")
 	w.createTopic("filler", 1)
 	zeros := make([]byte, 900_000)
-	for range 90 { // of which the packed folder has nothing
+	for range 90 { // none of this reaches the archive
 		w.must(w.kafka.ProduceSync(w.ctx, &kgo.Record{Topic: "filler", Value: zeros}).FirstErr())
 	}
 	if out, errs, code := w.server.CLI("", "topic", "delete", "filler"); code != 0 {

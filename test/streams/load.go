@@ -16,7 +16,8 @@ const (
 	keysPerWriter = 10
 )
 
-// Load is writers that put rising numbers under keys of their own, one request at a time.
+// Load is a set of writers. Each puts increasing numbers under its own keys, one request at a
+// time.
 type Load struct {
 	sent     atomic.Int64
 	answered chan struct{}
@@ -74,7 +75,7 @@ func (l *Load) put(t *testing.T, c *kinesis.Client, writer int) {
 // Sent returns how many records were sent.
 func (l *Load) Sent() int { return int(l.sent.Load()) }
 
-// Await waits until so many more requests have succeeded.
+// Await waits until the given number of further requests have succeeded.
 func (l *Load) Await(t *testing.T, requests int) {
 	t.Helper()
 	for range requests {
@@ -94,7 +95,7 @@ func (l *Load) Check(t *testing.T, c *kinesis.Client) (found int) {
 	for _, r := range ReadAll(t, c) {
 		sequence, ok := l.acknowledged[string(r.Data)]
 		if !ok {
-			continue // its fate was unknown, and so is its place
+			continue // the put's outcome is unknown, so any position is valid
 		}
 		if sequence != *r.SequenceNumber {
 			t.Fatalf("record %s was put as %s, and is read as %s", r.Data, sequence, *r.SequenceNumber)

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// Name is that of the stream.
+// Name is the stream's name.
 const Name = "events"
 
 // Client returns a client of a server. It sends nothing twice, so no record may be there twice.
@@ -35,7 +35,7 @@ func Create(t *testing.T, c *kinesis.Client, shards int32) {
 	}
 }
 
-// TryScale gives the stream so many open shards.
+// TryScale sets the stream's number of open shards.
 func TryScale(t *testing.T, c *kinesis.Client, shards int32) error {
 	_, err := c.UpdateShardCount(t.Context(), &kinesis.UpdateShardCountInput{StreamName: new(Name), TargetShardCount: &shards, ScalingType: "UNIFORM_SCALING"})
 	return err

@@ -25,7 +25,7 @@ var roundtripJS string
 //go:embed clients/roundtrip-confluent.js
 var roundtripConfluentJS string
 
-// python is round trips through the three Python clients.
+// python runs round trips through the three Python clients.
 func python() suite {
 	return suite{
 		name: "python", about: "round trips of confluent-kafka, kafka-python and aiokafka", needs: []tool{toolPython},
@@ -49,7 +49,7 @@ func python() suite {
 	}
 }
 
-// kafkajs is round trips through the JavaScript client.
+// kafkajs runs round trips through KafkaJS.
 func kafkajs() suite {
 	return suite{
 		name: "kafkajs", about: "round trips of KafkaJS", needs: []tool{toolNode, toolNPM},
@@ -72,8 +72,8 @@ func kafkajs() suite {
 	}
 }
 
-// confluentjs is round trips through KafkaJS's successor. npm compiles its
-// librdkafka, which takes minutes, the first time.
+// confluentjs runs round trips through Confluent's JavaScript client. On the first run npm
+// compiles librdkafka, which takes minutes.
 func confluentjs() suite {
 	return suite{
 		name: "confluentjs", about: "round trips of Confluent's JavaScript client",
@@ -85,8 +85,8 @@ func confluentjs() suite {
 					return fmt.Errorf("install Confluent's client: %w", err)
 				}
 				cmd := e.command(dir, "npm", "install", "--silent", "--prefix", dir, confluentjsPackage)
-				// Linked with the system's libraries it downloads none, and with
-				// Node's headers at hand not those either.
+				// Dynamic linking and local Node headers keep the build from downloading
+				// libraries or headers.
 				cmd.Env = append(os.Environ(), "CKJS_LINKING=dynamic")
 				if prefix, ok := nodeHeaders(); ok {
 					cmd.Env = append(cmd.Env, "npm_config_nodedir="+prefix)
@@ -121,8 +121,8 @@ func (e *env) roundTrips(dir, program, name, script string, skipped []string) (r
 	return e.roundTripsAt(func(s *server) string { return s.kafka }, dir, program, name, script, skipped)
 }
 
-// roundTripsAt runs a script of ours in dir, against an address of a fresh
-// server, and reads what it says of each of its tests but those to skip.
+// roundTripsAt runs one of our scripts in dir against a fresh server, and parses the outcomes
+// of the tests that are not skipped.
 func (e *env) roundTripsAt(address func(*server) string, dir, program, name, script string, skipped []string) (results, error) {
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o644); err != nil {
 		return nil, fmt.Errorf("write %s: %w", name, err)

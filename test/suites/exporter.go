@@ -17,8 +17,7 @@ const (
 	exporterTime = 30 * time.Second
 )
 
-// exporterWants are numbers that the exporter must show of what prepareExport
-// has done.
+// exporterWants are the metrics that the exporter must show after prepareExport.
 var exporterWants = map[string]string{
 	"brokers":         `kafka_brokers 1`,
 	"partitions":      `kafka_topic_partitions{topic="orders"} 3`,
@@ -34,8 +33,8 @@ var exporterWants = map[string]string{
 	"group-members":   `kafka_consumergroup_members{consumergroup="billing"} 0`,
 }
 
-// exporter is the Prometheus exporter that Kafka's dashboards are fed by, and
-// the numbers it shows of a topic and a group.
+// exporter checks the metrics that kafka_exporter, the usual source of Kafka dashboards, shows
+// for a topic and a group.
 func exporter() suite {
 	return suite{
 		name: "exporter", about: "kafka_exporter v2.0.1 shows right numbers", needs: []tool{toolGo},

@@ -31,7 +31,7 @@ const nestConfig = `{"compilerOptions": {
   "target": "es2022", "module": "nodenext", "experimentalDecorators": true, "emitDecoratorMetadata": true, "noCheck": true, "types": []
 }}`
 
-// nestjs is a NestJS application, over a server that is killed.
+// nestjs runs a NestJS application and kills the server under it.
 func nestjs() suite {
 	return suite{
 		name: "nestjs", about: "a NestJS application: calls, events, acks, dead letters, a killed server", needs: []tool{toolNode, toolNPM},
@@ -66,7 +66,7 @@ func nestjs() suite {
 	}
 }
 
-// spring is a Spring Boot application, over a server that is killed.
+// spring runs a Spring Boot application and kills the server under it.
 func spring() suite {
 	return suite{
 		name:  "spring",
@@ -106,10 +106,9 @@ const springPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// application runs a program in dir against a fresh server, whose address is its
-// last argument, and reads what it says of its tests. When it says "kill" the
-// server is killed and started again in its place, and the program told with an
-// empty line.
+// application runs a program in dir against a fresh server, whose address is the last argument,
+// and parses the test outcomes. When the program prints "kill", the server is killed and
+// restarted, and the program receives an empty line.
 func (e *env) application(dir, program string, args ...string) (results, error) {
 	s, err := e.fresh()
 	if err != nil {
@@ -141,7 +140,7 @@ func (e *env) converse(s *server, cmd *exec.Cmd) (results, *server, error) {
 	}
 	defer func() {
 		_ = cmd.Process.Kill() // it has ended, unless something is wrong
-		_ = cmd.Wait()         // what it said of its tests tells
+		_ = cmd.Wait()         // the printed outcomes decide, not the exit code
 	}()
 	var said strings.Builder
 	lines := bufio.NewScanner(io.TeeReader(out, e.log))

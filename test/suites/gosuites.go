@@ -24,9 +24,9 @@ func kgo() suite {
 				return nil, err
 			}
 			return e.serving(func(s *server) (results, error) {
-				// The chains of TestGroupETL and TestTxnEtl take a place among four
-				// before they run and give it back themselves: one that go test
-				// skips keeps its place, and soon all wait. These skip themselves.
+				// The subtests of TestGroupETL and TestTxnEtl acquire one of four slots before
+				// they run and release it themselves. A subtest skipped by go test would keep
+				// its slot and block the rest, so they are left to skip themselves.
 				skipped = slices.DeleteFunc(skipped, func(name string) bool { return strings.Contains(name, "/") })
 				environ := []string{"KGO_SEEDS=" + s.kafka, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=50000"}
 				if err := e.user(s, "scram", "secret"); err != nil {
@@ -39,8 +39,8 @@ func kgo() suite {
 	}
 }
 
-// librdkafka is the integration tests of confluent-kafka-go, which is
-// librdkafka in Go's clothes, with one of the two protocols for groups.
+// librdkafka runs the integration tests of confluent-kafka-go, a wrapper of librdkafka, with
+// one of the two group protocols.
 func librdkafka(name, groupProtocol string) suite {
 	return suite{
 		name: name, about: "confluent-kafka-go v2.11.1, with librdkafka inside, group.protocol=" + groupProtocol, needs: []tool{toolGo, toolGCC},
@@ -124,9 +124,9 @@ func moveKafkaGo(dir, port string) error {
 	})
 }
 
-// amqp091 is the integration tests of the Go client that RabbitMQ's makers keep.
-// They drop connections through the management API, whose port, 15672, they have
-// in them, so no other server may be there.
+// amqp091 runs the integration tests of RabbitMQ's official Go client. They drop connections
+// through the management API on the hard-coded port 15672, so no other server may use that
+// port.
 func amqp091() suite {
 	return suite{
 		name: "amqp091", about: "rabbitmq/amqp091-go v1.16.0, with the management API on port 15672", needs: []tool{toolGo},
@@ -147,7 +147,7 @@ func amqp091() suite {
 	}
 }
 
-// rabbitmqctl does the one thing that the tests of amqp091 want of it.
+// rabbitmqctl is a script that implements the one subcommand that the amqp091 tests use.
 const rabbitmqctl = `#!/bin/sh
 [ "$1" = set_vm_memory_high_watermark ] &&
 exec %s config set memory.refuse-above "$(awk "BEGIN { print 100 * $2 }")%%"

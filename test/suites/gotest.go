@@ -53,7 +53,7 @@ func (e *env) goTest(dir string, environ, skipped []string, args ...string) (res
 		return nil, fmt.Errorf("start go test: %w", err)
 	}
 	r, broken := e.events(out)
-	err = cmd.Wait() // that tests failed is in the results
+	err = cmd.Wait() // test failures are reported through the results
 	if len(r) == 0 || broken {
 		return nil, fmt.Errorf("go test in %s ran no test or did not finish (%w); its output is in %s", dir, err, e.log.Name())
 	}

@@ -53,7 +53,7 @@ func (e *env) fetchJars(dir, pom string) error {
 	return nil
 }
 
-// pom names artifacts for Maven, and what they log through.
+// pom returns a Maven project that depends on the artifacts and on a logging backend.
 func pom(name string, artifacts []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<project xmlns="http://maven.apache.org/POM/4.0.0">
@@ -69,8 +69,8 @@ func pom(name string, artifacts []string) string {
 	return b.String()
 }
 
-// javaCase is one run of a tool: it must end well, having printed want and not
-// ban. Cases run in order and stand on those before.
+// javaCase is one run of a tool, which must succeed, print want and not print ban. Cases run in
+// order and depend on earlier ones.
 type javaCase struct {
 	name, class, args, stdin string
 	want                     []string
@@ -131,8 +131,8 @@ func javaCases(addr string, nodes int) []javaCase {
 	return slices.Concat(cases, javaGroupCases(at), javaToolCases(at, nodes))
 }
 
-// javaToolCases are those of the tools for operators, behind the first ones, whose
-// topics they use. at names the server to a tool.
+// javaToolCases returns the cases for the admin tools. They run after the basic cases and use
+// their topics. at holds the flag with the server's address.
 func javaToolCases(at string, nodes int) []javaCase {
 	return []javaCase{
 		{name: "config-alter", class: configCommand, args: at + "--alter --entity-type topics --entity-name c --add-config retention.ms=1234567,max.message.bytes=2000000"},
@@ -194,7 +194,7 @@ func javaToolCases(at string, nodes int) []javaCase {
 	}
 }
 
-// runJava runs the cases in turn, each in a Java of its own.
+// runJava runs the cases in turn, each in its own JVM.
 func (e *env) runJava(jars string, cases []javaCase, skipped []string) (results, error) {
 	skip := map[string]bool{}
 	for _, name := range skipped {

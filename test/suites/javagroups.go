@@ -1,7 +1,7 @@
 package main
 
-// javaGroupCases are those of the consumer protocol (KIP-848) and of dynamic settings. They
-// read the topics of the first cases. at names the server to a tool.
+// javaGroupCases returns the cases for the consumer protocol (KIP-848) and dynamic settings.
+// They use the basic cases' topics. at holds the flag with the server's address.
 func javaGroupCases(at string) []javaCase {
 	consume := at + "--topic v --group-protocol consumer --reset-policy earliest --max-messages 6000 "
 	done := []string{`"name":"partitions_assigned"`, `"success":true`, `"name":"shutdown_complete"`}

@@ -43,7 +43,7 @@ const noStreams = `
         client.delete_stream(StreamName=name, EnforceConsumerDeletion=True)
 `
 
-// kinesisjs is round trips through the JavaScript SDK, which speaks HTTP/2 alone.
+// kinesisjs runs round trips through the JavaScript SDK, which uses only HTTP/2.
 func kinesisjs() suite {
 	return suite{
 		name: "kinesisjs", about: "round trips of Amazon's JavaScript SDK for Kinesis", needs: []tool{toolNode, toolNPM},

@@ -63,7 +63,7 @@ type expectation struct {
 	reason  string
 }
 
-// listOf returns the list of a suite, for a follower with what differs in a cluster.
+// listOf returns a suite's expectations. With follower it adds those that differ in a cluster.
 func listOf(suite string, follower bool) (list, error) {
 	l, err := readList(suite + ".txt")
 	if err != nil || !follower {
@@ -139,7 +139,7 @@ func (l list) unseen(got results) int {
 	return n
 }
 
-// compare returns what is not as listed, a line each, sorted.
+// compare returns one sorted line for each outcome that differs from the list.
 func (l list) compare(got results) []string {
 	var diff []string
 	for _, name := range slices.Sorted(maps.Keys(got)) {

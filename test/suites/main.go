@@ -28,13 +28,13 @@ import (
 //go:embed *.txt follower/*.txt
 var lists embed.FS
 
-// suite is one set of tests by others.
+// suite is a third-party test suite.
 type suite struct {
 	name  string
 	about string
 	needs []tool
-	// run runs the suite but the tests that skip names, and returns the
-	// outcome of each test. It fails when the suite could not be run at all.
+	// run runs the suite, except the tests in skip, and returns each test's outcome. It fails
+	// if the suite could not be run at all.
 	run func(e *env, skip []string) (results, error)
 }
 
@@ -159,8 +159,7 @@ func choose(names []string) ([]suite, error) {
 	return chosen, nil
 }
 
-// runOne runs a suite and prints how it went; the error says what was not as
-// its list says.
+// runOne runs a suite and prints a summary. The error lists the unexpected outcomes.
 func runOne(s suite, e env, output string) error {
 	if missing := missingTools(s.needs); missing != "" {
 		fmt.Printf("%-12s not run: %s\n", s.name, missing)
@@ -177,7 +176,7 @@ func runOne(s suite, e env, output string) error {
 	if e.log, err = os.Create(filepath.Join(output, s.name+".log")); err != nil {
 		return fmt.Errorf("make the output file: %w", err)
 	}
-	defer func() { _ = e.log.Close() }() // what the suite said is no result of ours
+	defer func() { _ = e.log.Close() }() // the log does not affect the result
 	began := time.Now()
 	got, err := s.run(&e, want.skipped())
 	if err != nil {

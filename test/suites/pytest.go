@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// What the suites run with: the flaky tests of both ask to be run again, which
-// no list should hide.
+// pytestPackages omits the rerun plugin: flaky tests ask to be rerun, which would hide
+// failures.
 var pytestPackages = []string{"pytest==9.0.2", "pytest-timeout==2.4.0"}
 
 // pyamqp is the integration tests of the client under kombu and Celery.

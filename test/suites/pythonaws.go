@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// moto is the tests of the stand-in for Amazon's services that most Python programs are
-// tested with: those of SQS, which it also runs against Amazon itself.
+// moto runs the SQS tests of moto, the usual AWS mock for Python. moto also runs them against
+// AWS itself.
 func moto() suite {
 	return suite{
 		name: "moto", about: "moto 5.2.7, its tests of SQS", needs: []tool{toolPython},
@@ -30,8 +30,8 @@ func (e *env) moto(forget, folder string, files, skipped []string) (results, err
 	return e.pytestAWS(python, source, folder, files, skipped)
 }
 
-// motoSetup keeps the account that the tests know, and does before each of them what
-// moto's own server is asked to do: forget everything.
+// motoSetup sets the account that the tests expect, and deletes all state before each test, as
+// moto's own server does.
 const motoSetup = `import os
 
 import boto3

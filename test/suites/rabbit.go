@@ -18,8 +18,8 @@ var rabbitPython string
 //go:embed clients/rabbit.js
 var rabbitJS string
 
-// rabbitpy is round trips through RabbitMQ's Python clients, and a Celery
-// application with a worker.
+// rabbitpy runs round trips through RabbitMQ's Python clients, and a Celery application with a
+// worker.
 func rabbitpy() suite {
 	return suite{
 		name: "rabbitpy", about: "round trips of pika and kombu, and a Celery application", needs: []tool{toolPython},
@@ -43,7 +43,7 @@ func rabbitpy() suite {
 	}
 }
 
-// rabbitjs is round trips through amqplib.
+// rabbitjs runs round trips through amqplib.
 func rabbitjs() suite {
 	return suite{
 		name: "rabbitjs", about: "round trips of amqplib", needs: []tool{toolNode, toolNPM},

@@ -35,8 +35,8 @@ func rabbithole() suite {
 	}
 }
 
-// readdress gives the tests, which have RabbitMQ's usual ports and made-up hosts in
-// them, the server's addresses.
+// readdress replaces the hard-coded ports and made-up hosts in the tests with the server's
+// addresses.
 func readdress(dir string, s *server) error {
 	_, api, err1 := net.SplitHostPort(s.http)
 	_, port, err2 := net.SplitHostPort(s.amqp)
@@ -66,7 +66,7 @@ var (
 	otherBroker = regexp.MustCompile(`amqp://[\w.-]+([/"])`)
 )
 
-// furnish makes what the tests' own script makes before them.
+// furnish creates the objects that the suite's own setup script would create.
 func furnish(s *server) error {
 	const everything = `{"configure":".*","write":".*","read":".*"}`
 	for _, put := range [][2]string{
@@ -103,7 +103,7 @@ func (e *env) ginkgo(dir string) (results, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, e.log, e.log
 	cmd.Env = append(os.Environ(), "GOMEGA_DEFAULT_EVENTUALLY_TIMEOUT=10s")
-	failed := cmd.Run() // that tests failed is in the report
+	failed := cmd.Run() // test failures are in the report
 	text, err := os.ReadFile(report)
 	if err != nil {
 		return nil, fmt.Errorf("go test in %s left no report (%w); its output is in %s", dir, failed, e.log.Name())
@@ -137,7 +137,7 @@ func ginkgoResults(report []byte) (results, error) {
 	return r, nil
 }
 
-// ginkgoOutcomes are ours for Ginkgo's words.
+// ginkgoOutcomes maps Ginkgo's states to outcomes.
 var ginkgoOutcomes = map[string]outcome{
 	"passed": pass, "skipped": skip, "pending": skip,
 	"failed": fail, "panicked": fail, "aborted": fail, "interrupted": fail, "timedout": fail, "invalid": fail,

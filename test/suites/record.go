@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// recordedBytes bounds a request that is kept, recordedEach how many of one
-	// suite, operation and version are.
+	// recordedBytes is the maximum size of a recorded request. recordedEach is how many are
+	// kept per suite, operation and version.
 	recordedBytes = 1500
 	recordedEach  = 2
 	maxRequest    = 64 << 20
 )
 
-// recorder keeps the requests that clients send: the bodies, the seeds of a fuzz
-// target. It stands between the clients and a server that advertises it.
+// recorder records the bodies of client requests as seeds for a fuzz target. It is a proxy
+// whose address the server advertises.
 type recorder struct {
 	path string
 	mu   sync.Mutex

@@ -39,8 +39,8 @@ func adapt(path, old, replacement string) error {
 	return os.WriteFile(path, bytes.ReplaceAll(text, []byte(old), []byte(replacement)), 0o644)
 }
 
-// goredis is the stream specs of go-redis. They are put into a frame of ours, since theirs
-// wants sentinels and clusters at fixed ports.
+// goredis runs the stream specs of go-redis in our own test fixture, since the original needs
+// sentinels and clusters on fixed ports.
 func goredis() suite {
 	return suite{
 		name: "goredis", about: "the stream specs of go-redis 9.24.1, in RESP2 and RESP3", needs: []tool{toolGo},
@@ -145,7 +145,7 @@ func redispy() suite {
 	}
 }
 
-// taskiqredis is round trips through taskiq's broker for streams.
+// taskiqredis runs round trips through taskiq's stream broker.
 func taskiqredis() suite {
 	const client = "taskiq-redis==1.2.4"
 	return suite{
@@ -163,7 +163,7 @@ func taskiqredis() suite {
 	}
 }
 
-// jedis is round trips through the Java client.
+// jedis runs round trips through the Jedis client.
 func jedis() suite {
 	return suite{
 		name: "jedis", about: "round trips of Jedis 8.0.2, in RESP2 and RESP3", needs: []tool{toolJavac, toolMaven},

@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// The suite's brokers, and the port before their first in its code.
+	// The number of brokers that the suite expects, and the base of their hard-coded ports.
 	proxies   = 5
 	suitePort = 29090
 	toxiproxy = "github.com/Shopify/toxiproxy/v2/cmd/server@v2.5.0"
 )
 
-// sarama is the functional tests of the Go client sarama. They are written for
-// five brokers behind proxies on fixed ports, with topics of three replicas:
-// here the five proxies lead to one node or three, and the copy's ports are free ones
-// and its topics of one replica. As in its own environment, nothing creates a
-// topic but who asks to.
+// sarama runs the functional tests of the Go client sarama. They expect five brokers behind
+// proxies on fixed ports, and three replicas per topic. Here the five proxies lead to one node
+// or three, and the copy is patched to use free ports and one replica. Automatic topic creation
+// is off, as in sarama's own environment.
 func sarama() suite {
 	return suite{
 		name: "sarama", about: "sarama v1.61.1, functional tests that one broker can pass", needs: []tool{toolGo},

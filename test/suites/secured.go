@@ -14,7 +14,8 @@ import (
 //go:embed frameworks/SpringKafka.java
 var springKafkaApp string
 
-// securityGuide is where the rights come from, so that it cannot list too few.
+// securityGuide is the source of the users' rights, so the suite fails if the guide lists too
+// few.
 const securityGuide = "../docs/guide/security.md"
 
 // secured runs tools and frameworks over SASL_SSL, each as a user with only the rights that the

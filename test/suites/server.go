@@ -92,7 +92,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	}
 }
 
-// stop ends the server. That it does not end well is a failure of its own.
+// stop stops the server. An unclean exit is an error.
 func (s *server) stop() error {
 	defer s.killOthers()
 	for _, o := range s.others {
@@ -101,7 +101,7 @@ func (s *server) stop() error {
 		}
 	}
 	if s.proxy != nil {
-		_ = s.proxy.Close() // it has nothing to lose
+		_ = s.proxy.Close() // nothing is buffered
 	}
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stop the server: %w", err)

@@ -20,8 +20,8 @@ import (
 var wordCount string
 
 const (
-	// lineCount is how many lines of wordsPerLine words a case feeds the word
-	// count, in portions, and wordKinds how many different words there are.
+	// Each case feeds the word count lineCount lines of wordsPerLine words, in portions.
+	// wordKinds is the number of distinct words.
 	lineCount    = 2000
 	wordsPerLine = 5
 	wordKinds    = 200
@@ -83,11 +83,10 @@ type counting struct {
 	want map[string]int // how often each word was fed
 	seen map[string]int // each word's last count
 	wrong,
-	words int // counts that did not come one by one, and words seen
+	words int // counts that did not increase by one, and words seen
 }
 
-// run feeds lines while things are killed, a case each, and checks the counts
-// after each.
+// run runs each kill scenario while feeding lines, and checks the counts after each.
 func (c *counting) run(skipped []string) (results, error) {
 	for topic, partitions := range map[string]int{"lines": 3, "counts": 3} {
 		if err := c.topic(c.server, topic, partitions); err != nil {
@@ -106,7 +105,7 @@ func (c *counting) run(skipped []string) (results, error) {
 	r := results{}
 	for _, t := range []struct {
 		name             string
-		killApp, killSrv int // every so many portions; 0: never
+		killApp, killSrv int // kill interval, in portions; 0: never
 	}{{"undisturbed", 0, 0}, {"program-killed", 5, 0}, {"server-killed", 0, 6}, {"both-killed", 4, 7}} {
 		_, _ = fmt.Fprintf(c.log, "=== %s\n", t.name)
 		if err := c.feed(client, t.killApp, t.killSrv); err != nil {

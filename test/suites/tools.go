@@ -49,8 +49,8 @@ func (e *env) command(dir, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// output runs a command and returns its standard output, which goes to the
-// suite's log as well. An exit code is no error: what was said tells.
+// output runs a command and returns its standard output, which also goes to the suite's log. A
+// non-zero exit code is not an error: the output decides.
 func (e *env) output(cmd *exec.Cmd) (string, error) {
 	var out strings.Builder
 	cmd.Stdout = io.MultiWriter(&out, e.log)
@@ -74,8 +74,8 @@ func once(mark string, install func() error) error {
 	return os.WriteFile(mark, nil, 0o644)
 }
 
-// parseLines reads the outcomes from lines "ok NAME" and "FAIL NAME REASON" of
-// our own round trips; other lines are theirs.
+// parseLines parses the lines "ok NAME" and "FAIL NAME REASON" that our scripts print, and
+// ignores other lines.
 func parseLines(text string) results {
 	r := results{}
 	for line := range strings.Lines(text) {
