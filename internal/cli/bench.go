@@ -215,11 +215,12 @@ func (b *benchRun) write(ctx context.Context, until time.Time, sent *atomic.Int6
 	}
 	defer c.Close()
 	p, err := c.NewProducer(ctx, b.topic, kafkaclient.ProducerOptions{
-		Codec: b.codec, Acks: -1, Delivered: func(_ int32, _ int64, n int) { sent.Add(int64(n)) },
+		Codec: b.codec, Acks: -1, Delivered: func(n int) { sent.Add(int64(n)) },
 	})
 	if err != nil {
 		return err
 	}
+	defer p.Close()
 	r := record.Record{Value: b.value}
 	for next := 0; ; next = (next + 1) % p.Partitions() {
 		r.Timestamp = time.Now().UnixMilli()
@@ -278,6 +279,7 @@ func (b *benchRun) latency(ctx context.Context, c *kafkaclient.Client) (ack, arr
 	if err != nil {
 		return ack, arrive, err
 	}
+	defer p.Close()
 	var acks, arrivals []time.Duration
 	for until := time.Now().Add(b.o.duration); time.Now().Before(until); {
 		began := time.Now()

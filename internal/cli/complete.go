@@ -17,11 +17,11 @@ const completionTimeout = 2 * time.Second
 // completeTopics offers the names of topics for every argument.
 func (a *App) completeTopics(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return a.names(cmd, func(ctx context.Context, c *kafkaclient.Client) (names []string, err error) {
-		cluster, err := c.Metadata(ctx)
+		topics, err := c.Topics(ctx)
 		if err != nil {
 			return nil, err
 		}
-		for _, t := range cluster.Topics {
+		for _, t := range topics {
 			names = append(names, t.Name)
 		}
 		return names, nil

@@ -108,7 +108,7 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 		return err
 	}
 	out := bufio.NewWriterSize(a.Out, 64<<10)
-	reading.Idle = out.Flush
+	reading.Group, reading.Idle = o.group, out.Flush
 	var buf []byte
 	var count int64
 	take := func(d *kafkaclient.Delivery) error {
@@ -125,13 +125,7 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 		}
 		return nil
 	}
-	if o.group == "" {
-		err = c.Read(ctx, reading, take)
-	} else {
-		err = c.ReadInGroup(ctx, kafkaclient.GroupReading{
-			Group: o.group, Topic: reading.Topic, Begin: reading.From, Until: reading.Until, Idle: reading.Idle,
-		}, take)
-	}
+	err = c.Read(ctx, reading, take)
 	if flushed := out.Flush(); err == nil || errors.Is(err, errEnough) {
 		return flushed
 	}

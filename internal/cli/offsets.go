@@ -127,10 +127,7 @@ func (r *resolver) offsets(ctx context.Context, p place) (map[int32]int64, error
 		case '-':
 			found[n] = max(end-p.n, start)
 		case '@':
-			found[n] = at[n]
-			if at[n] < 0 { // nothing is that new
-				found[n] = end
-			}
+			found[n] = min(at[n], end)
 		}
 	}
 	return found, nil

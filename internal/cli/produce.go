@@ -119,11 +119,12 @@ func (a *App) newProduction(o *produceOptions, command string) (*production, err
 
 // run writes everything and says so.
 func (p *production) run(ctx context.Context, c *kafkaclient.Client, topic string, files []string) error {
-	p.options.Delivered = func(_ int32, _ int64, count int) { p.progress(int64(count)) }
+	p.options.Delivered = func(count int) { p.progress(int64(count)) }
 	producer, err := c.NewProducer(ctx, topic, p.options)
 	if err != nil {
 		return err
 	}
+	defer producer.Close()
 	if len(files) == 0 {
 		files = []string{"-"}
 	}

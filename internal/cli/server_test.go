@@ -210,6 +210,16 @@ func TestJSONLinesAgain(t *testing.T) {
 	}
 }
 
+func TestTimestampsAreExact(t *testing.T) {
+	s := serve(t)
+	s.ok("", "topic", "create", "t", "-c", "message.timestamp.after.max.ms=9223372036854775807")
+	const in = "0 a\n1767225600123 b\n1767225600123456 c\n" // the last is in microseconds
+	s.ok(in, "produce", "t", "-f", `%d %v\n`)
+	if out := s.ok("", "consume", "t", "-e", "-f", `%d %v\n`); out != in {
+		t.Errorf("got %q", out)
+	}
+}
+
 // TestManyRecords goes through several requests and several batches.
 func TestManyRecords(t *testing.T) {
 	s := serve(t)

@@ -102,12 +102,12 @@ func (a *App) topicList() *cobra.Command {
 		Use: "list", Short: "List all topics", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
-				cluster, err := c.Metadata(cmd.Context())
+				found, err := c.Topics(cmd.Context())
 				if err != nil {
 					return err
 				}
 				topics := []topicLine{}
-				for _, t := range cluster.Topics {
+				for _, t := range found {
 					topics = append(topics, lineOf(t))
 				}
 				return a.show(topics, func(w io.Writer, wide bool) error { return writeTopics(w, topics, wide) })
@@ -245,7 +245,7 @@ func (a *App) topicDelete() *cobra.Command {
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return several(names, func(name string) error {
-					_, err := c.Metadata(cmd.Context(), name) // a topic without a leader can be deleted too
+					_, err := c.Topics(cmd.Context(), name) // a topic without a leader can be deleted too
 					return about("topic", name, err)
 				}, func(name string) error {
 					return about("topic", name, a.deleteTopic(cmd.Context(), c, name, dryRun))

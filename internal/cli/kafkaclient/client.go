@@ -1,13 +1,10 @@
-// Package kafkaclient is a small Kafka client for the command line: enough to
-// administer topics and groups, to produce idempotently and to read partitions,
-// against Polylog and against any other server that speaks Kafka. It holds no
-// background goroutines: everything happens inside the caller's call.
+// Package kafkaclient adapts franz-go (kgo and kadm) to the command line. It works against
+// Polylog and any other Kafka server.
 //
-// Messages are encoded by franz-go's kmsg. Its client, kgo, could take over the
-// connections, producing and the membership of groups, for 2.5 MB of binary (6 %).
-// Ranges would still need fetches of our own: kgo shows records and not how far a
-// partition has been read, and after compaction a range may end where there are
-// none.
+// franz-go provides the connections, SASL, request routing, the consumer and group
+// membership. This package adds what a short-lived command needs: one timeout for an
+// operation and its retries, reads that stop at a given offset, and errors that a person
+// can act on.
 package kafkaclient
 
 import (
@@ -17,190 +14,188 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
-	"sync"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/xdg-go/stringprep"
 )
 
-// Options says where the servers are.
+// Options configures a Client.
 type Options struct {
-	// Brokers are addresses of some of the servers, host:port; the first that
-	// answers tells about the rest.
+	// Brokers are the bootstrap addresses, host:port. They are tried in order.
 	Brokers []string
 	// ClientID is the name under which the server sees this client.
 	ClientID string
-	// Timeout bounds every request, and all retries of one operation together.
+	// Timeout limits each request, and all retries of one operation together.
 	Timeout time.Duration
-	// TLS is nil for connections without. A server's name is that of its address.
+	// TLS is nil for plaintext. A certificate is verified against the host that was dialled.
 	TLS *tls.Config
-	// User is who the client logs in as, name:password; "" for nobody.
+	// User is the login as name:password, or "" for none.
 	User string
 	// ReadCommitted makes reads skip aborted transactions, and makes a partition end where
 	// its first open transaction begins.
 	ReadCommitted bool
 }
 
-// isolationLevel returns ReadCommitted as Fetch and ListOffsets encode it.
-func (o *Options) isolationLevel() int8 {
-	if o.ReadCommitted {
-		return 1
-	}
-	return 0
-}
-
-// Client speaks to a cluster. Its methods may be called concurrently; requests
-// to one server wait for each other.
+// Client is a connection to a cluster. Its methods may be called concurrently.
 type Client struct {
-	opts Options
-
-	mu      sync.Mutex
-	seed    *link
-	links   map[int32]*link  // by node id
-	address map[int32]string // as advertised
+	opts  Options
+	kafka *kgo.Client
+	admin *kadm.Client
 }
 
-// link is a connection that is made when it is first needed.
-type link struct {
-	mu   sync.Mutex
-	conn *conn
-}
-
-// Connect returns a client once one of the servers has answered.
+// Connect returns a client as soon as one of the bootstrap servers has responded. If none
+// does, it fails without retrying.
 func Connect(ctx context.Context, opts Options) (*Client, error) {
-	c := &Client{opts: opts, seed: &link{}, links: map[int32]*link{}, address: map[int32]string{}}
-	if _, err := c.Metadata(ctx); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
-}
-
-// Close closes all connections.
-func (c *Client) Close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, l := range c.links {
-		l.close()
-	}
-	c.seed.close()
-}
-
-func (l *link) close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.conn != nil {
-		l.conn.close()
-		l.conn = nil
-	}
-}
-
-// requestor sends requests to one server; it is what kmsg's RequestWith takes.
-type requestor func(context.Context, kmsg.Request) (kmsg.Response, error)
-
-func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return r(ctx, req)
-}
-
-// anyServer asks whichever server the client came in by.
-func (c *Client) anyServer() kmsg.Requestor {
-	return requestor(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return c.seed.request(ctx, req, func() (*conn, error) { return c.dialSeed(ctx) })
-	})
-}
-
-// node asks the server with this id.
-func (c *Client) node(id int32) kmsg.Requestor {
-	return requestor(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		c.mu.Lock()
-		l, address := c.links[id], c.address[id]
-		if l == nil {
-			l = &link{}
-			c.links[id] = l
+	var seeds []string
+	for _, address := range opts.Brokers {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = net.JoinHostPort(address, "9092")
 		}
-		c.mu.Unlock()
-		return l.request(ctx, req, func() (*conn, error) { return c.dialNode(ctx, id, address) })
-	})
-}
-
-// request uses the link's connection, made anew if it broke.
-func (l *link) request(ctx context.Context, req kmsg.Request, dial func() (*conn, error)) (kmsg.Response, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.conn == nil || l.conn.broken {
-		conn, err := dial()
-		if err != nil {
-			return nil, err
-		}
-		l.conn = conn
+		seeds = append(seeds, address)
 	}
-	return l.conn.Request(ctx, req)
-}
-
-func (c *Client) dialSeed(ctx context.Context) (*conn, error) {
 	var errs []error
-	for _, address := range c.opts.Brokers {
-		conn, err := dial(ctx, withPort(address), &c.opts)
+	for i := range seeds {
+		opts.Brokers = slices.Concat(seeds[i:], seeds[:i]) // later requests start with the server that responded
+		c, err := connectFirst(ctx, opts)
 		if err == nil {
-			return conn, nil
+			return c, nil
 		}
 		errs = append(errs, err)
 	}
 	return nil, errors.Join(errs...)
 }
 
-func (c *Client) dialNode(ctx context.Context, id int32, address string) (*conn, error) {
-	if address == "" {
-		return nil, fmt.Errorf("%w: the cluster has no server %d", ErrUnreachable, id)
-	}
-	conn, err := dial(ctx, address, &c.opts)
+// connectFirst returns a client if the first bootstrap server responds.
+func connectFirst(ctx context.Context, opts Options) (*Client, error) {
+	kafka, err := opts.open()
 	if err != nil {
-		return nil, fmt.Errorf("%w (the server advertises this address for itself: see its setting kafka.advertise)", err)
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, kafka.Close) // kgo's handshake ignores the request's context
+	_, err = kafka.SeedBrokers()[0].Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if !stop() {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		kafka.Close()
+		return nil, translateAt(opts.Brokers[0], err)
+	}
+	admin := kadm.NewClient(kafka)
+	admin.SetTimeoutMillis(int32(opts.requestTimeout().Milliseconds()))
+	return &Client{opts, kafka, admin}, nil
+}
+
+// Close closes all connections.
+func (c *Client) Close() { c.kafka.Close() }
+
+// requestTimeout returns Timeout, limited to the range that kgo accepts.
+func (o *Options) requestTimeout() time.Duration {
+	return min(max(o.Timeout, 100*time.Millisecond), 15*time.Minute)
+}
+
+// open returns a new kgo client. Unless extra overrides it, the client does not retry:
+// Client.retry does.
+func (o *Options) open(extra ...kgo.Opt) (*kgo.Client, error) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.DescribeGroups), 5) // the last version that describes groups of every type
+	all := []kgo.Opt{
+		kgo.SeedBrokers(o.Brokers...), kgo.ClientID(o.ClientID), kgo.Dialer(o.dial), kgo.MaxVersions(versions),
+		kgo.RequestTimeoutOverhead(o.requestTimeout()), kgo.ProduceRequestTimeout(o.requestTimeout()),
+		kgo.RequestRetries(0), kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(retryFirst),
+		kgo.BrokerMaxReadBytes(maxMessage), kgo.BrokerMaxWriteBytes(maxMessage), kgo.DisableClientMetrics(),
+	}
+	if o.User != "" {
+		mechanism, err := o.mechanism()
+		if err != nil {
+			return nil, fmt.Errorf("logging in: %w", err)
+		}
+		all = append(all, kgo.SASL(mechanism))
+	}
+	return kgo.NewClient(append(all, extra...)...)
+}
+
+// mechanism returns PLAIN over TLS, because a server that only has a hash of the password
+// cannot verify SCRAM. Without TLS it returns SCRAM-SHA-256, which does not send the password.
+func (o *Options) mechanism() (sasl.Mechanism, error) {
+	name, password, _ := strings.Cut(o.User, ":")
+	if name == "" || password == "" {
+		return nil, authenticationFailed.Err()
+	}
+	if o.TLS != nil {
+		return plain.Auth{User: name, Pass: password}.AsMechanism(), nil
+	}
+	name, badName := stringprep.SASLprep.Prepare(name)
+	password, badPassword := stringprep.SASLprep.Prepare(password)
+	return scram.Auth{User: name, Pass: password}.AsSha256Mechanism(), errors.Join(badName, badPassword)
+}
+
+func (o *Options) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	tcp := &net.Dialer{Timeout: o.Timeout}
+	dial := tcp.DialContext
+	if o.TLS != nil {
+		dial = (&tls.Dialer{NetDialer: tcp, Config: o.TLS}).DialContext
+	}
+	conn, err := dial(ctx, network, address)
+	if err != nil {
+		return nil, &connectionError{address: address, advertised: !slices.Contains(o.Brokers, address), err: err}
 	}
 	return conn, nil
 }
 
-// withPort adds Kafka's usual port to an address without one.
-func withPort(address string) string {
-	if _, _, err := net.SplitHostPort(address); err != nil {
-		return net.JoinHostPort(address, "9092")
+// bootstrap is a kmsg.Requestor that uses the first reachable bootstrap server. It works
+// even if the servers advertise addresses that the client cannot reach.
+type bootstrap struct{ kafka *kgo.Client }
+
+func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	for _, seed := range b.kafka.SeedBrokers() {
+		resp, err = seed.Request(ctx, req)
+		if err = translate(err); !errors.Is(err, ErrUnreachable) {
+			break
+		}
 	}
-	return address
+	return resp, err
 }
 
-// retry runs an operation until it succeeds, fails with an error that is not
-// worth another try, or the timeout has passed.
+// backoff returns the pause after the given number of failures.
+func backoff(failures int) time.Duration {
+	return min(retryFirst<<min(max(failures-1, 0), 10), retryMost)
+}
+
+// retry runs op until it succeeds, again returns false for its error, or the timeout has
+// passed. It translates the errors of franz-go.
 func (c *Client) retry(ctx context.Context, again func(error) bool, op func() error) error {
 	limited, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
-		err := op()
+	for failures := 1; ; failures++ {
+		err := translate(op())
 		if err == nil || !again(err) {
 			return err
 		}
 		select {
 		case <-limited.Done():
 			return c.explainOutage(ctx, err)
-		case <-time.After(pause):
+		case <-time.After(backoff(failures)):
 		}
 	}
 }
 
-// explainOutage returns an *UnavailableError for err if that comes from a missing leader and
-// the server knows no controller either. Otherwise it returns err.
+// explainOutage returns an *UnavailableError if err may come from a missing leader and the
+// server knows no controller either. Otherwise it returns err.
 func (c *Client) explainOutage(ctx context.Context, err error) error {
-	if !slices.Contains(leaderless, codeOf(err)) {
+	if !leaderless(err) {
 		return err
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	if resp, failed := req.RequestWith(ctx, c.anyServer()); failed != nil || resp.ControllerID >= 0 {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	if resp, failed := req.RequestWith(ctx, bootstrap{c.kafka}); failed != nil || resp.ControllerID >= 0 {
 		return err
 	}
 	return &UnavailableError{err}
-}
-
-func hostPort(host string, port int32) string {
-	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }

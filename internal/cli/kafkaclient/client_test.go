@@ -2,10 +2,13 @@ package kafkaclient
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,15 +18,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// TestMurmur2 holds the partitioner against the Java client's own vectors
-// (UtilsTest.java).
-func TestMurmur2(t *testing.T) {
-	for key, want := range map[string]int32{
-		"21": -973932308, "foobar": -790332482, "a-little-bit-long-string": -985981536,
-		"a-little-bit-longer-string": -1486304829, "lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8": -58897971, "abc": 479470107,
-	} {
-		if got := int32(murmur2([]byte(key))); got != want {
-			t.Errorf("%s: %d, want %d", key, got, want)
+// TestKeyPartitions compares the partitioner with hashes from the Java client's UtilsTest.java.
+func TestKeyPartitions(t *testing.T) {
+	f := startFake(t, 1)
+	f.answer = func(kmsg.Request) kmsg.Response {
+		return metadataOf([]*fakeServer{f}, slices.Repeat([]int32{1}, 97)...)
+	}
+	p, err := connect(t, f).NewProducer(t.Context(), "t", ProducerOptions{Acks: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	for key, hash := range map[string]int32{"21": -973932308, "foobar": -790332482, "a-little-bit-long-string": -985981536, "abc": 479470107} {
+		if got, want := p.choose([]byte(key)), hash&0x7fffffff%97; got != want {
+			t.Errorf("%s: partition %d, want %d", key, got, want)
 		}
 	}
 }
@@ -51,20 +59,71 @@ func TestSecondAddressIsTried(t *testing.T) {
 	c.Close()
 }
 
-// TestVersions: the highest version that both speak; an old server is told
-// from one that lacks the request.
-func TestVersions(t *testing.T) {
+// A request that the server does not support fails at once.
+func TestUnsupportedRequest(t *testing.T) {
 	f := startFake(t, 1)
-	f.highest[int16(kmsg.Metadata)] = 4
 	f.answer = func(kmsg.Request) kmsg.Response { return metadataOf([]*fakeServer{f}, 1) }
-	c := connect(t, f)
-	if v := f.requests(kmsg.Metadata)[0].GetVersion(); v != 4 {
-		t.Errorf("asked with version %d, want 4", v)
+	_, err := kmsg.NewPtrShareFetchRequest().RequestWith(t.Context(), bootstrap{connect(t, f).kafka})
+	if !errors.Is(err, UnsupportedVersion.Err()) {
+		t.Errorf("got %v", err)
 	}
-	f.highest[int16(kmsg.OffsetFetch)] = 7
-	req := kmsg.NewPtrShareFetchRequest()
-	if _, err := req.RequestWith(context.Background(), c.anyServer()); !errors.Is(err, UnsupportedVersion.Err()) {
-		t.Errorf("a request the server lacks: %v", err)
+}
+
+// A server without a controller is reported as an outage of the cluster.
+func TestNoController(t *testing.T) {
+	f := startFake(t, 1)
+	f.answer = func(kmsg.Request) kmsg.Response { return metadataOf([]*fakeServer{f}, -1) }
+	c := connect(t, f)
+	c.opts.Timeout = time.Millisecond
+	err := c.CreateTopic(t.Context(), "t", 1, 1, nil, false)
+	if _, ok := errors.AsType[*UnavailableError](err); !ok {
+		t.Errorf("got %v", err)
+	}
+}
+
+// fetchFrom returns a fake's answer function for a topic with one partition that holds batch.
+func fetchFrom(f *fakeServer, batch []byte, end int64) func(kmsg.Request) kmsg.Response {
+	return func(req kmsg.Request) kmsg.Response {
+		fetch, ok := req.(*kmsg.FetchRequest)
+		if !ok {
+			return metadataOf([]*fakeServer{f}, 1)
+		}
+		p := kmsg.NewFetchResponseTopicPartition()
+		if p.HighWatermark = end; fetch.Topics[0].Partitions[0].FetchOffset < end {
+			p.RecordBatches = batch
+		}
+		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Topic: "t", TopicID: topicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}}
+	}
+}
+
+// A read ends even if compaction has removed the last records of its range.
+func TestReadToCompactedEnd(t *testing.T) {
+	batch := batchOf(t, 0, "a")
+	binary.BigEndian.PutUint32(batch[23:], 4) // the last offset delta
+	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
+	f := startFake(t, 1)
+	f.answer = fetchFrom(f, batch, 5)
+	got := ""
+	err := connect(t, f).Read(t.Context(), Reading{Topic: Topic{Name: "t", ID: topicID}, From: map[int32]int64{0: 0}, Until: map[int32]int64{0: 5}},
+		func(d *Delivery) error { got += string(d.Value); return nil })
+	if err != nil || got != "a" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// A read fails when its server stays down for the timeout.
+func TestReadGivesUp(t *testing.T) {
+	f := startFake(t, 1)
+	f.answer = fetchFrom(f, batchOf(t, 0, "a"), 1)
+	c := connect(t, f)
+	c.opts.Timeout = time.Second
+	err := c.Read(t.Context(), Reading{Topic: Topic{Name: "t", ID: topicID}, From: map[int32]int64{0: 0}}, func(*Delivery) error {
+		f.ln.Close()
+		f.hangUp()
+		return nil
+	})
+	if !errors.Is(err, ErrUnreachable) {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -141,10 +200,11 @@ func TestRetryRepeatsTheSameBatch(t *testing.T) {
 	two.answer = answer
 	c := connect(t, one)
 	acked := 0
-	p, err := c.NewProducer(context.Background(), "t", ProducerOptions{Acks: -1, Delivered: func(_ int32, _ int64, n int) { acked += n }})
+	p, err := c.NewProducer(context.Background(), "t", ProducerOptions{Acks: -1, Delivered: func(n int) { acked += n }})
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer p.Close()
 	add := func(values ...string) {
 		t.Helper()
 		for _, v := range values {
@@ -187,6 +247,7 @@ func TestFinalErrorIsNotRetried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer p.Close()
 	if err := p.Add(context.Background(), record.Record{Value: []byte("x")}, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +296,7 @@ func TestRead(t *testing.T) {
 			return metadataOf(servers, 1, 2)
 		}
 		resp := f.ResponseKind().(*kmsg.FetchResponse)
-		topic := kmsg.NewFetchResponseTopic()
+		topic := kmsg.FetchResponseTopic{Topic: "t", TopicID: topicID}
 		for _, p := range f.Topics[0].Partitions {
 			rp := kmsg.NewFetchResponseTopicPartition()
 			rp.Partition, rp.RecordBatches = p.Partition, []byte{}
@@ -290,7 +351,7 @@ func TestDeleteRecordsInPart(t *testing.T) {
 			return metadataOf([]*fakeServer{f}, 1, 1, 1)
 		}
 		resp := d.ResponseKind().(*kmsg.DeleteRecordsResponse)
-		topic := kmsg.NewDeleteRecordsResponseTopic()
+		topic := kmsg.DeleteRecordsResponseTopic{Topic: "t"}
 		for _, p := range d.Topics[0].Partitions {
 			rp := kmsg.NewDeleteRecordsResponseTopicPartition()
 			rp.Partition, rp.LowWatermark = p.Partition, p.Offset
@@ -328,11 +389,12 @@ func TestSeekGroupInPart(t *testing.T) {
 		case *kmsg.FindCoordinatorRequest:
 			resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 			resp.NodeID, resp.Host, resp.Port = 1, "127.0.0.1", f.port()
+			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: 1, Host: resp.Host, Port: resp.Port}}
 			return resp
 		case *kmsg.OffsetCommitRequest:
 			resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 			topic := kmsg.NewOffsetCommitResponseTopic()
-			topic.Topic = "t"
+			topic.Topic, topic.TopicID = "t", topicID
 			for _, n := range []int32{0, 1, 2} {
 				p := kmsg.NewOffsetCommitResponseTopicPartition()
 				p.Partition, p.ErrorCode = n, codes[n]
@@ -371,7 +433,7 @@ func TestReadOutOfRange(t *testing.T) {
 			return metadataOf([]*fakeServer{f}, 1)
 		}
 		resp := fetch.ResponseKind().(*kmsg.FetchResponse)
-		topic := kmsg.NewFetchResponseTopic()
+		topic := kmsg.FetchResponseTopic{Topic: "t", TopicID: topicID}
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.ErrorCode, p.LogStartOffset, p.HighWatermark = 1, 10, 20
 		topic.Partitions = append(topic.Partitions, p)

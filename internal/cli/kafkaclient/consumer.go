@@ -6,23 +6,28 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Reading says which part of a topic to read.
+// Reading selects the part of a topic to read.
 type Reading struct {
 	Topic Topic
-	// From holds the first offset to read of each partition; partitions that
-	// are missing are not read.
+	// Group, if set, is the consumer group to join. The group assigns the partitions (with the
+	// range assignor), and From applies only to partitions without a committed offset.
+	Group string
+	// From holds the first offset of each partition to read.
 	From map[int32]int64
-	// Until holds the offset to stop before, for partitions that have an end.
+	// Until holds the offset to stop before in each partition. If nil, the read never ends.
 	Until map[int32]int64
-	// Idle, if set, is called whenever all records that arrived were delivered.
+	// Idle, if set, is called after the records of each fetch, before their offsets are committed.
 	Idle func() error
 }
 
@@ -33,242 +38,236 @@ type Delivery struct {
 	Epoch     record.Epoch
 }
 
-// Read calls fn for each record, in order within a partition, until every
-// partition has reached its end (never, without one), ctx is done, or fn
-// returns an error, which becomes Read's. The bytes of a delivery are gone when
-// fn returns. Transaction markers are left out.
+// Read calls fn for each record, in order within a partition, and skips transaction markers.
+// It returns when every partition has reached its end, ctx is done, or fn returns an error.
+// A Delivery is valid only until fn returns.
+//
+// In a group, the offsets of records passed to fn are committed every few seconds, before a
+// rebalance, and at the end.
 func (c *Client) Read(ctx context.Context, r Reading, fn func(*Delivery) error) error {
-	rd := &reader{
-		client: c, topic: r.Topic, at: maps.Clone(r.From), until: r.Until, fn: fn, idle: r.Idle,
-		busy: map[int32]bool{}, answers: make(chan fetched),
+	// The consumer outlives ctx, so that it can commit and leave its group after Ctrl-C.
+	lifetime, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	rd := &reader{Reading: r, client: c, fn: fn, wake: func() {}}
+	kafka, err := c.opts.open(append(rd.options(), kgo.WithContext(lifetime))...)
+	if err != nil {
+		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	return rd.run(ctx)
+	defer kafka.Close()
+	for done := false; !done && err == nil; kafka.AllowRebalance() {
+		done, err = rd.poll(ctx, kafka)
+	}
+	if r.Group == "" {
+		return err
+	}
+	time.AfterFunc(c.opts.Timeout, abort)
+	if failed := translate(kafka.CommitMarkedOffsets(lifetime)); !rebalancing(failed) {
+		err = cmp.Or(err, failed)
+	}
+	return err
 }
 
-// reader is the state of one Read. Only answers is shared: each server is asked
-// by a goroutine of its own that ends with its answer.
+// reader is the state of one Read.
 type reader struct {
-	client  *Client
-	topic   Topic
-	at      map[int32]int64 // next offset of each partition still read
-	until   map[int32]int64
-	fn      func(*Delivery) error
-	idle    func() error
-	busy    map[int32]bool // servers with a fetch under way
-	answers chan fetched
-	failing time.Time // since when nothing but errors came; zero: all is well
+	Reading
+	client *Client
+	fn     func(*Delivery) error
+
+	mu sync.Mutex // kgo calls the group callbacks on its own goroutines
+	// positions holds the next offset of each unfinished partition. It is nil while a group
+	// member waits for its assignment.
+	positions map[int32]int64
+	wake      func()    // interrupts the current poll
+	failing   time.Time // start of the current series of retriable errors; zero if there is none
 }
 
-// fetched is the outcome of one fetch.
-type fetched struct {
-	leader int32
-	resp   *kmsg.FetchResponse
-	err    error
+func (o *Options) isolationLevel() kgo.IsolationLevel {
+	if o.ReadCommitted {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
 }
 
-func (rd *reader) run(ctx context.Context) error {
-	rd.finish()
-	for len(rd.at) > 0 {
-		rd.ask(ctx)
-		var f fetched
-		select {
-		case f = <-rd.answers:
-		case <-ctx.Done():
-			return ctx.Err()
+// options returns the consumer's configuration. Without a group it also sets the positions.
+func (rd *reader) options() []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.RequestRetries(math.MaxInt32), kgo.RetryTimeout(rd.client.opts.Timeout),
+		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(partitionBytes),
+		kgo.FetchIsolationLevel(rd.client.opts.isolationLevel()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.DisableFetchSessions(), kgo.KeepControlRecords(), // a range may end with a transaction marker
+	}
+	if rd.Group != "" {
+		return append(opts,
+			kgo.ConsumerGroup(rd.Group), kgo.ConsumeTopics(rd.Topic.Name), kgo.Balancers(kgo.RangeBalancer()),
+			kgo.SessionTimeout(groupTimeout), kgo.RebalanceTimeout(groupTimeout), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
+			kgo.OnPartitionsAssigned(rd.assigned), kgo.AdjustFetchOffsetsFn(rd.start), kgo.OnPartitionsRevoked(rd.revoked),
+			kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { rd.reposition(nil) }))
+	}
+	rd.positions = map[int32]int64{}
+	maps.Copy(rd.positions, rd.From)
+	offsets := map[int32]kgo.Offset{}
+	for n, offset := range rd.From {
+		offsets[n] = kgo.NewOffset().At(offset)
+	}
+	return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{rd.Topic.Name: offsets}))
+}
+
+func (rd *reader) assigned(_ context.Context, kafka *kgo.Client, partitions map[string][]int32) {
+	kafka.ResumeFetchPartitions(partitions)
+	if len(partitions[rd.Topic.Name]) == 0 { // kgo does not call start then
+		rd.reposition(map[int32]int64{})
+	}
+}
+
+// start receives the committed offsets of the assigned partitions, and returns where to read.
+func (rd *reader) start(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	positions := map[int32]int64{}
+	for n, committed := range offsets[rd.Topic.Name] {
+		if positions[n] = committed.EpochOffset().Offset; positions[n] < 0 {
+			positions[n] = rd.From[n]
 		}
-		delete(rd.busy, f.leader)
-		chunks, err := rd.advance(f)
-		if err != nil {
-			if err := rd.recover(ctx, err); err != nil {
-				return err
-			}
+		offsets[rd.Topic.Name][n] = kgo.NewOffset().At(positions[n])
+	}
+	rd.reposition(positions)
+	return offsets, nil
+}
+
+func (rd *reader) revoked(ctx context.Context, kafka *kgo.Client, _ map[string][]int32) {
+	_ = kafka.CommitMarkedOffsets(ctx) // if it fails, the next owner reads these records again
+	rd.reposition(nil)
+}
+
+func (rd *reader) reposition(positions map[int32]int64) {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	if rd.positions = positions; positions != nil {
+		rd.failing = time.Time{}
+		rd.wake()
+	}
+}
+
+// poll waits for one fetch and delivers its records, or reports that the read is done.
+func (rd *reader) poll(ctx context.Context, kafka *kgo.Client) (done bool, err error) {
+	wait, cancel := context.WithTimeout(ctx, idleCheck)
+	defer cancel()
+	rd.mu.Lock()
+	rd.wake, done = cancel, rd.finish(kafka)
+	rd.mu.Unlock()
+	if done {
+		return true, nil
+	}
+	fetches := kafka.PollFetches(wait)
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	switch err := fetches.Err0(); {
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case wait.Err() != nil && errors.Is(err, wait.Err()):
+		if errors.Is(err, context.Canceled) {
+			return false, nil
+		}
+		return false, rd.check(ctx)
+	}
+	return false, cmp.Or(rd.deliver(kafka, fetches), rd.failure(ctx, fetches))
+}
+
+// finish stops fetching the partitions that have reached their end, and reports whether all have.
+func (rd *reader) finish(kafka *kgo.Client) bool {
+	for n, position := range rd.positions {
+		if end, bounded := rd.Until[n]; bounded && position >= end {
+			delete(rd.positions, n)
+			kafka.PauseFetchPartitions(map[string][]int32{rd.Topic.Name: {n}})
+		}
+	}
+	return rd.Until != nil && rd.positions != nil && len(rd.positions) == 0
+}
+
+// check runs when no records arrive, and finds two causes that kgo does not report. The server
+// may be down, which kgo would retry forever. Or compaction has removed the last records of
+// the range, so that no record will ever move the position to the end.
+func (rd *reader) check(ctx context.Context) error {
+	found, err := rd.client.peek(ctx, rd.Topic, rd.positions)
+	for n, p := range found {
+		rd.positions[n] = p.next
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+// deliver passes the fetched records to fn and marks them for the next commit.
+func (rd *reader) deliver(kafka *kgo.Client, fetches kgo.Fetches) (err error) {
+	var d Delivery
+	last := map[int32]*kgo.Record{}
+	for records := fetches.RecordIter(); err == nil && !records.Done(); {
+		r := records.Next()
+		if _, reading := rd.positions[r.Partition]; !reading {
 			continue
 		}
-		rd.failing = time.Time{}
-		rd.finish()
-		rd.ask(ctx) // the next fetch travels while this one is decoded
-		for _, ch := range chunks {
-			if err := ch.deliver(rd.until, rd.fn); err != nil {
-				return err
-			}
+		rd.positions[r.Partition], rd.failing = r.Offset+1, time.Time{}
+		if end, bounded := rd.Until[r.Partition]; r.Attrs.IsControl() || bounded && r.Offset >= end {
+			continue
 		}
-		if rd.idle != nil {
-			if err := rd.idle(); err != nil {
-				return err
-			}
+		d.Partition, d.Epoch, d.Offset = r.Partition, record.Epoch(r.LeaderEpoch), record.Offset(r.Offset)
+		d.Timestamp, d.Key, d.Value = timestampOf(r), r.Key, r.Value
+		d.Headers.Reset()
+		for _, h := range r.Headers {
+			d.Headers.Add(h.Key, h.Value)
 		}
+		err, last[r.Partition] = rd.fn(&d), r
 	}
-	return nil
-}
-
-// ask sends a fetch to every leader that has none under way.
-func (rd *reader) ask(ctx context.Context) {
-	byNode := map[int32][]Partition{}
-	for _, p := range rd.topic.Partitions {
-		if _, ok := rd.at[p.Number]; ok && !rd.busy[p.Leader] {
-			byNode[p.Leader] = append(byNode[p.Leader], p)
+	if rd.Idle != nil {
+		if err := rd.Idle(); err != nil {
+			return err
 		}
 	}
-	for leader, parts := range byNode {
-		req := rd.request(parts)
-		rd.busy[leader] = true
-		go func() {
-			resp, err := req.RequestWith(ctx, rd.client.node(leader))
-			select {
-			case rd.answers <- fetched{leader, resp, err}:
-			case <-ctx.Done():
-			}
-		}()
-	}
+	kafka.MarkCommitRecords(slices.Collect(maps.Values(last))...)
+	return err
 }
 
-func (rd *reader) request(parts []Partition) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis = int32(fetchWait / time.Millisecond)
-	req.MinBytes, req.MaxBytes = 1, fetchBytes
-	req.SessionEpoch, req.IsolationLevel = -1, rd.client.opts.isolationLevel()
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = rd.topic.Name, rd.topic.ID
-	for _, p := range parts {
-		f := kmsg.NewFetchRequestTopicPartition()
-		f.Partition, f.FetchOffset, f.PartitionMaxBytes = p.Number, rd.at[p.Number], partitionBytes
-		t.Partitions = append(t.Partitions, f)
-	}
-	req.Topics = append(req.Topics, t)
-	return req
+// timestampOf returns a record's timestamp in ms. kgo multiplies it by 10^6 = 2^6 * 15625,
+// which overflows after the year 2262, for example if a producer wrote microseconds.
+// Multiplying by the inverse of 15625 modulo 2^64 recovers every value below 2^57.
+func timestampOf(r *kgo.Record) int64 {
+	const inverse = 0x790fb65668c26139
+	return int64(uint64(r.Timestamp.UnixNano())*inverse) >> 6
 }
 
-type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
-
-// chunk is the answer for one partition.
-type chunk struct {
-	partition int32
-	from      int64 // records below were read before
-	batches   []byte
-	// aborted lists the aborted transactions in batches, with Options.ReadCommitted.
-	aborted []abortedTransaction
-}
-
-// advance moves the positions behind what an answer holds.
-func (rd *reader) advance(f fetched) ([]chunk, error) {
-	if f.err != nil {
-		return nil, f.err
-	}
-	if err := codeError(f.resp.ErrorCode, nil); err != nil {
-		return nil, err
-	}
-	var chunks []chunk
-	for _, t := range f.resp.Topics {
-		for _, p := range t.Partitions {
-			at, reading := rd.at[p.Partition]
-			if err := codeError(p.ErrorCode, nil); err != nil {
-				kept := ""
-				if p.HighWatermark >= 0 {
-					kept = fmt.Sprintf(" (kept: %d to %d)", p.LogStartOffset, p.HighWatermark)
-				}
-				return nil, fmt.Errorf("partition %d at offset %d%s: %w", p.Partition, at, kept, err)
-			}
-			if !reading || len(p.RecordBatches) == 0 {
-				continue
-			}
-			ch := chunk{p.Partition, at, p.RecordBatches, p.AbortedTransactions}
-			err := record.Walk(p.RecordBatches, func(_ []byte, h record.Header) error {
-				// Never back: after a change of leaders two servers may answer
-				// for one partition.
-				rd.at[p.Partition] = max(rd.at[p.Partition], int64(h.LastOffset())+1)
-				return nil
-			})
-			if err != nil && !errors.Is(err, record.ErrTruncated) { // the last batch may be cut off
-				return nil, fmt.Errorf("partition %d: %w", p.Partition, err)
-			}
-			chunks = append(chunks, ch)
+// failure returns the first error in fetches that is final, or has lasted for the timeout.
+func (rd *reader) failure(ctx context.Context, fetches kgo.Fetches) (final error) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		_, truncated := errors.AsType[*kgo.ErrDataLoss](p.Err) // kgo continues after the truncation
+		if p.Err == nil || truncated || final != nil {
+			return
 		}
-	}
-	return chunks, nil
-}
-
-// finish stops reading partitions that have reached their end.
-func (rd *reader) finish() {
-	for p, end := range rd.until {
-		if at, ok := rd.at[p]; ok && at >= end {
-			delete(rd.at, p)
+		err := translate(p.Err)
+		if p.Topic != "" { // errors of the group have no topic
+			err = fetchError(&p.FetchPartition, rd.positions[p.Partition])
 		}
-	}
-}
-
-// recover pauses after an error that may pass and looks where the leaders are
-// now. An error that stays for the client's timeout is returned.
-func (rd *reader) recover(ctx context.Context, err error) error {
-	if !retriable(err) || ctx.Err() != nil {
-		return err
-	}
-	now := time.Now()
-	if rd.failing.IsZero() {
-		rd.failing = now
-	}
-	if now.Sub(rd.failing) > rd.client.opts.Timeout {
-		return err
-	}
-	select {
-	case <-ctx.Done():
-		return err
-	case <-time.After(retryFirst):
-	}
-	if fresh, err := rd.client.Topic(ctx, rd.topic.Name, false); err == nil {
-		rd.topic = fresh
-	}
-	return nil
-}
-
-// deliver decodes a chunk's records.
-func (ch chunk) deliver(until map[int32]int64, fn func(*Delivery) error) error {
-	end, bounded := until[ch.partition]
-	d := Delivery{Partition: ch.partition}
-	aborted := newAbortFilter(ch.aborted)
-	err := record.Walk(ch.batches, func(batch []byte, h record.Header) error {
-		if aborted.covers(&h) || h.Control() {
-			return nil
+		switch {
+		case rebalancing(err): // kgo rejoins
+		case !retriable(err):
+			final = err
+		case rd.failing.IsZero():
+			rd.failing = time.Now()
+		case time.Since(rd.failing) > rd.client.opts.Timeout:
+			final = rd.client.explainOutage(ctx, err)
 		}
-		d.Epoch = h.Epoch
-		return record.Records(batch, func(r record.Record) error {
-			if int64(r.Offset) < ch.from || bounded && int64(r.Offset) >= end {
-				return nil
-			}
-			d.Record = r
-			return fn(&d)
-		})
 	})
-	if errors.Is(err, record.ErrTruncated) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("partition %d: %w", ch.partition, err)
-	}
-	return nil
+	return final
 }
 
-// abortFilter finds the batches of aborted transactions in one chunk. A transaction lasts
-// from its first offset to its producer's next marker.
-type abortFilter struct {
-	ahead  []abortedTransaction // not reached yet, by first offset
-	inside map[int64]bool       // by producer id
+// fetchError describes the error of a partition that was fetched at offset.
+func fetchError(p *kgo.FetchPartition, offset int64) error {
+	err, kept := p.Err, ""
+	if _, code := errors.AsType[*kerr.Error](err); code {
+		err = translate(err)
+	}
+	if codeOf(err) == OffsetOutOfRange && p.HighWatermark >= 0 {
+		kept = fmt.Sprintf(" (kept: %d to %d)", p.LogStartOffset, p.HighWatermark)
+	}
+	return fmt.Errorf("partition %d at offset %d%s: %w", p.Partition, offset, kept, err)
 }
 
-func newAbortFilter(list []abortedTransaction) abortFilter {
-	slices.SortFunc(list, func(a, b abortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return abortFilter{list, map[int64]bool{}}
-}
-
-// covers reports whether a batch is part of an aborted transaction. It must be called for
-// every batch, in order.
-func (f *abortFilter) covers(h *record.Header) bool {
-	for ; len(f.ahead) > 0 && f.ahead[0].FirstOffset <= int64(h.LastOffset()); f.ahead = f.ahead[1:] {
-		f.inside[f.ahead[0].ProducerID] = true
-	}
-	if h.Control() {
-		delete(f.inside, h.ProducerID)
-	}
-	return h.Transactional() && f.inside[h.ProducerID]
+// rebalancing reports whether err only means that the member must rejoin its group.
+func rebalancing(err error) bool {
+	return slices.Contains([]Code{RebalanceInProgress, IllegalGeneration, UnknownMemberID}, codeOf(err))
 }

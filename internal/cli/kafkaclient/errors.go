@@ -1,23 +1,47 @@
 package kafkaclient
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ErrUnreachable is wrapped by errors of connections: nobody listens, the name
-// does not resolve, the connection broke.
+// ErrUnreachable matches every connection error: the connection was refused, broke or
+// timed out, or the host name does not resolve.
 var ErrUnreachable = errors.New("cannot reach the server")
 
-// Error is an error code that the server answered.
-type Error struct {
-	Code Code
-	// Message is what the server added, often nothing.
-	Message string
+// connectionError is a failure to get a response.
+type connectionError struct {
+	address    string // "" if unknown
+	advertised bool   // the address comes from metadata, not from the user
+	err        error
 }
 
-// UnavailableError reports that the cluster has no leaders. Err is the server's last answer.
+func (e *connectionError) Unwrap() error        { return e.err }
+func (e *connectionError) Is(target error) bool { return target == ErrUnreachable }
+
+func (e *connectionError) Error() string {
+	text := ErrUnreachable.Error()
+	if e.address != "" {
+		text += " at " + e.address
+	}
+	text += ": " + e.err.Error()
+	if e.advertised {
+		text += " (the server advertises this address: check its setting kafka.advertise)"
+	}
+	return text
+}
+
+// UnavailableError reports that the cluster has no leaders. Err is the last error received.
 type UnavailableError struct{ Err error }
 
 func (e *UnavailableError) Unwrap() error { return e.Err }
@@ -26,119 +50,88 @@ func (e *UnavailableError) Error() string {
 	return "the cluster is unavailable: the server has no contact with a majority of the nodes"
 }
 
-// leaderless lists the codes of a server that knows no leader, coordinator or controller.
-var leaderless = []Code{LeaderNotAvailable, 6, 7, 15, 16, 41}
+// Error is an error code in a response.
+type Error struct {
+	Code Code
+	// Message is the server's explanation, often empty.
+	Message string
+}
 
 // Code is one of Kafka's error codes.
 type Code int16
 
-// The codes that this package and its callers tell apart.
+// The codes that this package and its callers distinguish.
 const (
-	OffsetOutOfRange    Code = 1
-	UnknownTopic        Code = 3
-	LeaderNotAvailable  Code = 5
-	IllegalGeneration   Code = 22
-	UnknownMemberID     Code = 25
-	RebalanceInProgress Code = 27
-	UnsupportedVersion  Code = 35
-	TopicAlreadyExists  Code = 36
-	InvalidConfig       Code = 40
-	PolicyViolation     Code = 44
-	OutOfOrderSequence  Code = 45
-	DuplicateSequence   Code = 46
-	StorageError        Code = 56
-	UnknownProducerID   Code = 59
-	NonEmptyGroup       Code = 68
-	GroupIDNotFound     Code = 69
-	MemberIDRequired    Code = 79
-	GroupSubscribed     Code = 86
-	UnknownTopicID      Code = 100
+	OffsetOutOfRange     Code = 1
+	UnknownTopic         Code = 3
+	LeaderNotAvailable   Code = 5
+	IllegalGeneration    Code = 22
+	UnknownMemberID      Code = 25
+	RebalanceInProgress  Code = 27
+	unsupportedMechanism Code = 33
+	illegalSASLState     Code = 34
+	UnsupportedVersion   Code = 35
+	TopicAlreadyExists   Code = 36
+	InvalidConfig        Code = 40
+	PolicyViolation      Code = 44
+	DuplicateSequence    Code = 46
+	StorageError         Code = 56
+	authenticationFailed Code = 58
+	NonEmptyGroup        Code = 68
+	GroupIDNotFound      Code = 69
+	GroupSubscribed      Code = 86
+	UnknownTopicID       Code = 100
 )
 
-// codes holds the name of every code people meet, what it means in plain
-// words, and whether asking again can help (Kafka: Errors.java).
-var codes = map[Code]struct {
-	name, text string
-	again      bool
-}{
-	-1:  {"UNKNOWN_SERVER_ERROR", "the server failed in a way it has no code for", false},
-	1:   {"OFFSET_OUT_OF_RANGE", "there is no such offset (any more)", false},
-	2:   {"CORRUPT_MESSAGE", "a record arrived damaged", true},
-	3:   {"UNKNOWN_TOPIC_OR_PARTITION", "there is no such topic or partition", true},
-	5:   {"LEADER_NOT_AVAILABLE", "the partition has no leader just now", true},
-	6:   {"NOT_LEADER_OR_FOLLOWER", "another server leads the partition", true},
-	7:   {"REQUEST_TIMED_OUT", "the server could not finish in time", true},
-	10:  {"MESSAGE_TOO_LARGE", "the record is larger than the topic's max.message.bytes", false},
-	13:  {"NETWORK_EXCEPTION", "the server lost a connection", true},
-	14:  {"COORDINATOR_LOAD_IN_PROGRESS", "the group's coordinator is starting", true},
-	15:  {"COORDINATOR_NOT_AVAILABLE", "the group has no coordinator just now", true},
-	16:  {"NOT_COORDINATOR", "another server coordinates the group", true},
-	17:  {"INVALID_TOPIC_EXCEPTION", "a topic cannot have this name", false},
-	18:  {"RECORD_LIST_TOO_LARGE", "the batch is larger than a segment of the topic", false},
-	19:  {"NOT_ENOUGH_REPLICAS", "too few replicas are in sync", true},
-	22:  {"ILLEGAL_GENERATION", "the group has rebalanced since", false},
-	24:  {"INVALID_GROUP_ID", "a group cannot have this name", false},
-	25:  {"UNKNOWN_MEMBER_ID", "the group has members, or does not know this one", false},
-	27:  {"REBALANCE_IN_PROGRESS", "the group is rebalancing", false},
-	29:  {"TOPIC_AUTHORIZATION_FAILED", "not authorised for this topic", false},
-	30:  {"GROUP_AUTHORIZATION_FAILED", "not authorised for this group", false},
-	31:  {"CLUSTER_AUTHORIZATION_FAILED", "not authorised for this operation", false},
-	32:  {"INVALID_TIMESTAMP", "the record's timestamp is out of the topic's range", false},
-	35:  {"UNSUPPORTED_VERSION", "the server does not speak this version of the request", false},
-	36:  {"TOPIC_ALREADY_EXISTS", "the topic exists already", false},
-	37:  {"INVALID_PARTITIONS", "the number of partitions is out of range", false},
-	38:  {"INVALID_REPLICATION_FACTOR", "more replicas than there are servers, or none", false},
-	40:  {"INVALID_CONFIG", "a setting does not exist or has a bad value", false},
-	41:  {"NOT_CONTROLLER", "another server is the controller", true},
-	42:  {"INVALID_REQUEST", "the server finds the request malformed", false},
-	44:  {"POLICY_VIOLATION", "a limit of the server or a rule of the topic forbids it", false},
-	45:  {"OUT_OF_ORDER_SEQUENCE_NUMBER", "a batch before this one is missing", false},
-	46:  {"DUPLICATE_SEQUENCE_NUMBER", "the batch was written before", false},
-	47:  {"INVALID_PRODUCER_EPOCH", "a newer producer has taken this one's place", false},
-	56:  {"KAFKA_STORAGE_ERROR", "the server's disk is full or failing", true},
-	58:  {"SASL_AUTHENTICATION_FAILED", "wrong user or password", false},
-	59:  {"UNKNOWN_PRODUCER_ID", "the server does not remember this producer", false},
-	68:  {"NON_EMPTY_GROUP", "the group still has members", false},
-	69:  {"GROUP_ID_NOT_FOUND", "there is no such group", false},
-	74:  {"FENCED_LEADER_EPOCH", "the partition has a newer leader", true},
-	75:  {"UNKNOWN_LEADER_EPOCH", "the server has not heard of the partition's newest leader", true},
-	76:  {"UNSUPPORTED_COMPRESSION_TYPE", "the server does not know this compression", false},
-	78:  {"OFFSET_NOT_AVAILABLE", "the new leader does not know the offset yet", true},
-	79:  {"MEMBER_ID_REQUIRED", "the group wants its members to join with an id", false},
-	86:  {"GROUP_SUBSCRIBED_TO_TOPIC", "the group still reads the topic", false},
-	87:  {"INVALID_RECORD", "the record breaks a rule of the topic", false},
-	89:  {"THROTTLING_QUOTA_EXCEEDED", "the server is busy", true},
-	100: {"UNKNOWN_TOPIC_ID", "the topic was deleted, or deleted and created anew", true},
+// explanations replaces Kafka's descriptions of the common codes with shorter ones.
+var explanations = map[Code]string{
+	1:   "the offset does not exist, or was deleted",
+	3:   "there is no such topic or partition",
+	5:   "the partition currently has no leader",
+	6:   "another server leads the partition",
+	7:   "the server could not finish in time",
+	10:  "the record is larger than the topic's max.message.bytes",
+	15:  "the group currently has no coordinator",
+	16:  "another server coordinates the group",
+	17:  "the topic name is not valid",
+	24:  "the group name is not valid",
+	25:  "the group has members, or does not know this member",
+	29:  "not authorised for this topic",
+	30:  "not authorised for this group",
+	31:  "not authorised for this operation",
+	32:  "the record's timestamp is outside the range that the topic allows",
+	35:  "the server does not support this request",
+	36:  "the topic exists already",
+	40:  "a setting does not exist or has an invalid value",
+	44:  "a limit of the server or a rule of the topic forbids the request",
+	56:  "the server's disk is full or failing",
+	58:  "wrong user or password",
+	68:  "the group still has members",
+	69:  "there is no such group",
+	86:  "the group still reads the topic",
+	100: "the topic was deleted, or deleted and recreated",
 }
 
-// Name returns the code's name, as Kafka spells it.
-func (c Code) Name() string {
-	if k, ok := codes[c]; ok {
-		return k.name
-	}
-	return "error code " + strconv.Itoa(int(c))
-}
-
-// Error tells in words and by name what the server answered.
+// Error returns an explanation, followed by Kafka's name for the code.
 func (e *Error) Error() string {
-	text := codes[e.Code].text
-	if e.Message != "" {
-		text = e.Message
+	name, text := "error code "+strconv.Itoa(int(e.Code)), ""
+	if known := kerr.TypedErrorForCode(int16(e.Code)); known != nil && Code(known.Code) == e.Code {
+		name, text = known.Message, strings.TrimSuffix(known.Description, ".")
 	}
-	if text == "" {
-		return e.Code.Name()
+	if text = cmp.Or(e.Message, explanations[e.Code], text); text == "" {
+		return name
 	}
-	return fmt.Sprintf("%s (%s)", text, e.Code.Name())
+	return fmt.Sprintf("%s (%s)", text, name)
 }
 
-// Is makes errors.Is compare codes, whatever the message:
+// Is makes errors.Is compare codes and ignore the message:
 // errors.Is(err, kafkaclient.UnknownTopic.Err()).
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Code == e.Code && t.Message == ""
 }
 
-// Err returns the code as an error, nil for "none".
+// Err returns the code as an error, or nil for code 0.
 func (c Code) Err() error { return codeError(int16(c), nil) }
 
 func codeError(code int16, message *string) error {
@@ -152,7 +145,48 @@ func codeError(code int16, message *string) error {
 	return e
 }
 
-// codeOf returns the code that a server answered, 0 if the error is none.
+// withMessage combines the Err and ErrMessage fields of a kadm result.
+func withMessage(err error, message string) error {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return &Error{Code(code.Code), message}
+	}
+	return err
+}
+
+// translate converts an error of franz-go to an *Error or a connection error. Context
+// errors and errors that are already translated pass unchanged.
+func translate(err error) error { return translateAt("", err) }
+
+// translateAt is translate for a request to a known address.
+func translateAt(address string, err error) error {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		err = shards.Errs[0].Err
+	}
+	if failed, ok := errors.AsType[*connectionError](err); ok {
+		return failed
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		err = Code(code.Code).Err()
+		if slices.Contains([]Code{authenticationFailed, unsupportedMechanism, illegalSASLState}, Code(code.Code)) {
+			return fmt.Errorf("logging in: %w", err)
+		}
+	}
+	if err == nil || codeOf(err) != 0 || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); ok {
+		err = closed.Unwrap() // the command line gives its own advice
+	}
+	switch text := err.Error(); { // kgo does not export these errors
+	case strings.Contains(text, "broker is too old"):
+		return UnsupportedVersion.Err()
+	case strings.Contains(text, "response size"):
+		err = errors.New("the response is not in the Kafka protocol: is this a Kafka port?")
+	}
+	return &connectionError{address: address, err: err}
+}
+
+// codeOf returns the Kafka error code in err, or 0 if it has none.
 func codeOf(err error) Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
@@ -160,16 +194,19 @@ func codeOf(err error) Code {
 	return 0
 }
 
-// isUnknown reports whether the server knows no such topic.
-func isUnknown(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && (e.Code == UnknownTopic || e.Code == UnknownTopicID)
+// retriable reports whether repeating the request, perhaps at another server, can help.
+func retriable(err error) bool {
+	return kerr.IsRetriable(kerr.ErrorForCode(int16(codeOf(err)))) || errors.Is(err, ErrUnreachable)
 }
 
-// retriable reports whether asking again, perhaps another server, can help.
-func retriable(err error) bool {
-	if e, ok := errors.AsType[*Error](err); ok {
-		return codes[e.Code].again
-	}
-	return errors.Is(err, ErrUnreachable)
+// retriableIfExists is retriable, except that a missing topic is a final error.
+func retriableIfExists(err error) bool {
+	return retriable(err) && codeOf(err) != UnknownTopic && codeOf(err) != UnknownTopicID
+}
+
+// leaderless reports whether err may mean that there is no leader, coordinator or controller.
+// kgo reports a missing controller without a code, which translate turns into ErrUnreachable.
+func leaderless(err error) bool {
+	_, network := errors.AsType[net.Error](err)
+	return slices.Contains([]Code{LeaderNotAvailable, 6, 7, 15, 16, 41}, codeOf(err)) || errors.Is(err, ErrUnreachable) && !network
 }

@@ -19,11 +19,10 @@ type fakeServer struct {
 	ln   net.Listener
 	node int32
 
-	mu      sync.Mutex
-	answer  func(req kmsg.Request) kmsg.Response // nil answer: hang up
-	asked   []kmsg.Request
-	highest map[int16]int16
-	conns   []net.Conn
+	mu     sync.Mutex
+	answer func(req kmsg.Request) kmsg.Response // nil answer: hang up
+	asked  []kmsg.Request
+	conns  []net.Conn
 }
 
 func startFake(t *testing.T, node int32) *fakeServer {
@@ -32,7 +31,7 @@ func startFake(t *testing.T, node int32) *fakeServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeServer{t: t, ln: ln, node: node, highest: map[int16]int16{}}
+	f := &fakeServer{t: t, ln: ln, node: node}
 	t.Cleanup(func() {
 		ln.Close()
 		f.hangUp()
@@ -130,15 +129,15 @@ func (f *fakeServer) reply(req kmsg.Request) kmsg.Response {
 			if r := kmsg.RequestForKey(key); r != nil {
 				k.MaxVersion = r.MaxVersion()
 			}
-			if limit, ok := f.highest[key]; ok {
-				k.MaxVersion = limit
-			}
 			resp.ApiKeys = append(resp.ApiKeys, k)
 		}
 		return resp
 	}
 	return f.answer(req)
 }
+
+// topicID is the ID of topic t.
+var topicID = [16]byte{1}
 
 // metadataOf answers a Metadata request: topic t with its partitions led by
 // the given nodes.
@@ -150,7 +149,7 @@ func metadataOf(servers []*fakeServer, leaders ...int32) *kmsg.MetadataResponse 
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	t := kmsg.NewMetadataResponseTopic()
-	t.Topic = new("t")
+	t.Topic, t.TopicID = new("t"), topicID
 	for i, l := range leaders {
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader = int32(i), l

@@ -3,48 +3,45 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
-// GroupListing is one line of a list of groups.
+// GroupListing is one entry in the list of groups.
 type GroupListing struct {
 	Name, State, ProtocolType, Type string
 	Coordinator                     int32
 }
 
-// Groups lists the groups of all servers, by name.
-func (c *Client) Groups(ctx context.Context) ([]GroupListing, error) {
-	cl, err := c.Metadata(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var all []GroupListing
-	for _, n := range cl.Nodes {
-		var groups []kmsg.ListGroupsResponseGroup
-		err := c.retry(ctx, retriable, func() error {
-			resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.node(n.ID))
-			if err != nil {
-				return err
+// Groups lists the groups of all servers, sorted by name. The request bypasses kadm, which
+// would drop the group type.
+func (c *Client) Groups(ctx context.Context) (all []GroupListing, err error) {
+	err = c.retry(ctx, retriable, func() (err error) {
+		all = nil
+		for _, server := range c.kafka.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+			if server.Err != nil {
+				return server.Err
 			}
-			groups = resp.Groups
-			return codeError(resp.ErrorCode, nil)
-		})
-		if err != nil {
-			return nil, err
+			if resp, ok := server.Resp.(*kmsg.ListGroupsResponse); ok {
+				err = cmp.Or(err, codeError(resp.ErrorCode, nil))
+				for _, g := range resp.Groups {
+					all = append(all, GroupListing{g.Group, g.GroupState, g.ProtocolType, g.GroupType, server.Meta.NodeID})
+				}
+			}
 		}
-		for _, g := range groups {
-			all = append(all, GroupListing{g.Group, g.GroupState, g.ProtocolType, g.GroupType, n.ID})
-		}
-	}
+		return err
+	})
 	slices.SortFunc(all, func(a, b GroupListing) int { return cmp.Compare(a.Name, b.Name) })
-	return all, nil
+	return all, err
 }
 
-// Group is a group in detail.
+// Group is the description of a group.
 type Group struct {
 	Name, State, ProtocolType, Protocol string
 	Coordinator                         int32
@@ -60,16 +57,18 @@ type Member struct {
 	Assigned                   map[string][]int32
 }
 
-// DescribeGroup asks a group's coordinator about it. A group that never was
-// answers with state "Dead" and no members.
+// DescribeGroup describes a group. One that does not exist has the state "Dead" and no
+// members. The request bypasses kadm, which would drop the tagged fields of GroupDetails.
 func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) {
 	var g Group
-	err := c.onCoordinator(ctx, name, func(coordinator int32) error {
-		req := kmsg.NewPtrDescribeGroupsRequest()
-		req.Version = 5 // the last that describes groups of every type
-		req.Groups = []string{name}
-		new(wire.GroupDetails).AddTo(&req.UnknownTags)
-		resp, err := req.RequestWith(ctx, c.node(coordinator))
+	req := &kmsg.DescribeGroupsRequest{Groups: []string{name}}
+	new(wire.GroupDetails).AddTo(&req.UnknownTags)
+	err := c.retry(ctx, retriable, func() error {
+		coordinator := c.admin.FindGroupCoordinators(ctx, name)[name]
+		if coordinator.Err != nil {
+			return withMessage(coordinator.Err, coordinator.ErrMessage)
+		}
+		resp, err := req.RequestWith(ctx, c.kafka.Broker(int(coordinator.NodeID)))
 		if err != nil {
 			return err
 		}
@@ -78,7 +77,7 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 				return err
 			}
 			details, _ := wire.GroupDetailsIn(&d.UnknownTags)
-			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator, nil, details}
+			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator.NodeID, nil, details}
 			for _, m := range d.Members {
 				g.Members = append(g.Members, memberFrom(m))
 			}
@@ -95,11 +94,11 @@ func memberFrom(m kmsg.DescribeGroupsResponseGroupMember) Member {
 		member.Instance = *m.InstanceID
 	}
 	var metadata kmsg.ConsumerMemberMetadata
-	if metadata.ReadFrom(m.ProtocolMetadata) == nil { // else: not a consumer's
+	if metadata.ReadFrom(m.ProtocolMetadata) == nil { // fails if the member is not a consumer
 		member.Subscribed = metadata.Topics
 	}
 	assignment := kmsg.NewConsumerMemberAssignment()
-	if assignment.ReadFrom(m.MemberAssignment) == nil { // else: not a consumer's
+	if assignment.ReadFrom(m.MemberAssignment) == nil { // fails if the member is not a consumer
 		member.Assigned = map[string][]int32{}
 		for _, t := range assignment.Topics {
 			member.Assigned[t.Topic] = t.Partitions
@@ -113,59 +112,59 @@ type Commit struct {
 	Topic     string
 	Partition int32
 	Offset    int64
-	Metadata  string
-	// Lag is set for a share group, which is done with some records beyond its Offset.
+	// Lag is set for a share group, which may have acknowledged records after its Offset.
 	Lag *int64
 }
 
-// Commits returns everything that a group has committed, by topic and
-// partition.
-func (c *Client) Commits(ctx context.Context, group string) ([]Commit, error) {
-	var all []Commit
-	err := c.onCoordinator(ctx, group, func(coordinator int32) error {
-		req := kmsg.NewPtrOffsetFetchRequest()
-		req.Version = 7 // one group, topics by name
-		req.Group, req.Topics = group, nil
-		resp, err := req.RequestWith(ctx, c.node(coordinator))
-		if err != nil {
-			return err
-		}
-		all = nil
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if err := codeError(p.ErrorCode, nil); err != nil {
-					return err
-				}
-				commit := Commit{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset}
-				if p.Metadata != nil {
-					commit.Metadata = *p.Metadata
-				}
-				all = append(all, commit)
-			}
-		}
-		return codeError(resp.ErrorCode, nil)
+// Commits returns all committed offsets of a group, sorted by topic and partition.
+func (c *Client) Commits(ctx context.Context, group string) (all []Commit, err error) {
+	var fetched kadm.OffsetResponses
+	err = c.retry(ctx, retriable, func() (err error) {
+		fetched, err = c.admin.FetchOffsets(ctx, group)
+		return cmp.Or(err, fetched.Error())
 	})
-	slices.SortFunc(all, func(a, b Commit) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	for _, o := range fetched.Sorted() {
+		all = append(all, Commit{Topic: o.Topic, Partition: o.Partition, Offset: o.At})
+	}
 	return all, err
 }
 
-// onCoordinator finds a group's coordinator and runs an operation with its
-// node id, again after it moved.
-func (c *Client) onCoordinator(ctx context.Context, group string, op func(coordinator int32) error) error {
+// SeekGroup commits offsets, by topic and partition, for a group that has no members. If only
+// some partitions fail, the error names them.
+func (c *Client) SeekGroup(ctx context.Context, group string, to map[string]map[int32]int64) error {
 	return c.retry(ctx, retriable, func() error {
-		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.Version = 3 // one key
-		req.CoordinatorKey = group
-		resp, err := req.RequestWith(ctx, c.anyServer())
-		if err != nil {
+		results, err := c.admin.CommitOffsets(ctx, group, adminOffsets(to))
+		var refused []string
+		all := results.Sorted()
+		for _, r := range all {
+			if r.Err != nil {
+				refused, err = append(refused, fmt.Sprintf("%s/%d", r.Topic, r.Partition)), cmp.Or(err, r.Err)
+			}
+		}
+		if len(refused) == 0 || len(refused) == len(all) {
 			return err
 		}
-		if err := codeError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-			return err
-		}
-		c.learn([]Node{{ID: resp.NodeID, Address: hostPort(resp.Host, resp.Port)}})
-		return op(resp.NodeID)
+		return fmt.Errorf("%w; %d of %d partitions are committed, not %s", translate(err), len(all)-len(refused), len(all), strings.Join(refused, ", "))
+	})
+}
+
+// DeleteGroup deletes a group that has no members, and its committed offsets.
+func (c *Client) DeleteGroup(ctx context.Context, group string) error {
+	return c.retry(ctx, retriable, func() error {
+		_, err := c.admin.DeleteGroup(ctx, group)
+		return err
+	})
+}
+
+// DeleteOffsets deletes a group's committed offsets for a topic that none of its members reads.
+func (c *Client) DeleteOffsets(ctx context.Context, group string, topic Topic) error {
+	var partitions kadm.TopicsSet
+	for _, p := range topic.Partitions {
+		partitions.Add(topic.Name, p.Number)
+	}
+	return c.retry(ctx, retriable, func() error {
+		results, err := c.admin.DeleteOffsets(ctx, group, partitions)
+		results.EachError(func(_ string, _ int32, failed error) { err = cmp.Or(err, failed) })
+		return err
 	})
 }

@@ -8,22 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Cluster is what the servers say about themselves and their topics.
-type Cluster struct {
-	ID         string
-	Controller int32
-	Nodes      []Node  // by id
-	Topics     []Topic // by name
-}
-
-// Node is one server.
-type Node struct {
-	ID      int32
-	Address string
-	Rack    string
-}
-
-// Topic is a topic and its partitions, by number.
+// Topic is a topic with its partitions, sorted by number.
 type Topic struct {
 	Name       string
 	ID         [16]byte
@@ -31,7 +16,7 @@ type Topic struct {
 	Partitions []Partition
 }
 
-// Partition is where a partition lives.
+// Partition lists the servers that hold a partition.
 type Partition struct {
 	Number   int32
 	Leader   int32
@@ -40,101 +25,59 @@ type Partition struct {
 	InSync   []int32
 }
 
-// Metadata asks for the named topics, or for all when none is named. A named
+// Topics returns the named topics, or all topics if none is named, sorted by name. A named
 // topic that does not exist is an error.
-func (c *Client) Metadata(ctx context.Context, topics ...string) (*Cluster, error) {
-	return c.metadata(ctx, false, topics)
+func (c *Client) Topics(ctx context.Context, names ...string) ([]Topic, error) {
+	return c.topics(ctx, false, names)
 }
 
-// metadata asks; with create, topics that do not exist are made if the server
-// does that.
-func (c *Client) metadata(ctx context.Context, create bool, topics []string) (*Cluster, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = create
-	if len(topics) > 0 {
-		req.Topics = []kmsg.MetadataRequestTopic{}
+// topics is Topics. With create, a server that creates topics on first use does so.
+func (c *Client) topics(ctx context.Context, create bool, names []string) ([]Topic, error) {
+	req := &kmsg.MetadataRequest{AllowAutoTopicCreation: create}
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	for _, name := range topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = &name
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, c.anyServer())
+	resp, err := req.RequestWith(ctx, bootstrap{c.kafka})
 	if err != nil {
 		return nil, err
 	}
-	cl := &Cluster{Controller: resp.ControllerID}
-	if resp.ClusterID != nil {
-		cl.ID = *resp.ClusterID
-	}
-	for _, b := range resp.Brokers {
-		n := Node{ID: b.NodeID, Address: hostPort(b.Host, b.Port)}
-		if b.Rack != nil {
-			n.Rack = *b.Rack
-		}
-		cl.Nodes = append(cl.Nodes, n)
-	}
-	c.learn(cl.Nodes)
+	var topics []Topic
 	for _, t := range resp.Topics {
 		if err := codeError(t.ErrorCode, nil); err != nil {
 			return nil, err
 		}
-		cl.Topics = append(cl.Topics, topicFrom(t))
-	}
-	slices.SortFunc(cl.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
-	slices.SortFunc(cl.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
-	return cl, nil
-}
-
-// learn keeps the addresses; a server that moved is dialled anew.
-func (c *Client) learn(nodes []Node) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, n := range nodes {
-		if old := c.address[n.ID]; old != n.Address {
-			if l := c.links[n.ID]; l != nil {
-				delete(c.links, n.ID)
-				defer l.close()
-			}
-			c.address[n.ID] = n.Address
+		topic := Topic{ID: t.TopicID, Internal: t.IsInternal}
+		if t.Topic != nil {
+			topic.Name = *t.Topic
 		}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, Partition{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR})
+		}
+		slices.SortFunc(topic.Partitions, func(a, b Partition) int { return cmp.Compare(a.Number, b.Number) })
+		topics = append(topics, topic)
 	}
+	if len(topics) < len(names) {
+		return nil, UnknownTopic.Err()
+	}
+	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
+	return topics, nil
 }
 
-func topicFrom(t kmsg.MetadataResponseTopic) Topic {
-	topic := Topic{ID: t.TopicID, Internal: t.IsInternal}
-	if t.Topic != nil {
-		topic.Name = *t.Topic
+// Topic returns one topic, waiting while it is being created or a partition has no leader.
+// With create, a server that creates topics on first use does so.
+func (c *Client) Topic(ctx context.Context, name string, create bool) (found Topic, err error) {
+	again := retriableIfExists
+	if create {
+		again = retriable
 	}
-	for _, p := range t.Partitions {
-		topic.Partitions = append(topic.Partitions, Partition{
-			Number: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, InSync: p.ISR,
-		})
-	}
-	slices.SortFunc(topic.Partitions, func(a, b Partition) int { return cmp.Compare(a.Number, b.Number) })
-	return topic
-}
-
-// Topic asks for one topic, and waits while it is being created or has no
-// leader. With create, a server that creates topics on first use makes it.
-func (c *Client) Topic(ctx context.Context, name string, create bool) (Topic, error) {
-	again := func(err error) bool {
-		return retriable(err) && (create || !isUnknown(err))
-	}
-	var found Topic
-	err := c.retry(ctx, again, func() error {
-		cl, err := c.metadata(ctx, create, []string{name})
+	err = c.retry(ctx, again, func() error {
+		topics, err := c.topics(ctx, create, []string{name})
 		if err != nil {
 			return err
 		}
-		if len(cl.Topics) != 1 {
-			return UnknownTopic.Err()
-		}
-		found = cl.Topics[0]
-		for _, p := range found.Partitions {
-			if p.Leader < 0 {
-				return LeaderNotAvailable.Err()
-			}
+		found = topics[0]
+		if slices.ContainsFunc(found.Partitions, func(p Partition) bool { return p.Leader < 0 }) {
+			return LeaderNotAvailable.Err()
 		}
 		return nil
 	})

@@ -3,30 +3,33 @@ package kafkaclient
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// ProducerOptions says how records are written.
+// ProducerOptions configures a Producer.
 type ProducerOptions struct {
 	// Codec compresses the batches.
 	Codec record.Codec
 	// Acks is -1 (all), 1 or 0. With -1 the producer is idempotent: a retry
 	// never writes a record twice.
 	Acks int16
-	// Delivered is told of every acknowledged batch: the partition, the offset
-	// of its first record (-1 with acks 0) and how many records it holds.
-	Delivered func(partition int32, base int64, count int)
+	// Delivered, if set, is called with the record count of every acknowledged batch.
+	Delivered func(count int)
 }
 
-// Producer gathers records in one batch per partition and sends them when they
-// are full or flushed, one request per server at a time, so that the order of
-// records is the order of Add. It is not safe for concurrent use.
+// Producer buffers one batch per partition, and sends the batches when one is full or on
+// Flush. Records are written in the order of Add. It is not safe for concurrent use.
+//
+// It sends Produce requests through kgo but does not use kgo's producer, which discards the
+// server's explanation of a refused batch and the cause of a delivery timeout.
 type Producer struct {
 	client *Client
+	kafka  *kgo.Client // a separate client, because kgo sets the acks per client
+	byKey  kgo.TopicPartitioner
 	opts   ProducerOptions
 	topic  Topic
 
@@ -37,21 +40,21 @@ type Producer struct {
 	rotation int32 // the partition that records without a key go to now
 }
 
-// openBatch is what a partition waits to send.
+// openBatch holds the unsent records of a partition.
 type openBatch struct {
 	builder  record.Builder
 	sequence int32
 }
 
-// sealedBatch is a finished batch on its way.
+// sealedBatch is an encoded batch that awaits its acknowledgement.
 type sealedBatch struct {
 	partition int32
 	count     int
 	bytes     []byte
 }
 
-// NewProducer returns a producer to a topic, which the server may create on
-// this occasion.
+// NewProducer returns a producer for a topic, which the server may create if it does not
+// exist. The caller must close the producer.
 func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOptions) (*Producer, error) {
 	t, err := c.Topic(ctx, topic, true)
 	if err != nil {
@@ -66,13 +69,19 @@ func (c *Client) NewProducer(ctx context.Context, topic string, opts ProducerOpt
 	for i := range p.open {
 		p.reset(&p.open[i])
 	}
-	return p, nil
+	p.byKey = kgo.StickyKeyPartitioner(nil).ForTopic(topic)
+	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[opts.Acks]
+	p.kafka, err = c.opts.open(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
+	return p, err
 }
+
+// Close closes the producer's connections. It does not flush.
+func (p *Producer) Close() { p.kafka.Close() }
 
 // identify asks for a producer id.
 func (p *Producer) identify(ctx context.Context) error {
 	return p.client.retry(ctx, retriable, func() error {
-		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, p.client.anyServer())
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, bootstrap{p.client.kafka})
 		if err != nil {
 			return err
 		}
@@ -92,9 +101,9 @@ func (p *Producer) reset(b *openBatch) {
 // Partitions returns the number of the topic's partitions.
 func (p *Producer) Partitions() int { return len(p.open) }
 
-// Add takes a record for a partition, or, with -1, for the one that its key
-// belongs to; without a key partitions take turns, a batch each. It copies the
-// record, and sends what is gathered when a batch is full.
+// Add copies a record into a partition's batch, and flushes if the batch is full. With
+// partition -1 the key selects the partition; records without a key go round-robin, one
+// batch at a time.
 func (p *Producer) Add(ctx context.Context, r record.Record, partition int32) error {
 	if partition < 0 {
 		partition = p.choose(r.Key)
@@ -112,17 +121,16 @@ func (p *Producer) Add(ctx context.Context, r record.Record, partition int32) er
 	return nil
 }
 
-// choose picks a partition as Kafka's own clients do, so that a key lies in
-// the same one whoever writes it.
+// choose hashes a key as the Java client does, so that both write it to the same partition.
 func (p *Producer) choose(key []byte) int32 {
 	if key == nil {
 		return p.rotation
 	}
-	return int32(murmur2(key)&0x7fffffff) % int32(len(p.open))
+	return int32(p.byKey.Partition(&kgo.Record{Key: key}, len(p.open)))
 }
 
 // Flush sends everything that was added and returns once all of it is
-// acknowledged. After an error the producer is of no more use.
+// acknowledged. After an error the producer must not be used again.
 func (p *Producer) Flush(ctx context.Context) error {
 	var waiting []sealedBatch
 	for i := range p.open {
@@ -153,8 +161,8 @@ func (p *Producer) Flush(ctx context.Context) error {
 	})
 }
 
-// send writes batches to their leaders and returns those that were not
-// acknowledged, with the first reason.
+// send writes batches to their leaders and returns the unacknowledged batches, with an
+// error that is final if any of theirs is.
 func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []sealedBatch, first error) {
 	byNode := map[int32][]sealedBatch{}
 	for _, b := range batches {
@@ -162,11 +170,11 @@ func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []seal
 		byNode[leader] = append(byNode[leader], b)
 	}
 	for leader, batches := range byNode {
-		verdict, err := p.produce(ctx, leader, batches)
+		outcomes, err := p.produce(ctx, leader, batches)
 		for _, b := range batches {
 			reason := err
 			if err == nil {
-				reason = verdict[b.partition].err
+				reason = outcomes[b.partition]
 			}
 			if reason != nil {
 				left = append(left, b)
@@ -176,23 +184,16 @@ func (p *Producer) send(ctx context.Context, batches []sealedBatch) (left []seal
 				continue
 			}
 			if p.opts.Delivered != nil {
-				p.opts.Delivered(b.partition, verdict[b.partition].base, b.count)
+				p.opts.Delivered(b.count)
 			}
 		}
 	}
 	return left, first
 }
 
-// verdict is the answer for one partition.
-type verdict struct {
-	base int64
-	err  error
-}
-
-func (p *Producer) produce(ctx context.Context, leader int32, batches []sealedBatch) (map[int32]verdict, error) {
+// produce sends batches to one leader and returns the error of each partition, nil on success.
+func (p *Producer) produce(ctx context.Context, leader int32, batches []sealedBatch) (map[int32]error, error) {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks = p.opts.Acks
-	req.TimeoutMillis = int32(p.client.opts.Timeout / time.Millisecond)
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.TopicID = p.topic.Name, p.topic.ID
 	for _, b := range batches {
@@ -201,53 +202,24 @@ func (p *Producer) produce(ctx context.Context, leader int32, batches []sealedBa
 		t.Partitions = append(t.Partitions, part)
 	}
 	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, p.client.node(leader))
+	resp, err := req.RequestWith(ctx, p.kafka.Broker(int(leader)))
 	if err != nil {
-		return nil, err
+		return nil, translate(err)
 	}
-	verdicts := map[int32]verdict{}
+	outcomes := map[int32]error{}
 	if p.opts.Acks == 0 {
-		for _, b := range batches {
-			verdicts[b.partition] = verdict{base: -1}
-		}
-		return verdicts, nil
+		return outcomes, nil
 	}
 	for _, b := range batches {
-		verdicts[b.partition] = verdict{err: fmt.Errorf("%w: the answer leaves the partition out", ErrUnreachable)}
+		outcomes[b.partition] = fmt.Errorf("%w: the response omits the partition", ErrUnreachable)
 	}
 	for _, t := range resp.Topics {
 		for _, part := range t.Partitions {
-			err := codeError(part.ErrorCode, part.ErrorMessage)
-			if Code(part.ErrorCode) == DuplicateSequence {
-				err = nil // an earlier try did arrive
+			outcomes[part.Partition] = codeError(part.ErrorCode, part.ErrorMessage)
+			if Code(part.ErrorCode) == DuplicateSequence { // an earlier attempt succeeded
+				outcomes[part.Partition] = nil
 			}
-			verdicts[part.Partition] = verdict{part.BaseOffset, err}
 		}
 	}
-	return verdicts, nil
-}
-
-// murmur2 is the hash by which Kafka's Java client chooses partitions
-// (org.apache.kafka.common.utils.Utils.murmur2).
-func murmur2(b []byte) uint32 {
-	const m, r = 0x5bd1e995, 24
-	h := uint32(0x9747b28c) ^ uint32(len(b))
-	for ; len(b) >= 4; b = b[4:] {
-		k := uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24
-		k *= m
-		k = (k ^ k>>r) * m
-		h = h*m ^ k
-	}
-	switch len(b) {
-	case 3:
-		h ^= uint32(b[2]) << 16
-		fallthrough
-	case 2:
-		h ^= uint32(b[1]) << 8
-		fallthrough
-	case 1:
-		h = (h ^ uint32(b[0])) * m
-	}
-	h = (h ^ h>>13) * m
-	return h ^ h>>15
+	return outcomes, nil
 }

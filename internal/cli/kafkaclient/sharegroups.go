@@ -14,7 +14,7 @@ type GroupOffsets interface {
 	DeleteOffsets(ctx context.Context, group string, topic Topic) error
 }
 
-// OffsetsOf returns the way to a group's offsets: share groups have requests of their own.
+// OffsetsOf returns the GroupOffsets for a group's type: share groups use different requests.
 func (c *Client) OffsetsOf(g *Group) GroupOffsets {
 	if g.Type == "share" {
 		return shareOffsets{c}
@@ -27,8 +27,8 @@ type shareOffsets struct{ c *Client }
 // Commits returns the start offsets, with their lag.
 func (s shareOffsets) Commits(ctx context.Context, group string) (all []Commit, err error) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
-	err = s.c.onCoordinator(ctx, group, func(coordinator int32) error {
-		resp, err := req.RequestWith(ctx, s.c.node(coordinator))
+	err = s.c.retry(ctx, retriable, func() error {
+		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err
 		}
@@ -57,8 +57,8 @@ func (s shareOffsets) SeekGroup(ctx context.Context, group string, to map[string
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	return s.c.onCoordinator(ctx, group, func(coordinator int32) error {
-		resp, err := req.RequestWith(ctx, s.c.node(coordinator))
+	return s.c.retry(ctx, retriable, func() error {
+		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err
 		}
@@ -72,11 +72,11 @@ func (s shareOffsets) SeekGroup(ctx context.Context, group string, to map[string
 	})
 }
 
-// DeleteOffsets has the group forget a topic.
+// DeleteOffsets deletes the group's state for a topic.
 func (s shareOffsets) DeleteOffsets(ctx context.Context, group string, topic Topic) error {
 	req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic.Name}}}
-	return s.c.onCoordinator(ctx, group, func(coordinator int32) error {
-		resp, err := req.RequestWith(ctx, s.c.node(coordinator))
+	return s.c.retry(ctx, retriable, func() error {
+		resp, err := req.RequestWith(ctx, s.c.kafka)
 		if err != nil {
 			return err
 		}

@@ -1,118 +1,119 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Setting is a setting of a topic.
-type Setting struct {
-	Name, Value string
-	// Default is true when nobody set it.
-	Default bool
-}
-
-// CreateTopic creates a topic; -1 for partitions or replicas leaves the choice
-// to the server.
+// CreateTopic creates a topic. With -1 for partitions or replicas the server uses its
+// default. With dryRun the server only validates the request.
 func (c *Client) CreateTopic(ctx context.Context, name string, partitions int32, replicas int16, settings []Setting, dryRun bool) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = int32(c.opts.Timeout / time.Millisecond)
-	req.ValidateOnly = dryRun
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, replicas
+	configs := map[string]*string{}
 	for _, s := range settings {
-		f := kmsg.NewCreateTopicsRequestTopicConfig()
-		f.Name, f.Value = s.Name, &s.Value
-		t.Configs = append(t.Configs, f)
+		configs[s.Name] = &s.Value
 	}
-	req.Topics = append(req.Topics, t)
-	return c.onController(ctx, func(controller kmsg.Requestor) error {
-		resp, err := req.RequestWith(ctx, controller)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.Topics {
-			if err := codeError(t.ErrorCode, t.ErrorMessage); err != nil {
-				return err
-			}
-		}
-		return nil
+	create := c.admin.CreateTopics
+	if dryRun {
+		create = c.admin.ValidateCreateTopics
+	}
+	return c.retry(ctx, retriableIfExists, func() error {
+		results, err := create(ctx, partitions, replicas, configs, name)
+		return cmp.Or(err, withMessage(results[name].Err, results[name].ErrMessage))
 	})
 }
 
-// DeleteTopic deletes a topic and everything in it.
+// DeleteTopic deletes a topic and its records.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = int32(c.opts.Timeout / time.Millisecond)
-	req.TopicNames = []string{name}
-	t := kmsg.NewDeleteTopicsRequestTopic()
-	t.Topic = &name
-	req.Topics = append(req.Topics, t)
-	return c.onController(ctx, func(controller kmsg.Requestor) error {
-		resp, err := req.RequestWith(ctx, controller)
-		if err != nil {
-			return err
+	return c.retry(ctx, retriableIfExists, func() error {
+		result, err := c.admin.DeleteTopic(ctx, name)
+		return withMessage(err, result.ErrMessage)
+	})
+}
+
+// GrowTopic raises the number of a topic's partitions to total.
+func (c *Client) GrowTopic(ctx context.Context, name string, total int32, dryRun bool) error {
+	grow := c.admin.UpdatePartitions
+	if dryRun {
+		grow = c.admin.ValidateUpdatePartitions
+	}
+	return c.retry(ctx, retriableIfExists, func() error {
+		results, err := grow(ctx, int(total), name)
+		return cmp.Or(err, withMessage(results[name].Err, results[name].ErrMessage))
+	})
+}
+
+// Special timestamps for Offsets.
+const (
+	AtEnd   int64 = -1 // the offset after the last record
+	AtStart int64 = -2 // the log start offset
+)
+
+// Offsets returns, by partition, the offset of the first record whose timestamp (ms) is at
+// least ts, or the high watermark if there is no such record. ts may also be AtStart or AtEnd.
+func (c *Client) Offsets(ctx context.Context, topic Topic, ts int64) (map[int32]int64, error) {
+	found := make(map[int32]int64, len(topic.Partitions))
+	err := c.retry(ctx, retriable, func() (err error) {
+		var listed kadm.ListedOffsets
+		if ts == AtEnd && c.opts.ReadCommitted {
+			listed, err = c.admin.ListCommittedOffsets(ctx, topic.Name)
+		} else {
+			listed, err = c.admin.ListOffsetsAfterMilli(ctx, ts, topic.Name)
 		}
-		for _, t := range resp.Topics {
-			if err := codeError(t.ErrorCode, t.ErrorMessage); err != nil {
-				return err
+		for n, o := range listed[topic.Name] {
+			if o.Err == nil {
+				found[n] = o.Offset
 			}
 		}
-		return nil
+		return cmp.Or(err, listed.Error())
 	})
+	return found, err
 }
 
-// onController runs an operation against the controller, again after it moved.
-// A topic that does not exist stays away, so that is final here.
-func (c *Client) onController(ctx context.Context, op func(kmsg.Requestor) error) error {
-	again := func(err error) bool { return retriable(err) && !isUnknown(err) }
-	return c.retry(ctx, again, func() error {
-		cl, err := c.Metadata(ctx)
-		if err != nil {
-			return err
+// DeleteRecords deletes the records before the given offset in each partition, and returns
+// the new log start offsets. After an error, the result holds the partitions that succeeded.
+func (c *Client) DeleteRecords(ctx context.Context, topic Topic, before map[int32]int64) (map[int32]int64, error) {
+	pending := adminOffsets(map[string]map[int32]int64{topic.Name: before})
+	starts := make(map[int32]int64, len(before))
+	var refused error
+	err := c.retry(ctx, retriable, func() error {
+		results, again := c.admin.DeleteRecords(ctx, pending)
+		for _, r := range results.Sorted() {
+			if r.Err == nil {
+				starts[r.Partition] = r.LowWatermark
+			} else if err := partitionError(r.Partition, before[r.Partition], r.Err); retriable(err) {
+				again = err
+				continue
+			} else {
+				refused = both(refused, err)
+			}
+			pending.Delete(topic.Name, r.Partition)
 		}
-		if cl.Controller < 0 {
-			return op(c.anyServer())
-		}
-		return op(c.node(cl.Controller))
+		return again
 	})
+	return starts, both(refused, err)
 }
 
-// TopicSettings returns the settings of a topic, sorted by the server.
-func (c *Client) TopicSettings(ctx context.Context, name string) ([]Setting, error) {
-	return c.settings(ctx, kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig)
-}
-
-// GroupSettings is TopicSettings for a group.
-func (c *Client) GroupSettings(ctx context.Context, name string) ([]Setting, error) {
-	return c.settings(ctx, kmsg.ConfigResourceTypeGroupConfig, name, kmsg.ConfigSourceGroupConfig)
-}
-
-func (c *Client) settings(ctx context.Context, kind kmsg.ConfigResourceType, name string, own kmsg.ConfigSource) ([]Setting, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kind, name
-	req.Resources = append(req.Resources, r)
-	resp, err := req.RequestWith(ctx, c.anyServer())
-	if err != nil {
-		return nil, err
-	}
-	if len(resp.Resources) != 1 {
-		return nil, fmt.Errorf("the server described %d resources instead of one", len(resp.Resources))
-	}
-	if err := codeError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage); err != nil {
-		return nil, err
-	}
-	var settings []Setting
-	for _, f := range resp.Resources[0].Configs {
-		s := Setting{Name: f.Name, Default: f.IsDefault || f.Source != own}
-		if f.Value != nil {
-			s.Value = *f.Value
+// adminOffsets converts offsets by topic and partition to kadm's type.
+func adminOffsets(offsets map[string]map[int32]int64) (all kadm.Offsets) {
+	for topic, partitions := range offsets {
+		for n, offset := range partitions {
+			all.AddOffset(topic, n, offset, -1)
 		}
-		settings = append(settings, s)
 	}
-	return settings, nil
+	return all
+}
+
+func partitionError(partition int32, offset int64, err error) error {
+	return fmt.Errorf("partition %d at offset %d: %w", partition, offset, translate(err))
+}
+
+// both joins two errors on one line. Either may be nil.
+func both(a, b error) error {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	return fmt.Errorf("%w; %w", a, b)
 }

@@ -124,8 +124,8 @@ var bans = []ban{
 		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest"},
 		because: "packages take an Options struct; only the code that starts a server may read the configuration",
 	},
-	clientSDK("github.com/twmb/franz-go/pkg/kgo"),
-	clientSDK("github.com/twmb/franz-go/pkg/kadm"),
+	clientSDK("github.com/twmb/franz-go/pkg/kgo", "internal/cli", "internal/bridge"),
+	clientSDK("github.com/twmb/franz-go/pkg/kadm", "internal/cli", "internal/bridge"),
 	clientSDK("github.com/IBM/sarama"),
 	clientSDK("github.com/confluentinc/"),
 	clientSDK("github.com/segmentio/"),
@@ -145,10 +145,11 @@ var pureStd = []string{
 // vague matches file names that say nothing about their contents.
 var vague = regexp.MustCompile(`^(utils?|misc|helpers?|common|stuff|shared)(_|\.)`)
 
-func clientSDK(path string) ban {
+// clientSDK bans a client library everywhere except in test/, bench/ and the allowed folders.
+func clientSDK(path string, allowed ...string) ban {
 	return ban{
-		path: path, except: []string{"test", "bench"}, tests: codeAndTests,
-		because: "client libraries live only in the modules test/ and bench/",
+		path: path, except: append(allowed, "test", "bench"), tests: codeAndTests,
+		because: "client libraries live only in the modules test/ and bench/; cli and bridge may use franz-go",
 	}
 }
 

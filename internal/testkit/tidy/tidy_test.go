@@ -181,7 +181,7 @@ var planted = []struct {
 	{"standard log", "internal/server/s.go", doc + `package p; import _ "log"`, "log/slog"},
 	{"printing", "internal/server/s.go", doc + `package p; import "fmt"; var _ = fmt.Println`, "only the command line prints"},
 	{"testify", "internal/server/s_test.go", doc + `package p; import _ "github.com/stretchr/testify/require"`, "plain comparisons"},
-	{"client SDK", "internal/cli/c.go", doc + `package p; import _ "github.com/twmb/franz-go/pkg/kgo"`, "client libraries"},
+	{"client SDK", "internal/server/c.go", doc + `package p; import _ "github.com/twmb/franz-go/pkg/kgo"`, "client libraries"},
 	{"client SDK in a test", "internal/cli/c_test.go", doc + `package p; import _ "github.com/IBM/sarama"`, "client libraries"},
 	{"client SDK where it belongs", "test/kafka/c_test.go", doc + `package p; import _ "github.com/twmb/franz-go/pkg/kgo"`, ""},
 

@@ -1,0 +1,110 @@
+package kafkaclient
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// peeked is the result of one small fetch from a partition.
+type peeked struct {
+	first *kgo.Record // nil if the response held no record
+	// next is the offset of first, or else the offset up to which there are no records.
+	next int64
+}
+
+// Timestamps returns, by partition, the timestamp (ms) of the first record at or after an
+// offset. A partition is omitted if one fetch finds no record there.
+func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]int64, error) {
+	found, err := c.peek(ctx, topic, at)
+	timestamps := map[int32]int64{}
+	for n, p := range found {
+		if p.first != nil {
+			timestamps[n] = timestampOf(p.first)
+		}
+	}
+	return timestamps, err
+}
+
+// peek looks for the first record at or after an offset in each partition, without waiting
+// for new records.
+func (c *Client) peek(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]peeked, error) {
+	found, pending := map[int32]peeked{}, maps.Clone(at)
+	err := c.retry(ctx, retriable, func() error {
+		current, err := c.Topics(ctx, topic.Name)
+		for err == nil && len(pending) > 0 {
+			err = c.peekOnce(ctx, topic, current[0].Partitions, pending, found)
+		}
+		return err
+	})
+	return found, err
+}
+
+// peekOnce sends one fetch to one leader. Unless it fails, it removes at least one partition
+// from pending.
+func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partition, pending map[int32]int64, found map[int32]peeked) error {
+	partitions = slices.DeleteFunc(slices.Clone(partitions), func(p Partition) bool { _, ok := pending[p.Number]; return !ok })
+	if len(partitions) == 0 {
+		return UnknownTopic.Err()
+	}
+	leader := partitions[0].Leader
+	if leader < 0 {
+		return LeaderNotAvailable.Err()
+	}
+	t := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
+	for _, p := range partitions {
+		if p.Leader == leader {
+			f := kmsg.NewFetchRequestTopicPartition()
+			f.Partition, f.FetchOffset, f.PartitionMaxBytes = p.Number, pending[p.Number], peekBytes
+			t.Partitions = append(t.Partitions, f)
+		}
+	}
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics, req.MaxBytes, req.SessionEpoch = []kmsg.FetchRequestTopic{t}, fetchBytes, -1
+	if c.opts.ReadCommitted {
+		req.IsolationLevel = 1
+	}
+	resp, err := req.RequestWith(ctx, c.kafka.Broker(int(leader)))
+	if err != nil {
+		return err
+	}
+	if err := codeError(resp.ErrorCode, nil); err != nil {
+		return err
+	}
+	progress, err := c.collectPeeked(resp, pending, found)
+	// A server returns at least one whole batch if any partition has one. Other partitions may
+	// not have fitted and are fetched again.
+	if err == nil && !progress {
+		for _, p := range t.Partitions {
+			delete(pending, p.Partition)
+		}
+	}
+	return err
+}
+
+// collectPeeked moves the partitions for which resp holds a whole batch from pending to found,
+// and reports whether there were any.
+func (c *Client) collectPeeked(resp *kmsg.FetchResponse, pending map[int32]int64, found map[int32]peeked) (progress bool, err error) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			from, ok := pending[p.Partition]
+			opts := kgo.ProcessFetchPartitionOpts{Offset: from, Partition: p.Partition, IsolationLevel: c.opts.isolationLevel()}
+			fetched, next := kgo.ProcessFetchPartition(opts, &p, kgo.DefaultDecompressor(), nil)
+			if fetched.Err != nil {
+				return false, fetchError(&fetched, from)
+			}
+			if !ok || next <= from {
+				continue
+			}
+			found[p.Partition], progress = peeked{next: next}, true
+			if len(fetched.Records) > 0 {
+				found[p.Partition] = peeked{fetched.Records[0], fetched.Records[0].Offset}
+			}
+			delete(pending, p.Partition)
+		}
+	}
+	return progress, nil
+}
