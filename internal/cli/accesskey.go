@@ -12,7 +12,7 @@ import (
 )
 
 func (a *App) accessKeyCommand() *cobra.Command {
-	return noun("access-key", "Create, list and delete the keys that Amazon's clients sign requests with", a.accessKeyCreate(), a.accessKeyList(),
+	return noun("access-key", "Create, list and delete access keys for AWS clients", a.accessKeyCreate(), a.accessKeyList(),
 		a.remove("delete ID...", "Delete access keys", "access-keys", "access key"))
 }
 
@@ -22,8 +22,8 @@ func (a *App) accessKeyCreate() *cobra.Command {
 	var given bool
 	cmd := &cobra.Command{
 		Use: "create USER", Short: "Create an access key, and show its secret once", Args: arguments(1, 1),
-		Long: "Create an access key for a user, and show its secret once, as the variables that Amazon's clients read.\n\n" +
-			"As soon as there is an access key, every request to Amazon's services has to be signed with one.",
+		Long: "Create an access key for a user, and show its secret once, as environment variables for AWS clients.\n\n" +
+			"Once any access key exists, every request to the AWS APIs must be signed.",
 		Example: "  polylog access-key create app >> .env\n  polylog access-key create app --id 123456789012 --vhost 123456789012",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			n.User = names[0]
@@ -45,7 +45,7 @@ func (a *App) accessKeyCreate() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&n.ID, "id", "", "the id; generated if not given")
-	cmd.Flags().BoolVar(&given, "secret", false, "read the secret from the first line of the input; otherwise it is generated")
+	cmd.Flags().BoolVar(&given, "secret", false, "read the secret from the first line of stdin; otherwise it is generated")
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 

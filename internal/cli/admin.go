@@ -153,7 +153,7 @@ func (c *adminClient) ask(ctx context.Context, method, path string, body, into a
 	c.existed = answer.Header.Get(apitypes.Existed) != ""
 	got, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
-		return fmt.Errorf("reading the answer: %w", err)
+		return fmt.Errorf("reading the response: %w", err)
 	}
 	if answer.StatusCode/100 != 2 {
 		return refusedBy(answer, got)
@@ -162,7 +162,7 @@ func (c *adminClient) ask(ctx context.Context, method, path string, body, into a
 		return nil
 	}
 	if err := json.Unmarshal(got, into); err != nil {
-		return fmt.Errorf("%s does not answer like a Polylog server: %w", c.base, err)
+		return fmt.Errorf("%s does not respond like a Polylog server: %w", c.base, err)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (c *adminClient) follow(ctx context.Context, method, path string, body any,
 	if answer.StatusCode/100 != 2 {
 		got, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 		if err != nil {
-			return fmt.Errorf("reading the answer: %w", err)
+			return fmt.Errorf("reading the response: %w", err)
 		}
 		return refusedBy(answer, got)
 	}
@@ -196,7 +196,7 @@ func (c *adminClient) follow(ctx context.Context, method, path string, body any,
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return cmp.Or(context.Cause(ctx), fmt.Errorf("reading the answer: %w", err))
+			return cmp.Or(context.Cause(ctx), fmt.Errorf("reading the response: %w", err))
 		}
 		silent.Reset(c.limit)
 		if err := told(value); err != nil {
@@ -258,7 +258,7 @@ func refusedBy(answer *http.Response, body []byte) error {
 		Reason string // of RabbitMQ's management API, whose error is only a kind
 	}
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {
-		f.Error = strings.TrimSpace(fmt.Sprintf("the server answers %s: %.200s", answer.Status, body))
+		f.Error = strings.TrimSpace(fmt.Sprintf("the server responded with %s: %.200s", answer.Status, body))
 	}
 	e := hinted{err: errors.New(cmp.Or(f.Reason, f.Error)), code: exitRefused}
 	switch answer.StatusCode {
@@ -266,7 +266,7 @@ func refusedBy(answer *http.Response, body []byte) error {
 		e.code = exitNotFound
 		for noun := range shown {
 			if strings.HasPrefix(e.err.Error(), "no "+noun+" ") {
-				e.hint = fmt.Sprintf("'polylog %s list' shows what there is, 'polylog %s create' makes one", noun, noun)
+				e.hint = fmt.Sprintf("'polylog %s list' shows the existing ones, 'polylog %s create' creates one", noun, noun)
 			}
 		}
 	case http.StatusUnauthorized:
@@ -292,10 +292,10 @@ func (c *adminClient) declared(what, name, otherwise string) string {
 var refusals = map[string]string{
 	"inequivalent arg 'x-":              "arguments cannot be changed after creation: delete it first, or use 'polylog policy set'",
 	"not recognised as policy settings": "'polylog policy set --help' lists the settings",
-	", but a topic":                     "'polylog topic' is for those",
+	", but a topic":                     "use 'polylog topic' for topics",
 	"to an HTTPS server":                "use --tls, or https:// in --http",
-	"protected from deletion":           "'polylog vhost unprotect' lets it be deleted",
-	"no such user":                      "'polylog user list' shows what there is, 'polylog user create' makes one",
+	"protected from deletion":           "run 'polylog vhost unprotect' first",
+	"no such user":                      "'polylog user list' shows the existing ones, 'polylog user create' creates one",
 }
 
 // parseArguments reads name=value: numbers, booleans, JSON in quotes or brackets,
@@ -320,7 +320,7 @@ func parseArguments(texts []string) (apitypes.Arguments, error) {
 }
 
 func argumentFlag(cmd *cobra.Command, texts *[]string) {
-	cmd.Flags().StringArrayVarP(texts, "argument", "a", nil, "an argument of AMQP's declaration, name=value; can be given several times")
+	cmd.Flags().StringArrayVarP(texts, "argument", "a", nil, "an AMQP argument, name=value; can be given several times")
 }
 
 // words writes arguments for people.

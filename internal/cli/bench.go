@@ -34,8 +34,8 @@ func (a *App) benchCommand() *cobra.Command {
 		Use: "bench", Short: "Measure a server: produce, consume, latency", Args: arguments(0, 0),
 		Long: "Measure any server that speaks Kafka: how fast records are written (all\n" +
 			"acknowledged with acks=all) and read back, how long one record takes to be\n" +
-			"acknowledged, and to arrive at a consumer that waits. This program is part of\n" +
-			"what is measured: it shares the machine with a server on the same one.",
+			"acknowledged, and to reach a waiting consumer. If the server runs on the same\n" +
+			"machine, this program competes with it for CPU.",
 		Example: "  polylog bench\n  polylog bench --brokers kafka:9092 --size 1000 --clients 8 --duration 10s",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			codec, ok := record.ParseCodec(o.compress)
@@ -50,8 +50,8 @@ func (a *App) benchCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&o.topic, "topic", "t", "", "the topic; by default a temporary one")
 	f.DurationVarP(&o.duration, "duration", "d", 5*time.Second, "how long each measurement writes")
-	f.IntVarP(&o.size, "size", "s", 100, "bytes of a record's value")
-	f.IntVarP(&o.clients, "clients", "c", 4, "connections that write at once")
+	f.IntVarP(&o.size, "size", "s", 100, "size of a record's value, in bytes")
+	f.IntVarP(&o.clients, "clients", "c", 4, "number of concurrent producers")
 	f.Int32VarP(&o.partitions, "partitions", "p", 4, "partitions of the temporary topic")
 	f.StringVarP(&o.compress, "compress", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	f.BoolVar(&o.keep, "keep", false, "do not delete the temporary topic")

@@ -249,7 +249,7 @@ func (a *App) loginFor(brokers []string) string {
 
 // formatFlag adds --format for commands that show a list or an object.
 func (a *App) formatFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVarP(&a.format, "format", "o", formatText, "how to show it: text, wide, json or yaml; also -f")
+	cmd.Flags().StringVarP(&a.format, "format", "o", formatText, "output format: text, wide, json or yaml; also -f")
 	offers(cmd, "format", formatText, formatWide, formatJSON, formatYAML)
 	return sameFormat(cmd, "f")
 }
@@ -267,7 +267,7 @@ func sameFormat(cmd *cobra.Command, letter string) *cobra.Command {
 func (a *App) connect(ctx context.Context) (*kafkaclient.Client, error) {
 	brokers, err := addresses(ctx, a.brokers)
 	if err != nil {
-		return nil, hinted{err, "--brokers and " + brokersEnv + " take host:port, and several of them with commas between", exitUsage}
+		return nil, hinted{err, "--brokers and " + brokersEnv + " take a comma-separated list of host:port", exitUsage}
 	}
 	if a.timeout <= 0 {
 		return nil, hinted{fmt.Errorf("--timeout is %s", a.timeout), "it must be positive", exitUsage}

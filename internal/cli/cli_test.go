@@ -37,7 +37,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"topic", "ls", "orders"}, exitUsage, "takes no arguments"},
 		{[]string{"version", "-o", "yaml"}, 0, "version: v1.2.3"},
 		{[]string{"version", "-o", "xml"}, exitUsage, `there is no format "xml"`},
-		{[]string{"version", "now"}, exitUsage, "'polylog version --help' tells more"},
+		{[]string{"version", "now"}, exitUsage, "see 'polylog version --help'"},
 		{[]string{"topics"}, exitUsage, "there is no 'polylog topics'; did you mean 'polylog topic'?"},
 		{[]string{"topic"}, 0, "create"},
 		{[]string{"topic", "make"}, exitUsage, "there is no 'polylog topic make'"},

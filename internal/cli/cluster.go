@@ -16,7 +16,7 @@ import (
 )
 
 func (a *App) clusterCommand() *cobra.Command {
-	return noun("cluster", "Let other nodes join, and see how they are",
+	return noun("cluster", "Add nodes, show their status, and maintain the cluster",
 		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
 }
 
@@ -24,10 +24,10 @@ func (a *App) clusterInvite() *cobra.Command {
 	var c adminClient
 	var asked apitypes.Invite
 	cmd := &cobra.Command{
-		Use: "invite", Short: "Print an invitation for one more node, good for an hour", Args: arguments(0, 0),
-		Long: "Print an invitation for one more node, good for an hour. It is a secret.\n\n" +
-			"The first one has the server listen for other nodes: --listen names an address of its machine that they\n" +
-			"can reach, unless it was started with --cluster-listen. The server goes on meanwhile, and remembers the address.",
+		Use: "invite", Short: "Print a join token for one more node, valid for an hour", Args: arguments(0, 0),
+		Long: "Print a join token for one more node, valid for an hour. Keep it secret.\n\n" +
+			"The first invitation opens the cluster listener. Give --listen an address that the other nodes can reach,\n" +
+			"unless the server was started with --cluster-listen. The server keeps running and stores the address.",
 		Example: "  polylog cluster invite --listen 10.0.0.1:7633\n" +
 			"  polylog serve --cluster-join TOKEN        on the other machine, with an empty data folder",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -43,15 +43,15 @@ func (a *App) clusterInvite() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&asked.Listen, "listen", "", "address to listen on for other nodes, host:port; not needed once there is one")
-	cmd.Flags().StringVar(&asked.Advertise, "advertise", "", "host:port by which they reach it, if that is another one")
+	cmd.Flags().StringVar(&asked.Listen, "listen", "", "address to listen on for other nodes, host:port; needed only the first time")
+	cmd.Flags().StringVar(&asked.Advertise, "advertise", "", "host:port at which other nodes reach this one, if it differs from --listen")
 	return a.adminFlags(cmd, &c)
 }
 
 func (a *App) clusterStatus() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the nodes, and whether one of them can be lost", Args: arguments(0, 0),
+		Use: "status", Short: "Show the nodes, and whether the cluster can survive losing one", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s apitypes.Cluster
 			if err := c.ask(cmd.Context(), "GET", "/v1/cluster", nil, &s); err != nil {
@@ -66,12 +66,12 @@ func (a *App) clusterStatus() *cobra.Command {
 func (a *App) clusterDrain() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "Have others lead what a node leads, until its process ends", Args: arguments(1, 1),
+		Use: "drain NODE", Short: "Move all leadership away from a node until it restarts", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/drain", nil, nil); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(a.Out, "node %s leads nothing; it will again once it is restarted\n", args[0])
+			_, err := fmt.Fprintf(a.Out, "node %s leads nothing until it is restarted\n", args[0])
 			return err
 		},
 	}
@@ -81,7 +81,7 @@ func (a *App) clusterDrain() *cobra.Command {
 func (a *App) clusterSafe() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "safe-to-stop NODE", Short: "Succeed if a node can be stopped without anybody noticing", Args: arguments(1, 1),
+		Use: "safe-to-stop NODE", Short: "Succeed if a node can be stopped without an outage", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var answer apitypes.SafeToStop
 			if err := c.ask(cmd.Context(), "GET", "/v1/cluster/nodes/"+url.PathEscape(args[0])+"/safe-to-stop", nil, &answer); err != nil {
@@ -165,16 +165,16 @@ func (a *App) clusterRecover() *cobra.Command {
 	var dir string
 	var sure bool
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Go on with one node when the majority is lost for good", Args: arguments(0, 0),
-		Long: "Make the node of a data folder, which must not run, the only one of its cluster. It is for who has lost so many\n" +
-			"nodes for good that no majority is left.\n\n" +
-			"What only the lost nodes had is gone, which may be the latest of what was acknowledged: choose the folder of the\n" +
-			"node that ran last. The others never come back, even if their disks do. Start the node afterwards and invite new ones.\n\n" +
+		Use: "recover", Short: "Continue with one node after the majority is permanently lost", Args: arguments(0, 0),
+		Long: "Turn a stopped node into the only member of its cluster. Use this only if a majority of the nodes\n" +
+			"is permanently lost.\n\n" +
+			"Data that only the lost nodes had is gone, possibly including acknowledged writes, so choose the node that ran last.\n" +
+			"The other nodes can never rejoin, even if their disks are recovered. Afterwards start the node and invite new ones.\n\n" +
 			"Recover one folder only. The command refuses while another node answers at its last known address.",
 		Example: "  polylog cluster recover --data-dir /var/lib/polylog --lose-the-others",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !sure {
-				return hinted{errors.New("this gives up all other nodes of the cluster for good"), "say --lose-the-others if no majority of them can ever run again", exitUsage}
+				return hinted{errors.New("this permanently removes all other nodes from the cluster"), "add --lose-the-others if a majority of the nodes can never run again", exitUsage}
 			}
 			c := config.Default()
 			c.Data.Dir = dir
@@ -186,7 +186,7 @@ func (a *App) clusterRecover() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&dir, "data-dir", config.Default().Data.Dir, "folder of the node that is left")
-	cmd.Flags().BoolVar(&sure, "lose-the-others", false, "yes, they are lost")
+	cmd.Flags().StringVar(&dir, "data-dir", config.Default().Data.Dir, "data folder of the surviving node")
+	cmd.Flags().BoolVar(&sure, "lose-the-others", false, "confirm that the other nodes are permanently lost")
 	return cmd
 }

@@ -27,7 +27,7 @@ func (a *App) loadConfig(cmd *cobra.Command, file ...string) (*config.Loaded, er
 	}
 	loaded, err := config.Load(cmd.Flags(), a.Environ)
 	if err != nil {
-		return nil, hinted{err, "'polylog config print' shows every setting, its value and where that comes from", exitUsage}
+		return nil, hinted{err, "'polylog config print' shows every setting, its value and its source", exitUsage}
 	}
 	return loaded, nil
 }
@@ -69,10 +69,10 @@ func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []confi
 func (a *App) configPrint() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "print [FILE]", Short: "Show every setting, its value and where that comes from", Args: arguments(0, 1),
-		Long: "Show every setting, its value and where that comes from.\n\nThe same flags, environment and --config as for serve apply; FILE stands for --config FILE. " +
+		Use: "print [FILE]", Short: "Show every setting, its value and its source", Args: arguments(0, 1),
+		Long: "Show every setting, its value and its source.\n\nThe same flags, environment and --config as for serve apply; FILE is short for --config FILE. " +
 			"--format yaml writes a file that --config reads.\n\n" +
-			"What 'config set' or Kafka's tools have changed in the server that runs at --http is shown with its current value.",
+			"Settings that 'config set' or Kafka's tools have changed in the server at --http are shown with their current values.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			loaded, err := a.loadConfig(cmd, args...)
 			if err != nil {
@@ -180,8 +180,8 @@ func (a *App) configSet() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "set NAME VALUE", Short: "Change a setting of a running server", Args: arguments(2, 2),
-		Long: "Change a setting of a running server.\n\nmemory.refuse-above holds until the server stops: 0% blocks all publishers at once.\n\n" +
-			"Kafka's dynamic broker settings, such as log.retention.ms, are stored and hold for all nodes; the value 'default' removes one.",
+		Long: "Change a setting of a running server.\n\nA change of memory.refuse-above lasts until the server stops: 0% blocks all publishers at once.\n\n" +
+			"Kafka's dynamic broker settings, such as log.retention.ms, are stored and apply to all nodes; the value 'default' removes one.",
 		Example: "  polylog config set memory.refuse-above 80%\n  polylog config set log.retention.ms 86400000",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.ask(cmd.Context(), "PUT", c.path("settings", args[0], ""), apitypes.Setting{Value: args[1]}, nil); err != nil {

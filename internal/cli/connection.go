@@ -10,7 +10,7 @@ import (
 )
 
 func (a *App) connectionCommand() *cobra.Command {
-	return noun("connection", "List and close the connections of AMQP's clients", a.connectionList(), a.connectionClose())
+	return noun("connection", "List and close AMQP connections", a.connectionList(), a.connectionClose())
 }
 
 // connectionLine is a connection, in the words of RabbitMQ's management API.
@@ -29,7 +29,7 @@ type connectionLine struct {
 func (a *App) connectionList() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the connections of AMQP's clients", Args: arguments(0, 0),
+		Use: "list", Short: "List AMQP connections", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			connections := []connectionLine{}
 			if err := c.ask(cmd.Context(), "GET", "/api/connections", nil, &connections); err != nil {
@@ -61,7 +61,7 @@ func writeConnections(w io.Writer, connections []connectionLine, wide bool) erro
 func (a *App) connectionClose() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "close NAME...", Short: "Close connections; most clients connect again", Args: arguments(1, -1),
+		Use: "close NAME...", Short: "Close connections; most clients reconnect", Args: arguments(1, -1),
 		Example: "  polylog connection close '127.0.0.1:40112 -> 127.0.0.1:5672'",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			path := func(name string) string { return "/api/connections/" + url.PathEscape(name) }

@@ -34,15 +34,15 @@ func (a *App) consumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Read records and wait for more",
-		Long: "Read records, from the first that is kept, and wait for more.\n\n" +
+		Long: "Read records, starting with the oldest, and wait for more.\n\n" +
 			"--format is text (the value), wide, json (lines that 'produce --format json' reads,\n" +
 			"byte for byte), or a format with %t topic, %p partition, %o offset, %k key, %v value,\n" +
 			"%d timestamp, %e leader epoch, %K and %V lengths, %h{%k=%v } headers; \\n ends a line,\n" +
-			"%v{hex}, %v{base64}, %d{rfc3339} and %d{go[15:04:05]} show them otherwise.",
-		Example: "  polylog consume orders --offset -10                     the last ten, then what comes\n" +
+			"%v{hex}, %v{base64}, %d{rfc3339} and %d{go[15:04:05]} select other encodings.",
+		Example: "  polylog consume orders --offset -10                     the last ten, then new records\n" +
 			"  polylog consume orders --offset @-1h:end --format json  the last hour, then stop\n" +
 			"  polylog consume orders --exit -f '%p:%o %k=%v\\n'\n" +
-			"  polylog consume orders --group billing                  share the work, remember what is done",
+			"  polylog consume orders --group billing                  join a group and commit offsets",
 		Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write, err := recordWriter(o.format)

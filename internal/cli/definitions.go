@@ -17,7 +17,7 @@ import (
 )
 
 func (a *App) definitionsCommand() *cobra.Command {
-	return noun("definitions", "Export and import definitions, in RabbitMQ's form", a.definitionsExport(), a.definitionsImport())
+	return noun("definitions", "Export and import definitions in RabbitMQ's format", a.definitionsExport(), a.definitionsImport())
 }
 
 // definitionsPath is where RabbitMQ's management API has definitions: all, or
@@ -33,9 +33,9 @@ func (a *App) definitionsExport() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "export [FILE]", Short: "Write users, permissions, policies, exchanges, queues, topics and streams as JSON", Args: arguments(0, 1),
-		Long: "Write users (with the hashes of their passwords), vhosts, permissions, policies, limits, exchanges,\n" +
-			"queues and bindings as RabbitMQ's definitions.json: to a file, or to the output. Kafka topics, SQS queues,\n" +
-			"and Kinesis and Redis streams have lists of their own in it. RabbitMQ imports the file and ignores those.",
+		Long: "Write users (with their password hashes), vhosts, permissions, policies, limits, exchanges,\n" +
+			"queues and bindings as RabbitMQ's definitions.json: to a file or to stdout. Kafka topics, SQS queues,\n" +
+			"and Kinesis and Redis streams are in additional lists, which RabbitMQ ignores when it imports the file.",
 		Example: "  polylog definitions export definitions.json\n  polylog definitions export --vhost orders > orders.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			var all json.RawMessage
@@ -56,7 +56,7 @@ func (a *App) definitionsExport() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&c.tenant, "vhost", "", "only what is in this vhost, in a form that any vhost can import")
+	cmd.Flags().StringVar(&c.tenant, "vhost", "", "export only this vhost, in a form that can be imported into any vhost")
 	return a.managementFlags(cmd, &c)
 }
 
@@ -75,7 +75,7 @@ func (a *App) definitionsImport() *cobra.Command {
 	var skip bool
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Create everything that a definitions.json defines", Args: arguments(1, 1),
-		Long: "Create everything that a definitions.json defines, as RabbitMQ or Polylog exported it; - reads the input.\n\n" +
+		Long: "Create everything that a definitions.json defines, as RabbitMQ or Polylog exported it; - reads stdin.\n\n" +
 			"Missing objects are created and existing ones kept; users, policies and parameters are replaced by the\n" +
 			"file's. Unsupported objects are listed and skipped. The command then fails if one of them would work\n" +
 			"in RabbitMQ, such as an AMQP 1.0 shovel, unless --skip-unsupported is given.",
@@ -111,7 +111,7 @@ func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string
 	err := c.follow(ctx, "POST", path, all, func(line json.RawMessage) error {
 		var l apitypes.ImportLine
 		if err := json.Unmarshal(line, &l); err != nil {
-			return fmt.Errorf("%s does not answer like a Polylog server: %w", c.base, err)
+			return fmt.Errorf("%s does not respond like a Polylog server: %w", c.base, err)
 		}
 		if l.Report == nil && terminal(a.Err) {
 			fmt.Fprintf(a.Err, "\r%s: %d of %d\x1b[K", l.Kind, l.Done, l.Total)

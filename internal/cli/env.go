@@ -20,9 +20,9 @@ type variable struct {
 func (a *App) envCommand() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "env", Short: "Print the variables by which clients of each protocol find the server", Args: arguments(0, 0),
-		Long: "Print the variables by which clients of each protocol find the server that runs at --http, as commands for a shell.\n\n" +
-			"Amazon's credentials are placeholders: any will do from this machine. Version 1 of the AWS command line does not read\n" +
+		Use: "env", Short: "Print the environment variables with which clients find the server", Args: arguments(0, 0),
+		Long: "Print shell commands that set the environment variables with which clients find the server at --http.\n\n" +
+			"The AWS credentials are placeholders: any are accepted from this machine. Version 1 of the AWS command line does not read\n" +
 			"AWS_ENDPOINT_URL_SQS; give it --endpoint-url.",
 		Example: "  eval \"$(polylog env)\"",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -49,12 +49,12 @@ func about(what, name string, err error) error {
 
 // hints say what to do about what a server answers.
 var hints = map[kafkaclient.Code]string{
-	kafkaclient.UnknownTopic:       "'polylog topic list' shows what there is, 'polylog topic create' makes one",
+	kafkaclient.UnknownTopic:       "'polylog topic list' shows the existing ones, 'polylog topic create' creates one",
 	kafkaclient.TopicAlreadyExists: "--if-not-exists ignores this",
-	kafkaclient.InvalidConfig:      "'polylog topic describe NAME --format wide' shows the settings there are, and their values",
+	kafkaclient.InvalidConfig:      "'polylog topic describe NAME --format wide' shows all settings and their values",
 	kafkaclient.OffsetOutOfRange:   "'polylog topic describe' shows which offsets are kept; --offset start begins at the first",
-	kafkaclient.StorageError:       "if its disk is full: delete topics or files and it resumes by itself; otherwise see its log",
-	kafkaclient.GroupIDNotFound:    "'polylog group list' shows what there is",
+	kafkaclient.StorageError:       "if the server's disk is full, delete topics or files and it resumes by itself; otherwise see its log",
+	kafkaclient.GroupIDNotFound:    "'polylog group list' shows the existing ones",
 	kafkaclient.NonEmptyGroup:      "stop its consumers first; 'polylog group describe' shows them",
 	kafkaclient.UnknownMemberID:    "stop its consumers first; 'polylog group describe' shows them",
 }
@@ -73,7 +73,7 @@ func explain(err error) (message, hint string, code int) {
 	case errors.As(err, &own):
 		return err.Error(), own.hint, own.code
 	case errors.As(err, &usage):
-		return err.Error(), fmt.Sprintf("'%s --help' tells more", usage.command), exitUsage
+		return err.Error(), fmt.Sprintf("see '%s --help'", usage.command), exitUsage
 	case errors.As(err, &outage):
 		return err.Error(), "'polylog cluster status' shows which nodes are missing", exitRefused
 	case errors.As(err, &answer):
@@ -87,7 +87,7 @@ func explain(err error) (message, hint string, code int) {
 	case errors.Is(err, kafkaclient.ErrUnreachable):
 		return err.Error(), "'polylog serve' starts a server; --brokers or " + brokersEnv + " names another one", exitUnreachable
 	case errors.Is(err, context.DeadlineExceeded):
-		return "the server did not answer in time", "--timeout gives it longer", exitUnreachable
+		return "the server did not answer in time", "increase --timeout to wait longer", exitUnreachable
 	}
 	return err.Error(), "", exitFailed
 }

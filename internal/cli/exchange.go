@@ -114,7 +114,7 @@ func (a *App) exchangeDelete() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "only if nothing is bound to it")
+	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "delete only if it has no bindings")
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 

@@ -18,9 +18,9 @@ func (a *App) federationSet() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "set UPSTREAM uri=URI SETTING=VALUE...", Short: "Define an upstream: another server to fetch messages from", Args: arguments(2, -1),
-		Long: "Name another AMQP server, an upstream. The exchanges and queues that a policy with federation-upstream=UPSTREAM applies to\n" +
-			"fetch messages from those of the same name over there, as RabbitMQ's federation does: an exchange those that match its bindings,\n" +
-			"a queue only while its consumers have nothing to consume.\n\n" +
+		Long: "Define another AMQP server as an upstream, as in RabbitMQ's federation. Exchanges and queues under a policy with\n" +
+			"federation-upstream=UPSTREAM fetch messages from their namesakes on the upstream. An exchange fetches the messages\n" +
+			"that match its bindings; a queue fetches only while its consumers are idle.\n\n" +
 			"Settings are RabbitMQ's: uri, exchange, queue, expires, message-ttl, max-hops, prefetch-count, reconnect-delay, ack-mode,\n" +
 			"trust-user-id, consumer-tag, queue-type, resource-cleanup-mode.",
 		Example: "  polylog federation set old uri=amqp://mover:secret@rabbit expires=3600000\n" +

@@ -22,7 +22,7 @@ func (a *App) generateCommand() *cobra.Command {
 			return err
 		},
 	}
-	return noun("generate", "Make dashboards and alerts for the server's metrics", a.generateDashboards(), alerts)
+	return noun("generate", "Generate dashboards and alerts for the server's metrics", a.generateDashboards(), alerts)
 }
 
 func (a *App) generateDashboards() *cobra.Command {
@@ -45,7 +45,7 @@ func (a *App) generateDashboards() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", ".", "folder for the files; made if missing")
+	cmd.Flags().StringVar(&dir, "dir", ".", "folder for the files; created if missing")
 	cmd.Flags().BoolVar(&force, "force", false, "replace files that exist")
 	return cmd
 }

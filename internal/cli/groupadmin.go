@@ -50,7 +50,7 @@ func (a *App) groupSeek() *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVarP(&o.topics, "topic", "t", nil, "only these topics; a topic that the group has not read yet can be named")
 	f.StringVar(&o.to, "to", "", "start, end, N, +N (after the first), -N (before the end) or @TIME")
-	f.Int64Var(&o.shift, "shift", 0, "this many offsets forward, or back if negative")
+	f.Int64Var(&o.shift, "shift", 0, "move by this many offsets; negative moves back")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be committed")
 	completeFlag(cmd, "topic", a.completeTopics)
@@ -168,7 +168,7 @@ func (a *App) groupDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete groups, or their committed offsets for some topics", Args: arguments(1, -1),
 		Example: "  polylog group delete billing\n" +
-			"  polylog group delete billing --topic orders    only what it has committed there",
+			"  polylog group delete billing --topic orders    only its offsets for that topic",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return several(names, func(name string) error {

@@ -33,7 +33,7 @@ func (a *App) groupAlter() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "a setting, name=value; can be given several times")
-	cmd.Flags().StringArrayVar(&reset, "reset", nil, "a setting to put back to its default; can be given several times")
+	cmd.Flags().StringArrayVar(&reset, "reset", nil, "a setting to reset to its default; can be given several times")
 	cmd.ValidArgsFunction = a.completeGroups
 	return a.clientFlags(cmd)
 }

@@ -12,8 +12,8 @@ func (a *App) groupRedrive() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
 		Use: "redrive NAME", Short: "Redeliver the records that a share group has given up on", Args: arguments(1, 1),
-		Long: "Deliver the records again that a share group has rejected or failed too often,\n" +
-			"as far as their topics still have them. No other reader gets them twice, and\nthe dead-letter topic stays as it is.",
+		Long: "Redeliver the records that a share group has rejected or that reached its delivery limit,\n" +
+			"if their topics still have them. Other groups are not affected, and\nthe dead-letter topic is unchanged.",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var n apitypes.Count
 			if err := c.ask(cmd.Context(), "POST", c.path("groups", names[0], "redrive"), nil, &n); err != nil {

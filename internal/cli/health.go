@@ -25,7 +25,7 @@ func (a *App) healthCommand() *cobra.Command {
 	var watch, untilHealthy bool
 	cmd := &cobra.Command{
 		Use: "health", Short: "Show whether the server is healthy and its consumers keep up", Args: arguments(0, 0),
-		Long: "Run all health checks. The exit code is 1 if one is critical; warnings do not count.\n" +
+		Long: "Run all health checks. The exit code is 1 if any is critical; warnings do not affect it.\n" +
 			"'polylog check' runs one check, with thresholds of your own.",
 		Example: "  polylog health --watch\n  polylog health --exit-when-healthy     in a script, after a restart",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,7 +35,7 @@ func (a *App) healthCommand() *cobra.Command {
 			return a.reportHealth(cmd.Context(), &c, nil, errUnhealthy)
 		},
 	}
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep asking, and print a report whenever a status changes")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep polling, and print a report whenever a status changes")
 	cmd.Flags().BoolVarP(&untilHealthy, "exit-when-healthy", "e", false, "watch until the server is healthy")
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
@@ -94,8 +94,8 @@ func (a *App) watchHealth(ctx context.Context, c *adminClient, untilHealthy bool
 
 func (a *App) checkCommand() *cobra.Command {
 	return noun("check", "Run one health check; the exit code is 1 unless it is ok",
-		a.check("ready", "Succeed if clients are served", nil),
-		a.check("disk", "Succeed if the disk works and has more room than disk.warn-free", nil),
+		a.check("ready", "Succeed if the server is ready for clients", nil),
+		a.check("disk", "Succeed if the disk works and has more free space than disk.warn-free", nil),
 		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),
 		a.check("cluster", "Succeed on a single node, or if the cluster can lose one", nil),
 		a.check("certificates", "Succeed if no TLS certificate expires soon", func(f *pflag.FlagSet) {

@@ -15,8 +15,8 @@ import (
 )
 
 func (a *App) permissionCommand() *cobra.Command {
-	return noun("permission", "Set, list and clear what users may do", a.permissionSet(), a.permissionClear(), a.permissionList(),
-		a.permissionRule("allow", "Let a user do something with topics, groups or the cluster, as Kafka's ACLs do", "rules", "allow"),
+	return noun("permission", "Set, list and clear permissions", a.permissionSet(), a.permissionClear(), a.permissionList(),
+		a.permissionRule("allow", "Allow a user operations on topics, groups or the cluster, like a Kafka ACL", "rules", "allow"),
 		a.permissionRule("deny", "Deny a user an operation, even if another rule allows it", "rules", "deny"),
 		a.permissionRule("revoke", "Remove an allow rule", "rules/remove", "allow"),
 		a.permissionRule("undeny", "Remove a deny rule", "rules/remove", "deny"),
@@ -30,8 +30,8 @@ func (a *App) permissionSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set USER", Short: "Set a user's permissions in a vhost", Args: arguments(1, 1),
 		Long: "Set what a user may do in a vhost. Each permission covers the queues and exchanges whose names match " +
-			"an unanchored regular expression. The empty one matches nothing.\n\n" +
-			"A permission that is not given covers everything, or with --only nothing.",
+			"an unanchored regular expression. An empty expression matches nothing.\n\n" +
+			"A permission that is not given covers everything, or nothing if --only is set.",
 		Example: "  polylog permission set reports --only --read '^work$'",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var defaults []string
@@ -56,10 +56,10 @@ func (a *App) permissionSet() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "what it may declare, delete and bind")
-	cmd.Flags().StringVar(&p.Write, "write", ".*", "what it may publish to")
-	cmd.Flags().StringVar(&p.Read, "read", ".*", "what it may consume from")
-	cmd.Flags().BoolVar(&only, "only", false, "grant nothing for those of --configure, --write and --read that are not given")
+	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "pattern of the names that the user may declare, delete and bind")
+	cmd.Flags().StringVar(&p.Write, "write", ".*", "pattern of the names that the user may publish to")
+	cmd.Flags().StringVar(&p.Read, "read", ".*", "pattern of the names that the user may consume from")
+	cmd.Flags().BoolVar(&only, "only", false, "an omitted --configure, --write or --read grants nothing")
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
@@ -162,12 +162,12 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&topics, "topic", nil, "a topic or queue of the vhost /; can be given several times, like the next two")
+	f.StringArrayVar(&topics, "topic", nil, "a topic or queue of the vhost /; can be given several times, as can --group and --transactional-id")
 	f.StringArrayVar(&groups, "group", nil, "a consumer group")
 	f.StringArrayVar(&ids, "transactional-id", nil, "a transactional id")
 	f.BoolVar(&cluster, "cluster", false, "the cluster")
 	f.BoolVar(&prefixed, "prefix", false, "treat the names as prefixes")
-	f.StringVar(&host, "from", "*", "the IP address that the user must come from")
+	f.StringVar(&host, "from", "*", "the IP address that the user must connect from")
 	return a.adminFlags(cmd, &c)
 }
 

@@ -33,8 +33,8 @@ func (a *App) produceCommand() *cobra.Command {
 		Use:   "produce TOPIC [FILE...]",
 		Short: "Write records, one per line of the input",
 		Long: "Write records, one per line of the files, or of stdin.\n\n" +
-			"--format says how a record is written: \"json\" reads what 'consume --format json'\n" +
-			"writes, byte for byte; else it holds %k key, %v value, %p partition, %d timestamp\n" +
+			"--format describes the input: \"json\" reads what 'consume --format json'\n" +
+			"writes, byte for byte; any other format has %k key, %v value, %p partition, %d timestamp\n" +
 			"(ms) and %h{%k=%v,} headers, and the text between them. %v{hex} and %v{base64}\n" +
 			"are decoded.",
 		Example: "  echo hello | polylog produce greetings\n" +
@@ -53,7 +53,7 @@ func (a *App) produceCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVarP(&o.separator, "key-separator", "k", "", "the text that separates key and value")
-	f.StringVarP(&o.format, "format", "f", "", `how records are written: json, or a format such as "%k\t%v\n"`)
+	f.StringVarP(&o.format, "format", "f", "", `input format: json, or a format such as "%k\t%v\n"`)
 	f.StringVar(&o.key, "key", "", "the key of every record that has none")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "a header of every record, name=value; can be given several times")
 	f.Int32VarP(&o.partition, "partition", "p", recordfmt.Unset, "the partition; -1: by key, or round-robin")
@@ -256,7 +256,7 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	}
 	if r.Timestamp >= 1e9 && r.Timestamp < 1e10 && !p.dated { // since 2001 in seconds, in ms the spring of 1970
 		p.dated = true
-		p.warn(fmt.Sprintf("the timestamp %d is in 1970, since it counts milliseconds; is it in seconds?", r.Timestamp))
+		p.warn(fmt.Sprintf("the timestamp %d is in 1970, because timestamps are in milliseconds; is it in seconds?", r.Timestamp))
 	}
 	for name, value := range p.headers.All() {
 		r.Headers.Add(string(name), value)

@@ -38,8 +38,8 @@ func (a *App) exchangePublish() *cobra.Command {
 	var whole bool
 	cmd := &cobra.Command{
 		Use: "publish NAME", Short: "Publish messages to an exchange, one per line of the input", Args: arguments(1, 1),
-		Long: "Publish messages to an exchange, one per line of the input, and say how many no queue got.\n\n" +
-			"amq.default is the exchange that leads to each queue by its name.",
+		Long: "Publish messages to an exchange, one per line of stdin, and report how many were unroutable.\n\n" +
+			"The exchange amq.default routes to the queue whose name is the routing key.",
 		Example: "  echo '{\"id\": 7}' | polylog exchange publish orders --key order.7.paid",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			args, err := parseArguments(headers)
@@ -63,7 +63,7 @@ func (a *App) exchangePublish() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&p.Key, "key", "k", "", "the routing key")
 	f.StringArrayVarP(&headers, "header", "H", nil, "a header of every message, name=value; can be given several times")
-	f.BoolVar(&whole, "whole", false, "the input is one message")
+	f.BoolVar(&whole, "whole", false, "publish the whole input as one message")
 	return vhostFlag(a.managementFlags(cmd, &c), &c)
 }
 

@@ -33,7 +33,7 @@ func (q *queueArguments) flags(cmd *cobra.Command) {
 	argumentFlag(cmd, &q.texts)
 	f.DurationVar(&q.ttl, "ttl", 0, "time to live of messages (x-message-ttl)")
 	f.DurationVar(&q.expires, "expires", 0, "delete the queue after this long without use (x-expires)")
-	f.Int64Var(&q.maxLength, "max-length", -1, "maximum number of waiting messages (x-max-length); -1: any number")
+	f.Int64Var(&q.maxLength, "max-length", -1, "maximum number of waiting messages (x-max-length); -1: no limit")
 	f.Int64Var(&q.maxPriority, "max-priority", 0, "number of priority levels above 0 (x-max-priority)")
 	f.Int64Var(&q.deliveryLimit, "delivery-limit", -1, "dead-letter a message after this many requeues (x-delivery-limit); -1: never")
 	f.StringVar(&q.deadLetterQueue, "dead-letter-queue", "", "the queue that receives dead letters")
@@ -193,8 +193,8 @@ func (a *App) queueDelete() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "only if it has no consumers")
-	cmd.Flags().BoolVar(&ifEmpty, "if-empty", false, "only if it has no messages")
+	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "delete only if it has no consumers")
+	cmd.Flags().BoolVar(&ifEmpty, "if-empty", false, "delete only if it has no messages")
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
@@ -217,7 +217,7 @@ func (c *adminClient) disposable(ctx context.Context, name string, ifUnused, ifE
 func (a *App) queuePurge() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "purge NAME...", Short: "Delete all messages of queues, except those that consumers hold", Args: arguments(1, -1),
+		Use: "purge NAME...", Short: "Delete all messages of queues, except unacknowledged ones", Args: arguments(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return several(names, func(name string) error {
 				return c.disposable(cmd.Context(), name, false, false)
@@ -253,7 +253,7 @@ func (a *App) queuePeek() *cobra.Command {
 	var most int
 	cmd := &cobra.Command{
 		Use: "peek NAME", Short: "Show the first messages of a queue", Args: arguments(1, 1),
-		Long: "Show the first messages of a queue.\n\nThey are received and requeued: they keep their places, and are marked as redelivered.",
+		Long: "Show the first messages of a queue.\n\nThey are received and requeued: they keep their positions, and are marked as redelivered.",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if most < 1 {
 				return usageError{fmt.Errorf("--num is %d", most), cmd.CommandPath()}
@@ -266,7 +266,7 @@ func (a *App) queuePeek() *cobra.Command {
 			return a.show(messages, func(w io.Writer, wide bool) error { return writeMessages(w, messages, wide) })
 		},
 	}
-	cmd.Flags().IntVarP(&most, "num", "n", 10, "how many at most")
+	cmd.Flags().IntVarP(&most, "num", "n", 10, "maximum number of messages")
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
@@ -314,7 +314,7 @@ func (a *App) queueRedrive() *cobra.Command {
 	var r apitypes.Redrive
 	cmd := &cobra.Command{
 		Use: "redrive NAME --to QUEUE", Short: "Move the messages of a dead-letter queue to another queue", Args: arguments(1, 1),
-		Long: "Move the messages of a queue to the end of another, as they are.\n\n" +
+		Long: "Move the messages of a queue to the end of another, unchanged.\n\n" +
 			"A message is removed only after it is committed in the destination, so a crash cannot lose it.",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if r.To == "" {
@@ -335,7 +335,7 @@ func (a *App) queueRedrive() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&r.To, "to", "", "the destination queue")
-	cmd.Flags().Int64VarP(&r.Max, "num", "n", 0, "how many at most; 0: all")
+	cmd.Flags().Int64VarP(&r.Max, "num", "n", 0, "maximum number of messages; 0: all")
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 

@@ -37,7 +37,7 @@ func (a *App) scheduleList() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&most, "num", "n", 100, "how many at most")
+	cmd.Flags().IntVarP(&most, "num", "n", 100, "maximum number of messages")
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
@@ -87,7 +87,7 @@ func (a *App) policyCommand() *cobra.Command {
 
 // operatorFlag adds --operator.
 func operatorFlag(cmd *cobra.Command, on *bool) {
-	cmd.Flags().BoolVar(on, "operator", false, "an operator's policies, which limit the others")
+	cmd.Flags().BoolVar(on, "operator", false, "use operator policies, which set limits that override ordinary policies")
 }
 
 func (a *App) policySet() *cobra.Command {
@@ -97,7 +97,7 @@ func (a *App) policySet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME PATTERN SETTING=VALUE...", Short: "Set defaults and limits for queues and exchanges", Args: arguments(3, -1),
 		Long: "Apply settings to the queues and exchanges whose names match an unanchored regular expression, unless they were declared with their own. " +
-			"Of two limits the lower one applies. Changes take effect at once.\n\n" +
+			"If both set a limit, the lower one applies. Changes take effect at once.\n\n" +
 			"Settings: " + policySettings + ".",
 		Example: "  polylog policy set retries '^work' retry-first-ms=1000 retry-factor=2000 retry-attempts=8 dead-letter-exchange=failed\n" +
 			"  polylog policy set limits '.*' max-length=1000000 --operator",

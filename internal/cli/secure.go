@@ -33,7 +33,7 @@ func (a *App) tlsFlags(cmd *cobra.Command, s *secured) {
 	f.BoolVar(&s.on, "tls", a.env(tlsEnv, "") != "", "use TLS; also "+tlsEnv+"=1. The other --tls flags imply it")
 	f.StringVar(&s.ca, "tls-ca", a.env(tlsCAEnv, ""), "PEM file of the certificate authorities to trust instead of the system's; also "+tlsCAEnv)
 	f.StringVar(&s.cert, "tls-cert", a.env(tlsCertEnv, ""), "PEM file of the client certificate; also "+tlsCertEnv)
-	f.StringVar(&s.key, "tls-key", a.env(tlsKeyEnv, ""), "PEM file of its key; also "+tlsKeyEnv)
+	f.StringVar(&s.key, "tls-key", a.env(tlsKeyEnv, ""), "PEM file of the client certificate's key; also "+tlsKeyEnv)
 }
 
 // config reads the files. It is nil for a connection without TLS.
@@ -63,10 +63,10 @@ func distrusted(err error) string {
 	// Who hears TLS and knows nothing of it answers something else, or hangs up; so
 	// does who expects it.
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return "the server does not speak TLS there: leave the flags and variables of TLS out, or name its other address"
+		return "the server does not use TLS on this port: remove the TLS flags and variables, or use its TLS port"
 	}
 	if errors.Is(err, kafkaclient.ErrUnreachable) && errors.Is(err, io.EOF) {
-		return "it closed the connection, perhaps because only one side uses TLS: add or remove --tls, or name its other address"
+		return "the server closed the connection, perhaps because only one side uses TLS: add or remove --tls, or use its other port"
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "--tls-ca or " + tlsCAEnv + " names the server's certificate authority"

@@ -25,8 +25,8 @@ func (a *App) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "serve", Short: "Run the server", Args: arguments(0, 0),
 		Long: "Run the server until SIGTERM or Ctrl-C, which stop it within a second.\n\n" +
-			"Every setting is a flag, an environment variable and a YAML key by one name:\n" +
-			"--kafka-listen is POLYLOG_KAFKA_LISTEN is kafka.listen.",
+			"Every setting is available as a flag, an environment variable and a YAML key:\n" +
+			"for example --kafka-listen, POLYLOG_KAFKA_LISTEN and kafka.listen.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			loaded, err := a.loadConfig(cmd)
 			if err != nil {
@@ -59,7 +59,7 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 		return err
 	}
 	if err := a.welcome(s, &loaded.Config); err != nil {
-		log.Warn("writing the first lines", "error", err)
+		log.Warn("cannot print the startup message", "error", err)
 	}
 	tellSystemd(log, daemon.SdNotifyReady)
 	if err := s.Wait(ctx); err != nil {
@@ -122,7 +122,7 @@ func (a *App) prepare(s *server.Server, definitions string) error {
 	}
 	f, err := os.Open(definitions)
 	if err != nil {
-		return hinted{fmt.Errorf("reading definitions: %w", err), "--definitions names a file of definitions, in RabbitMQ's form", exitUsage}
+		return hinted{fmt.Errorf("reading definitions: %w", err), "--definitions names a definitions file in RabbitMQ's format", exitUsage}
 	}
 	defer f.Close()
 	if err := s.ImportDefinitions(f); err != nil {
@@ -194,7 +194,7 @@ func forwarding(listen, advertise, flag string) string {
 	if err != nil || at.Addr().IsLoopback() || advertise != "" {
 		return ""
 	}
-	return fmt.Sprintf("\nKafka clients are told to come to the address where they arrive. If a port is\n"+
-		"forwarded to this one (docker run -p), name the address that they can reach:\n"+
+	return fmt.Sprintf("\nKafka advertises the local address of each connection. If a port is\n"+
+		"forwarded to this one (docker run -p), set the address that clients can reach:\n"+
 		"  %s localhost:%d\n", flag, at.Port())
 }

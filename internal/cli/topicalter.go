@@ -46,7 +46,7 @@ func (a *App) topicAlter() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringArrayVarP(&settings, "config", "c", nil, "a setting, name=value; can be given several times")
-	cmd.Flags().StringArrayVar(&reset, "reset", nil, "a setting to put back to its default; can be given several times")
+	cmd.Flags().StringArrayVar(&reset, "reset", nil, "a setting to reset to its default; can be given several times")
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "the new, larger number of partitions")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only validate the request")
 	completeFlag(cmd, "config", completeAssignments)
@@ -77,9 +77,9 @@ func (a *App) topicTrim() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "trim NAME --before OFFSET", Short: "Delete the oldest records of a topic", Args: arguments(1, 1),
-		Example: "  polylog topic trim orders --before @-24h        all that is older than a day\n" +
+		Example: "  polylog topic trim orders --before @-24h        records older than a day\n" +
 			"  polylog topic trim orders --before end          everything\n" +
-			"  polylog topic trim orders --before 1000 -p 3    what lies before offset 1000 of partition 3",
+			"  polylog topic trim orders --before 1000 -p 3    records before offset 1000 of partition 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, err := parsePlace(before, time.Now())
 			if err != nil {
@@ -150,7 +150,7 @@ func (r *resolver) within(at map[int32]int64) (map[int32]int64, error) {
 func deletable(ctx context.Context, c *kafkaclient.Client, name string) error {
 	settings, err := c.TopicSettings(ctx, name)
 	if err != nil {
-		return nil //nolint:nilerr // who may not see settings may still delete: the server decides
+		return nil //nolint:nilerr // deleting records does not need the permission to read settings
 	}
 	for _, s := range settings {
 		if s.Name == "cleanup.policy" && !strings.Contains(s.Value, "delete") {

@@ -21,7 +21,7 @@ func (a *App) vhostCommand() *cobra.Command {
 	return noun("vhost", "Create, list and delete vhosts", a.vhostCreate(), a.vhostList(),
 		a.remove("delete NAME...", "Delete vhosts and everything in them", "tenants", "vhost"),
 		a.protect("protect NAME...", "Protect vhosts from deletion", "PUT", "protected"),
-		a.protect("unprotect NAME...", "Let vhosts be deleted again", "DELETE", "no longer protected"))
+		a.protect("unprotect NAME...", "Remove the deletion protection of vhosts", "DELETE", "no longer protected"))
 }
 
 // protect is a verb that says whether vhosts can be deleted.
@@ -56,7 +56,7 @@ func (a *App) vhostCreate() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&t.Description, "description", "", "what it is for")
+	cmd.Flags().StringVar(&t.Description, "description", "", "a description of the vhost")
 	cmd.Flags().StringVar(&t.Tags, "tags", "", "tags, separated by commas")
 	return a.adminFlags(cmd, &c)
 }
@@ -110,8 +110,8 @@ func (a *App) userCreate() *cobra.Command {
 	var n apitypes.NewUser
 	var keep bool
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a user, or change password and tags", Args: arguments(1, 1),
-		Long: "Create a user, or change password and tags of one.\n\nThe password is the first line of the input. " +
+		Use: "create NAME", Short: "Create a user, or change a user's password and tags", Args: arguments(1, 1),
+		Long: "Create a user, or change a user's password and tags.\n\nThe password is read from the first line of stdin. " +
 			"An existing user keeps its tags\nunless --tag is given; --tag '' removes them.",
 		Example: "  echo secret | polylog user create app\n" +
 			"  polylog permission set app --configure '^app-' --write '.*' --read '.*'",
@@ -131,7 +131,7 @@ func (a *App) userCreate() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&n.Tags, "tag", nil, "a tag, such as administrator; can be given several times")
-	cmd.Flags().BoolVar(&keep, "keep-password", false, "read no password: leave it as it is")
+	cmd.Flags().BoolVar(&keep, "keep-password", false, "keep the current password instead of reading one")
 	return a.adminFlags(cmd, &c)
 }
 
@@ -146,7 +146,7 @@ func (a *App) password(ctx context.Context) (string, error) {
 	line = strings.TrimRight(line, "\r\n")
 	switch {
 	case !utf8.ValidString(line):
-		return "", errors.New("the password is not UTF-8, in which clients send it: convert the input")
+		return "", errors.New("the password is not UTF-8, which clients use: convert the input")
 	case line != "" && ctx.Err() == nil:
 		return line, nil
 	}

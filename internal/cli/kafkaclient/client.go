@@ -24,7 +24,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"github.com/xdg-go/stringprep"
 )
 
 // Options configures a Client.
@@ -132,9 +131,7 @@ func (o *Options) mechanism() (sasl.Mechanism, error) {
 	if o.TLS != nil {
 		return plain.Auth{User: name, Pass: password}.AsMechanism(), nil
 	}
-	name, badName := stringprep.SASLprep.Prepare(name)
-	password, badPassword := stringprep.SASLprep.Prepare(password)
-	return scram.Auth{User: name, Pass: password}.AsSha256Mechanism(), errors.Join(badName, badPassword)
+	return scram.Auth{User: name, Pass: password}.AsSha256Mechanism(), nil
 }
 
 func (o *Options) dial(ctx context.Context, network, address string) (net.Conn, error) {

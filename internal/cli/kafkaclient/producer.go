@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -211,7 +212,7 @@ func (p *Producer) produce(ctx context.Context, leader int32, batches []sealedBa
 		return outcomes, nil
 	}
 	for _, b := range batches {
-		outcomes[b.partition] = fmt.Errorf("%w: the response omits the partition", ErrUnreachable)
+		outcomes[b.partition] = &connectionError{err: errors.New("the response omits the partition")}
 	}
 	for _, t := range resp.Topics {
 		for _, part := range t.Partitions {
