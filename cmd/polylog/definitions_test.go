@@ -201,7 +201,7 @@ func TestTopicsAreNoQueues(t *testing.T) {
 	p.want("queue list -o json", "", "[]\n")
 	for _, verb := range []string{"describe", "delete", "purge"} {
 		_, errs, code := p.run("", "queue", verb, "orders")
-		if want := "no queue 'orders' in vhost '/', but a topic\n  'polylog topic' is for those"; code != 4 || !strings.Contains(errs, want) {
+		if want := "no queue 'orders' in vhost '/', but a topic\n  use 'polylog topic' for topics"; code != 4 || !strings.Contains(errs, want) {
 			t.Errorf("queue %s: exit %d, %s", verb, code, errs)
 		}
 	}

@@ -26,10 +26,10 @@ const (
 	userEnv     = "POLYLOG_USER"
 )
 
-// maxAnswer bounds what is read of an answer.
+// maxAnswer is the largest HTTP response that is read, in bytes.
 const maxAnswer = 256 << 20
 
-// adminClient asks a server's own HTTP API; see package adminapi.
+// adminClient calls the server's HTTP API; see package apitypes.
 type adminClient struct {
 	base     string
 	user     string // name:password, "" for none
@@ -38,13 +38,13 @@ type adminClient struct {
 	timeout  *pflag.Flag // the flag that sets limit
 	secured  secured
 	progress progress
-	existed  bool // what the last request declared was there before
-	keep     bool // the connection is used again: many requests follow
+	existed  bool // the object that the last request declared already existed
+	keep     bool // keep the connection open for further requests
 	carrier  sync.Once
-	client   http.Client // made by carrier
+	client   http.Client // initialised once, under carrier
 }
 
-// adminFlags adds the flags of commands that ask the HTTP API.
+// adminFlags adds the flags of commands that call the HTTP API.
 func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.base, "http", a.env(httpEnv, defaultHTTP), "HTTP address of the server; also "+httpEnv)
@@ -56,11 +56,10 @@ func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	return cmd
 }
 
-// shown are the nouns whose names can be asked for, and where.
+// shown maps each noun with name completion to its collection in the HTTP API.
 var shown = map[string]string{"queue": "queues", "exchange": "exchanges", "vhost": "tenants", "user": "users"}
 
-// complete offers the names of what the command's noun stands for, unless it is to
-// make a new one.
+// complete offers the names of existing objects, except for commands that create or list them.
 func (c *adminClient) complete(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	noun := cmd.Parent().Name()
 	if noun == "schedule" {
@@ -78,13 +77,13 @@ func (c *adminClient) complete(cmd *cobra.Command, _ []string, _ string) (names 
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// vhostFlag adds --vhost for commands about what is in a vhost.
+// vhostFlag adds --vhost to commands that work within a vhost.
 func vhostFlag(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	cmd.Flags().StringVar(&c.tenant, "vhost", "/", "the vhost; Kafka's topics are in /")
 	return cmd
 }
 
-// env returns a variable of the environment, or def.
+// env returns an environment variable, or def if it is unset or empty.
 func (a *App) env(name, def string) string {
 	for _, kv := range a.Environ {
 		if v, ok := strings.CutPrefix(kv, name+"="); ok && v != "" {
@@ -94,7 +93,8 @@ func (a *App) env(name, def string) string {
 	return def
 }
 
-// path returns the path of what has a name, and the query that goes with it.
+// path returns the API path and query for a collection, an object in it, or an action on that
+// object.
 func (c *adminClient) path(noun, name, verb string) string {
 	query := url.Values{}
 	if c.tenant != "" && c.tenant != "/" {
@@ -118,7 +118,7 @@ func (c *adminClient) path(noun, name, verb string) string {
 	return path
 }
 
-// with adds to the query of a path.
+// with adds a query parameter to a path.
 func with(path, key, value string) string {
 	separator := "?"
 	if strings.Contains(path, "?") {
@@ -127,7 +127,7 @@ func with(path, key, value string) string {
 	return path + separator + key + "=" + url.QueryEscape(value)
 }
 
-// address is the server's URL: what was given, which may be host:port alone.
+// address returns the server's URL, adding a scheme if --http has none.
 func (c *adminClient) address(secure bool) string {
 	base := strings.TrimSuffix(c.base, "/")
 	scheme, rest, full := strings.Cut(base, "://")
@@ -140,8 +140,7 @@ func (c *adminClient) address(secure bool) string {
 	return base
 }
 
-// ask sends a request and reads the answer into what into points to, which may be
-// nil.
+// ask sends a request and decodes the response into into, unless that is nil.
 func (c *adminClient) ask(ctx context.Context, method, path string, body, into any) error {
 	ctx, end := c.requestContext(ctx, method == http.MethodGet)
 	defer end()
@@ -167,8 +166,8 @@ func (c *adminClient) ask(ctx context.Context, method, path string, body, into a
 	return nil
 }
 
-// follow sends a request that may take any time, and hands each value of the answer
-// to told as it comes. It ends when the server is silent for longer than --timeout.
+// follow sends a long-running request and passes each JSON value of the response to told as it
+// arrives. It fails if the server is silent for longer than --timeout.
 func (c *adminClient) follow(ctx context.Context, method, path string, body any, told func(json.RawMessage) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -205,7 +204,7 @@ func (c *adminClient) follow(ctx context.Context, method, path string, body any,
 	}
 }
 
-// send sends a request and returns the answer, whose body is to be closed.
+// send sends a request and returns the response. The caller must close its body.
 func (c *adminClient) send(ctx context.Context, method, path string, body any) (*http.Response, error) {
 	if c.base == "" || c.limit <= 0 {
 		return nil, hinted{errors.New("--http is empty, or --timeout is not positive"), "--http takes host:port or a URL, --timeout a duration such as 10s", exitUsage}
@@ -245,17 +244,17 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return nil, err
 	}
-	if failed, ok := errors.AsType[*url.Error](err); ok { // it begins with the method and the whole path
+	if failed, ok := errors.AsType[*url.Error](err); ok { // drop the method and URL from the message
 		err = fmt.Errorf("cannot reach the server at %s: %w", c.base, failed.Err)
 	}
 	return nil, hinted{err, "'polylog serve' starts a server; --http or " + httpEnv + " names another one", exitUnreachable}
 }
 
-// refusedBy returns the error that a server answered with.
+// refusedBy converts an error response to an error with a hint and an exit code.
 func refusedBy(answer *http.Response, body []byte) error {
 	var f struct {
 		apitypes.Failure
-		Reason string // of RabbitMQ's management API, whose error is only a kind
+		Reason string // RabbitMQ's API puts the explanation here and only a category in Error
 	}
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {
 		f.Error = strings.TrimSpace(fmt.Sprintf("the server responded with %s: %.200s", answer.Status, body))
@@ -280,7 +279,7 @@ func refusedBy(answer *http.Response, body []byte) error {
 	return e
 }
 
-// declared says what a declaration has done.
+// declared returns the line that reports whether an object was created or already existed.
 func (c *adminClient) declared(what, name, otherwise string) string {
 	if c.existed {
 		return fmt.Sprintf("%s %s %s\n", what, name, otherwise)
@@ -288,7 +287,7 @@ func (c *adminClient) declared(what, name, otherwise string) string {
 	return fmt.Sprintf("%s %s created\n", what, name)
 }
 
-// refusals say what to do about what a server refuses, by what it says.
+// refusals maps a fragment of a server's error message to a hint.
 var refusals = map[string]string{
 	"inequivalent arg 'x-":              "arguments cannot be changed after creation: delete it first, or use 'polylog policy set'",
 	"not recognised as policy settings": "'polylog policy set --help' lists the settings",
@@ -298,8 +297,8 @@ var refusals = map[string]string{
 	"no such user":                      "'polylog user list' shows the existing ones, 'polylog user create' creates one",
 }
 
-// parseArguments reads name=value: numbers, booleans, JSON in quotes or brackets,
-// and texts.
+// parseArguments parses name=value pairs. A value is a number, a boolean, JSON in quotes or
+// brackets, or else a string.
 func parseArguments(texts []string) (apitypes.Arguments, error) {
 	args := apitypes.Arguments{}
 	for _, text := range texts {
@@ -323,7 +322,7 @@ func argumentFlag(cmd *cobra.Command, texts *[]string) {
 	cmd.Flags().StringArrayVarP(texts, "argument", "a", nil, "an AMQP argument, name=value; can be given several times")
 }
 
-// words writes arguments for people.
+// words formats arguments for display.
 func words(args apitypes.Arguments) string {
 	if len(args) == 0 {
 		return ""
@@ -335,7 +334,7 @@ func words(args apitypes.Arguments) string {
 	return string(b)
 }
 
-// yes writes a flag for people.
+// yes returns name if on is true, and "" otherwise.
 func yes(name string, on bool) string {
 	if on {
 		return name
@@ -343,7 +342,7 @@ func yes(name string, on bool) string {
 	return ""
 }
 
-// listed joins what is not empty.
+// listed joins the non-empty parts with commas.
 func listed(parts ...string) string {
 	var out []string
 	for _, p := range parts {

@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// fields runs a command and returns the words of the line of its answer that
-// begins with prefix.
+// fields runs a command and returns the words of the output line that begins with prefix.
 func (s *served) fields(prefix string, args ...string) []string {
 	s.t.Helper()
 	out := s.ok("", args...)
@@ -143,7 +142,7 @@ func TestConsumeInGroup(t *testing.T) {
 	}
 }
 
-// lines passes on what is written to it, line by line.
+// lines is a writer that sends each line to the channel.
 type lines chan string
 
 func (l lines) Write(b []byte) (int, error) {
@@ -153,8 +152,7 @@ func (l lines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestGroupOfTwo: a second member takes over half of the partitions, and all of
-// them when the first goes.
+// A second member takes over half of the partitions, and all of them when the first leaves.
 func TestGroupOfTwo(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "t", "-p", "4")
@@ -174,7 +172,7 @@ func TestGroupOfTwo(t *testing.T) {
 	a, b := make(lines, 64), make(lines, 64)
 	wg.Go(func() { begin(first, a) })
 	next := 0
-	// round writes a record into every partition and counts who gets them.
+	// round writes a record to every partition and counts how many each member receives.
 	round := func() (fromA, fromB int) {
 		for p := range 4 {
 			s.ok(fmt.Sprintln(next), "produce", "t", "-p", fmt.Sprint(p))

@@ -59,7 +59,7 @@ func (a *App) benchCommand() *cobra.Command {
 	return a.formatFlag(a.clientFlags(cmd))
 }
 
-// benchResult is what bench found.
+// benchResult holds the measurements of one run.
 type benchResult struct {
 	Topic   string       `json:"topic" yaml:"topic"`
 	Size    int          `json:"size" yaml:"size"`
@@ -207,7 +207,7 @@ func (b *benchRun) produce(ctx context.Context) (benchRate, error) {
 	}
 }
 
-// write is one of these connections.
+// write produces on one connection until the deadline.
 func (b *benchRun) write(ctx context.Context, until time.Time, sent *atomic.Int64) error {
 	c, err := b.app.connect(ctx)
 	if err != nil {
@@ -224,7 +224,7 @@ func (b *benchRun) write(ctx context.Context, until time.Time, sent *atomic.Int6
 	r := record.Record{Value: b.value}
 	for next := 0; ; next = (next + 1) % p.Partitions() {
 		r.Timestamp = time.Now().UnixMilli()
-		for range 256 { // as a partitioner that fills batches would
+		for range 256 { // fill a batch before switching partitions
 			if err := p.Add(ctx, r, int32(next)); err != nil {
 				return err
 			}
@@ -253,8 +253,8 @@ func (b *benchRun) consume(ctx context.Context, c *kafkaclient.Client) (benchRat
 	return rate, err
 }
 
-// latency writes one record after the other, each when the one before has been
-// acknowledged and has arrived at a consumer on a connection of its own.
+// latency writes one record at a time. It waits until each is acknowledged and has reached a
+// consumer on a separate connection.
 func (b *benchRun) latency(ctx context.Context, c *kafkaclient.Client) (ack, arrive benchLatency, err error) {
 	reader, err := b.app.connect(ctx)
 	if err != nil {

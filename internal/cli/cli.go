@@ -1,10 +1,8 @@
-// Package cli is the command line: the server and the tools around it, in one
-// binary. The tools speak only public protocols, so they work against a remote
-// server, and against others that speak Kafka.
+// Package cli is the command line: the server and its tools in one binary. The tools use only
+// public protocols, so they work against a remote server and against other Kafka servers.
 //
-// Every command is "noun verb". Answers go to stdout, in the form that --format
-// asks for; what went wrong, and what to do about it, goes to stderr. The exit
-// codes in errors.go are stable.
+// Commands have the form "noun verb". Results go to stdout in the form that --format selects;
+// errors and hints go to stderr. The exit codes in errors.go are stable.
 package cli
 
 import (
@@ -26,7 +24,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
-// App is what the command line runs in.
+// App holds the environment and the flags of one invocation.
 type App struct {
 	Version string
 	// Name is how the program was started ("./bin/polylog"); default "polylog".
@@ -52,15 +50,15 @@ type App struct {
 	readCommitted bool
 }
 
-// Run executes one command line (without the program's name) and returns the
-// exit code. It ends early, in good order, when ctx is done.
+// Run executes one command line (without the program's name) and returns the exit code. It
+// shuts down cleanly when ctx is done.
 func (a *App) Run(ctx context.Context, args []string) int {
 	root := a.root()
 	root.SetArgs(args)
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
-	strictVerbs(root) // they keep where to write
+	strictVerbs(root) // after SetOut: these commands capture the writer
 	began := watchBegin(root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
@@ -75,7 +73,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	return a.complain(err)
 }
 
-// complain says what went wrong and what to do about it, and returns the exit code.
+// complain prints an error and its hint, and returns the exit code.
 func (a *App) complain(err error) int {
 	message, hint, code := explain(err)
 	fmt.Fprintf(a.Err, "polylog: %s\n", message)
@@ -112,8 +110,8 @@ func (a *App) root() *cobra.Command {
 	return root
 }
 
-// watchBegin returns what becomes true once the command's own code runs: errors from
-// before are about the command line.
+// watchBegin returns a flag that is set when a command's RunE starts. Earlier errors are usage
+// errors.
 func watchBegin(root *cobra.Command) *bool {
 	began := new(bool)
 	var watch func(*cobra.Command)
@@ -132,8 +130,8 @@ func watchBegin(root *cobra.Command) *bool {
 	return began
 }
 
-// strictVerbs has the commands that the library adds refuse a word that they do not
-// know, instead of showing their help as if all were well.
+// strictVerbs makes cobra's help and completion commands fail on an unknown argument. By
+// default they print their help and succeed.
 func strictVerbs(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -154,7 +152,8 @@ func strictVerbs(root *cobra.Command) {
 	}
 }
 
-// flagError says which flag was probably meant.
+// flagError turns a flag error into a usage error, and suggests the nearest name for an unknown
+// flag.
 func flagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var known []string
@@ -182,8 +181,7 @@ func noun(use, short string, verbs ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// needVerb runs when a noun stands alone (that is a question) or is followed
-// by a verb that it does not have.
+// needVerb prints the help of a noun without a verb, and rejects an unknown verb.
 func needVerb(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return cmd.Help()
@@ -205,7 +203,7 @@ func arguments(least, most int) cobra.PositionalArgs {
 			}
 			return usageError{fmt.Errorf("%s takes %s", cmd.CommandPath(), takes), cmd.CommandPath()}
 		}
-		if least > 0 && args[0] == "" { // nothing has an empty name
+		if least > 0 && args[0] == "" { // no object has an empty name
 			return usageError{errors.New("the first argument is empty; is a variable not set?"), cmd.CommandPath()}
 		}
 		return nil
@@ -217,7 +215,7 @@ const (
 	brokersEnv     = "POLYLOG_BROKERS"
 )
 
-// clientFlags adds the flags of commands that speak to a server.
+// clientFlags adds the flags of commands that use the Kafka protocol.
 func (a *App) clientFlags(cmd *cobra.Command) *cobra.Command {
 	brokers := defaultBrokers
 	for _, kv := range a.Environ {
@@ -232,8 +230,8 @@ func (a *App) clientFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// loginFor returns who to log in as: the user that a flag names, or, where the server
-// does not trust everybody, that of the environment.
+// loginFor returns the name:password to log in with. --user always applies; the environment
+// variable applies only to remote servers, because local clients need no login.
 func (a *App) loginFor(brokers []string) string {
 	if a.user != "" {
 		return a.user
@@ -254,8 +252,8 @@ func (a *App) formatFlag(cmd *cobra.Command) *cobra.Command {
 	return sameFormat(cmd, "f")
 }
 
-// sameFormat adds --output for --format, as other tools call it, with a letter if that
-// is free: -o and -f both choose the format wherever they mean nothing else.
+// sameFormat adds --output as a hidden alias of --format, with the given shorthand. This lets
+// both -o and -f select the format in commands that do not use them otherwise.
 func sameFormat(cmd *cobra.Command, letter string) *cobra.Command {
 	f := *cmd.Flags().Lookup("format")
 	f.Name, f.Shorthand, f.Hidden = "output", letter, true
@@ -263,7 +261,7 @@ func sameFormat(cmd *cobra.Command, letter string) *cobra.Command {
 	return cmd
 }
 
-// connect reaches the server.
+// connect validates the connection flags and returns a Kafka client.
 func (a *App) connect(ctx context.Context) (*kafkaclient.Client, error) {
 	brokers, err := addresses(ctx, a.brokers)
 	if err != nil {
@@ -281,15 +279,15 @@ func (a *App) connect(ctx context.Context) (*kafkaclient.Client, error) {
 	})
 }
 
-// addresses returns those that are given, and refuses what can be none. Of a variable
-// that is not set there are none.
+// addresses validates broker addresses. It skips empty ones, which come from unset shell
+// variables.
 func addresses(ctx context.Context, brokers []string) ([]string, error) {
 	var given []string
 	for _, b := range brokers {
 		if b == "" {
 			continue
 		}
-		_, port, err := net.SplitHostPort(b) // a port may be missing
+		_, port, err := net.SplitHostPort(b) // the port is optional
 		if err == nil {
 			var n int
 			if n, err = net.DefaultResolver.LookupPort(ctx, "tcp", port); n == 0 {
@@ -319,8 +317,8 @@ func (a *App) withClient(ctx context.Context, fn func(*kafkaclient.Client) error
 	return fn(client)
 }
 
-// until reads from r until ctx ends: a read of a terminal waits for a person, who
-// may rather have pressed Ctrl-C. That read goes on, and nobody hears of it.
+// until is a reader that returns when ctx ends, so that Ctrl-C interrupts a read from a
+// terminal. The underlying read continues and its result is dropped.
 type until struct {
 	ctx context.Context //nolint:containedctx // Read takes none
 	r   io.Reader
@@ -344,7 +342,7 @@ func (u until) Read(p []byte) (int, error) {
 	}
 }
 
-// terminal reports whether a stream is one that a person looks at.
+// terminal reports whether a stream is a terminal.
 func terminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	if !ok {

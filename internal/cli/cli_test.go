@@ -98,7 +98,7 @@ func TestConfigCommands(t *testing.T) {
 			t.Errorf("config print: exit %d, no mention of %q in\n%s", code, want, out)
 		}
 	}
-	t.Chdir(t.TempDir()) // where ./polylog-data could be made
+	t.Chdir(t.TempDir()) // the check may create ./polylog-data
 	environ = []string{"POLYLOG_KAFKA_LISTEN=127.0.0.1:0", "POLYLOG_AMQP_LISTEN=", "POLYLOG_HTTP_LISTEN="}
 	out, errs, code := run(t, environ, "config", "check")
 	if code != 0 || out != "the settings are good\n" {
@@ -143,8 +143,7 @@ func TestConfigCommands(t *testing.T) {
 	}
 }
 
-// TestPrintedConfigIsAFile: what config print writes as YAML is read back as
-// the same settings.
+// The YAML that config print writes loads as the same settings.
 func TestPrintedConfigIsAFile(t *testing.T) {
 	printed, _, code := run(t, []string{"POLYLOG_KAFKA_LISTEN=127.0.0.1:19092", "POLYLOG_DISK_WARN_FREE=3GiB"}, "config", "print", "-o", "yaml")
 	if code != 0 {

@@ -14,8 +14,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "add what is new to the list of commands and flags")
 
-// TestNothingLeavesTheCommandLine: commands, their flags with the kind of their value,
-// short names, and variables of the environment.
+// No released command, flag, flag type, shorthand or environment variable is removed.
 func TestNothingLeavesTheCommandLine(t *testing.T) {
 	app := &App{Out: io.Discard, Err: io.Discard}
 	root := app.root()

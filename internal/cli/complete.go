@@ -42,13 +42,13 @@ func (a *App) completeGroups(cmd *cobra.Command, _ []string, _ string) ([]string
 	})
 }
 
-// completeFlag completes a flag, which must be there.
+// completeFlag registers the completion of a flag, which must exist.
 func completeFlag(cmd *cobra.Command, flag string, names cobra.CompletionFunc) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, names)
 }
 
-// completeSettings offers the names of the settings of topics, as --reset wants
-// them, and completeAssignments as --config does.
+// completeSettings offers the names of topic settings, for --reset. completeAssignments adds
+// "=", for --config.
 func completeSettings(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 	for d := range topic.ConfigDefs() {
 		names = append(names, d.Name)
@@ -71,8 +71,7 @@ func (a *App) completeOneTopic(cmd *cobra.Command, args []string, typed string) 
 	return a.completeTopics(cmd, args, typed)
 }
 
-// names asks the server for names to complete with. Without a server there are
-// none.
+// names asks the server for completions. It offers none if the server is unreachable.
 func (a *App) names(cmd *cobra.Command, ask func(context.Context, *kafkaclient.Client) ([]string, error)) ([]string, cobra.ShellCompDirective) {
 	a.timeout = min(a.timeout, completionTimeout)
 	var names []string
@@ -88,10 +87,10 @@ func (a *App) names(cmd *cobra.Command, ask func(context.Context, *kafkaclient.C
 
 // offers completes a flag with fixed words.
 func offers(cmd *cobra.Command, flag string, words ...string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
 }
 
-// codecs returns the names of the compressions.
+// codecs returns the names of the compression codecs.
 func codecs() (names []string) {
 	for c := record.None; c <= record.Zstd; c++ {
 		names = append(names, c.String())

@@ -17,8 +17,8 @@ func (a *App) configCommand() *cobra.Command {
 	return noun("config", "Show, check and change the server's settings", a.configPrint(), a.configCheck(), a.configSet())
 }
 
-// loadConfig gathers the settings from the flags of cmd and the environment. A
-// file that is named stands for --config.
+// loadConfig loads the settings from the flags of cmd and the environment. A file argument is
+// equivalent to --config.
 func (a *App) loadConfig(cmd *cobra.Command, file ...string) (*config.Loaded, error) {
 	if len(file) > 0 {
 		if err := cmd.Flags().Set("config", file[0]); err != nil {
@@ -39,8 +39,8 @@ type valueLine struct {
 	Origin string `json:"origin" yaml:"origin"`
 }
 
-// changedSettings returns the settings with what 'config set' has changed in the server
-// that --http names, if it runs.
+// changedSettings adds to values the changes that 'config set' has made in the server at
+// --http, if that server is running.
 func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []config.Value) ([]config.Value, error) {
 	named := cmd.Flags().Changed("http")
 	if !named && !c.timeout.Changed {
@@ -52,7 +52,7 @@ func (a *App) changedSettings(cmd *cobra.Command, c *adminClient, values []confi
 	}
 	for _, x := range changed {
 		if x.Stored != "" {
-			if a.format != formatYAML { // no file can hold it
+			if a.format != formatYAML { // not valid in a configuration file
 				values = append(values, config.Value{Key: x.Name, Value: x.Value, Origin: "dynamic " + x.Stored + ", stored", Doc: x.Doc})
 			}
 			continue
@@ -95,12 +95,12 @@ func (a *App) configPrint() *cobra.Command {
 		},
 	}
 	a.adminFlags(cmd, &c)
-	cmd.ValidArgsFunction = nil // a file
+	cmd.ValidArgsFunction = nil // complete file names
 	config.AddFlags(cmd.Flags())
 	return a.formatFlag(cmd)
 }
 
-// plain turns values with units into the text that sets them.
+// plain converts a value with a unit to its form in a configuration file.
 func plain(v any) any {
 	if s, ok := v.(fmt.Stringer); ok {
 		return s.String()

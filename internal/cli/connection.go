@@ -13,7 +13,7 @@ func (a *App) connectionCommand() *cobra.Command {
 	return noun("connection", "List and close AMQP connections", a.connectionList(), a.connectionClose())
 }
 
-// connectionLine is a connection, in the words of RabbitMQ's management API.
+// connectionLine is a connection as RabbitMQ's management API returns it.
 type connectionLine struct {
 	Name      string `json:"name" yaml:"name"`
 	User      string `json:"user" yaml:"user"`

@@ -15,10 +15,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
 
-// formatWideRecord is what "wide" means for records.
+// formatWideRecord is the record format for --format wide.
 const formatWideRecord = `%p\t%o\t%d{rfc3339}\t%k\t%v\n`
 
-// errEnough ends a read that has delivered what was asked for.
+// errEnough ends a read after --num records.
 var errEnough = errors.New("enough")
 
 // consumeOptions are the flags of consume.
@@ -132,9 +132,9 @@ func (a *App) consume(ctx context.Context, c *kafkaclient.Client, topic string, 
 	return err
 }
 
-// within holds offsets that somebody wrote down against what each partition
-// keeps: where the first is still to come reading begins at the end, and one that
-// is gone is an error. With exit nothing is waited for.
+// within checks explicit offsets against each partition's range. A start beyond the end is
+// moved to the end, and a start that was deleted is an error. With exit, the read stops at the
+// current end at the latest.
 func within(ctx context.Context, c *kafkaclient.Client, r *kafkaclient.Reading, at span, exit bool) error {
 	if at.from.kind != '=' && (!exit || at.to.kind == 'e') {
 		return nil
@@ -159,7 +159,7 @@ func within(ctx context.Context, c *kafkaclient.Client, r *kafkaclient.Reading, 
 	return nil
 }
 
-// plan finds out where to begin and where to end in each partition.
+// plan resolves the start and end offset of each partition to read.
 func plan(ctx context.Context, c *kafkaclient.Client, name string, only []int32, at span) (kafkaclient.Reading, error) {
 	var r kafkaclient.Reading
 	topic, err := c.Topic(ctx, name, false)

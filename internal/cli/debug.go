@@ -23,7 +23,7 @@ func (a *App) debugCommand() *cobra.Command {
 	)
 }
 
-// dumpNoun returns the commands of one kind of file.
+// dumpNoun returns the dump command for one kind of file.
 func (a *App) dumpNoun(name, short, args string, dump func(vfs.FS, string, io.Writer) error) *cobra.Command {
 	return noun(name, short, &cobra.Command{
 		Use: "dump " + args, Short: "Print the contents of a file", Args: arguments(1, -1),
@@ -42,12 +42,12 @@ func (a *App) dumpNoun(name, short, args string, dump func(vfs.FS, string, io.Wr
 	})
 }
 
-// dumpHint says what to do about a file that cannot be read.
+// dumpHint adds a hint to an error from reading path.
 func dumpHint(path string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EISDIR):
 		return hinted{err, "name the files in it: " + filepath.Join(path, "*"), exitUsage}
-	case errors.Is(err, syscall.EAGAIN): // of the lock
+	case errors.Is(err, syscall.EAGAIN): // the folder is locked
 		return hinted{err, "a server uses the folder: stop it first, or look at a copy", exitFailed}
 	}
 	return err

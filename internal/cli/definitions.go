@@ -20,8 +20,8 @@ func (a *App) definitionsCommand() *cobra.Command {
 	return noun("definitions", "Export and import definitions in RabbitMQ's format", a.definitionsExport(), a.definitionsImport())
 }
 
-// definitionsPath is where RabbitMQ's management API has definitions: all, or
-// those of one vhost.
+// definitionsPath returns the management API's path for all definitions, or for those of one
+// vhost.
 func (c *adminClient) definitionsPath() string {
 	if c.tenant == "" {
 		return "/api/definitions"
@@ -45,7 +45,7 @@ func (a *App) definitionsExport() *cobra.Command {
 			if len(files) == 0 || files[0] == "-" {
 				return a.writeDefinitions(a.Out, all)
 			}
-			f, err := os.OpenFile(files[0], os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // there are hashes of passwords in it
+			f, err := os.OpenFile(files[0], os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // the file holds password hashes
 			if err != nil {
 				return fmt.Errorf("writing definitions: %w", err)
 			}
@@ -103,8 +103,8 @@ func (a *App) definitionsImport() *cobra.Command {
 	return cmd
 }
 
-// importDefinitions has definitions made, and shows a person how far that is. The
-// report is nil from a RabbitMQ, which makes none.
+// importDefinitions imports definitions and shows the progress on a terminal. The report is nil
+// if the server is RabbitMQ, which sends none.
 func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string, all json.RawMessage) (*apitypes.ImportReport, error) {
 	var report *apitypes.ImportReport
 	shown := false
@@ -126,7 +126,7 @@ func (a *App) importDefinitions(ctx context.Context, c *adminClient, path string
 	return report, err
 }
 
-// showImport says what became of the definitions in a file.
+// showImport prints the result of importing a file.
 func (a *App) showImport(file string, r *apitypes.ImportReport) error {
 	if r == nil {
 		fmt.Fprintf(a.Out, "imported %s\n", file)
@@ -179,8 +179,8 @@ func (a *App) readDefinitions(ctx context.Context, file string) (json.RawMessage
 	return all, nil
 }
 
-// managementFlags are adminFlags for commands that ask RabbitMQ's management API,
-// which lets nobody in without a name.
+// managementFlags is adminFlags for commands that call RabbitMQ's management API, which always
+// requires a login.
 func (a *App) managementFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	a.adminFlags(cmd, c)
 	u := cmd.Flags().Lookup("user")
@@ -192,5 +192,5 @@ func (a *App) managementFlags(cmd *cobra.Command, c *adminClient) *cobra.Command
 	return cmd
 }
 
-// defaultUser is the user of a new server, who is let in from its own machine.
+// defaultUser is the login of a new server. It is valid only from the server's machine.
 const defaultUser = "guest:guest"

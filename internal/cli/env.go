@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// variable is one of those that clients read from their environment.
+// variable is an environment variable that clients read.
 type variable struct {
 	Name  string `json:"name" yaml:"name"`
 	Value string `json:"value" yaml:"value"`
@@ -30,7 +30,7 @@ func (a *App) envCommand() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", "/v1/node", nil, &node); err != nil {
 				return err
 			}
-			host := "" // of an address without a scheme there is none, and the default is right
+			host := "" // stays empty, meaning 127.0.0.1, if --http has no scheme
 			if u, err := url.Parse(c.base); err == nil {
 				host = u.Hostname()
 			}
@@ -48,8 +48,8 @@ func (a *App) envCommand() *cobra.Command {
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
-// variables are those for a server that listens at these addresses, by protocol. Where
-// it listens on all of a machine's addresses, host is one that leads there.
+// variables returns the environment for a server with the given listeners, keyed by protocol.
+// host replaces a wildcard address.
 func variables(listeners map[string]string, host string) (all []variable) {
 	at := func(protocol string) string {
 		name, port, err := net.SplitHostPort(listeners[protocol])
@@ -65,7 +65,7 @@ func variables(listeners map[string]string, host string) (all []variable) {
 		all = append(all, variable{"KAFKA_BOOTSTRAP_SERVERS", kafka}, variable{"POLYLOG_BROKERS", kafka})
 	}
 	if amqp := at("amqp"); amqp != "" {
-		u := "amqp://guest:guest@" + amqp + "/%2f" // all clients take that for the vhost "/"
+		u := "amqp://guest:guest@" + amqp + "/%2f" // every client reads this as the vhost "/"
 		all = append(all, variable{"AMQP_URL", u}, variable{"CELERY_BROKER_URL", u})
 	}
 	if aws := at("aws"); aws != "" {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Addresses that stand for a whole machine are replaced by one that leads there, and
-// listeners that are off have no variables.
+// Wildcard addresses are replaced by the server's host, and disabled listeners have no
+// variables.
 func TestVariables(t *testing.T) {
 	got := variables(map[string]string{"kafka": "127.0.0.1:9092", "amqp": "[::]:5672", "http": "0.0.0.0:15672"}, "broker.example")
 	want := []variable{

@@ -20,7 +20,7 @@ const (
 	exitInterrupted = 130 // Ctrl-C
 )
 
-// usageError is a command line that cannot be.
+// usageError reports an invalid command line.
 type usageError struct {
 	err     error
 	command string
@@ -29,7 +29,7 @@ type usageError struct {
 func (e usageError) Error() string { return e.err.Error() }
 func (e usageError) Unwrap() error { return e.err }
 
-// hinted is an error that knows what to do about it.
+// hinted is an error with a hint for the user and an exit code.
 type hinted struct {
 	err  error
 	hint string
@@ -39,7 +39,7 @@ type hinted struct {
 func (e hinted) Error() string { return e.err.Error() }
 func (e hinted) Unwrap() error { return e.err }
 
-// about names what an error is about, unless there is none.
+// about prefixes err with the kind and name of an object. It returns nil for nil.
 func about(what, name string, err error) error {
 	if err == nil {
 		return nil
@@ -47,7 +47,7 @@ func about(what, name string, err error) error {
 	return fmt.Errorf("%s %s: %w", what, name, err)
 }
 
-// hints say what to do about what a server answers.
+// hints maps Kafka error codes to advice for the user.
 var hints = map[kafkaclient.Code]string{
 	kafkaclient.UnknownTopic:       "'polylog topic list' shows the existing ones, 'polylog topic create' creates one",
 	kafkaclient.TopicAlreadyExists: "--if-not-exists ignores this",
@@ -59,11 +59,10 @@ var hints = map[kafkaclient.Code]string{
 	kafkaclient.UnknownMemberID:    "stop its consumers first; 'polylog group describe' shows them",
 }
 
-// missing are the answers that say that something does not exist.
+// missing lists the Kafka error codes that exit with exitNotFound.
 var missing = []kafkaclient.Code{kafkaclient.UnknownTopic, kafkaclient.UnknownTopicID, kafkaclient.GroupIDNotFound}
 
-// explain says an error in a sentence, what to do about it, and with which
-// code to exit.
+// explain returns the message, hint and exit code for an error.
 func explain(err error) (message, hint string, code int) {
 	var usage usageError
 	var own hinted

@@ -124,7 +124,7 @@ func (a *App) bindingCommand() *cobra.Command {
 		a.bindingChange("delete", "Remove bindings", "bindings", "remove", "unbound"))
 }
 
-// bindingChange is 'create' or 'delete'.
+// bindingChange returns the command 'binding create' or 'binding delete'.
 func (a *App) bindingChange(verb, short, noun, action, done string) *cobra.Command {
 	var c adminClient
 	var b apitypes.Binding

@@ -11,7 +11,7 @@ func (a *App) federationCommand() *cobra.Command {
 	return noun("federation", "Set and delete federation upstreams, and list the links", a.federationSet(), a.federationList(), a.federationDelete())
 }
 
-// upstreamComponent is that of the parameters that are upstreams.
+// upstreamComponent is the component under which RabbitMQ's runtime parameters store upstreams.
 const upstreamComponent = "federation-upstream"
 
 func (a *App) federationSet() *cobra.Command {

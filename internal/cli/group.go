@@ -67,7 +67,7 @@ func writeGroups(w io.Writer, groups []groupLine, wide bool) error {
 	return t.flush()
 }
 
-// groupDetail is a group described.
+// groupDetail is the output of 'group describe'.
 type groupDetail struct {
 	groupLine  `yaml:",inline"`
 	Assignor   string       `json:"assignor" yaml:"assignor"`
@@ -78,7 +78,7 @@ type groupDetail struct {
 	// Epoch is the generation of a classic group.
 	Epoch     int32          `json:"epoch" yaml:"epoch"`
 	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
-	// Settings are the group's own.
+	// Settings omits defaults.
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
 }
 
@@ -96,10 +96,9 @@ type memberLine struct {
 	Host     string `json:"host" yaml:"host"`
 }
 
-// lagLine is one partition that the group reads. Committed is -1 when it has
-// committed nothing; its lag then counts from the first kept record.
-// LagSeconds is the age of the first record that it has not committed, by that
-// record's timestamp; nil when that is not known.
+// lagLine is one partition that the group reads. Committed is -1 if the group has no committed
+// offset; the lag is then measured from the log start offset. LagSeconds is the age of the
+// first uncommitted record, by its timestamp, or nil if unknown.
 type lagLine struct {
 	Topic      string   `json:"topic" yaml:"topic"`
 	Partition  int32    `json:"partition" yaml:"partition"`
@@ -148,7 +147,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	if g.Cause != "" {
 		d.Rebalance = &rebalanceLine{time.UnixMilli(g.At).UTC(), g.Reason, g.Cause}
 	}
-	settings, _ := c.GroupSettings(ctx, name) // they take a permission of their own; the rest is shown without
+	settings, _ := c.GroupSettings(ctx, name) // this needs a separate permission, so a failure is ignored
 	for _, s := range settings {
 		if !s.Default {
 			d.Settings[s.Name] = s.Value
@@ -160,16 +159,15 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	return d, d.measure(ctx, c, merge(commits, g.Members))
 }
 
-// read is what a group does with a topic: committed offsets and owners, by
-// partition.
+// read holds a group's committed offsets and assigned members for one topic, by partition.
 type read struct {
 	topic     string
 	committed map[int32]int64
-	lag       map[int32]*int64 // where the server tells it
+	lag       map[int32]*int64 // reported by the server, for share groups
 	owner     map[int32]*kafkaclient.Member
 }
 
-// merge brings together what is committed and what is assigned, by topic.
+// merge combines committed offsets and assignments by topic.
 func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
 	var reads []*read
 	of := func(topic string) *read {
@@ -202,7 +200,7 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 	for _, r := range reads {
 		topic, err := c.Topic(ctx, r.topic, false)
 		if errors.Is(err, kafkaclient.UnknownTopic.Err()) {
-			continue // deleted since; what was committed there says nothing any more
+			continue // the topic was deleted, so its offsets are meaningless
 		}
 		if err != nil {
 			return about("topic", r.topic, err)
@@ -237,8 +235,7 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 	return nil
 }
 
-// age fills in how old the first record is that the group has not committed, in
-// each partition of a topic.
+// age sets LagSeconds for each partition of a topic.
 func age(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, lines []lagLine, start map[int32]int64) error {
 	behind := map[int32]int64{}
 	for _, l := range lines {
@@ -266,7 +263,7 @@ func age(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, li
 	return nil
 }
 
-// ago shows an age for people.
+// ago formats an age for display.
 func ago(seconds *float64) string {
 	if seconds == nil {
 		return "-"
@@ -283,7 +280,8 @@ func ago(seconds *float64) string {
 	return d.String()
 }
 
-// line measures one partition; false if the group has nothing to do with it.
+// line computes the lag of one partition. It returns false if the partition has neither a
+// committed offset nor an assigned member.
 func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
 	committed, ok := r.committed[partition]
 	m := r.owner[partition]

@@ -79,7 +79,7 @@ func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 	if len(commits) == 0 && len(o.topics) == 0 {
 		return hinted{kafkaclient.GroupIDNotFound.Err(), "to prepare a group that has read nothing yet, name topics with --topic", exitNotFound}
 	}
-	// Also for a dry run, which must not promise what will be refused.
+	// Checked here so that a dry run fails too.
 	if len(g.Members) > 0 {
 		return kafkaclient.NonEmptyGroup.Err()
 	}
@@ -114,7 +114,7 @@ func (a *App) seek(ctx context.Context, c *kafkaclient.Client, group string, o *
 	return a.show(lines, func(w io.Writer, _ bool) error { return writeSeek(w, lines) })
 }
 
-// seek works out where to move in one topic.
+// seek appends the new offsets for one topic to lines.
 func (r *read) seek(ctx context.Context, c *kafkaclient.Client, o *seekOptions, at place, lines []seekLine) ([]seekLine, error) {
 	topic, err := c.Topic(ctx, r.topic, false)
 	if err != nil {
@@ -185,8 +185,7 @@ func (a *App) groupDelete() *cobra.Command {
 	return a.clientFlags(cmd)
 }
 
-// unused finds out in advance whether a group, or what it has committed for these
-// topics, can be deleted.
+// unused checks in advance that a group, or its offsets for the given topics, can be deleted.
 func unused(ctx context.Context, c *kafkaclient.Client, name string, topics []string) error {
 	g, err := c.DescribeGroup(ctx, name)
 	if err != nil {

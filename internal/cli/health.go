@@ -17,7 +17,7 @@ import (
 
 var errUnhealthy = errors.New("the server is not healthy")
 
-// watchInterval is how often 'health --watch' asks.
+// watchInterval is how often 'health --watch' polls.
 const watchInterval = time.Second
 
 func (a *App) healthCommand() *cobra.Command {
@@ -63,7 +63,8 @@ func (a *App) showHealth(h apitypes.Health, heading string) error {
 	})
 }
 
-// watchHealth outlasts restarts of the server: that it cannot be reached is a status too.
+// watchHealth polls the health checks. It treats an unreachable server as a status, so it
+// continues across restarts.
 func (a *App) watchHealth(ctx context.Context, c *adminClient, untilHealthy bool) error {
 	var shown []apitypes.Check
 	for {
@@ -110,8 +111,8 @@ func (a *App) checkCommand() *cobra.Command {
 	)
 }
 
-// check makes the command of one check. Its thresholds are flags that are named like the
-// parameters of the request.
+// check returns the command for one health check. Each threshold flag has the name of a query
+// parameter.
 func (a *App) check(use, short string, define func(thresholds *pflag.FlagSet)) *cobra.Command {
 	var c adminClient
 	thresholds := pflag.NewFlagSet(use, pflag.ContinueOnError)

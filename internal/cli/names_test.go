@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestNamesFromTheServer: completion offers what there is, where something that
-// exists is meant; who names what does not exist is told how to see what does.
+// Completion offers existing objects, and the error for an unknown name explains how to list
+// them.
 func TestNamesFromTheServer(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method + r.URL.Path {
@@ -31,12 +31,12 @@ func TestNamesFromTheServer(t *testing.T) {
 			t.Errorf("%s: %q", command, out)
 		}
 	}
-	if _, errs, code := run(t, environ, "queue", "describe", "wrk"); code != exitNotFound || !strings.Contains(errs, "'polylog queue list' shows what there is") {
+	if _, errs, code := run(t, environ, "queue", "describe", "wrk"); code != exitNotFound || !strings.Contains(errs, "'polylog queue list' shows the existing ones") {
 		t.Errorf("exit %d: %s", code, errs)
 	}
 }
 
-// TestRefusals: who is refused, or reaches nothing, is told what to do.
+// A refused request and an unreachable server both give a hint.
 func TestRefusals(t *testing.T) {
 	answer := ""
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -70,7 +70,7 @@ func TestInputInterrupted(t *testing.T) {
 		app := &App{In: in, Out: io.Discard, Err: io.Discard}
 		code := make(chan int, 1)
 		go func() { code <- app.Run(ctx, strings.Fields(command)) }()
-		if _, err := w.Write([]byte("{")); err != nil { // it reads
+		if _, err := w.Write([]byte("{")); err != nil { // returns once the command is reading
 			t.Fatal(err)
 		}
 		cancel()
@@ -80,8 +80,8 @@ func TestInputInterrupted(t *testing.T) {
 	}
 }
 
-// TestImportOfAnyLength: an import ends when the server has nothing more to say, or has
-// not responded for too long. RabbitMQ says nothing but that it is done.
+// An import ends when the response ends, or when the server is silent for too long. RabbitMQ
+// sends no progress reports.
 func TestImportOfAnyLength(t *testing.T) {
 	for _, c := range []struct {
 		name, answer string
@@ -97,7 +97,7 @@ func TestImportOfAnyLength(t *testing.T) {
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if c.status == 0 {
-				_, _ = io.Copy(io.Discard, r.Body) // else nobody sees that the client has gone
+				_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice the disconnect
 				w.WriteHeader(http.StatusOK)
 				_ = http.NewResponseController(w).Flush()
 				<-r.Context().Done()
@@ -119,8 +119,8 @@ func TestImportOfAnyLength(t *testing.T) {
 	}
 }
 
-// TestChangesAreWaitedFor: as long as the server lives, unless somebody has said how
-// long; a question has an end.
+// Without --timeout a change waits as long as the server is alive. A query always has a time
+// limit.
 func TestChangesAreWaitedFor(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -19,14 +19,14 @@ type place struct {
 	n    int64
 }
 
-// span is a range of offsets; a nil to goes on for ever.
+// span is a range of offsets. It is unbounded if to is nil.
 type span struct {
 	from place
 	to   *place
 }
 
-// parseSpan reads an --offset. Times may contain colons, so every colon is
-// tried as the one that separates.
+// parseSpan parses --offset. Times may contain colons, so every colon is tried as the
+// separator.
 func parseSpan(text string, now time.Time) (span, error) {
 	if from, err := parsePlace(text, now); err == nil {
 		return span{from: from}, nil
@@ -86,7 +86,7 @@ func parseTime(text string, now time.Time) (int64, error) {
 	return 0, fmt.Errorf("%q is not a time", text)
 }
 
-// resolver turns places into offsets, asking for each kind only once.
+// resolver converts places to offsets. It fetches the start and end offsets only once.
 type resolver struct {
 	client     *kafkaclient.Client
 	topic      kafkaclient.Topic
@@ -102,7 +102,8 @@ func newResolver(ctx context.Context, c *kafkaclient.Client, t kafkaclient.Topic
 	return &resolver{c, t, start, end}, err
 }
 
-// offsets returns the place in every partition, within what is kept.
+// offsets resolves a place in every partition. Relative places are clamped to the partition's
+// range.
 func (r *resolver) offsets(ctx context.Context, p place) (map[int32]int64, error) {
 	var at map[int32]int64
 	if p.kind == '@' {

@@ -12,7 +12,7 @@ func TestParseSpan(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		from place
-		to   place // the zero place: no end
+		to   place // zero for an unbounded span
 	}{
 		{"start", at('s', 0), place{}},
 		{"end", at('e', 0), place{}},

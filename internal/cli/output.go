@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// The forms of --format.
+// The values of --format.
 const (
 	formatText = "text"
 	formatWide = "wide"
@@ -18,8 +18,7 @@ const (
 	formatYAML = "yaml"
 )
 
-// show writes an answer: data for json and yaml, and what the function writes
-// for people.
+// show prints a result: it encodes data for json and yaml, and calls people for text and wide.
 func (a *App) show(data any, people func(w io.Writer, wide bool) error) error {
 	switch a.format {
 	case formatText, formatWide:
@@ -53,7 +52,7 @@ func (t *table) row(cells ...any) {
 			texts[i] = "-"
 		}
 	}
-	fmt.Fprintln(t.w, strings.Join(texts, "\t")) // an error shows in flush
+	fmt.Fprintln(t.w, strings.Join(texts, "\t")) // flush reports errors
 }
 
 func (t *table) flush() error { return t.w.Flush() }
@@ -66,12 +65,12 @@ func asAny(texts []string) []any {
 	return cells
 }
 
-// joined writes a list of numbers with commas.
+// joined formats numbers as a comma-separated list.
 func joined[N int32 | uint64](numbers []N) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers), "[]"), " ", ",")
 }
 
-// plural writes a count and a noun.
+// plural formats a count with its noun, such as "2 records".
 func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun

@@ -116,7 +116,7 @@ func (a *App) permissionRules() *cobra.Command {
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
-// permissionRule is a verb that adds rules, or takes them away.
+// permissionRule returns a command that adds or removes rules.
 func (a *App) permissionRule(verb, short, path, permission string) *cobra.Command {
 	var c adminClient
 	var topics, groups, ids []string

@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
 
-// linger is how long a record waits for company when the input pauses.
+// linger is how long the input may pause before buffered records are sent.
 const linger = 5 * time.Millisecond
 
 // produceOptions are the flags of produce.
@@ -78,7 +78,7 @@ type production struct {
 	bytes   int64
 	began   time.Time
 	shown   time.Time
-	dated   bool // a timestamp in seconds was told of
+	dated   bool // the warning about timestamps in seconds was printed
 }
 
 func (a *App) newProduction(o *produceOptions, command string) (*production, error) {
@@ -117,7 +117,7 @@ func (a *App) newProduction(o *produceOptions, command string) (*production, err
 	return p, nil
 }
 
-// run writes everything and says so.
+// run produces all files and, on a terminal, prints a summary.
 func (p *production) run(ctx context.Context, c *kafkaclient.Client, topic string, files []string) error {
 	p.options.Delivered = func(count int) { p.progress(int64(count)) }
 	producer, err := c.NewProducer(ctx, topic, p.options)
@@ -174,13 +174,12 @@ func (p *production) file(ctx context.Context, producer *kafkaclient.Producer, n
 	return p.stream(ctx, producer, source)
 }
 
-// warn tells of what is probably not meant, and done all the same.
+// warn prints a warning about input that is accepted but probably a mistake.
 func (p *production) warn(what string) { fmt.Fprintf(p.app.Err, "warning: %s\n", what) }
 
-// stream writes a source's records. Reading goes on in a goroutine of its own,
-// so that a pause of the input sends what has come so far; after an error the
-// goroutine stays behind in its read, for the little while that the process
-// goes on.
+// stream produces the records of a source. A separate goroutine reads, so that buffered records
+// can be sent when the input pauses. After an error that goroutine may stay blocked until the
+// process exits.
 func (p *production) stream(ctx context.Context, producer *kafkaclient.Producer, source recordfmt.Source) error {
 	records := make(chan recordfmt.Record, 1024)
 	failed := make(chan error, 1)
@@ -230,7 +229,7 @@ func (p *production) stream(ctx context.Context, producer *kafkaclient.Producer,
 	}
 }
 
-// own copies what the source will overwrite.
+// own copies the key and value, whose buffers the source reuses.
 func own(r recordfmt.Record) recordfmt.Record {
 	r.Key, r.Value = clone(r.Key), clone(r.Value)
 	return r
@@ -254,7 +253,7 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	if r.Timestamp == record.NoTimestamp {
 		r.Timestamp = time.Now().UnixMilli()
 	}
-	if r.Timestamp >= 1e9 && r.Timestamp < 1e10 && !p.dated { // since 2001 in seconds, in ms the spring of 1970
+	if r.Timestamp >= 1e9 && r.Timestamp < 1e10 && !p.dated { // as seconds: 2001 or later; as ms: early 1970
 		p.dated = true
 		p.warn(fmt.Sprintf("the timestamp %d is in 1970, because timestamps are in milliseconds; is it in seconds?", r.Timestamp))
 	}
@@ -263,13 +262,13 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	}
 	partition := p.o.partition
 	if partition == recordfmt.Unset && p.format != formatJSON {
-		partition = r.Partition // a JSON line's is where it came from
+		partition = r.Partition // in JSON input the partition only records the origin
 	}
 	p.bytes += int64(len(r.Key) + len(r.Value))
 	return producer.Add(ctx, r.Record, partition)
 }
 
-// progress counts what was acknowledged and shows it to a person, a few times
+// progress counts acknowledged records and updates the progress line on a terminal, a few times
 // a second.
 func (p *production) progress(count int64) {
 	p.sent += count

@@ -46,7 +46,7 @@ func (a *App) exchangePublish() *cobra.Command {
 			if err != nil {
 				return usageError{err, cmd.CommandPath()}
 			}
-			p.Properties.DeliveryMode, p.Properties.Headers = 2, args // 2: they outlive the server
+			p.Properties.DeliveryMode, p.Properties.Headers = 2, args // 2: persistent
 			sent, lost, err := a.publish(cmd.Context(), &c, names[0], &p, whole)
 			c.progress.clear()
 			if err != nil {
@@ -67,8 +67,8 @@ func (a *App) exchangePublish() *cobra.Command {
 	return vhostFlag(a.managementFlags(cmd, &c), &c)
 }
 
-// publish publishes what the input has, and returns how many messages there were and how
-// many reached no queue.
+// publish publishes the input, and returns how many messages were sent and how many were
+// unroutable.
 func (a *App) publish(ctx context.Context, c *adminClient, exchange string, p *publishing, whole bool) (sent, lost int, err error) {
 	next, err := a.messages(ctx, whole)
 	if err != nil {
@@ -98,8 +98,8 @@ func (a *App) publish(ctx context.Context, c *adminClient, exchange string, p *p
 	}
 }
 
-// messages returns what reads the input's next message, and io.EOF behind the last: its
-// lines, or all of it.
+// messages returns a function that reads the next message and returns io.EOF after the last. A
+// message is one line, or the entire input if whole is set.
 func (a *App) messages(ctx context.Context, whole bool) (next func() ([]byte, error), err error) {
 	in := until{ctx, a.In}
 	if !whole {

@@ -19,7 +19,7 @@ func (a *App) queueCommand() *cobra.Command {
 		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive())
 }
 
-// queueArguments are the flags of 'queue create' that stand for arguments.
+// queueArguments are the flags of 'queue create' that map to AMQP queue arguments.
 type queueArguments struct {
 	texts                                 []string
 	ttl, expires                          time.Duration
@@ -44,7 +44,7 @@ func (q *queueArguments) flags(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("dead-letter-queue", "dead-letter-exchange")
 }
 
-// arguments returns what the flags say as AMQP's arguments.
+// arguments converts the flags to AMQP queue arguments.
 func (q *queueArguments) arguments() (apitypes.Arguments, error) {
 	args, err := parseArguments(q.texts)
 	if err != nil {
@@ -228,7 +228,7 @@ func (a *App) queuePurge() *cobra.Command {
 				}
 				var q apitypes.Queue
 				if c.ask(cmd.Context(), "GET", c.path("queues", name, ""), nil, &q) != nil {
-					q.Dying = 0 // the purge has succeeded all the same
+					q.Dying = 0 // the purge itself succeeded
 				}
 				_, err := fmt.Fprintln(a.Out, purgeReport(name, n.Messages, q.Dying))
 				return err
@@ -238,7 +238,7 @@ func (a *App) queuePurge() *cobra.Command {
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
-// purgeReport says what a purge has removed, and which dead letters it has left.
+// purgeReport describes how many messages a purge removed and how many dead letters remain.
 func purgeReport(queue string, purged, deadLetters int64) string {
 	report := fmt.Sprintf("queue %s purged of %s", queue, plural(int(purged), "message"))
 	if deadLetters > 0 {
@@ -295,7 +295,7 @@ func writeMessages(w io.Writer, messages []apitypes.Message, wide bool) error {
 	return t.flush()
 }
 
-// legible writes bytes on one line.
+// legible formats bytes for display on one line.
 func legible(b *apitypes.Bytes) string {
 	switch {
 	case b == nil:
@@ -339,11 +339,10 @@ func (a *App) queueRedrive() *cobra.Command {
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
-// redriveStep is how many messages are moved by one request, so that a person sees them
-// go.
+// redriveStep is how many messages one request moves, so that progress can be shown.
 const redriveStep = 10_000
 
-// redrive moves what is ready at the beginning, and returns how many went.
+// redrive moves the messages that are ready when it starts, and returns how many it moved.
 func (c *adminClient) redrive(ctx context.Context, queue string, r apitypes.Redrive) (moved int64, err error) {
 	var from apitypes.Queue
 	if err := c.ask(ctx, "GET", c.path("queues", queue, ""), nil, &from); err != nil {
@@ -355,7 +354,7 @@ func (c *adminClient) redrive(ctx context.Context, queue string, r apitypes.Redr
 	}
 	defer c.progress.clear()
 	for {
-		r.Max = max(min(total-moved, redriveStep), 1) // without messages the request tells what is wrong with it
+		r.Max = max(min(total-moved, redriveStep), 1) // at least 1, so that the server validates the request
 		var n apitypes.Count
 		if err := c.ask(ctx, "POST", c.path("queues", queue, "redrive"), r, &n); err != nil {
 			return moved, err

@@ -41,7 +41,7 @@ func (a *App) scheduleList() *cobra.Command {
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
-// scheduleChange is 'cancel' or 'now'.
+// scheduleChange returns the command 'schedule cancel' or 'schedule now'.
 func (a *App) scheduleChange(verb, short, done string) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
@@ -120,8 +120,8 @@ func (a *App) policySet() *cobra.Command {
 	return vhostFlag(a.adminFlags(cmd, &c), &c)
 }
 
-// policySettings are those that do something; RabbitMQ's about how and where it
-// stores queues are taken as well.
+// policySettings lists the settings that have an effect. RabbitMQ's storage and placement
+// settings are accepted too.
 const policySettings = "message-ttl, expires, max-length, max-length-bytes, overflow, delivery-limit (of quorum queues), consumer-timeout, " +
 	"dead-letter-exchange, dead-letter-routing-key; max-age and stream-max-segment-size-bytes of streams; retry-first-ms, retry-cap-ms, retry-factor, retry-jitter, " +
 	"retry-attempts, rate-limit, in-flight-limit, retention-ms; alternate-exchange of exchanges; federation-upstream or federation-upstream-set"

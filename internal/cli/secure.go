@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// The variables behind the flags of TLS.
+// The environment variables for the TLS flags.
 const (
 	tlsEnv     = "POLYLOG_TLS"
 	tlsCAEnv   = "POLYLOG_TLS_CA"
@@ -21,13 +21,13 @@ const (
 	tlsKeyEnv  = "POLYLOG_TLS_KEY"
 )
 
-// secured is how a command reaches its server by TLS.
+// secured holds the TLS flags.
 type secured struct {
 	on            bool
 	ca, cert, key string // PEM files, "" for none
 }
 
-// tlsFlags adds the flags of commands that speak to a server.
+// tlsFlags adds the TLS flags.
 func (a *App) tlsFlags(cmd *cobra.Command, s *secured) {
 	f := cmd.Flags()
 	f.BoolVar(&s.on, "tls", a.env(tlsEnv, "") != "", "use TLS; also "+tlsEnv+"=1. The other --tls flags imply it")
@@ -36,7 +36,7 @@ func (a *App) tlsFlags(cmd *cobra.Command, s *secured) {
 	f.StringVar(&s.key, "tls-key", a.env(tlsKeyEnv, ""), "PEM file of the client certificate's key; also "+tlsKeyEnv)
 }
 
-// config reads the files. It is nil for a connection without TLS.
+// config loads the certificate files. It returns nil if TLS is off.
 func (s *secured) config() (*tls.Config, error) {
 	if !s.on && s.ca == "" && s.cert == "" && s.key == "" {
 		return nil, nil
@@ -58,10 +58,10 @@ func (s *secured) config() (*tls.Config, error) {
 	return c, nil
 }
 
-// distrusted says what to do about a handshake that failed, "" if it is not that.
+// distrusted returns a hint for a failed TLS handshake, or "" for any other error.
 func distrusted(err error) string {
-	// Who hears TLS and knows nothing of it answers something else, or hangs up; so
-	// does who expects it.
+	// A TLS client talking to a plaintext server, or the reverse, sees a malformed record or an
+	// EOF.
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return "the server does not use TLS on this port: remove the TLS flags and variables, or use its TLS port"
 	}

@@ -49,7 +49,7 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log}
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {
-		return nil // stopped before it had begun
+		return nil // interrupted during startup
 	}
 	if err != nil {
 		return a.rebuildOrRefuse(ctx, opts, err)
@@ -103,7 +103,7 @@ func ignoreHangups(log *slog.Logger) (stop func()) {
 	}
 }
 
-// tellSystemd tells how far the server is where it runs as a unit of the type notify.
+// tellSystemd reports a state to systemd, if the server runs as a unit with Type=notify.
 func tellSystemd(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		log.Warn("cannot notify systemd", "state", state, "error", err)
@@ -131,7 +131,7 @@ func (a *App) prepare(s *server.Server, definitions string) error {
 	return nil
 }
 
-// refusal adds what to do to an error with which a server does not start.
+// refusal adds a hint to an error that prevents the server from starting.
 func refusal(err error) error {
 	if r, ok := errors.AsType[*server.Refusal](err); ok {
 		return hinted{err, r.Way, exitFailed}
@@ -139,11 +139,11 @@ func refusal(err error) error {
 	return err
 }
 
-// logger writes to stderr as the settings say.
+// logger returns a logger on stderr with the configured level and format.
 func (a *App) logger(c *config.Config) *slog.Logger {
 	var level slog.Level
 	if level.UnmarshalText([]byte(c.Log.Level)) != nil {
-		level = slog.LevelInfo // the configuration was checked, so it cannot happen
+		level = slog.LevelInfo // unreachable: the configuration was validated
 	}
 	options := &slog.HandlerOptions{Level: level}
 	if c.Log.Format == formatJSON {
@@ -186,9 +186,9 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 	return err
 }
 
-// forwarding says what to set if clients of Kafka come in by a forwarded port, as
-// into a container. The server cannot find that out: a request does not name the
-// address that the client has dialled.
+// forwarding returns advice for the case that Kafka clients connect through a forwarded port,
+// as with a container. The server cannot detect this, because a request does not carry the
+// address that the client dialled.
 func forwarding(listen, advertise, flag string) string {
 	at, err := netip.ParseAddrPort(listen)
 	if err != nil || at.Addr().IsLoopback() || advertise != "" {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A unit of the type notify learns that the server serves, and that it stops.
+// A systemd unit with Type=notify is notified when the server is ready and when it stops.
 func TestSystemdIsTold(t *testing.T) {
 	dir := t.TempDir()
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
@@ -24,7 +24,7 @@ func TestSystemdIsTold(t *testing.T) {
 	go func() {
 		app := &App{Version: "test", Out: &out, Err: &errs}
 		code <- app.Run(ctx, []string{"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--http-listen="})
-		socket.Close() // nothing more will come
+		socket.Close() // no more notifications follow
 	}()
 	told := func() string {
 		b := make([]byte, 100)

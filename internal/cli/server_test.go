@@ -46,7 +46,7 @@ func (s *served) run(stdin string, args ...string) (out, errs string, code int) 
 	return o.String(), e.String(), code
 }
 
-// ok runs a command that must succeed, quietly.
+// ok runs a command that must succeed with nothing on stderr.
 func (s *served) ok(stdin string, args ...string) string {
 	s.t.Helper()
 	out, errs, code := s.run(stdin, args...)
@@ -157,8 +157,8 @@ func TestProduceFiles(t *testing.T) {
 	}
 }
 
-// TestProduceTextAsPeopleSaveIt: the same lines, saved by editors and shells of every
-// kind, are the same records; other encodings are told of, or refused.
+// Byte order marks, UTF-16 and Windows line ends give the same records. Other encodings cause a
+// warning or an error.
 func TestProduceTextAsPeopleSaveIt(t *testing.T) {
 	s := serve(t)
 	const lines, object = "1:Grüße\n2:水\n", `{"key":"1","value":"Grüße"}` + "\n" + `{"key":"2","value":"水"}` + "\n"
@@ -232,7 +232,7 @@ func TestManyRecords(t *testing.T) {
 	}
 }
 
-// TestWelcome: what to try is written as the program was started.
+// The suggested commands use the name under which the program was started.
 func TestWelcome(t *testing.T) {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", ""
@@ -254,7 +254,7 @@ func TestWelcome(t *testing.T) {
 	}
 }
 
-// TestForwarding: who lets other machines in is told what port forwards need.
+// A server that listens for other machines prints advice on port forwarding.
 func TestForwarding(t *testing.T) {
 	for _, c := range []struct{ listen, advertise, want string }{
 		{"", "", ""},

@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// several applies act to each name in turn, once, but to none before check has
-// passed for all: a typing error in the last name must not come to light when
-// the first ones are deleted. Act can fail all the same, when something changed
-// in between or a server broke down. That ends the command, and the error lists
-// the names that were not reached.
+// several calls act once for each distinct name, but only after check has passed for all of
+// them: a typo in the last name must be found before the first object is deleted. If act still
+// fails, because something changed or a server went down, several stops and the error lists the
+// remaining names.
 func several(names []string, check, act func(name string) error) error {
 	names = distinct(names)
 	for _, name := range names {

@@ -44,8 +44,7 @@ func TestSeveral(t *testing.T) {
 	}
 }
 
-// TestAllOrNothing: a command over several things changes none of them when one
-// is at fault, whichever it is.
+// A command with several names changes nothing if any one of them is invalid.
 func TestAllOrNothing(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "a", "b", "c")
@@ -83,8 +82,8 @@ func TestAllOrNothing(t *testing.T) {
 	}
 }
 
-// TestTrimUnevenPartitions: an offset that some partitions have not reached
-// deletes what is before it in the others, as the dry run says.
+// Trimming to an offset that only some partitions have reached deletes the same records as the
+// dry run reports.
 func TestTrimUnevenPartitions(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "t", "-p", "3")

@@ -46,7 +46,8 @@ func (a *App) shovelSet() *cobra.Command {
 	return vhostFlag(a.managementFlags(cmd, &c), &c)
 }
 
-// setParameter sets a parameter of a component: its name, then what it says.
+// setParameter sets a runtime parameter of a component. args holds its name, then its
+// name=value settings.
 func (c *adminClient) setParameter(cmd *cobra.Command, component string, args []string) error {
 	value, err := parseArguments(args[1:])
 	if err != nil {

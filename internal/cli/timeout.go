@@ -54,7 +54,7 @@ func (c *adminClient) alive(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	_ = answer.Body.Close() // nothing of it is wanted
+	_ = answer.Body.Close() // only the response's arrival matters
 	return true
 }
 

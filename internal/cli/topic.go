@@ -133,7 +133,7 @@ func writeTopics(w io.Writer, topics []topicLine, wide bool) error {
 	return t.flush()
 }
 
-// topicDetail is a topic described.
+// topicDetail is the output of 'topic describe'.
 type topicDetail struct {
 	Name       string          `json:"name" yaml:"name"`
 	ID         string          `json:"id" yaml:"id"`
@@ -203,7 +203,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	return d, nil
 }
 
-// write shows the topic: settings that nobody changed only when wide.
+// write prints the topic. Settings with default values appear only if wide is set.
 func (d *topicDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "name        %s\nid          %s\n\n", d.Name, d.ID)
 	columns := []string{"PARTITION", "LEADER", "START", "END", "OFFSETS"}

@@ -91,14 +91,14 @@ func (a *App) topicTrim() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&before, "before", "", "the first offset to keep: end, N, +N (after the first), -N (before the end) or @TIME")
-	_ = cmd.MarkFlagRequired("before") // the flag is there
+	_ = cmd.MarkFlagRequired("before") // fails only for an unknown flag
 	cmd.Flags().Int32SliceVarP(&only, "partition", "p", nil, "only these partitions")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	cmd.ValidArgsFunction = a.completeTopics
 	return a.clientFlags(cmd)
 }
 
-// trim deletes records and says, partition by partition, which are kept.
+// trim deletes records and prints the new log start offset of each partition.
 func (a *App) trim(ctx context.Context, c *kafkaclient.Client, name string, at place, only []int32, dryRun bool) error {
 	reading, err := plan(ctx, c, name, only, span{from: at})
 	if err != nil {
@@ -129,9 +129,8 @@ func (a *App) trim(ctx context.Context, c *kafkaclient.Client, name string, at p
 	return err
 }
 
-// within moves offsets to what their partitions have: one that begins later or
-// ends earlier has nothing there to delete. An offset that no partition has
-// reached is an error, since nobody can mean that.
+// within clamps offsets to each partition's range. An offset beyond the end of every partition
+// is an error, because it is almost certainly a mistake.
 func (r *resolver) within(at map[int32]int64) (map[int32]int64, error) {
 	held, reached, highest := map[int32]int64{}, false, int64(0)
 	for n, offset := range at {
@@ -145,8 +144,8 @@ func (r *resolver) within(at map[int32]int64) (map[int32]int64, error) {
 	return held, nil
 }
 
-// deletable finds out in advance whether the server refuses to delete records
-// because the topic is only compacted.
+// deletable returns an error if the topic's cleanup.policy is compact only, for which the
+// server refuses to delete records.
 func deletable(ctx context.Context, c *kafkaclient.Client, name string) error {
 	settings, err := c.TopicSettings(ctx, name)
 	if err != nil {

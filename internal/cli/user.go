@@ -24,7 +24,7 @@ func (a *App) vhostCommand() *cobra.Command {
 		a.protect("unprotect NAME...", "Remove the deletion protection of vhosts", "DELETE", "no longer protected"))
 }
 
-// protect is a verb that says whether vhosts can be deleted.
+// protect returns the command 'vhost protect' or 'vhost unprotect'.
 func (a *App) protect(use, short, method, done string) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
@@ -82,7 +82,7 @@ func (a *App) vhostList() *cobra.Command {
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
-// remove is a verb that deletes what has a name.
+// remove returns a command that deletes objects by name.
 func (a *App) remove(use, short, noun, what string) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
@@ -135,8 +135,7 @@ func (a *App) userCreate() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
-// password reads the first line of the input, and shows nothing of what a person
-// types.
+// password reads the first line of stdin, with echo disabled on a terminal.
 func (a *App) password(ctx context.Context) (string, error) {
 	if f, ok := a.In.(*os.File); ok && terminal(f) {
 		fmt.Fprint(a.Err, "password: ")
@@ -156,11 +155,11 @@ func (a *App) password(ctx context.Context) (string, error) {
 	return "", errors.New("the input has no password")
 }
 
-// unseen keeps a terminal from showing what is typed, where the system has stty,
-// until the function that it returns is called.
+// unseen disables the terminal's echo, if the system has stty, until the returned function is
+// called.
 func (a *App) unseen(f *os.File) (seen func()) {
 	stty := func(echo string) error {
-		cmd := exec.Command("stty", echo) //nolint:gosec,noctx // one of two words, and the terminal is put right whatever was cancelled
+		cmd := exec.Command("stty", echo) //nolint:gosec,noctx // one of two words, and echo must be restored even after a cancellation
 		cmd.Stdin = f
 		return cmd.Run()
 	}
@@ -168,8 +167,8 @@ func (a *App) unseen(f *os.File) (seen func()) {
 		return func() {}
 	}
 	return func() {
-		_ = stty("echo")    // there is nothing else to try
-		fmt.Fprintln(a.Err) // Enter was not shown either
+		_ = stty("echo")    // best effort
+		fmt.Fprintln(a.Err) // Enter was not echoed
 	}
 }
 
@@ -187,7 +186,7 @@ func (a *App) userList() *cobra.Command {
 	})
 }
 
-// users is a verb that shows users.
+// users returns a command that fetches all users and prints them.
 func (a *App) users(use, short string, people func(io.Writer, []apitypes.User) error) *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{

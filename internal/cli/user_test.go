@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// sent runs a command against a stand-in for the HTTP API, and returns the body of its request
-// and what it wrote to stderr.
+// sent runs a command against a fake HTTP API, and returns the request body and the command's
+// stderr.
 func sent(t *testing.T, args ...string) (body, errs string) {
 	t.Helper()
 	bodies := make(chan string, 1)

@@ -26,7 +26,7 @@ func (a *App) versionCommand() *cobra.Command {
 	return a.formatFlag(cmd)
 }
 
-// versionLine is what people are told.
+// versionLine returns the text form of the version.
 func versionLine(version string) string {
 	return fmt.Sprintf("polylog %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

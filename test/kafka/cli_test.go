@@ -31,7 +31,7 @@ func TestCommandLine(t *testing.T) {
 		{"", []string{"topic", "list"}, 0, "orders"},
 		{"", []string{"topic", "describe", "orders"}, 0, "retention.ms   3600000"},
 		{"", []string{"topic", "describe", "orders", "--format", "yaml"}, 0, "name: orders"},
-		{"", []string{"topic", "describe", "nothing"}, 4, "'polylog topic list' shows what there is"},
+		{"", []string{"topic", "describe", "nothing"}, 4, "'polylog topic list' shows the existing ones"},
 		{"k1\tv1\nk2\tv2\n", []string{"produce", "orders", "-k", "\t", "-H", "a=b"}, 0, ""},
 		{"x\n", []string{"produce", "orders", "-p", "9"}, 1, "has no partition 9"},
 		{"", []string{"consume", "orders", "-e", "-f", `%k=%v %h{%k:%v}\n`}, 0, "k1=v1 a:b\n"},

@@ -127,7 +127,7 @@ func TestReadGivesUp(t *testing.T) {
 	}
 }
 
-// TestNotKafka: something else listens.
+// Connecting to an HTTP port gives a hint.
 func TestNotKafka(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -147,7 +147,7 @@ func TestNotKafka(t *testing.T) {
 	}
 }
 
-// produced checks and counts the batches of a Produce request.
+// produceAnswer returns a response with the same error code for every partition of req.
 func produceAnswer(req *kmsg.ProduceRequest, code int16) *kmsg.ProduceResponse {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	for _, t := range req.Topics {
@@ -163,8 +163,7 @@ func produceAnswer(req *kmsg.ProduceRequest, code int16) *kmsg.ProduceResponse {
 	return resp
 }
 
-// TestRetryRepeatsTheSameBatch: a leader that moved, then a connection that
-// breaks before the answer; each try must carry the same sequence.
+// After a leader change and a broken connection, each retry carries the same sequence number.
 func TestRetryRepeatsTheSameBatch(t *testing.T) {
 	one, two := startFake(t, 1), startFake(t, 2)
 	servers := []*fakeServer{one, two}
@@ -182,9 +181,9 @@ func TestRetryRepeatsTheSameBatch(t *testing.T) {
 			case 1:
 				return produceAnswer(req, 6) // NOT_LEADER_OR_FOLLOWER
 			case 2:
-				return nil // it hangs up
+				return nil // close the connection
 			case 3:
-				return produceAnswer(req, 46) // an earlier try did arrive
+				return produceAnswer(req, 46) // DUPLICATE_SEQUENCE_NUMBER
 			}
 			return produceAnswer(req, 0)
 		}
@@ -263,7 +262,7 @@ func TestFinalErrorIsNotRetried(t *testing.T) {
 	}
 }
 
-// batchOf builds a batch of values from an offset on.
+// batchOf builds a batch of values that starts at offset base.
 func batchOf(t *testing.T, base record.Offset, values ...string) []byte {
 	t.Helper()
 	var b record.Builder
@@ -280,8 +279,8 @@ func batchOf(t *testing.T, base record.Offset, values ...string) []byte {
 	return bytes
 }
 
-// TestRead reads two partitions of two servers from the middle of a batch to
-// an end inside of one, past an error that passes.
+// TestRead reads two partitions from two servers, starting and ending inside a batch, with one
+// retriable error.
 func TestRead(t *testing.T) {
 	one, two := startFake(t, 1), startFake(t, 2)
 	servers := []*fakeServer{one, two}
@@ -340,8 +339,8 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// TestDeleteRecordsInPart: one partition refuses and one needs a second try; the
-// answer tells what was done all the same.
+// If one partition refuses and another needs a retry, the result still lists those that
+// succeeded.
 func TestDeleteRecordsInPart(t *testing.T) {
 	f := startFake(t, 1)
 	asked := map[int32]int{}
@@ -380,7 +379,7 @@ func TestDeleteRecordsInPart(t *testing.T) {
 	}
 }
 
-// TestSeekGroupInPart: the error names the partitions whose offsets stay.
+// The error names the partitions whose offsets were not committed.
 func TestSeekGroupInPart(t *testing.T) {
 	f := startFake(t, 1)
 	var codes map[int32]int16

@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fakeServer is one server of a cluster whose answers a test writes.
+// fakeServer is a Kafka server whose responses the test supplies.
 type fakeServer struct {
 	t    *testing.T
 	ln   net.Listener
 	node int32
 
 	mu     sync.Mutex
-	answer func(req kmsg.Request) kmsg.Response // nil answer: hang up
+	answer func(req kmsg.Request) kmsg.Response // a nil response closes the connection
 	asked  []kmsg.Request
 	conns  []net.Conn
 }
@@ -65,7 +65,7 @@ func (f *fakeServer) hangUp() {
 	f.conns = nil
 }
 
-// requests returns what was asked under one key.
+// requests returns the received requests with the given API key.
 func (f *fakeServer) requests(key kmsg.Key) (found []kmsg.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
