@@ -8,6 +8,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -78,10 +79,14 @@ func connectFirst(ctx context.Context, opts Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, kafka.Close) // kgo's handshake ignores the request's context
+	// kgo's handshake ignores the request's context, and repeats itself after a timeout.
+	limited, cancel := context.WithTimeout(ctx, opts.Timeout)
+	defer cancel()
+	stop := context.AfterFunc(limited, kafka.Close)
 	_, err = kafka.SeedBrokers()[0].Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 	if !stop() {
-		return nil, ctx.Err()
+		silent := &connectionError{address: opts.Brokers[0], err: fmt.Errorf("no response within %s: is this a Kafka port?", opts.Timeout)}
+		return nil, cmp.Or[error](ctx.Err(), silent)
 	}
 	if err != nil {
 		kafka.Close()
