@@ -210,6 +210,18 @@ func TestJSONLinesAgain(t *testing.T) {
 	}
 }
 
+// The server, like Kafka, does not normalise passwords, so the client must not either.
+func TestPasswordIsNotNormalised(t *testing.T) {
+	s := serve(t)
+	if err := s.server.CreateFirstUser("ann:m²"); err != nil {
+		t.Fatal(err)
+	}
+	s.ok("", "topic", "list", "-u", "ann:m²")
+	if _, errs, code := s.run("", "topic", "list", "-u", "ann:m2"); code != exitRefused || !strings.Contains(errs, "logging in: wrong user or password") {
+		t.Errorf("exit %d, %s", code, errs)
+	}
+}
+
 func TestTimestampsAreExact(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "t", "-c", "message.timestamp.after.max.ms=9223372036854775807")
