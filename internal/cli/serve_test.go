@@ -23,8 +23,12 @@ func TestSystemdIsTold(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		app := &App{Version: "test", Out: &out, Err: &errs}
-		code <- app.Run(ctx, []string{"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--http-listen="})
-		socket.Close() // no more notifications follow
+		c := app.Run(ctx, []string{
+			"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--redis-listen=", "--http-listen=",
+		})
+		if code <- c; c != exitOK {
+			socket.Close() // unblocks the test, which waits for a notification
+		}
 	}()
 	told := func() string {
 		b := make([]byte, 100)

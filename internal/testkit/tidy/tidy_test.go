@@ -155,7 +155,7 @@ var planted = []struct {
 	{"state's own things", "internal/state/topic/t.go", doc + `package p; import (_ "` + module + `/internal/record"; _ "` + module + `/internal/lib/page"; _ "slices")`, ""},
 	{"a test of state may use rapid", "internal/state/topic/t_test.go", doc + `package p; import _ "pgregory.net/rapid"`, ""},
 
-	{"time.Now in state", "internal/state/topic/t.go", doc + `package p; import "time"; var _ = time.Now`, "time.Now: time is told by log time"},
+	{"time.Now in state", "internal/state/topic/t.go", doc + `package p; import "time"; var _ = time.Now`, "time.Now: use log time"},
 	{"time.Now in a codec", "internal/record/t.go", doc + `package p; import clk "time"; var _ = clk.Now()`, "time.Now"},
 	{"time.Now in a session", "internal/protocol/kafka/session.go", doc + `package p; import "time"; var _ = time.Since`, "time.Since"},
 	{"time.Now in the connection", "internal/protocol/kafka/conn.go", doc + `package p; import "time"; var _ = time.Now()`, ""},
