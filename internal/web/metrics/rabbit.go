@@ -190,7 +190,7 @@ func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
 	s.one(gauge, "rabbitmq_identity_info", "Who this is, to join by; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
 		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
-	s.one(gauge, "rabbitmq_build_info", "Polylog and Go versions; always 1.", 1,
+	s.one(gauge, "rabbitmq_build_info", "Version information; always 1.", 1,
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)
 }
 
