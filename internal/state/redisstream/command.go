@@ -11,7 +11,7 @@ import (
 // Command is a logged command for a stream or its groups. Commands that name entries also carry
 // their offsets, since the state cannot read records.
 type Command interface {
-	// AppendTo appends the logged form (docs/format/cursor.md).
+	// AppendTo appends the logged form (docs/format/redisstream.md).
 	AppendTo(dst []byte) []byte
 	// Of returns the partition and group that the command applies to.
 	Of() *In

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// pageKey identifies a checkpoint page (docs/format/cursor.md): a group, one of its consumers,
+// pageKey identifies a checkpoint page (docs/format/redisstream.md): a group, one of its consumers,
 // some of its pending entries, a stream, or one of its producers.
 type pageKey struct {
 	kind   byte

@@ -32,7 +32,7 @@ const (
 	TrimByID
 )
 
-// AppendTo appends the logged form (docs/format/cursor.md).
+// AppendTo appends the logged form (docs/format/redisstream.md).
 func (t *Trim) AppendTo(dst []byte) []byte {
 	dst = append(dst, byte(t.By), byte(t.Refs))
 	if t.By == TrimByCount {
