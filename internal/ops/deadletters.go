@@ -51,7 +51,7 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 		return slices.Clone(routes.Queues)
 	}
 	if s.DeadLetterExchange == "" {
-		return nil // back to where they came from
+		return nil // they return to their source queue
 	}
 	bindings, err := Await(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
 		b.Metadata.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
@@ -69,8 +69,8 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 	return all
 }
 
-// ParkingQueues returns the queues in which dead letters wait for a person. That leaves
-// out those that dead-letter in turn: they are steps of a retry loop.
+// ParkingQueues returns the final dead-letter queues, where messages wait for an operator.
+// Queues that have a dead-letter target themselves are omitted: they are steps of a retry loop.
 func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*queues.Queue) {
 	for q := range DeadLetterQueues(ctx, b) {
 		if s := q.Settings(); s == nil || !s.DeadLetter {
@@ -87,9 +87,9 @@ const (
 	maxCountedBytes   = 16 << 20
 )
 
-// countDeadLetters returns how many of a queue's ready messages were dead-lettered, since clients
-// may also write to a dead-letter target. If it reads only dead letters, it takes the unread
-// messages for dead letters too; otherwise it leaves them out.
+// countDeadLetters returns how many of a queue's ready messages were dead-lettered; clients may
+// also publish to a dead-letter target. Messages beyond the read limit are counted only if all
+// the messages read were dead letters.
 func countDeadLetters(q *queues.Queue) (int64, error) {
 	ready := q.Stats().Ready
 	if ready <= 0 {

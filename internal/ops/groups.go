@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// Kind says whose rules a group follows.
+// Kind is the type of a group, which determines its semantics.
 type Kind string
 
 // The kinds of groups.
@@ -46,17 +46,18 @@ type Group struct {
 	// Leader is the node that coordinates it, 0 while there is none.
 	Leader      record.NodeID
 	Rebalancing bool
-	// Type is Kafka's name of its protocol, Cause that of its last rebalance, and
-	// Generation rises with each. They are zero for a Redis group.
+	// Type is Kafka's name for the group's protocol. Cause is the reason for the last
+	// rebalance, and Generation increases with each rebalance. All are zero for a Redis group.
 	Type       string
 	Cause      group.Cause
 	Generation int32
 	Members    []Member   // sorted by client
 	Positions  []Position // sorted by topic and number
-	// Lag and Pending are the sums of the positions', Behind is the largest.
+	// Lag and Pending are sums over Positions, and Behind is the maximum.
 	Lag, Pending int64
 	Behind       time.Duration
-	// Archived is how many records a share group has given up and can get again.
+	// Archived is the number of records that a share group has archived and that can be
+	// redriven.
 	Archived int64
 }
 
@@ -65,8 +66,8 @@ type Member struct {
 	ID, Client, Host string
 	// Parts are the partitions assigned to it, as topic/number.
 	Parts []string
-	// Pending is how many records it has not acknowledged, and Seen when it was last
-	// heard of. Only Redis groups know them.
+	// Pending is the number of records that the member has not acknowledged, and Seen is its
+	// last activity. Both are set only for Redis groups.
 	Pending int
 	Seen    time.Time
 }
@@ -76,9 +77,10 @@ type Position struct {
 	Topic  string
 	Number int32
 	Log    *shard.Partition
-	// Start is the oldest offset kept, At the next one for the group, End the next one written.
+	// Start is the log start offset, At the group's next offset, and End the next offset to be
+	// written.
 	Start, At, End int64
-	// Lag is the records that wait, and Behind how long the oldest of them has waited.
+	// Lag is the number of waiting records, and Behind is the age of the oldest one.
 	Lag    int64
 	Behind time.Duration
 	// Pending is the records that were delivered and not acknowledged.
@@ -125,7 +127,8 @@ func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID) (g Grou
 	return g, false, err
 }
 
-// complete gives a group's positions their lag in time, sums them up and sorts its lists.
+// complete computes the time lag of a group's positions, sums the positions, and sorts the
+// group's lists.
 func (m *Meter) complete(b *broker.Broker, g *Group) {
 	for i := range g.Positions {
 		p := &g.Positions[i]

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// kafkaGroups measures the group of a name, or all for "".
+// kafkaGroups measures the named group, or all groups if name is "".
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
 	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
 	for _, shard := range b.Shards() {

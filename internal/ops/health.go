@@ -17,7 +17,7 @@ import (
 
 // Checkup says which health checks to run, and with which thresholds.
 type Checkup struct {
-	// Checks are names; none means all.
+	// Checks names the checks to run; empty means all.
 	Checks []string
 	// Name, if not "", limits the checks of lag and dead letters to one group or queue.
 	Name string
@@ -29,7 +29,7 @@ type Checkup struct {
 	CertificateDays int
 }
 
-// checkup is a Checkup under way.
+// checkup is the state of a running Checkup.
 type checkup struct {
 	Checkup
 	meter *Meter
@@ -224,10 +224,10 @@ type finding struct {
 	text   string
 }
 
-// maxFindings is how many a check's message names.
+// maxFindings is the maximum number of findings in a check's message.
 const maxFindings = 3
 
-// summarize warns of the worst findings, or says fine if there are none.
+// summarize returns a warning with the worst findings, or the message fine if there are none.
 func summarize(found []finding, fine string) (status, message string) {
 	if len(found) == 0 {
 		return ok, fine

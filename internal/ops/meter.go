@@ -15,7 +15,8 @@ import (
 // ready, and it may be used from any goroutine.
 type Meter struct {
 	mu sync.Mutex
-	// When recent is full it replaces older: entries that are still used survive that.
+	// The cache has two generations. When recent is full it replaces older; entries in use are
+	// copied forward.
 	recent, older map[place]int64
 }
 
@@ -23,15 +24,16 @@ type Meter struct {
 type place struct {
 	partition record.PartitionID
 	offset    record.Offset
-	// waiting, settled and published are set for the oldest message of a queue, which
-	// stays the same while they do.
+	// waiting, settled and published are set when the key is for a queue's oldest message,
+	// which cannot change unless one of them does.
 	waiting, settled, published int64
 }
 
 const (
 	// maxCached bounds each generation of a Meter's cache.
 	maxCached = 1 << 15
-	// oldestWindow is among how many offsets above its floor a queue's oldest message is sought.
+	// oldestWindow is how many offsets from the log start offset are searched for a queue's
+	// oldest message.
 	oldestWindow = 1 << 16
 )
 
@@ -40,7 +42,8 @@ func (m *Meter) age(q *queues.Queue, o record.Offset) time.Duration {
 	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return AppendTime(q, o) })
 }
 
-// since returns how long ago a cached time was. If there is none, find gives it, or 0.
+// since returns the age of a cached timestamp. On a cache miss it calls find, which returns 0
+// if there is no timestamp.
 func (m *Meter) since(at place, find func() int64) time.Duration {
 	m.mu.Lock()
 	stamp, recent := m.recent[at]

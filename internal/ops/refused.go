@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 )
 
-// refusedLetters returns a finding for each queue and share group whose dead letters stay
-// where they are because a target refuses them. name, if not "", selects one. The findings
-// outweigh all others: these messages are in no dead-letter queue that someone would look at.
+// refusedLetters returns a finding for each queue and share group whose dead-letter target
+// refuses its dead letters. A non-empty name selects one. These findings rank first, because
+// the messages appear in no dead-letter queue.
 func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]finding, error) {
 	queues := deadLetterSources(b, name)
 	answers := make(chan []finding, len(queues)+1)

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// TestRules: what rules and permissions say can be seen and changed here.
+// TestRules: rules and permissions can be listed and changed through the API.
 func TestRules(t *testing.T) {
 	c := serve(t)
 	c.ok("PUT", "/v1/users/ann", `{"password":"p"}`, nil)

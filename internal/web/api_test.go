@@ -30,7 +30,7 @@ func serve(t *testing.T) *client {
 	return &client{t: t, h: web.New(s), b: s.Broker()}
 }
 
-// do sends a request from this machine and returns what came.
+// do sends a request from a loopback address and returns the status and body.
 func (c *client) do(method, path, body string) (int, string) {
 	c.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -263,7 +263,7 @@ func TestUsersAndGuard(t *testing.T) {
 	}
 }
 
-// TestWatching: who asks how the server is from another machine logs in, but for probes.
+// TestWatching: remote clients must log in to read the server's status, except for the probes.
 func TestWatching(t *testing.T) {
 	c := serve(t)
 	c.ok("PUT", "/v1/users/root", `{"password":"root","tags":["administrator"]}`, nil)

@@ -25,7 +25,7 @@ func audited(log *audit.Log, h http.Handler) http.Handler {
 		case e.Recorded:
 		case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
 			log.Denied(e.Entry)
-		case changes(r) && (e.Error == "" || e.Who.Name != "" || e.Who.Loopback): // not a stranger's 404
+		case changes(r) && (e.Error == "" || e.Who.Name != "" || e.Who.Loopback): // skip failed anonymous remote requests
 			log.Changed(e.Entry)
 		}
 	})

@@ -13,9 +13,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
-// withBarrier has a node of a cluster pass the metadata barrier before h answers a request about
-// definitions. Without a majority, changes are refused with 503. Reads show the node's own
-// copy, which operators need most then, but do not claim that an object or user is unknown.
+// withBarrier makes a cluster node pass the metadata barrier before h handles a request about
+// definitions. Without a majority, changes fail with 503. Reads are then served from the local
+// replica, since operators need them most in an outage, but never report an object or user as
+// unknown.
 func withBarrier(n ops.Node, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if n.State() != ops.Serving || !usesDefinitions(r) {
@@ -34,15 +35,15 @@ func withBarrier(n ops.Node, h http.Handler) http.Handler {
 		case errors.Is(err, broker.ErrUnavailable) && (r.Method == http.MethodGet || r.Method == http.MethodHead):
 			h.ServeHTTP(&unconfirmed{ResponseWriter: w, request: r, why: err}, r)
 		case errors.Is(err, broker.ErrAbandoned):
-			w.WriteHeader(http.StatusServiceUnavailable) // nobody reads a reason
+			w.WriteHeader(http.StatusServiceUnavailable) // the client has disconnected
 		default:
 			unavailable(w, r, err)
 		}
 	})
 }
 
-// usesDefinitions reports whether a request waits for the metadata barrier. Those that show how
-// the cluster is must answer at once.
+// usesDefinitions reports whether a request must wait for the metadata barrier. Cluster status
+// and health requests never wait.
 func usesDefinitions(r *http.Request) bool {
 	path := r.URL.Path
 	for _, prefix := range [...]string{"/v1/cluster", "/v1/node", "/v1/health", "/api/health/", "/api/nodes"} {

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/web"
 )
 
-// TestMessagesOverHTTPStayInsideTheBudget, which is 32 MiB here.
+// TestMessagesOverHTTPStayInsideTheBudget uses a memory budget of 32 MiB.
 func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 	s := start(t)
 	s.Budget().SetLimit(32 << 20)
@@ -60,7 +60,7 @@ func TestMessagesOverHTTPStayInsideTheBudget(t *testing.T) {
 		}
 	}
 
-	// The body reserves more than the half for requests, which the publish needs too.
+	// The body reserves more than the budget's half for requests, which the publish also needs.
 	send("POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"many","payload":"`+strings.Repeat("x", 11<<20)+`"}`, 200)
 	if stats := c.b.Queue("/", "huge").Stats(); stats.Settled != 0 {
 		t.Errorf("the message that was too large is gone: %+v", stats)

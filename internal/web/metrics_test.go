@@ -29,7 +29,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/web/dashboards"
 )
 
-// awkward is a name with all that needs escaping.
+// awkward is a name with every character that needs escaping.
 const awkward = "a\"b\\c\nd\xff"
 
 // busy starts a server with a stream of five records, a Kafka group at offset 2, a Redis
@@ -142,7 +142,7 @@ func TestDashboardsNameRealMetrics(t *testing.T) {
 	}
 }
 
-// TestMetricsDocumented holds docs/guide/metrics.md against what is served.
+// TestMetricsDocumented compares docs/guide/metrics.md with the served metrics.
 func TestMetricsDocumented(t *testing.T) {
 	s := busy(t)
 	var want strings.Builder
@@ -183,7 +183,7 @@ func TestHealthChecks(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"/healthz", 200, `"warning"`}, // which counts only for a check that is named
+		{"/healthz", 200, `"warning"`}, // a warning fails only a check that the request names
 		{"/healthz?checks=disk,dead-letters", 503, `"\"failed\" holds 1"`},
 		{"/v1/health?checks=dead-letters", 200, `"healthy": false`},
 		{"/healthz?checks=dead-letters&max-messages=1", 200, "1 waiting"},

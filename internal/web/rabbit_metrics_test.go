@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/web"
 )
 
-// overview are the families that RabbitMQ's Overview dashboard asks for and that
-// have a meaning here; those of Erlang and of its memory alarm have none.
+// overview lists the families of RabbitMQ's Overview dashboard that apply to Polylog. Those for
+// Erlang and its memory alarm do not.
 var overview = strings.Fields(`
 	rabbitmq_queue_messages_ready rabbitmq_queue_messages_unacked rabbitmq_queues rabbitmq_connections rabbitmq_channels
 	rabbitmq_global_messages_received_total rabbitmq_global_messages_received_confirm_total rabbitmq_global_messages_confirmed_total
@@ -81,8 +81,8 @@ func TestOverviewDashboard(t *testing.T) {
 	}
 }
 
-// TestDetailed asks for groups of families as RabbitMQ's cluster operator does. The names
-// and labels are those that 3.10.8 gives for the same.
+// TestDetailed requests groups of families as RabbitMQ's cluster operator does. The expected
+// names and labels come from RabbitMQ 3.10.8.
 func TestDetailed(t *testing.T) {
 	s := start(t)
 	manage(t, s, "PUT", "/api/vhosts/other", "{}")
@@ -132,7 +132,7 @@ func TestDetailed(t *testing.T) {
 	}
 }
 
-// TestLinksAreCounted by what they do: a shovel to nowhere and one that works.
+// TestLinksAreCounted: shovels are counted by state, with one failing and one running.
 func TestLinksAreCounted(t *testing.T) {
 	s := start(t)
 	for name, to := range map[string]string{"works": "amqp://", "fails": "amqp://127.0.0.1:1"} {

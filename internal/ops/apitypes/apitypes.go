@@ -55,8 +55,8 @@ import (
 	"time"
 )
 
-// Existed is the header that tells a declaration of something new from one of what was
-// there, which is changed by it or was the same.
+// Existed is the response header that is set when a PUT declares an object that already
+// existed, whether or not the PUT changed it.
 const Existed = "Polylog-Existed"
 
 // Failure is the body of every error.
@@ -64,8 +64,8 @@ type Failure struct {
 	Error string `json:"error" yaml:"error"`
 }
 
-// Arguments are those of a declaration: texts, numbers, booleans, null, lists and
-// objects. Numbers are int64 where they are whole, else float64.
+// Arguments are a declaration's arguments: strings, numbers, booleans, null, lists and objects.
+// Whole numbers are int64, others float64.
 type Arguments map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -111,7 +111,7 @@ func numbers(v any) (any, error) {
 	return v, nil
 }
 
-// Setting is the value of a setting of the running server, as a flag has it.
+// Setting is the value of a server setting, written as on the command line.
 type Setting struct {
 	Value string `json:"value"`
 }
@@ -141,7 +141,7 @@ type Queue struct {
 	AutoDelete bool      `json:"autoDelete" yaml:"autoDelete"`
 	Exclusive  bool      `json:"exclusive" yaml:"exclusive"`
 	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
-	// Topic: nobody declared it as a queue; it is a topic, which can be used as one.
+	// Topic is set for a topic that was not declared as a queue but can be used as one.
 	Topic bool `json:"topic,omitempty" yaml:"topic,omitempty"`
 
 	Ready     int64 `json:"ready" yaml:"ready"`
@@ -156,33 +156,32 @@ type Queue struct {
 	Redelivered int64 `json:"redelivered" yaml:"redelivered"`
 	Settled     int64 `json:"settled" yaml:"settled"`
 
-	// FirstOffset and NextOffset are those of the log, from which the queue can
-	// be replayed.
+	// FirstOffset and NextOffset bound the queue's log, from which it can be replayed.
 	FirstOffset int64 `json:"firstOffset" yaml:"firstOffset"`
 	NextOffset  int64 `json:"nextOffset" yaml:"nextOffset"`
 }
 
-// Count is how many messages an operation concerned.
+// Count is the number of messages that an operation affected.
 type Count struct {
 	Messages int64 `json:"messages" yaml:"messages"`
 }
 
 // Redrive moves messages from a queue to another.
 type Redrive struct {
-	// To is the queue that they go to, in the same tenant.
+	// To is the destination queue, in the same tenant.
 	To string `json:"to"`
-	// Max is how many at most; 0: all that are ready.
+	// Max limits the number of messages; 0 means all ready messages.
 	Max int64 `json:"max"`
 }
 
-// Scheduled is a message that waits for its time.
+// Scheduled is a delayed message that is not due yet.
 type Scheduled struct {
 	At     int64 `json:"at" yaml:"at"` // ms since the Unix epoch
 	Offset int64 `json:"offset" yaml:"offset"`
 	Level  uint8 `json:"level" yaml:"level"`
 }
 
-// Policy gives queues and exchanges what their declarations do not say.
+// Policy supplies settings that the declarations of queues and exchanges leave out.
 type Policy struct {
 	Name    string `json:"name,omitempty" yaml:"name"`
 	Pattern string `json:"pattern" yaml:"pattern"`
@@ -263,7 +262,7 @@ type Tenant struct {
 
 // NewUser describes a user to create or change.
 type NewUser struct {
-	// Password is a new one; nil leaves what there is.
+	// Password is the new password; nil keeps the current one.
 	Password *string `json:"password,omitempty"`
 	// Tags replace the user's tags; nil leaves them as they are, and an empty list removes them.
 	Tags []string `json:"tags"`
@@ -274,14 +273,14 @@ type User struct {
 	Name        string       `json:"name" yaml:"name"`
 	Tags        []string     `json:"tags" yaml:"tags"`
 	Permissions []Permission `json:"permissions" yaml:"permissions"`
-	// Login says by what the user's password can be checked: LoginAny, LoginNoScram or
+	// Login says which mechanisms can check the user's password: LoginAny, LoginNoScram or
 	// LoginNone.
 	Login string `json:"login" yaml:"login"`
-	// Rules are how many of them add to the permissions.
+	// Rules is the number of access rules that the user has besides the permissions.
 	Rules int `json:"rules,omitempty" yaml:"rules,omitempty"`
 }
 
-// How a user can log in by password.
+// The values of User.Login.
 const (
 	LoginAny     = "any"      // by every mechanism
 	LoginNoScram = "no-scram" // the password came as a hash, which SCRAM cannot check
@@ -296,8 +295,8 @@ type AccessKey struct {
 	Created time.Time `json:"created" yaml:"created"`
 }
 
-// NewAccessKey describes an access key to create in a tenant; what has no ID or Secret is
-// given one. It is also the answer, which alone ever shows the secret.
+// NewAccessKey describes an access key to create in a tenant. An empty ID or Secret is
+// generated. It is also the response, the only place where the secret is ever shown.
 type NewAccessKey struct {
 	ID     string `json:"id" yaml:"id"`
 	Secret string `json:"secret" yaml:"secret"`
@@ -344,7 +343,8 @@ type Rule struct {
 	Host string `json:"host" yaml:"host"`
 }
 
-// Permission is what a user may do in a tenant, with what has a matching name.
+// Permission holds the name patterns of the objects that a user may configure, write and read
+// in a tenant.
 type Permission struct {
 	Tenant    string `json:"tenant" yaml:"tenant"`
 	Configure string `json:"configure" yaml:"configure"`

@@ -1,7 +1,7 @@
 package apitypes
 
-// Invite asks for an invitation to the cluster. The first one has the node listen for
-// others, at the address that it names.
+// Invite requests an invitation to the cluster. The first invitation makes the node listen for
+// other nodes, at the given address.
 type Invite struct {
 	Listen    string `json:"listen,omitempty"`
 	Advertise string `json:"advertise,omitempty"`
@@ -12,7 +12,7 @@ type Invitation struct {
 	Token string `json:"token" yaml:"token"`
 }
 
-// Cluster is the nodes and where they keep the shards, as the node that is asked knows it.
+// Cluster describes the nodes and the placement of shards, as the answering node sees them.
 type Cluster struct {
 	ID string `json:"id" yaml:"id"`
 	// Node is the node that answers, Leader the one that leads the metadata group, 0 if
@@ -44,18 +44,18 @@ type ClusterNode struct {
 	ID      uint64 `json:"id" yaml:"id"`
 	Address string `json:"address" yaml:"address"`
 	Rack    string `json:"rack,omitempty" yaml:"rack,omitempty"`
-	// Alive: the node that answers has heard of it within the last seconds. Version is
-	// known of those alone.
+	// Alive is set if the answering node has heard from this node in the last few seconds.
+	// Version is known only then.
 	Alive   bool   `json:"alive" yaml:"alive"`
 	Version string `json:"version,omitempty" yaml:"version,omitempty"`
 	// State is "alive", "drained", "behind", "starting", "damaged", "disk full", "slow disk", "unreachable"
 	// or "diverged".
 	State string `json:"state" yaml:"state"`
-	// Leads is how many shards it leads, Keeps how many it has a copy of, metadata among
-	// them.
+	// Leads is the number of shards that the node leads, and Keeps the number that it has a
+	// replica of. Both include the metadata shard.
 	Leads int `json:"leads" yaml:"leads"`
 	Keeps int `json:"keeps" yaml:"keeps"`
-	// Replaces is the node whose place it takes.
+	// Replaces is the id of the node that this one replaces.
 	Replaces uint64 `json:"replaces,omitempty" yaml:"replaces,omitempty"`
 	// DiskStalled is for how many milliseconds its disk has not finished a write.
 	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
@@ -67,13 +67,13 @@ type ClusterShard struct {
 	Leader   uint64   `json:"leader" yaml:"leader"`
 	Voters   []uint64 `json:"voters" yaml:"voters"`
 	Learners []uint64 `json:"learners,omitempty" yaml:"learners,omitempty"`
-	// Behind is how many entries the member lacks that is furthest behind.
+	// Behind is the number of entries that the slowest replica lacks.
 	Behind uint64 `json:"behind" yaml:"behind"`
 	// Lagging lists the voters and learners that are not in sync with the leader.
 	Lagging []uint64 `json:"lagging,omitempty" yaml:"lagging,omitempty"`
 }
 
-// SafeToStop says whether a node can be stopped without anybody noticing.
+// SafeToStop says whether a node can be stopped without affecting clients.
 type SafeToStop struct {
 	Safe bool   `json:"safe" yaml:"safe"`
 	Why  string `json:"why,omitempty" yaml:"why,omitempty"`

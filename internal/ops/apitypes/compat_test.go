@@ -11,7 +11,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "add what is new to the list of fields")
 
-// TestNoFieldLeaves: what requests and answers hold.
+// TestNoFieldLeaves: no request or response field is ever removed.
 func TestNoFieldLeaves(t *testing.T) {
 	var has []string
 	for _, body := range []any{

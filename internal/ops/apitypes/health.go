@@ -4,7 +4,8 @@ import "time"
 
 // Health is the answer to GET /v1/health.
 type Health struct {
-	// Healthy is false if a check is critical, or if one that the request has named warns.
+	// Healthy is false if any check is critical, or if a check named in the request has a
+	// warning.
 	Healthy bool    `json:"healthy" yaml:"healthy"`
 	Checks  []Check `json:"checks" yaml:"checks"`
 }
@@ -13,7 +14,7 @@ type Health struct {
 type Check struct {
 	Name   string `json:"name" yaml:"name"`
 	Status string `json:"status" yaml:"status"`
-	// Message is for people; its words may change.
+	// Message is for humans; its wording may change.
 	Message string `json:"message" yaml:"message"`
 }
 

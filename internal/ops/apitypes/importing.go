@@ -1,9 +1,10 @@
 package apitypes
 
-// ImportLine is a line of the answer to POST /api/definitions?report=true: how far the
-// import is, or, in the last line, the report.
+// ImportLine is one line of the response to POST /api/definitions?report=true: the import's
+// progress or, in the last line, the report.
 type ImportLine struct {
-	// Kind is what is being made, in the plural; Done of Total of them are looked at.
+	// Kind is the kind of object being imported, in the plural. Done of Total such definitions
+	// have been processed.
 	Kind  string `json:"kind,omitempty"`
 	Done  int64  `json:"done,omitempty"`
 	Total int64  `json:"total,omitempty"`
@@ -11,21 +12,21 @@ type ImportLine struct {
 	Report *ImportReport `json:"report,omitempty"`
 }
 
-// ImportReport says what became of definitions.
+// ImportReport is the outcome of an import of definitions.
 type ImportReport struct {
-	// Definitions counts those that are on the server as the file has them.
+	// Definitions counts the definitions that now exist on the server as written in the file.
 	Definitions int64 `json:"definitions" yaml:"definitions"`
-	// Failed counts those that cannot be here.
+	// Failed counts the definitions that could not be imported.
 	Failed int64 `json:"failed" yaml:"failed"`
-	// LeftOut has what failed, and what was left out or made in another way; More
-	// counts those that the list has no room for.
+	// LeftOut lists the definitions that failed, were skipped or were imported with changes.
+	// More counts those beyond the list's size limit.
 	LeftOut []LeftOut `json:"leftOut" yaml:"leftOut"`
 	More    int64     `json:"more,omitempty" yaml:"more,omitempty"`
-	// Error is why the import has ended early, "" if it has not.
+	// Error is the reason why the import ended early, or "".
 	Error string `json:"error,omitempty" yaml:"error,omitempty"`
 }
 
-// LeftOut is a definition, or a field, that is not on the server as the file has it.
+// LeftOut is a definition or field that was not imported as written.
 type LeftOut struct {
 	What   string `json:"what" yaml:"what"`
 	Why    string `json:"why" yaml:"why"`

@@ -22,7 +22,7 @@ import (
 
 const tracesPath = "/v1/traces"
 
-// exporter gathers spans and posts them. But for the counters it belongs to Tracer.Run.
+// exporter batches spans and posts them. Only Tracer.Run uses it, except for the counters.
 type exporter struct {
 	url      string
 	client   http.Client
@@ -52,7 +52,7 @@ func (x *exporter) add(ctx context.Context, s *trace.Span) {
 	}
 }
 
-// flush sends the spans gathered, and counts what became of them.
+// flush sends the batched spans, and counts them as exported or failed.
 func (x *exporter) flush(ctx context.Context) {
 	if len(x.spans) == 0 {
 		return
@@ -69,8 +69,8 @@ func (x *exporter) flush(ctx context.Context) {
 	x.spans, x.failing = nil, err != nil
 }
 
-// export posts the spans, again if the collector is busy, and returns how many it accepted
-// and why not the others. Meanwhile new events wait in the tracer's bounded queue.
+// export posts the spans, and retries if the collector is busy. It returns the number accepted,
+// and the error for the rest. Meanwhile new events wait in the tracer's bounded queue.
 func (x *exporter) export(ctx context.Context) (accepted int64, err error) {
 	body, err := proto.Marshal(&collector.ExportTraceServiceRequest{ResourceSpans: []*trace.ResourceSpans{{
 		Resource: x.resource, ScopeSpans: []*trace.ScopeSpans{{Scope: &common.InstrumentationScope{Name: "polylog"}, Spans: x.spans}},
@@ -88,10 +88,10 @@ func (x *exporter) export(ctx context.Context) (accepted int64, err error) {
 	}
 }
 
-// busyError is an answer after which the OTLP specification has the request sent again.
+// busyError is a response that the OTLP specification defines as retryable.
 type busyError struct {
 	status     string
-	retryAfter time.Duration // what the collector asks for, 0 if nothing
+	retryAfter time.Duration // the collector's Retry-After, or 0
 }
 
 func (e *busyError) Error() string { return "it answers " + e.status }
@@ -108,7 +108,7 @@ func (x *exporter) post(ctx context.Context, body []byte) (accepted int64, err e
 		return 0, err
 	}
 	defer answer.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // the status counts even if the body is cut off
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // the status is valid even if the body is truncated
 	switch answer.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return 0, &busyError{answer.Status, retryAfter(answer.Header.Get("Retry-After"))}

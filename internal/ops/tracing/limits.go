@@ -9,7 +9,8 @@ const (
 	// maxState bounds a tracestate, in bytes; a longer one is left out.
 	maxState = 512
 
-	// maxExport is how many spans go into a request, and exportDelay how long one waits for others.
+	// maxExport is the maximum number of spans per request, and exportDelay is how long a span
+	// waits for a batch to fill.
 	maxExport   = 1024
 	exportDelay = 200 * time.Millisecond
 	// exportTime bounds a request, and lastExportTime the one made when the server stops.

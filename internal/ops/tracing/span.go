@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// The headers of W3C Trace Context. Every protocol stores its own kind of headers,
-// attributes or fields as record headers, so these are found whoever wrote the message.
+// The W3C Trace Context headers. Every protocol stores its headers, attributes or fields as
+// record headers, so these are found whichever protocol wrote the message.
 const (
 	parentHeader = "traceparent"
 	stateHeader  = "tracestate"
@@ -29,7 +29,7 @@ const (
 	deliver operation = "deliver"
 )
 
-// message is what a span needs of a record.
+// message holds the parts of a record that a span needs.
 type message struct {
 	parent
 	state  string

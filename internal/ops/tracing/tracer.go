@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Options says where spans go and whose they are.
+// Options configures the collector and the identity of the exporting node.
 type Options struct {
 	// Endpoint is the collector's base URL; /v1/traces is added unless it ends so.
 	Endpoint string
@@ -34,7 +34,7 @@ type event struct {
 	partition   *shard.Partition
 	start, end  time.Time
 	redelivered bool
-	// Either message is set, or batch, of which the records from offset from on count.
+	// Either message or batch is set. Only the batch's records at offsets >= from are traced.
 	message    message
 	batch      []byte
 	base, from record.Offset
@@ -72,7 +72,8 @@ func mayBeTraced(batch []byte) (record.Header, bool) {
 	return h, err == nil && (h.Codec() != record.None || bytes.Contains(batch, []byte(parentHeader)))
 }
 
-// enqueue ends an event now and copies its batch, or drops it.
+// enqueue sets an event's end time, copies its batch and queues it. If the queue is full, it
+// drops the event.
 func (t *Tracer) enqueue(e *event) {
 	if e.end = time.Now(); e.start.IsZero() || e.start.After(e.end) { // log time can be ahead of this clock
 		e.start = e.end
@@ -90,8 +91,8 @@ func (t *Tracer) enqueue(e *event) {
 	t.dropped.Add(1)
 }
 
-// Counts returns the spans that the collector has taken, those that it has not, and the
-// batches and deliveries for which the queue had no room.
+// Counts returns the number of spans exported, spans that failed to export, and batches and
+// deliveries dropped because the queue was full.
 func (t *Tracer) Counts() (exported, failed, dropped int64) {
 	return t.exporter.exported.Load(), t.exporter.failed.Load(), t.dropped.Load()
 }

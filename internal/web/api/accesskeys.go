@@ -22,7 +22,8 @@ func (definitions) listAccessKeys(c *call) (any, error) {
 	return list, nil
 }
 
-// createAccessKey makes an access key and shows its secret, this once.
+// createAccessKey creates an access key. The response is the only place where its secret is
+// shown.
 func (d definitions) createAccessKey(c *call) (any, error) {
 	n, err := decodeBody[apitypes.NewAccessKey](c)
 	if err != nil {

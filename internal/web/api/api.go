@@ -25,8 +25,8 @@ import (
 const (
 	// maxBody bounds the body of a request.
 	maxBody = 1 << 20
-	// maxPeek bounds how many messages a peek shows; with maxPeekBytes of values it
-	// shows none after.
+	// maxPeek bounds the messages that a peek returns. A peek also stops after maxPeekBytes of
+	// values.
 	maxPeek      = 1000
 	maxPeekBytes = 64 << 20
 	// maxSchedule bounds how many scheduled messages are listed.
@@ -52,7 +52,7 @@ func Routes(n ops.Node, meter *ops.Meter) map[string]http.Handler {
 // definitions has the handlers that need an administrator.
 type definitions struct{ node ops.Node }
 
-// routes are the requests that are answered, by pattern.
+// routes returns the handlers by pattern.
 func (d definitions) routes() map[string]handler {
 	return map[string]handler{
 		"GET /v1/queues": d.listQueues, "GET /v1/queues/{name}": d.getQueue, "PUT /v1/queues/{name}": d.putQueue,
@@ -87,7 +87,7 @@ type call struct {
 	*http.Request
 	b      *broker.Broker
 	tenant string
-	// existed is set when what a PUT declares was there before.
+	// existed is set if the object that a PUT declares already existed.
 	existed bool
 }
 
@@ -111,8 +111,8 @@ func missing(what, name, tenant string) error {
 	return statusError{http.StatusNotFound, fmt.Errorf("no %s '%s' in vhost '%s'", what, name, tenant)}
 }
 
-// guard lets administrators in: those who give the name and password of one, and
-// who comes from this machine and gives none.
+// guard admits only administrators: clients with an administrator's credentials, and clients on
+// this machine without credentials.
 func (d definitions) guard(h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := d.node.Await(r.Context()); err != nil {
@@ -149,7 +149,7 @@ func (d definitions) guard(h handler) http.Handler {
 	})
 }
 
-// statuses say which status the broker's errors are answered with.
+// statuses maps broker errors to HTTP statuses.
 var statuses = []struct {
 	err    error
 	status int
@@ -245,7 +245,7 @@ func (c *call) number(name string, def, low, high int64) (int64, error) {
 	return n, nil
 }
 
-// name returns what the path, or else the query, names.
+// name returns the object name from the path, or from the query if the path has "_".
 func (c *call) name() string {
 	if c.PathValue("name") == "_" && c.URL.Query().Has("name") {
 		return c.URL.Query().Get("name")
@@ -253,13 +253,13 @@ func (c *call) name() string {
 	return c.PathValue("name")
 }
 
-// wait is monitor.Await for an answer that is an error alone.
+// wait is like ops.Await for operations that return only an error.
 func wait(ctx context.Context, ask func(done func(error))) error {
 	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
 	return err
 }
 
-// concerns tells the audit log the target of a call whose path does not name it.
+// concerns sets the audit log's target for a request whose path does not name it.
 func (c *call) concerns(format string, args ...any) {
 	audit.RequestOf(c.Context()).Target = fmt.Sprintf(format, args...)
 }

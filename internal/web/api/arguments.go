@@ -67,8 +67,7 @@ func appendLong(t, v []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(t, uint32(len(v))), v...)
 }
 
-// decode returns a table as arguments. What JSON does not have is written as
-// text.
+// decode converts a field table to arguments. Types that JSON lacks become strings.
 func decode(t route.Table) apitypes.Arguments {
 	if len(t) == 0 {
 		return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// drainTime is how long others may take to lead what a node led.
+// drainTime bounds how long other nodes may take to assume a drained node's leaderships.
 const drainTime = 30 * time.Second
 
 // getCluster answers with the nodes and where they keep the shards.
@@ -93,7 +93,7 @@ func nodeOf(c *call) (record.NodeID, error) {
 	return record.NodeID(id), nil
 }
 
-// drain has a node lead nothing.
+// drain moves all leaderships away from a node.
 func (d definitions) drain(c *call) (any, error) {
 	id, err := nodeOf(c)
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// Health returns a handler that runs the checks that a request names, behind RequireMonitor. If
-// a check fails, the status is failed: probes want an error, and API clients the report.
+// Health returns a handler, behind RequireMonitor, that runs the checks that a request names.
+// failed is the HTTP status to use when a check fails: probes need an error status, while API
+// clients need the report.
 func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 	return RequireMonitor(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked, err := readCheckup(r.URL.Query())

@@ -36,7 +36,7 @@ func (definitions) listQueues(c *call) (any, error) {
 	return list, nil
 }
 
-// target finds what takes messages under a name: a queue, or a topic.
+// target returns the queue or topic with the given name.
 func (c *call) target(name string) (*queues.Queue, error) {
 	if queues := c.b.QueuesOf(c.tenant, name); len(queues) > 0 {
 		return queues[0], nil
@@ -136,8 +136,8 @@ func (definitions) redriveQueue(c *call) (any, error) {
 	return apitypes.Count{Messages: n}, err
 }
 
-// peekQueue takes messages and gives them back, as RabbitMQ's console does: they
-// keep their places, and are marked as redelivered.
+// peekQueue gets messages and requeues them, as RabbitMQ's console does. They keep their
+// positions and are marked as redelivered.
 func (definitions) peekQueue(c *call) (any, error) {
 	q, err := c.queue(c.name())
 	if err != nil {

@@ -18,7 +18,8 @@ func loginOf(u *metadata.User) string {
 	return apitypes.LoginNone
 }
 
-// listRules lists the rules that no permission stands for, or all.
+// listRules lists the rules that are not derived from a permission, or all rules with
+// ?all=true.
 func (definitions) listRules(c *call) (any, error) {
 	all, err := c.flag("all")
 	if err != nil {
@@ -52,7 +53,8 @@ func (definitions) removeRules(c *call) (any, error) {
 	return nil, c.changeRules(c.b.Metadata.DeleteRules)
 }
 
-// changeRules has rules of the body added, or deleted.
+// changeRules decodes the rules in the body and passes them to change, which adds or deletes
+// them.
 func (c *call) changeRules(change func([]access.Rule, func(error))) error {
 	list, err := decodeBody[[]apitypes.Rule](c)
 	if err != nil {

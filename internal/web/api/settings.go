@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
 
-// listSettings answers with what was changed at run time: in this process, and durably
-// for the brokers.
+// listSettings returns the settings changed at run time: those of this process, and the stored
+// broker settings.
 func (d definitions) listSettings(*call) (any, error) {
 	changed := d.node.Changed()
 	list := []apitypes.ChangedSetting{}

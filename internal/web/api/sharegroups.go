@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// redriveGroup has a share group get again what it has given up.
+// redriveGroup redelivers a share group's archived records.
 func (definitions) redriveGroup(c *call) (any, error) {
 	read, err := ops.Await(c.Context(), func(done func([]sharegroups.Offset, error)) { c.b.ShareGroups.ShareOffsets(c.name(), done) })
 	if err != nil {

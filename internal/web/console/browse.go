@@ -12,8 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// cursor is where each partition of a topic goes on, by number. In addresses it is
-// "0:123,1:456".
+// cursor holds the offset at which to continue in each partition. In URLs it is "0:123,1:456".
 type cursor map[int32]record.Offset
 
 func (c cursor) String() string {
@@ -51,16 +50,16 @@ func parseCursor(text string) (cursor, error) {
 	return c, nil
 }
 
-// browsing is a look at a topic or a queue: at the records from a place on, or with back
-// set at those before it, the nearest first.
+// browsing is a scan of a topic or queue from a cursor: forwards, or newest first if back is
+// set.
 type browsing struct {
 	parts   []*queues.Queue
 	back    bool
 	from    cursor // of each partition
 	match   filter
 	decoder decoder
-	// looked is how many records were read, next where to go on, more whether there is
-	// anything left there.
+	// looked is the number of records read, next is the cursor of the next page, and more is
+	// set if records remain.
 	looked int
 	next   cursor
 	more   bool
@@ -87,7 +86,7 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 		return c
 	}
 	slices.SortStableFunc(all, order)
-	for i := len(all) - 1; i >= pageRows; i-- { // those come again
+	for i := len(all) - 1; i >= pageRows; i-- { // these belong to the next page
 		m := all[i]
 		if b.next[m.Partition] = record.Offset(m.Offset); b.back {
 			b.next[m.Partition]++
@@ -102,7 +101,7 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 	return all[:min(len(all), pageRows)], nil
 }
 
-// read returns up to pageRows records of a partition, and where it goes on.
+// read returns up to pageRows records of a partition, and the offset at which to continue.
 func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []*message, next record.Offset, err error) {
 	p := q.Partition()
 	from, ok := b.from[p.Number()]

@@ -15,29 +15,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// cause is why some messages of a dead-letter queue died: the same reason in the same
-// queue, with numbers and ids left out.
+// cause groups the dead letters that have the same source queue and the same reason, ignoring
+// numbers and ids.
 type cause struct {
 	ID     string
-	Target string // where they wait
-	Queue  string // where they died
+	Target string // the dead-letter queue
+	Queue  string // the source queue
 	Why    string
 	How    string
 	Count  int
-	First  int64 // when the first and the last died, in ms
+	First  int64 // first and last dead-letter time, in ms
 	Last   int64
 	times  []int64
 }
 
-// errorHeaders are the headers in which clients say why they gave a message up.
+// errorHeaders are the headers in which clients report why they rejected a message.
 var errorHeaders = []string{
-	"x-exception-message", "x-error-message", "x-error", "x-last-error", "error", "x-exception", // Spring AMQP, and by habit
+	"x-exception-message", "x-error-message", "x-error", "x-last-error", "error", "x-exception", // Spring AMQP, and common conventions
 	"MT-Fault-Message", "NServiceBus.ExceptionInfo.Message", "rbs2-error-details",
 	"kafka_dlt-exception-message", "springDeserializerExceptionValue", "__connect.errors.exception.message",
 	"x-exception-stacktrace", "x-death-reason", "ErrorMessage",
 }
 
-// reasons are the broker's, in plain words: why, and how that shows.
+// reasons maps the broker's dead-letter reasons to a sentence and a short label.
 var reasons = map[string][2]string{
 	"rejected":       {"Its consumer rejected it and gave no reason", "rejected"},
 	"expired":        {"Nobody took it in time", "waited too long"},
@@ -45,7 +45,8 @@ var reasons = map[string][2]string{
 	"delivery_limit": {"It was given back too often", "reached the delivery limit"},
 }
 
-// reasonOf says why a record died, in its consumer's words if there are any, and how.
+// reasonOf returns why and how a record was dead-lettered. It prefers the consumer's own error
+// message.
 func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) {
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
@@ -65,7 +66,7 @@ func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) 
 	return why, how
 }
 
-// diedAt returns when a record died, as far as it says so itself.
+// diedAt returns when a record was dead-lettered, according to its headers and timestamp.
 func diedAt(rec *record.Record, history []deadletter.Death) time.Time {
 	if len(history) > 0 && history[0].Count == 1 {
 		return time.UnixMilli(history[0].Time)
@@ -73,7 +74,8 @@ func diedAt(rec *record.Record, history []deadletter.Death) time.Time {
 	return time.UnixMilli(max(rec.Timestamp, history[0].Time))
 }
 
-// particulars are what tells two messages apart that died for one reason.
+// particulars matches the ids and numbers that differ between error messages with the same
+// cause.
 var particulars = regexp.MustCompile(`[0-9a-fA-F]{8}-[0-9a-fA-F-]{27}|\b[0-9a-fA-F]{12,}\b|\d+`)
 
 // dead is a dead letter.
@@ -82,7 +84,7 @@ type dead struct {
 	Died  int64 // ms
 	Why   string
 	How   string
-	From  string // the queue that it died in
+	From  string // the source queue
 	Cause string
 	Story []deadletter.Death
 }
@@ -91,7 +93,7 @@ type dead struct {
 func newDead(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead {
 	history, err := deadletter.Deaths(rec)
 	if err != nil {
-		history = nil // somebody else's header
+		history = nil // the header was not written by the broker
 	}
 	d := &dead{message: *newMessage(q, rec, whole), Died: died, Story: history}
 	if d.Why, d.How = reasonOf(rec, history); d.Why == "" {
@@ -104,13 +106,13 @@ func newDead(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead 
 	return d
 }
 
-// past is an earlier event of a message's life.
+// past is an earlier event in a message's history.
 type past struct {
 	Time int64 // ms
 	Text string
 }
 
-// History tells of the deaths before the latest, the first one first.
+// History lists the dead-letter events before the latest one, oldest first.
 func (d *dead) History() (all []past) {
 	for i := len(d.Story) - 1; i > 0; i-- {
 		s := d.Story[i]
@@ -123,23 +125,23 @@ func causeID(target, from, why string) string {
 	return fmt.Sprintf("%08x", hashOf(target+"\x00"+from+"\x00"+particulars.ReplaceAllString(why, "#")))
 }
 
-// scans remembers what was found in dead-letter queues that have not changed since.
+// scans caches the scan of each dead-letter queue until the queue changes.
 type scans struct {
 	mu    sync.Mutex
 	found map[record.PartitionID]*scan
 }
 
-// scan is a look at the newest records of a dead-letter queue.
+// scan is the result of reading the newest records of a dead-letter queue.
 type scan struct {
 	version [3]int64
-	schemas <-chan struct{} // another one once parameters, and so perhaps schemas, have changed
+	schemas <-chan struct{} // replaced when parameters, which include schemas, change
 	causes  map[string]*cause
 	newest  []*dead // the newest pageRows of each cause
-	// looked is how many records it has looked at.
+	// looked is the number of records read.
 	looked int
 }
 
-// scan looks at a dead-letter queue.
+// scan reads a dead-letter queue, or returns the cached result.
 func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 	s := q.Stats()
 	version := [3]int64{int64(q.Partition().LastStable()), s.Ready, s.Settled}
@@ -181,7 +183,7 @@ func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 	return x, nil
 }
 
-// Spark draws when they died, within the last three hours.
+// Spark returns a sparkline of the cause's dead letters over the last three hours.
 func (c *cause) Spark() string {
 	const bars = 18
 	var n [bars]int

@@ -30,8 +30,8 @@ type connectionsPage struct {
 	Ports []port
 }
 
-// openConnections returns those of all protocols that the user may see: without a tag for
-// it, only the user's own.
+// openConnections returns the connections of all protocols that the user may see. Users without
+// the monitoring or administrator tag see only their own.
 func (q *request) openConnections() (all []*connectionRow) {
 	ctx, cancel := context.WithTimeout(q.Context(), connectionsTime)
 	defer cancel()
@@ -115,7 +115,7 @@ func closeConnection(q *request) (*view, error) {
 	return q.done("connections", nil, "That connection has ended already.")
 }
 
-// closing returns what the question says before the connection is closed.
+// closing returns the texts of the dialog that confirms closing the connection.
 func (r *connectionRow) closing() map[string]string {
 	holds := "It holds no messages."
 	if r.Holds > 0 {

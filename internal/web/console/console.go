@@ -23,8 +23,7 @@ type console struct {
 //go:embed assets pages
 var files embed.FS
 
-// New returns the handler of the console. It takes numbers for its graphs until the node
-// stops.
+// New returns the console's handler. It samples statistics for its graphs until the node stops.
 func New(n ops.Node) http.Handler {
 	c := newConsole(n)
 	c.history.begin()
@@ -53,18 +52,19 @@ func (c *console) handler() http.Handler {
 	})
 }
 
-// policy keeps browsers from running or loading anything that is not the server's own.
+// policy is the Content Security Policy: browsers may load and run only the server's own
+// resources.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// asset serves a file, which browsers keep and ask about.
+// asset serves an embedded file, which browsers cache and revalidate by ETag.
 func asset(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-cache")
 	w.Header().Set("ETag", assetTag())
 	http.ServeFileFS(w, r, files, r.URL.Path) //nolint:gosec // of the embedded files
 }
 
-// serve lets in who may make a request, and answers it.
+// serve authenticates and authorizes a request, and handles it.
 func (c *console) serve(pageRoute *pageRoute, w http.ResponseWriter, r *http.Request) {
 	q := &request{Request: r, c: c, w: w, route: pageRoute}
 	if err := c.node.Await(r.Context()); err != nil {

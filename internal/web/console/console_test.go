@@ -33,7 +33,7 @@ type world struct {
 	c    *console.Manual
 	http http.Client
 	base string
-	// host is what the browser asks for; another name than this machine's needs a login.
+	// host is the Host header. A non-local name requires a login.
 	host string
 }
 
@@ -57,7 +57,7 @@ func start(t *testing.T) *world {
 	return &world{t: t, s: s, c: c, base: front.URL + "/", http: http.Client{Jar: jar}}
 }
 
-// ask makes a request and follows it to its page.
+// ask makes a request and follows redirects.
 func (w *world) ask(method, path string, form url.Values) (status int, page string) {
 	w.t.Helper()
 	r, err := http.NewRequestWithContext(w.t.Context(), method, w.base+path, strings.NewReader(form.Encode()))
@@ -87,7 +87,7 @@ func (w *world) ask(method, path string, form url.Values) (status int, page stri
 	return a.StatusCode, string(body)
 }
 
-// see asks for a page that must have some texts.
+// see gets a page, which must contain the given texts.
 func (w *world) see(path string, texts ...string) string {
 	w.t.Helper()
 	status, page := w.ask(http.MethodGet, path, nil)
@@ -95,7 +95,7 @@ func (w *world) see(path string, texts ...string) string {
 	return page
 }
 
-// do posts a form, whose last page must have some texts.
+// do posts a form. The resulting page must contain the given texts.
 func (w *world) do(path string, form url.Values, texts ...string) string {
 	w.t.Helper()
 	status, page := w.ask(http.MethodPost, path, form)
@@ -190,7 +190,7 @@ func (w *world) kill(q *queues.Queue, n int) {
 	}
 }
 
-// work has the console work on dead letters, and waits for the end.
+// work starts a job on dead letters and waits for it to finish.
 func (w *world) work(path string, form url.Values, texts ...string) {
 	w.t.Helper()
 	w.do(path, form)
@@ -213,7 +213,7 @@ func TestEmptyServer(t *testing.T) {
 	}
 }
 
-// TestLogin: who does not come from this machine logs in, and may do what its permissions say.
+// TestLogin: remote clients must log in, and are limited by their permissions.
 func TestLogin(t *testing.T) {
 	w := start(t)
 	w.queue("app.in", "")
@@ -253,7 +253,7 @@ func TestLogin(t *testing.T) {
 	w.see("", "Password")
 }
 
-// TestRedrive finds dead letters by their reason, mends and sends them back, and deletes others.
+// TestRedrive finds dead letters by reason, edits and redrives some, and deletes others.
 func TestRedrive(t *testing.T) {
 	w := start(t)
 	dead, work := w.queue("work.failed", ""), w.queue("work", "work.failed")
@@ -272,7 +272,7 @@ func TestRedrive(t *testing.T) {
 	_, cause, _ := strings.Cut(page, `name="cause" value="`)
 	cause, _, _ = strings.Cut(cause, `"`)
 
-	// One, with a new value: everything else stays as it was written.
+	// Redrive one message with an edited value. The rest of its body is unchanged.
 	form := func(pairs ...string) url.Values {
 		v := url.Values{"name": {"work.failed"}, "to": {"work"}, "cause": {cause}}
 		for i := 0; i < len(pairs); i += 2 {
@@ -290,7 +290,7 @@ func TestRedrive(t *testing.T) {
 		t.Errorf("%d messages are back, %d are left", n, left)
 	}
 
-	// They die again, which the next job says.
+	// The messages are dead-lettered again, which the job's status reports.
 	w.kill(work, 30)
 	w.see("dead-letters", "30 died again")
 	w.work("discard", form("offsets", "30"), "1 message deleted from work.failed")
@@ -316,7 +316,7 @@ func (w *world) first(q *queues.Queue) (value string) {
 	return value
 }
 
-// topic makes a topic of some partitions.
+// topic creates a topic with the given number of partitions.
 func (w *world) topic(name string, partitions int32) []*queues.Queue {
 	w.t.Helper()
 	done := make(chan []metadata.TopicResult, 1)
@@ -373,7 +373,7 @@ func TestMessages(t *testing.T) {
 		t.Errorf("%d %s", status, lines)
 	}
 
-	// Of a queue, what was acknowledged is not shown.
+	// A queue's acknowledged messages are not shown.
 	q := w.queue("jobs", "")
 	for i := range 3 {
 		w.send(q, fmt.Sprint("job ", i))
@@ -386,7 +386,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestFollow: who follows a topic is sent its messages.
+// TestFollow: a page that follows a topic receives its new messages.
 func TestFollow(t *testing.T) {
 	w := start(t)
 	parts := w.topic("orders", 2)

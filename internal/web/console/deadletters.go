@@ -16,25 +16,25 @@ import (
 // deadPage is the page of dead letters.
 type deadPage struct {
 	Total   int64
-	Queues  int // that have dead letters
-	Of      int // that can have some
+	Queues  int // queues that hold dead letters
+	Of      int // all dead-letter queues
 	Causes  []*cause
 	Chosen  *cause
 	Rows    []*dead
 	One     *dead
-	Readers int64 // of the queue that the chosen ones came from
+	Readers int64 // consumers of the chosen cause's source queue
 	Find    string
-	Looked  int // how many were looked at, if not all
+	Looked  int // records scanned, if the scan was partial
 	Jobs    []jobView
-	To      []string // where they can go
+	To      []string // the possible redrive destinations
 	Fresh   int
 	Denied  bool
 }
 
-// mayLook returns nil if who asks may see a queue of the request's vhost.
+// mayLook returns nil if the user may see a queue in the request's vhost.
 func (q *request) mayLook(name string) error { return q.may(access.Describe, access.Topic, name) }
 
-// mayRead returns nil if who asks may read the messages of a queue.
+// mayRead returns nil if the user may read a queue's messages.
 func (q *request) mayRead(name string) error { return q.may(access.Consume, access.Topic, name) }
 
 func deadLetters(q *request) (*view, error) {
@@ -133,7 +133,7 @@ func (p *deadPage) search(q *request, target *queues.Queue) error {
 	return err
 }
 
-// Since says from when to when the messages of a cause died.
+// Since formats the time range of a cause's dead letters.
 func (c *cause) Since() string {
 	first, last := when(c.First), when(c.Last)
 	switch {

@@ -17,24 +17,24 @@ type deadTarget struct {
 	queue *queues.Queue
 	// from are the queues whose dead letters come here.
 	from []queueName
-	// next is the offset from which on its dead letters are not counted yet.
+	// next is the first offset whose dead letter has not been counted.
 	next record.Offset
 }
 
-// deathTrack is what died in a queue.
+// deathTrack holds the statistics of the messages dead-lettered from one queue.
 type deathTrack struct {
-	fresh int64 // since the last look
+	fresh int64 // since the last sample
 	trace *trace
-	now   float32 // a minute
-	// Why is the reason of the latest, Last when it died, and First when the first did
-	// after ten quiet minutes.
+	now   float32 // dead letters per minute
+	// Why and Last are the reason and time of the latest dead letter. First is the time of the
+	// first one after ten quiet minutes.
 	Why         string
 	First, Last time.Time
 	Count       int64 // since First
 	Target      string
 }
 
-// take ends a look, and returns how many died in a minute.
+// take completes a sample and returns the dead letters per minute.
 func (d *deathTrack) take(seconds float32) float32 {
 	d.now = float32(d.fresh) * 60 / seconds
 	d.fresh = 0
@@ -45,7 +45,7 @@ func (d *deathTrack) take(seconds float32) float32 {
 	return d.now
 }
 
-// quiet is after which time deaths are no longer news.
+// quiet is how long dead letters are shown as recent.
 const quiet = 10 * time.Minute
 
 // findTargets finds the queues that dead letters go to, if queues, policies or bindings have
@@ -107,10 +107,10 @@ func (h *history) followDeaths() {
 	}
 }
 
-// deathsAtOnce bounds how many dead letters of a queue are read at a look.
+// deathsAtOnce bounds the dead letters read from one queue per sample.
 const deathsAtOnce = 2000
 
-// noteDeath counts a dead letter for the queue that it died in.
+// noteDeath counts a dead letter for its source queue.
 func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
 	history, err := deadletter.Deaths(rec)
 	if err != nil || len(history) == 0 {
@@ -141,7 +141,8 @@ func (h *history) noteDeath(t *deadTarget, rec *record.Record) {
 	d.Count++
 }
 
-// diesNow returns what dies in a queue at present, nil if nothing does.
+// diesNow returns a queue's recent dead-letter statistics, or nil if it has no recent dead
+// letters.
 func (h *history) diesNow(name queueName) *deathTrack {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -152,8 +153,7 @@ func (h *history) diesNow(name queueName) *deathTrack {
 	return nil
 }
 
-// targets returns the queues that dead letters go to, of those that may be seen, sorted by
-// name.
+// targets returns the dead-letter queues that the user may see, sorted by name.
 func (h *history) targets(q *request) []*deadTarget {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,15 +1,13 @@
-// Package console is what people see of the server in a browser: pages that are
-// rendered here, from html/template, and a few ES modules that save steps. Nothing is
-// built beforehand and no other host is asked for anything.
+// Package console is the web console: pages rendered on the server with html/template, and a
+// few ES modules for convenience. It has no build step and loads nothing from other hosts.
 //
 //	routes.go      every page and action, with the permission that it needs
-//	request.go     who asks, and for what
-//	frame.go       what all pages have: navigation, alarms, live updates
-//	history.go     the numbers of the last three hours, in bounded memory
-//	one file each  for what a page shows (queues.go) and does (redrive.go)
+//	request.go     authentication, authorization and request parameters
+//	frame.go       the common layout: navigation, alarms, live updates
+//	history.go     the statistics of the last three hours, in bounded memory
+//	other files    one per page (queues.go) or action (redrive.go)
 //
-// Every link and address is relative, so that the console also works below a path of a
-// proxy. What a view shows is in its address: it can be sent to somebody else. Reading
-// works without scripts. Text of users is escaped by html/template alone: nothing here
-// makes HTML from strings.
+// All links are relative, so the console also works under a proxy's path prefix. A view's state
+// is in its URL, so it can be shared. Reading works without JavaScript. User-supplied text is
+// escaped only by html/template: no code here builds HTML from strings.
 package console

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// change is a new value for a place in JSON documents.
+// change sets the value at a path in a JSON document.
 type change struct {
 	Path []string `json:"path"`
 	// To is the value as it is written, quotes included.
@@ -31,8 +31,8 @@ func parseChanges(text string) ([]change, error) {
 	return all, nil
 }
 
-// apply makes the changes in a document and leaves everything else as it was written. It
-// returns an error if a place is not there.
+// apply applies the changes to a document and keeps all other bytes. It returns an error if a
+// path does not exist.
 func apply(doc []byte, changes []change) ([]byte, error) {
 	for _, c := range changes {
 		first, end, ok := place(doc, c.Path)

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// exchangeRow is an exchange as the list has it.
+// exchangeRow is a row of the exchange list.
 type exchangeRow struct {
 	*metadata.Exchange
 	Bindings int
@@ -72,7 +72,7 @@ func exchanges(q *request) (*view, error) {
 	return &view{page: "exchanges", Title: "Exchanges", Data: p}, err
 }
 
-// ownLast puts the exchanges that every vhost has behind the others.
+// ownLast sorts the built-in exchanges last.
 func ownLast(a, b string) int {
 	own := func(name string) int {
 		if name == "" || strings.HasPrefix(name, "amq.") {
@@ -91,8 +91,8 @@ const (
 	drawnTo   = 400 // where they end
 )
 
-// drawBindings draws the bindings of an exchange, or with "" of all that who asks may see; nil if
-// there are none.
+// drawBindings draws an exchange's bindings, or for "" all bindings that the user may see. It
+// returns nil if there are none.
 func (q *request) drawBindings(of string) (*drawing, error) {
 	all, err := await(q, func(done func([]metadata.Binding, error)) {
 		take := func(bindings iter.Seq[metadata.Binding]) { done(slices.Collect(bindings), nil) }

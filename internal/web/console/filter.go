@@ -11,17 +11,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// filter reports whether a record is looked for.
+// filter reports whether a record matches a search.
 type filter func(*record.Record) bool
 
-// parseFilter reads what people look for: words, all of which must match. A word is
+// parseFilter parses a search: a list of terms, all of which must match. A term is one of
 //
-//	text              the value, the key or a header has it, whatever the case
-//	key:text          the key has it
-//	header.name:text  that header has it; header.name: it has the header
-//	$.path=value      the value at a path of JSON; also != > < >= <= and ~ for "has"
+//	text              the value, the key or a header contains text, ignoring case
+//	key:text          the key contains text
+//	header.name:text  the header contains text; without text, the header exists
+//	$.path=value      a JSON path has the value; also != > < >= <= and ~ (contains)
 //
-// Quotes hold words together: "two words".
+// Quotes group words into one term: "two words".
 func parseFilter(text string) (filter, error) {
 	var all []filter
 	for _, word := range words(text) {
@@ -60,7 +60,7 @@ func words(text string) (all []string) {
 			any = true
 		}
 	}
-	if quoted { // the quote was not closed: it was meant as one
+	if quoted { // an unclosed quote extends to the end
 		all = append(all, strings.TrimSuffix(word.String(), " "))
 	}
 	return all
@@ -102,12 +102,12 @@ func routingKey(r *record.Record) []byte {
 	return key
 }
 
-// has reports whether b has a text, whatever the case.
+// has reports whether b contains want, ignoring case.
 func has(b []byte, want string) bool {
 	return bytes.Contains(b, []byte(want)) || bytes.Contains(bytes.ToLower(b), []byte(strings.ToLower(want)))
 }
 
-// operators of paths, the longer ones first.
+// operators are the comparison operators, longest first.
 var operators = []string{"!=", ">=", "<=", "=", ">", "<", "~"}
 
 // parsePath reads $.a.b[0]=value.
@@ -137,7 +137,7 @@ func parsePath(word string) (filter, error) {
 	}, nil
 }
 
-// at returns what a path leads to.
+// at returns the value at a JSON path.
 func at(v any, steps []string) (any, bool) {
 	for _, step := range steps {
 		switch in := v.(type) {
@@ -160,7 +160,7 @@ func at(v any, steps []string) (any, bool) {
 	return v, true
 }
 
-// compare holds a value of JSON against a text: as numbers if both are.
+// compare compares a JSON value with a string, numerically if both are numbers.
 func compare(v any, op, want string) bool {
 	text := fmt.Sprint(v)
 	switch v.(type) {
@@ -193,7 +193,7 @@ func compare(v any, op, want string) bool {
 	return has([]byte(text), want)
 }
 
-// orderOf compares two texts, as numbers if both are.
+// orderOf compares two strings, numerically if both are numbers.
 func orderOf(a, b string) int {
 	i, errI := strconv.ParseInt(a, 10, 64)
 	j, errJ := strconv.ParseInt(b, 10, 64)

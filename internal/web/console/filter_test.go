@@ -85,7 +85,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// TestTrace: a trace keeps its length and the mean of what it was told.
+// TestTrace: a trace stays bounded in length and preserves the mean of its samples.
 func TestTrace(t *testing.T) {
 	var x trace
 	for i := range 5000 {

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 )
 
-// hit is something that the search has found.
+// hit is a search result.
 type hit struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
@@ -17,7 +17,8 @@ type hit struct {
 	Note string `json:"note,omitempty"`
 }
 
-// find answers what has the words in its name: exact names first, then those that begin so.
+// find returns the objects whose names contain the search words: exact matches first, then
+// prefix matches.
 func find(q *request) (*view, error) {
 	words := strings.Fields(strings.ToLower(q.FormValue("find")))
 	want := strings.Join(words, " ")
@@ -44,7 +45,8 @@ func find(q *request) (*view, error) {
 	return nil, nil
 }
 
-// everything that can be found in the request's vhost: places are what takes messages.
+// everything yields the searchable pages and objects in the request's vhost. With places set,
+// it yields only objects that accept messages.
 func (q *request) everything(places bool) iter.Seq[hit] {
 	return func(yield func(hit) bool) {
 		if !places {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// count writes a number with commas, and the word in its number if there is one.
+// count formats a number with commas, followed by the optional word in singular or plural.
 func count[N int | int32 | int64](n N, word ...string) string {
 	digits := strconv.FormatInt(int64(n), 10)
 	sign := ""
@@ -47,7 +47,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d d", d/(24*time.Hour))
 }
 
-// millis is span of milliseconds.
+// millis is like span, for milliseconds.
 func millis(ms int64) string { return span(time.Duration(ms) * time.Millisecond) }
 
 // size writes bytes in decimal units.
@@ -66,7 +66,7 @@ func size[N int | int64 | uint64](n N) string {
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + name
 }
 
-// rate writes how often something happens in a second.
+// rate formats a per-second rate.
 func rate(f float64) string {
 	switch {
 	case f <= 0 || math.IsNaN(f):
@@ -92,7 +92,7 @@ func clock(t time.Time) string {
 	return t.Format("2 Jan 15:04")
 }
 
-// when is clock of milliseconds since the Unix epoch.
+// when is like clock, for milliseconds since the Unix epoch.
 func when(ms int64) string {
 	if ms <= 0 {
 		return "–"
@@ -103,7 +103,7 @@ func when(ms int64) string {
 // moment writes a time in full.
 func moment(ms int64) string { return time.UnixMilli(ms).UTC().Format("2 Jan 2006, 15:04:05.000 UTC") }
 
-// list joins words as people do.
+// list joins words as in "a, b and c", and abbreviates long lists.
 func list(words []string) string {
 	n := len(words)
 	if n > 4 {
@@ -121,7 +121,7 @@ func toJSON(v any) (string, error) {
 	return string(b), err
 }
 
-// capital writes the first letter large.
+// capital capitalizes the first letter.
 func capital(s string) string {
 	if s == "" {
 		return ""
@@ -129,7 +129,7 @@ func capital(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// middle shortens a text in its middle to so many letters.
+// middle shortens a text to at most the given number of characters by removing its middle.
 func middle(text string, most int) string {
 	letters := []rune(text)
 	if len(letters) <= most {

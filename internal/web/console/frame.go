@@ -19,16 +19,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// view is a page: its template, and what that shows.
+// view is a page's template and data.
 type view struct {
 	page  string
 	Title string
-	// Scripts are the modules of this page alone, by name.
+	// Scripts names the page-specific JavaScript modules.
 	Scripts []string
 	Data    any
 }
 
-// frame is what all pages have around a view.
+// frame is the common layout around a view.
 type frame struct {
 	*view
 	Theme  string
@@ -37,7 +37,7 @@ type frame struct {
 	Note   *note
 	Clock  string
 	User   string
-	// Out says that there is a login to end.
+	// Out is set if the user is logged in and can log out.
 	Out    bool
 	Vhost  string
 	Vhosts []string
@@ -53,7 +53,7 @@ type link struct {
 	Count      string
 }
 
-// Link and With are address and with for templates.
+// Link returns the URL of a page, for templates.
 func (f *frame) Link(page string, pairs ...string) string { return f.q.link(page, pairs...) }
 
 // With returns the address of this page with other values of some parameters.
@@ -62,20 +62,20 @@ func (f *frame) With(pairs ...string) string { return f.q.with(pairs...) }
 // Value returns a parameter of the request.
 func (f *frame) Value(name string) string { return f.q.FormValue(name) }
 
-// All reports whether who asks is an administrator.
+// All reports whether the user is an administrator.
 func (f *frame) All() bool { return f.q.all }
 
-// titled is what a template hands to another: the frame, a title, and what that is about.
+// titled is the argument of a nested template: the frame, a title and the data.
 type titled struct {
 	*frame
 	Title string
 	X     any
 }
 
-// heading is a column's head, which sorts the list.
+// heading is a column header that sorts the list.
 type heading struct{ Href, Words, Class, Way string }
 
-// newHeading describes one: numbers begin with the largest.
+// newHeading returns a column header. Numeric columns sort descending first.
 func newHeading(f *frame, sort, column, words, class string, numeric bool) heading {
 	h := heading{Words: words, Class: class}
 	next := column
@@ -126,8 +126,8 @@ var functions = template.FuncMap{
 	"tail":   func(name string) string { return name[headOf(name):] },
 }
 
-// headOf returns where the end of a name begins that is always shown, however little room
-// there is.
+// headOf returns the index at which a name's tail starts. The tail stays visible when the name
+// is truncated.
 func headOf(name string) int {
 	const kept = 14
 	if len(name) <= 2*kept {
@@ -156,8 +156,8 @@ func whole(n any) int64 {
 
 func countAny(n any, word ...string) string { return count(whole(n), word...) }
 
-// templates are the pages, each within the frame. They are parsed when the first is shown: the
-// same binary is the command line.
+// templates holds each page's template with the frame. Parsing is lazy, because the same binary
+// is also the CLI.
 var templates = sync.OnceValue(parse)
 
 func parse() map[string]*template.Template {
@@ -173,7 +173,7 @@ func parse() map[string]*template.Template {
 	return all
 }
 
-// assetTag names the version of all assets together.
+// assetTag is the ETag shared by all assets.
 var assetTag = sync.OnceValue(func() string { return tagOf(files) })
 
 func tagOf(from fs.FS) string {
@@ -185,7 +185,7 @@ func tagOf(from fs.FS) string {
 		b, err := fs.ReadFile(from, path)
 		sum.Write(b)
 		return err
-	}) // what is embedded can be read
+	}) // reading embedded files cannot fail
 	return `"` + hex.EncodeToString(sum.Sum(nil)[:12]) + `"`
 }
 
@@ -252,7 +252,7 @@ func (q *request) fail(err error) {
 	q.show(status, &view{page: "problem", Title: "Not possible", Data: problem{capital(err.Error()) + ".", back}})
 }
 
-// navigation lists the pages. Those that want somebody's attention say how much of it.
+// navigation lists the pages, with a count on those that need attention.
 func (q *request) navigation(page string) []link {
 	dead, behind := q.c.history.needing(q)
 	all := []link{
@@ -281,7 +281,7 @@ func (q *request) navigation(page string) []link {
 	return all
 }
 
-// alarms say what keeps the server from taking messages.
+// alarms describes the conditions that stop the server from accepting messages.
 func (q *request) alarms() (all []string) {
 	h := q.b.Health()
 	switch h.State {
@@ -319,7 +319,7 @@ func (q *request) alarms() (all []string) {
 // wantsStream reports whether a script asks to be sent a page whenever it changes.
 func wantsStream(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }
 
-// stream sends a page, and what else it has to say, until the browser goes.
+// stream sends a page's updates as server-sent events until the browser disconnects.
 func (c *console) stream(q *request) {
 	switch {
 	case q.route.stream != nil:
@@ -358,8 +358,8 @@ func (c *console) repeat(q *request) {
 	}
 }
 
-// pause waits, and reports whether the browser is still there and the server serves: one that
-// stops waits for nobody's stream.
+// pause waits for d, and reports whether the browser is still connected and the server still
+// serving. Streams must not delay shutdown.
 func (q *request) pause(d time.Duration) bool {
 	often := time.NewTicker(tailPause)
 	defer often.Stop()
@@ -385,11 +385,11 @@ type events struct {
 func newEvents(q *request) events {
 	q.w.Header().Set("Content-Type", "text/event-stream")
 	q.w.Header().Set("Cache-Control", "no-store")
-	q.w.Header().Set("X-Accel-Buffering", "no") // proxies are not to hold it back
+	q.w.Header().Set("X-Accel-Buffering", "no") // disables buffering in proxies
 	return events{q.w, http.NewResponseController(q.w)}
 }
 
-// send reports whether the browser still listens.
+// send sends an event and reports whether the browser is still connected.
 func (e events) send(name string, data []byte) bool {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "event: %s\n", name)

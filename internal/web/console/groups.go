@@ -62,7 +62,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 	}
 }
 
-// say writes the headline: the names of those that want somebody, or that all is well.
+// say writes the headline: the groups that need attention, or that all is well.
 func (p *groupsPage) say(all []*groupRow) {
 	var stalled, behind, idle []string
 	reading := 0
@@ -145,7 +145,7 @@ func groupView(q *request) (*view, error) {
 		p.Parts = p.Parts[:maxParts]
 	}
 	p.Changes = h.changes(q, 8, func(e event) bool { return e.group == g.GroupID })
-	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // from before the start, or since the last look
+	if last := g.rebalance(); g.Cause.At != 0 && !slices.Contains(p.Changes, last) { // it predates the server's start or follows the last sample
 		p.Changes = slices.Insert(p.Changes, 0, last)
 	}
 	if q.FormValue("to") != "" && !q.live {
@@ -154,7 +154,7 @@ func groupView(q *request) (*view, error) {
 	return &view{page: "group", Title: g.Name, Scripts: []string{"group.js"}, Data: p}, err
 }
 
-// judge says how a group reads a partition.
+// judge returns the status of a group's progress on a partition.
 func (g *groupTrack) judge(p *partTrack) verdict {
 	switch {
 	case p.Lag == 0 || p.Behind < behindTime:
@@ -167,7 +167,7 @@ func (g *groupTrack) judge(p *partTrack) verdict {
 	return verdict{Mark: "warn", Word: "Behind"}
 }
 
-// explain says in words how a group is, and why. The headline is a sentence.
+// explain returns a one-sentence headline for a group's status, and the reason.
 func (g *groupTrack) explain(v verdict) (headline, why string) {
 	switch v.Word {
 	case "Stalled":
@@ -238,7 +238,7 @@ func (g *groupTrack) behindChart() *chart {
 	return all
 }
 
-// Numbers are those of the partitions, each once.
+// Numbers returns the distinct partition numbers.
 func (p *groupPage) Numbers() (all []int32) {
 	for _, part := range p.Parts {
 		all = append(all, part.Number)
@@ -247,7 +247,7 @@ func (p *groupPage) Numbers() (all []int32) {
 	return slices.Compact(all)
 }
 
-// Places are those that a group can be moved to.
+// Places returns the positions that the group can be moved to.
 func (p *groupPage) Places() [][2]string {
 	all := [][2]string{{"start", "the oldest record"}, {"end", "the newest record"}, {"time", "a time"}, {"shift", "so many records on or back"}}
 	if p.Stuck != nil {
@@ -256,7 +256,7 @@ func (p *groupPage) Places() [][2]string {
 	return all
 }
 
-// topics returns those that the group reads, sorted.
+// topics returns the topics that the group reads, sorted.
 func (g *groupTrack) topics() (names []string) {
 	for _, p := range g.Parts {
 		names = append(names, p.Topic)
@@ -264,6 +264,7 @@ func (g *groupTrack) topics() (names []string) {
 	return slices.Compact(names)
 }
 
-// InUse reports whether members keep the group from being moved or deleted. Those of a Redis
-// group never do: they hold no position of their own, and stay listed when they have gone.
+// InUse reports whether the group has members that prevent moving or deleting it. Redis
+// consumers never do: they have no position of their own, and stay listed after they
+// disconnect.
 func (g *groupTrack) InUse() bool { return g.Kind != ops.Redis && len(g.Members) > 0 }

@@ -26,7 +26,7 @@ func (w *world) commit(name string, t *shard.Topic, offsets ...record.Offset) {
 	}
 }
 
-// TestSeek moves a group, after having said what that skips and repeats.
+// TestSeek previews the skipped and repeated records, and then moves a group.
 func TestSeek(t *testing.T) {
 	w := start(t)
 	parts := w.topic("orders", 1)
@@ -73,7 +73,8 @@ func TestQueuePages(t *testing.T) {
 	w.refused(http.MethodGet, "queue?name=mails", nil, 404, "mails")
 }
 
-// TestRedisGroup shows, moves and deletes a group that has the name of one of Kafka's.
+// TestRedisGroup shows, moves and deletes a Redis group that has the same name as a Kafka
+// group.
 func TestRedisGroup(t *testing.T) {
 	w := start(t)
 	q := w.topic("orders", 1)[0]

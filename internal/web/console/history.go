@@ -15,9 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// history is what the graphs show: the numbers of queues, topics and groups over the last
-// hours, and what changed. It looks every tick, whether somebody is there or not, and reads
-// counters that are kept anyway.
+// history holds the data for the graphs: recent statistics of queues, topics and groups, and a
+// list of events. It samples existing counters every tick, whether or not a page is open.
 type history struct {
 	node  ops.Node
 	meter ops.Meter
@@ -25,33 +24,33 @@ type history struct {
 
 	mu     sync.Mutex
 	last   time.Time
-	all    trace // written/s, handled/s, died/min
+	all    trace // written/s, handled/s, dead-lettered/min
 	queues map[record.PartitionID]*queueTrack
 	topics map[record.TopicID]*topicTrack
 	groups map[ops.GroupID]*groupTrack
 	events []event
-	// dead are the queues that dead letters go to, and where those come from.
+	// dead holds the dead-letter queues and their source queues.
 	dead map[record.PartitionID]*deadTarget
-	// deaths are by the queue that they happened in.
+	// deaths holds the dead-letter statistics by source queue.
 	deaths map[queueName]*deathTrack
-	routes <-chan struct{} // closed when dead may be otherwise
+	routes <-chan struct{} // closed when dead may be out of date
 	alarm  string
 }
 
 // queueName names a queue in its vhost.
 type queueName struct{ Vhost, Name string }
 
-// event is something that changed.
+// event is an entry in the list of recent changes.
 type event struct {
 	At   time.Time
 	Text string
 	Bad  bool
-	// Group and vhost say who may see it.
+	// vhost and group determine which users may see the event.
 	vhost string
 	group ops.GroupID
 }
 
-// The numbers of a queue's trace.
+// The indexes of the series in a queue's trace.
 const (
 	queueIn = iota
 	queueAcked
@@ -61,24 +60,25 @@ const (
 	queueNumbers
 )
 
-// recentTicks is how far back a verdict looks: a minute.
+// recentTicks is the window for a queue's status: one minute.
 const recentTicks = 12
 
-// queueTrack is a queue's past.
+// queueTrack is a queue's history.
 type queueTrack struct {
 	before queues.QueueStats
 	now    [queueNumbers]float32
-	trace  *trace // nil while nothing has ever happened
+	trace  *trace // nil until the queue has any activity
 	ready  [recentTicks]int64
-	seen   int // the tick of the latest look
-	first  int // that of the first
-	// settled is when a message was last acknowledged, empty when nothing was ready.
+	seen   int // the tick of the latest sample
+	first  int // the tick of the first sample
+	// settled is when a message was last acknowledged, and empty is when the queue last had no
+	// ready messages.
 	settled, empty time.Time
 }
 
-// topicTrack is a topic's past.
+// topicTrack is a topic's history.
 type topicTrack struct {
-	end   int64 // all offsets together
+	end   int64 // the sum of the partitions' end offsets
 	now   float32
 	trace *trace
 	seen  int
@@ -91,7 +91,7 @@ func newHistory(n ops.Node) *history {
 	}
 }
 
-// begin looks from now on, until the node stops.
+// begin starts sampling, until the node stops.
 func (h *history) begin() { time.AfterFunc(tick, h.tick) }
 
 func (h *history) tick() {
@@ -151,7 +151,7 @@ func (h *history) look() {
 	h.noteAlarm(b)
 }
 
-// lookAtQueue takes the numbers of a queue; nil if there are too many.
+// lookAtQueue samples a queue. It returns nil if too many queues are tracked.
 func (h *history) lookAtQueue(q *queues.Queue, now time.Time, seconds float32) *queueTrack {
 	s := q.Stats()
 	t := h.queues[q.ID()]
@@ -197,7 +197,7 @@ func (h *history) lookAtTopic(x *shard.Topic, seconds float32) float32 {
 		}
 		t = &topicTrack{end: end}
 		if h.count > 1 {
-			t.end = 0 // it is new, and all in it too
+			t.end = 0 // the topic is new, so all its records are too
 		}
 		h.topics[x.ID] = t
 	}
@@ -211,7 +211,7 @@ func (h *history) lookAtTopic(x *shard.Topic, seconds float32) float32 {
 	return t.now
 }
 
-// forget lets go of what was not there this time.
+// forget drops the objects that the latest sample did not see.
 func (h *history) forget() {
 	for id, t := range h.queues {
 		if t.seen != h.count {
@@ -256,7 +256,7 @@ func (e *event) visibleTo(q *request) bool {
 	return e.vhost == "" || q.maySee(e.vhost)
 }
 
-// changes returns what changed lately that somebody may see, the latest first.
+// changes returns the recent events that the user may see, newest first.
 func (h *history) changes(q *request, most int, about func(event) bool) (out []event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -268,7 +268,7 @@ func (h *history) changes(q *request, most int, about func(event) bool) (out []e
 	return out
 }
 
-// queue returns a copy of a queue's past, without its graph.
+// queue returns a copy of a queue's history, without its trace.
 func (h *history) queue(id record.PartitionID) queueTrack {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -280,8 +280,8 @@ func (h *history) queue(id record.PartitionID) queueTrack {
 	return queueTrack{}
 }
 
-// growth returns by how much what is ready has grown within the last minute, and over how
-// many seconds that was.
+// growth returns the increase in ready messages over the last minute at most, and that period
+// in seconds.
 func (t *queueTrack) growth() (n int64, seconds float64) {
 	ticks := min(t.seen-t.first, recentTicks-1)
 	if ticks < 3 {
@@ -290,7 +290,7 @@ func (t *queueTrack) growth() (n int64, seconds float64) {
 	return t.ready[t.seen%recentTicks] - t.ready[(t.seen-ticks)%recentTicks], float64(ticks) * tick.Seconds()
 }
 
-// draw calls fn with a queue's trace, which may be nil, while nothing changes it.
+// draw calls fn under the lock with a queue's trace, which may be nil.
 func (h *history) draw(id record.PartitionID, fn func(*trace)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -312,7 +312,7 @@ func (h *history) drawTopic(id record.TopicID, fn func(now float32, t *trace)) {
 	fn(0, nil)
 }
 
-// spark writes one of the numbers for a small graph.
+// spark formats series i for a sparkline.
 func (t *trace) spark(i int) string {
 	if t == nil || len(t.points) < 2 {
 		return ""

@@ -9,7 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// TestTopicWithAnAlias: pages go by a topic's own name, also if that is the Kafka name of another.
+// TestTopicWithAnAlias: pages use a topic's own name, even if that is another topic's Kafka
+// name.
 func TestTopicWithAnAlias(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()

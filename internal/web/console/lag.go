@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// groupTrack is a group as it was at the latest look, with its past. Once published it
-// never changes, but for the traces, which history.mu guards.
+// groupTrack is a group's latest sample and its history. It is immutable once published, except
+// for the traces, which history.mu guards.
 type groupTrack struct {
 	ops.Group
 	Parts   []*partTrack // one for each of Positions
@@ -24,7 +24,7 @@ type groupTrack struct {
 	trace   *trace // behind (s), lag, written/s, handled/s
 }
 
-// partTrack is a partition as a group reads it.
+// partTrack is a group's progress on one partition.
 type partTrack struct {
 	*ops.Position
 	// Moved is when the group was last seen to advance, or to have nothing to read.
@@ -41,7 +41,7 @@ func (g *groupTrack) Href() string {
 func (h *history) lookAtGroups(ctx context.Context, b *broker.Broker) {
 	groups, err := h.meter.Groups(ctx, b)
 	if err != nil {
-		return // at the next look
+		return // retried at the next sample
 	}
 	if len(groups) > maxGroups { // those that are furthest behind matter most
 		slices.SortStableFunc(groups, func(a, b ops.Group) int { return cmp.Compare(b.Behind, a.Behind) })
@@ -81,7 +81,7 @@ func (q *request) group() (*groupTrack, error) {
 	return newGroupTrack(&now, h.groups[id]), nil
 }
 
-// newGroupTrack joins a measurement to the group's past, which may be nil.
+// newGroupTrack combines a measurement with the group's previous state, which may be nil.
 func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}}
 	var past map[*shard.Partition]*partTrack
@@ -136,12 +136,12 @@ func (h *history) noteMembers(old, g *groupTrack) {
 	}
 }
 
-// rebalance describes the group's last one.
+// rebalance returns an event for the group's last rebalance.
 func (g *groupTrack) rebalance() event {
 	return event{At: time.UnixMilli(int64(g.Cause.At)), Text: g.Name + " rebalanced: " + g.Cause.String(), vhost: g.Tenant, group: g.GroupID}
 }
 
-// verdict is how something is: a mark, its word, and why.
+// verdict is an object's status: a severity mark, a label and a reason.
 type verdict struct {
 	Mark string // bad, warn, off or none
 	Word string
@@ -149,7 +149,7 @@ type verdict struct {
 	rank int
 }
 
-// Bounds of the verdicts on groups.
+// Thresholds for a group's status.
 const (
 	stallTime  = 90 * time.Second // without a commit while records wait
 	behindTime = 20 * time.Second
@@ -165,7 +165,7 @@ func (g *groupTrack) stalled() (worst *partTrack) {
 	return worst
 }
 
-// verdict judges a group, with its trace in hand.
+// verdict returns a group's status. It reads the trace, which history.mu guards.
 func (g *groupTrack) verdict() verdict {
 	if len(g.Members) == 0 && !g.Rebalancing {
 		why := "no member"
@@ -190,7 +190,7 @@ func (g *groupTrack) verdict() verdict {
 	return verdict{"warn", "Behind", "and not catching up", 1}
 }
 
-// trend returns by how many seconds the group falls behind in a second.
+// trend returns the growth of the group's time lag, in seconds per second.
 func (g *groupTrack) trend() float32 {
 	v := g.trace.values(0)
 	if len(v) < 3 {
@@ -213,7 +213,7 @@ func (h *history) groupsOf(q *request) []*groupTrack {
 	return all
 }
 
-// needing returns what the navigation says of dead letters and of groups.
+// needing returns the navigation's counts of dead letters and of groups that need attention.
 func (h *history) needing(q *request) (dead, groups string) {
 	var n int64
 	for _, t := range h.targets(q) {

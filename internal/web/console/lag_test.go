@@ -46,7 +46,7 @@ func TestGroupVerdicts(t *testing.T) {
 	}
 }
 
-// TestSkipMovesOnePartition: the others keep their next record.
+// TestSkipMovesOnePartition: the other partitions keep their offsets.
 func TestSkipMovesOnePartition(t *testing.T) {
 	now := time.Now()
 	g := &groupTrack{At: now, Group: ops.Group{Kind: ops.Kafka}, Parts: []*partTrack{

@@ -3,8 +3,8 @@ package console
 import "time"
 
 const (
-	// sessionTime is how long a login lasts after the last request, maxSessions how
-	// many there are at most: the one that was unused for longest goes first.
+	// sessionTime is how long a login lasts after the last request. Beyond maxSessions, the
+	// least recently used session is dropped.
 	sessionTime = 12 * time.Hour
 	maxSessions = 10_000
 	// maxNotes bounds the messages that wait to be shown after an action.
@@ -14,9 +14,9 @@ const (
 	// actionTime bounds how long an action waits for the broker.
 	actionTime = 30 * time.Second
 
-	// tick is how often numbers are taken, and live pages drawn again.
+	// tick is the interval between samples, and between refreshes of live pages.
 	tick = 5 * time.Second
-	// groupTicks is after how many ticks consumer groups are looked at.
+	// groupTicks is the number of ticks between samples of consumer groups.
 	groupTicks = 3
 	// maxTraced bounds the queues and topics whose history is kept, maxGroups the
 	// groups, maxParts the partitions of one group that are drawn and listed,
@@ -33,16 +33,16 @@ const (
 	// maxNeeds is how many problems the overview lists.
 	maxNeeds = 12
 
-	// maxScan and maxScanBytes bound the records that one look at dead letters or at a
-	// topic reads.
+	// maxScan and maxScanBytes bound the records that one scan of a dead-letter queue or topic
+	// reads.
 	maxScan      = 10_000
 	maxScanBytes = 32 << 20
 	// scanStep is how many bytes a scan reads at a time, unless a batch is larger. It fits the
-	// allowance of the memory budget, so that a look at small records does not wait.
+	// memory budget's allowance, so a scan of small records never waits.
 	scanStep = 16 << 10
 	// maxPayload is how many bytes of a payload are shown.
 	maxPayload = 1 << 20
-	// maxPreview is how many bytes of it a list shows.
+	// maxPreview is how many bytes of a payload a list shows.
 	maxPreview = 300
 	// maxIndent is the depth beyond which JSON is indented no further.
 	maxIndent = 20

@@ -16,18 +16,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/record/schema"
 )
 
-// logRow is a topic, a queue or a stream as the list of those has it.
+// logRow is a row in the list of topics, queues and streams.
 type logRow struct {
 	Name, Kind string
 	Parts      int
 	Records    int64
 	Size       int64
-	In         float64 // a second
+	In         float64 // records per second
 	queue      *queues.Queue
 	history    *history
 }
 
-// Spark draws how fast it was written. Only the rows that are shown pay for that.
+// Spark returns a sparkline of the write rate. It is computed only for the rows shown.
 func (r *logRow) Spark() (values string) {
 	if r.queue.Definition() == nil {
 		r.history.drawTopic(r.queue.Topic().ID, func(_ float32, t *trace) { values = t.spark(0) })
@@ -37,10 +37,10 @@ func (r *logRow) Spark() (values string) {
 	return values
 }
 
-// placesPage lists what has messages.
+// placesPage lists the topics, queues and streams.
 type placesPage struct{ table[*logRow] }
 
-// messagesPage shows the messages of one of them.
+// messagesPage shows the messages of one topic, queue or stream.
 type messagesPage struct {
 	logRow
 	Headline, Rest         string
@@ -148,7 +148,7 @@ func places(q *request) (*view, error) {
 	return &view{page: "places", Title: "Messages", Data: p}, nil
 }
 
-// describe says how the topic or queue is.
+// describe fills in the summary of the topic or queue.
 func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 	for _, x := range parts {
 		p.Numbers = append(p.Numbers, x.Partition().Number())
@@ -204,7 +204,7 @@ func newestOf(parts []*queues.Queue) (newest int64) {
 	return newest
 }
 
-// browsing reads where to look, and for what.
+// browsing parses the request's start position and filter.
 func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 	d := q.c.decoder(parts[0])
 	match, err := d.parseFilter(q.FormValue("find"))

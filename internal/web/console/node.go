@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// nodePage is how this node is.
+// nodePage shows this node's status.
 type nodePage struct {
 	overviewPage
 	Headline, Why string
@@ -27,7 +27,7 @@ type nodePage struct {
 // listenerRow is an address that clients connect to.
 type listenerRow struct {
 	ops.Listener
-	Ends string // when its certificate does
+	Ends string // when its certificate expires
 	Soon bool
 }
 

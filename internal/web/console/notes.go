@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// note is what an action has done, which the next page says once. The address has its
-// number only, so that nobody can make the console say something.
+// note is an action's result, which the next page shows once. The URL carries only its id, so a
+// crafted link cannot inject text.
 type note struct {
 	Text string
 	Bad  bool
@@ -46,7 +46,7 @@ func (q *request) redirect(to string) {
 	q.w.WriteHeader(303)
 }
 
-// done ends an action: the page that it leads to says what was done.
+// done completes an action by redirecting to a page that shows its result.
 func (q *request) done(page string, pairs []string, format string, args ...any) (*view, error) {
 	id := q.c.notes.add(note{Text: fmt.Sprintf(format, args...)})
 	q.redirect(q.link(page, append(pairs, "note", id)...))

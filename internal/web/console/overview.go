@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// overviewPage says what needs somebody, and how the node is.
+// overviewPage shows the problems that need attention, and the node's status.
 type overviewPage struct {
 	Headline, Rest string
 	Needs          []want
@@ -23,13 +23,13 @@ type overviewPage struct {
 	Empty          bool
 }
 
-// want is something that wants somebody.
+// want is a problem that needs attention.
 type want struct {
 	Mark, Word  string
 	Title, Text string
 	Href, Do    string
 	Rank        int
-	Count       int64 // of what it is about: the most come first
+	Count       int64 // the problem's size; larger ones sort first
 }
 
 // port is a listener.
@@ -129,7 +129,7 @@ func (p *overviewPage) say(queuesView, groups int) {
 	}
 }
 
-// needOfQueue says what a queue wants of somebody, nil for nothing.
+// needOfQueue returns a queue's problem, or nil.
 func (q *request) needOfQueue(x *queueRow) *want {
 	if x.Verdict.Mark != "bad" && x.Verdict.Mark != "warn" {
 		return nil
@@ -144,7 +144,7 @@ func (q *request) needOfQueue(x *queueRow) *want {
 	return n
 }
 
-// needOfGroup says what a group wants of somebody, nil for nothing.
+// needOfGroup returns a group's problem, or nil.
 func (q *request) needOfGroup(g *groupTrack) *want {
 	q.c.history.mu.Lock()
 	v := g.verdict()
@@ -159,7 +159,7 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 	}
 }
 
-// describeNode says how the node is.
+// describeNode fills in the node's status.
 func (q *request) describeNode(p *overviewPage) {
 	h := q.b.Health()
 	if h.Total > 0 {

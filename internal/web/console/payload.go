@@ -21,12 +21,13 @@ type message struct {
 	Partition    int32
 	Offset       int64
 	Time         int64  // ms since the Unix epoch
-	Key          string // else what its sender calls it
+	Key          string // without a key, the message id or correlation id
 	Preview      string
-	// Size is that of the value, in bytes. Null says that there is none.
+	// Size is the value's size in bytes. Null is set if the value is null.
 	Size int
 	Null bool
-	// As is how the value is shown: JSON, text, hex or by a schema; Cut that it is longer than that.
+	// As is the display format: JSON, text, hex or a schema's format. Cut is set if the value
+	// is truncated.
 	As     string
 	Tokens []token
 	Raw    string
@@ -37,8 +38,8 @@ type message struct {
 	Headers, Properties []pair
 	Protocol            string
 
-	key string // the record's own
-	hex string // the value, if it is no text
+	key string // the record's actual key
+	hex string // the value, if it is not text
 }
 
 type pair struct{ Name, Value string }
@@ -46,13 +47,14 @@ type pair struct{ Name, Value string }
 // ID names the record in addresses.
 func (m *message) ID() string { return fmt.Sprintf("%d/%d", m.Partition, m.Offset) }
 
-// Binary reports whether the value is other bytes than the text that is shown.
+// Binary reports whether the displayed text is an encoding of the value rather than the value
+// itself.
 func (m *message) Binary() bool { return m.As != "JSON" && m.As != "text" }
 
-// token is a piece of a payload: its kind is that of console.css.
+// token is a highlighted piece of a payload. Kind is a class in console.css.
 type token struct{ Kind, Text string }
 
-// newMessage describes a record; with whole set all of its value.
+// newMessage describes a record. With whole set it includes the full value, not only a preview.
 func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 	m := &message{
 		Vhost: q.Tenant(), Queue: q.Name(), Partition: q.Partition().Number(), Offset: int64(rec.Offset), Time: rec.Timestamp,
@@ -76,7 +78,7 @@ func preview(value []byte) string {
 	return strings.Join(strings.Fields(shown(value, maxPreview)), " ")
 }
 
-// shown writes bytes as text, or in hex if they are none.
+// shown formats bytes as text, or as hex if they are not text.
 func shown(b []byte, most int) string {
 	cut := b
 	if len(b) > most {
@@ -91,13 +93,13 @@ func shown(b []byte, most int) string {
 	return string(cut)
 }
 
-// isText reports whether b is UTF-8 without control characters, but for white space and
-// the escape of coloured logs.
+// isText reports whether b is UTF-8 without control characters, other than white space and ANSI
+// escapes.
 func isText(b []byte) bool {
 	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' && strings.IndexByte("\t\n\r\x1b", c) < 0 })
 }
 
-// decode shows the value as what it is.
+// decode detects the value's format and prepares it for display.
 func (m *message) decode(value []byte) {
 	if m.Cut = len(value) > maxPayload; m.Cut {
 		value = value[:maxPayload]
@@ -113,11 +115,10 @@ func (m *message) decode(value []byte) {
 	}
 }
 
-// pretty puts valid JSON on lines without touching its values: 9007199254740993 stays
-// exact.
+// pretty indents valid JSON without parsing its values, so 9007199254740993 stays exact.
 func pretty(text []byte) (out []token) {
 	add := func(kind, s string) {
-		if n := len(out); n > 0 && out[n-1].Kind == kind && len(out[n-1].Text) < maxPreview { // joining copies
+		if n := len(out); n > 0 && out[n-1].Kind == kind && len(out[n-1].Text) < maxPreview { // bounded, because concatenation copies
 			out[n-1].Text += s
 			return
 		}
@@ -131,7 +132,7 @@ func pretty(text []byte) (out []token) {
 		switch c := t[0]; {
 		case c == '{' || c == '[':
 			add("", string(c))
-			if len(rest) > 0 && rest[0] != c+2 { // the closing ones are two further
+			if len(rest) > 0 && rest[0] != c+2 { // in ASCII, the closing bracket is c+2
 				deep++
 				line()
 			} else if len(rest) > 0 {
@@ -176,14 +177,13 @@ func nextToken(text []byte) (t, rest []byte) {
 	return text[:end], text[end:]
 }
 
-// ownHeaders are those that a protocol or the broker has added: they are shown by what they
-// mean.
+// ownHeaders are the headers that a protocol or the broker adds. They are shown decoded.
 var ownHeaders = []string{
 	deadletter.HeaderDeaths, deadletter.HeaderExchange, deadletter.HeaderRoutingKey, deadletter.HeaderProperties, deadletter.HeaderBlindCopies,
 	"sqs.types", "sqs.deduplication-id", "sqs.trace", "sqs.sender",
 }
 
-// describe sorts the headers into those of the sender and what a protocol says.
+// describe separates the sender's headers from the protocol's properties.
 func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
 	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
@@ -229,7 +229,7 @@ func isProperty(p *wire.Properties, name string) bool {
 	return ok && p.Flags&flag != 0
 }
 
-// again returns the fields of a form that writes the message anew.
+// again returns the form fields that republish the message.
 func (m *message) again() map[string]string {
 	f := map[string]string{"key": m.key, "value": m.Raw, "as": "text"}
 	switch {

@@ -58,8 +58,8 @@ func produce(q *request) (*view, error) {
 	return q.done(back, []string{"name", name}, "1 message was written to %s.", name)
 }
 
-// download sends all messages that match as lines of JSON, which 'polylog produce --format json'
-// takes again.
+// download sends all matching messages as JSON lines, which 'polylog produce --format json'
+// accepts.
 func download(q *request) (*view, error) {
 	name := q.FormValue("name")
 	parts := q.b.QueuesOf(q.vhost, name)
@@ -88,7 +88,7 @@ func download(q *request) (*view, error) {
 			return failed == nil
 		})
 		if err != nil || failed != nil {
-			panic(http.ErrAbortHandler) // the browser must not take half of it for all
+			panic(http.ErrAbortHandler) // a partial download must not look complete
 		}
 	}
 	return nil, nil

@@ -82,7 +82,7 @@ func queueView(q *request) (*view, error) {
 	return &view{page: "queue", Title: name, Data: p}, p.look(q, x)
 }
 
-// look gathers what has to be asked for.
+// look fetches the details that need a call to the broker.
 func (p *queuePage) look(q *request, x *queues.Queue) error {
 	bindings, err := await(q, func(done func([]bindingRow, error)) {
 		q.b.Metadata.BindingsTo(q.vhost, p.Name, false, func(all iter.Seq[metadata.Binding]) {
@@ -183,7 +183,7 @@ func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 	return all
 }
 
-// newQueue declares a queue, and one for what dies in it.
+// newQueue declares a queue, and optionally its dead-letter queue.
 func newQueue(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
 	limit, err := q.number("limit", -1, 1, math.MaxInt32)
@@ -207,8 +207,8 @@ func newQueue(q *request) (*view, error) {
 	return q.done("queue", []string{"name", name}, "The queue %s is there.", name)
 }
 
-// declare makes a queue as AMQP's clients do: its settings are arguments, so that a client that
-// declares it with the same ones finds what it expects.
+// declare creates a queue as an AMQP client would. The settings are stored as arguments, so a
+// client can redeclare the queue with the same arguments.
 func (q *request) declare(name string, s queues.QueueSettings) error {
 	spec := &broker.QueueSpec{Tenant: q.vhost, Name: name, Durable: true, Arguments: argumentsOf(&s)}
 	if err := amqp.CompleteQueue(q.b, spec, "queue '"+name+"'"); err != nil {

@@ -18,13 +18,13 @@ type queueRow struct {
 	Oldest  time.Duration
 	Spark   string
 	Dies    *deathTrack
-	Dead    bool // it takes dead letters
+	Dead    bool // it is a dead-letter target
 	Href    string
 	queue   *queues.Queue
 	past    queueTrack
 }
 
-// died returns how many messages have died lately.
+// died returns the number of recently dead-lettered messages.
 func (r *queueRow) died() int64 {
 	if r.Dies == nil {
 		return 0
@@ -76,13 +76,13 @@ func (q *request) oldest(r *queueRow) time.Duration {
 	return cmp.Or(q.c.history.meter.OldestMessage(q.Context(), r.queue), -1)
 }
 
-// Bounds of the verdicts on queues.
+// Thresholds for a queue's status.
 const (
 	idleTime = time.Minute      // without a consumer while messages wait
 	holdTime = 10 * time.Minute // without an acknowledgement while consumers hold some
 )
 
-// judge describes a queue, and says whether it works.
+// judge returns a queue's row with its status.
 func (q *request) judge(x *queues.Queue) *queueRow {
 	h := q.c.history
 	r := &queueRow{Name: x.Name(), QueueStats: x.Stats(), queue: x, past: h.queue(x.ID()), Href: q.link("queue", "name", x.Name())}

@@ -19,27 +19,27 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// job sends dead letters back, or deletes them, one after the other. It goes on without the
-// page that began it.
+// job redrives or deletes dead letters in order. It keeps running after the page that started
+// it is closed.
 type job struct {
 	id       string
 	b        *broker.Broker
 	from, to *queues.Queue // to is nil if they are deleted
 	which    func(*dead, *record.Record) bool
-	offsets  []record.Offset // nil: all that which lets pass
+	offsets  []record.Offset // nil: all records that the which filter accepts
 	changes  []change
-	value    []byte // of the only one, if it was edited
+	value    []byte // the edited value, for a single message
 	rate     int
-	stopAt   int // when so many have died again
+	stopAt   int // stop after this many are dead-lettered again
 	most     int
-	end      record.Offset // what comes later is not meant
+	end      record.Offset // records from this offset on are ignored
 	ended    chan struct{}
 
 	mu       sync.Mutex
 	total    int
 	done     int
 	again    int
-	seen     record.Offset // up to which dead letters were counted again
+	seen     record.Offset // the offset that countAgain has reached
 	paused   bool
 	stopped  bool
 	finished time.Time
@@ -59,7 +59,7 @@ type jobs struct {
 	all []*job
 }
 
-// start begins a job, unless one is at work on the same queue.
+// start starts a job, unless one is already running on the same queue.
 func (j *jobs) start(x *job) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -83,7 +83,7 @@ func (j *jobs) start(x *job) error {
 	return nil
 }
 
-// views returns the jobs of the request's vhost that are at work or were until lately.
+// views returns the running and recently finished jobs of the request's vhost.
 func (j *jobs) views(q *request) (all []jobView) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -101,7 +101,7 @@ func (x *job) running() bool {
 	return x.finished.IsZero()
 }
 
-// run works through the queue in pieces of what the rate allows in a tenth of a second.
+// run processes the queue in batches of a tenth of a second's worth of the rate limit.
 func (x *job) run() {
 	defer close(x.ended)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -134,7 +134,7 @@ func (x *job) run() {
 	x.mu.Unlock()
 }
 
-// goOn waits while the job is paused, and reports whether it is to go on.
+// goOn waits while the job is paused, and reports whether it should continue.
 func (x *job) goOn(ctx context.Context) bool {
 	for {
 		x.countAgain(ctx)
@@ -151,7 +151,8 @@ func (x *job) goOn(ctx context.Context) bool {
 	}
 }
 
-// choose returns the next records that are meant, at most so many, and where to go on.
+// choose returns the next selected records, up to the limit most, and the offset at which to
+// continue.
 func (x *job) choose(ctx context.Context, next record.Offset, most int) (some []record.Record, on record.Offset, err error) {
 	on = x.end
 	if x.offsets != nil {
@@ -184,8 +185,8 @@ func (x *job) choose(ctx context.Context, next record.Offset, most int) (some []
 	return some, on, err
 }
 
-// move sends records to their target, and takes those out of the queue that have arrived:
-// after a crash in between they are in both, never in none.
+// move publishes records to the target, and removes the confirmed ones from the queue. A crash
+// in between duplicates records but never loses them.
 func (x *job) move(ctx context.Context, some []record.Record) error {
 	var refused error
 	if x.to != nil {
@@ -207,7 +208,7 @@ func (x *job) move(ctx context.Context, some []record.Record) error {
 	return cmp.Or(refused, err)
 }
 
-// send publishes the records, and returns those that have arrived and why others have not.
+// send publishes the records, and returns the confirmed ones and the error for the rest.
 func (x *job) send(ctx context.Context, some []record.Record) (arrived []record.Record, failed error) {
 	type answer struct {
 		index int
@@ -270,7 +271,7 @@ func publish(b *broker.Broker, to *queues.Queue, rec *record.Record, done func(e
 	return nil
 }
 
-// countAgain counts the messages that have died since the job began, and had died before.
+// countAgain counts the messages that were dead-lettered again since the job started.
 func (x *job) countAgain(ctx context.Context) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -281,7 +282,7 @@ func (x *job) countAgain(ctx context.Context) {
 	if x.seen >= end {
 		return
 	}
-	_ = forward(ctx, x.from, x.seen, end, func(rec *record.Record, _ int64) bool { // asked again soon
+	_ = forward(ctx, x.from, x.seen, end, func(rec *record.Record, _ int64) bool { // retried on the next call
 		history, err := deadletter.Deaths(rec)
 		if err == nil && len(history) > 0 && history[0].Queue == x.to.Name() && (len(history) > 1 || history[0].Count > 1) {
 			x.again++
@@ -291,7 +292,7 @@ func (x *job) countAgain(ctx context.Context) {
 	x.seen = end
 }
 
-// view says how far a job is.
+// view returns a job's progress.
 func (x *job) view(ctx context.Context) jobView {
 	x.countAgain(ctx)
 	x.mu.Lock()
@@ -326,7 +327,7 @@ func (x *job) view(ctx context.Context) jobView {
 	return v
 }
 
-// newJob reads what a form says about which messages are meant.
+// newJob parses the form's selection of messages.
 func (q *request) newJob() (*job, error) {
 	from := q.b.Queue(q.vhost, q.FormValue("name"))
 	if from == nil {
@@ -391,7 +392,8 @@ func discard(q *request) (*view, error) {
 	return q.begin(x)
 }
 
-// begin starts a job and goes back to the page. A short one is done by then.
+// begin starts a job, waits briefly so that a short job finishes, and redirects back to the
+// page.
 func (q *request) begin(x *job) (*view, error) {
 	if err := q.c.jobs.start(x); err != nil {
 		return nil, err
@@ -404,10 +406,10 @@ func (q *request) begin(x *job) (*view, error) {
 	return nil, nil
 }
 
-// mayWrite returns nil if who asks may send messages to a queue or a topic.
+// mayWrite returns nil if the user may publish to a queue or topic.
 func (q *request) mayWrite(name string) error { return q.may(writeQueue.action, writeQueue.on, name) }
 
-// steer pauses a job, has it go on, or ends it.
+// steer pauses, resumes or stops a job.
 func steer(q *request) (*view, error) {
 	q.c.jobs.mu.Lock()
 	defer q.c.jobs.mu.Unlock()

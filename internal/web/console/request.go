@@ -19,7 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// request is one request of somebody who may make it.
+// request is an HTTP request with its user and vhost.
 type request struct {
 	*http.Request
 	c     *console
@@ -28,11 +28,11 @@ type request struct {
 	b     *broker.Broker // nil while the node starts
 
 	who access.Principal
-	// all says that who asks is an administrator, and may do everything, as under /v1/;
-	// sees that all vhosts are shown.
+	// all is set for an administrator, who may do everything, as under /v1/. sees is set if the
+	// user may see all vhosts.
 	all, sees bool
 	vhost     string
-	// live says that the page is drawn again for somebody who looks at it.
+	// live is set when the page is rendered for a live update.
 	live bool
 }
 
@@ -53,11 +53,11 @@ func missing(what, name string) error {
 	return statusError{http.StatusNotFound, fmt.Errorf("there is no %s called %q", what, name)}
 }
 
-// tags are RabbitMQ's tags of users who may use its management, and this.
+// tags are the RabbitMQ user tags that grant access to its management UI, and to this console.
 var tags = []string{access.AdministratorTag, "monitoring", "policymaker", "management"}
 
-// identify finds out who asks: by a login, by name and password as for the API, or because
-// who comes from this machine is trusted. It reports whether that is anybody.
+// identify authenticates the request by its session cookie, by API credentials, or as a trusted
+// local client. It reports whether that succeeded.
 func (q *request) identify() bool {
 	if name, ok := q.c.sessions.user(q); ok {
 		return q.be(name)
@@ -72,13 +72,13 @@ func (q *request) identify() bool {
 	return q.all
 }
 
-// audit tells the audit log who asks and what the form names.
+// audit records the user and the form's target for the audit log.
 func (q *request) audit() {
 	e := audit.RequestOf(q.Context())
 	e.Who.Name, e.Who.Tenant, e.Target = q.who.Name, q.FormValue("vhost"), q.FormValue("name")
 }
 
-// be makes a user the one who asks, if the user may use the console.
+// be sets the request's user, and reports whether that user may use the console.
 func (q *request) be(name string) bool {
 	u := q.b.Metadata.User(name)
 	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
@@ -90,7 +90,7 @@ func (q *request) be(name string) bool {
 	return true
 }
 
-// enter finds the vhost of the request, and holds the request against its row's need.
+// enter determines the request's vhost, and checks the permission that its route requires.
 func (q *request) enter() error {
 	q.vhost = q.FormValue("vhost")
 	if q.route.need == nobody {
@@ -134,12 +134,12 @@ func (q *request) mayUseGroup(name, stream string) error {
 	return q.may(readGroup.action, readGroup.on, name)
 }
 
-// maySee reports whether who asks is shown what is in a vhost.
+// maySee reports whether the user may see a vhost's objects.
 func (q *request) maySee(vhost string) bool {
 	return q.sees || q.b.Metadata.MayEnter(q.who.Name, vhost)
 }
 
-// may returns nil if who asks may do something in the request's vhost.
+// may returns nil if the user may perform an action in the request's vhost.
 func (q *request) may(a access.Action, on access.Type, name string) error {
 	if q.all || a == access.Describe && q.sees {
 		return nil
@@ -229,8 +229,7 @@ func (q *request) with(pairs ...string) string {
 	return page + "?" + values.Encode()
 }
 
-// statuses say which status the broker's errors are answered with; others mean that it
-// cannot be done now.
+// statuses maps broker errors to HTTP statuses. Other errors mean "unavailable".
 var statuses = []struct {
 	err    error
 	status int
@@ -267,7 +266,7 @@ func await[T any](q *request, ask func(done func(T, error))) (T, error) {
 	return ops.Await(ctx, ask)
 }
 
-// wait is await for an answer that is an error alone.
+// wait is like await for operations that return only an error.
 func wait(q *request, ask func(done func(error))) error {
 	_, err := await(q, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
 	return err

@@ -2,23 +2,23 @@ package console
 
 import "github.com/polylog-mq/polylog/internal/state/access"
 
-// need is what somebody must be allowed to make a request. Administrators may do
-// everything, as under /v1/; others what their permissions in the vhost say.
+// need is the permission that a route requires. Administrators may do everything, as under
+// /v1/; other users are limited by their permissions in the vhost.
 type need struct {
-	// action is what is done to the object that the parameter "name" names; 0: nothing
-	// to an object, or several, which the handler asks about.
+	// action is checked on the object in the "name" parameter. It is 0 if the route has no
+	// object, or has several, which the handler checks itself.
 	action access.Action
 	on     access.Type
 	id     int
 }
 
 var (
-	// nobody: no login is needed.
+	// nobody requires no login.
 	nobody = need{id: 1}
-	// user: anybody who may use the console. What is shown is limited to the vhosts and
-	// objects that the user may see.
+	// user admits any console user. Pages show only the vhosts and objects that the user may
+	// see.
 	user = need{id: 2}
-	// administrator: about users, vhosts and the node.
+	// administrator is required to manage users, vhosts and the node.
 	administrator = need{id: 3}
 
 	readQueue   = need{action: access.Consume, on: access.Topic}
@@ -38,18 +38,17 @@ var (
 type pageRoute struct {
 	pattern string
 	need    need
-	// handle returns the page to show, or nil if it has answered.
+	// handle returns the page to show, or nil if it has written the response itself.
 	handle func(*request) (*view, error)
-	// live pages are drawn again while somebody looks at them; stream is for those that
-	// send something else.
+	// live pages are refreshed while they are open. stream is set for pages that send other
+	// events.
 	live   bool
 	stream func(*request)
-	// kafka says that it is about topics of Kafka's clients, which are in the
-	// default vhost whatever the request says.
+	// kafka is set for routes about Kafka topics, which are always in the default vhost.
 	kafka bool
 }
 
-// routes is the table.
+// routes lists all pages and actions.
 var routes = []pageRoute{
 	{pattern: "GET /login", need: nobody, handle: showLogin},
 	{pattern: "POST /login", need: nobody, handle: login},

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
-// schemas caches compiled schemas by their stored text, so that a change needs no notice.
+// schemas caches compiled schemas by their stored text, so a change needs no invalidation.
 type schemas struct {
 	mu       sync.Mutex
 	compiled map[string]*schema.Schema
@@ -51,8 +51,8 @@ type decoder struct {
 
 func (c *console) decoder(q *queues.Queue) decoder { return decoder{c, q.Tenant(), q.Name()} }
 
-// schemaFor returns the schema of a record's value, nil if there is none. A dead letter
-// has that of the queue that it first died in, unless its present queue has one.
+// schemaFor returns the schema of a record's value, or nil. If a dead letter's current queue
+// has no schema, that of its original queue is used.
 func (d decoder) schemaFor(rec *record.Record) *schema.Schema {
 	if rec.Value == nil {
 		return nil
@@ -117,7 +117,7 @@ func putSchema(q *request) (*view, error) {
 		}
 		return q.done("messages", back, "%s has no schema now.", name)
 	}
-	value, _ := json.Marshal(d) // of strings alone
+	value, _ := json.Marshal(d) // marshaling strings cannot fail
 	s, err := schema.Parse(value, parameter.MaxValueLen)
 	if err != nil {
 		return nil, wrong("%w", err)

@@ -24,7 +24,7 @@ type seekPlan struct {
 	One *move
 }
 
-// move is a partition of a plan.
+// move is a plan's offset change for one partition.
 type move struct {
 	Topic        string
 	Number       int32
@@ -33,7 +33,7 @@ type move struct {
 	log          *shard.Partition
 }
 
-// plan reads where a group is to go on, and computes the offsets.
+// plan parses the requested position and computes the group's new offsets.
 func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
 	if p.To == "skip" && p.Part == "" {
@@ -73,7 +73,7 @@ func (q *request) plan(g *groupTrack) (*seekPlan, error) {
 	return p, nil
 }
 
-// target returns where a partition would go on.
+// target returns a partition's new offset.
 func (p *seekPlan) target(q *request, part *partTrack) (int64, error) {
 	switch p.To {
 	case "skip":
@@ -102,7 +102,7 @@ func (p *seekPlan) target(q *request, part *partTrack) (int64, error) {
 	return 0, wrong("there is no place called %q", p.To)
 }
 
-// parseTime reads a time of UTC: with a day, or of today.
+// parseTime parses a UTC time. Without a date it means today.
 func parseTime(text string) (time.Time, error) {
 	text = strings.TrimSuffix(strings.TrimSpace(text), " UTC")
 	for _, form := range []string{"2006-01-02T15:04", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02 15:04:05", time.RFC3339, time.RFC3339Nano, "2006-01-02"} {
@@ -221,7 +221,7 @@ func (q *request) moveShares(name string, moves []move) error {
 	return nil
 }
 
-// redriveGroup gives a share group again the records that it has given up.
+// redriveGroup redelivers a share group's archived records.
 func redriveGroup(q *request) (*view, error) {
 	name := q.FormValue("name")
 	n, err := await(q, func(done func(int64, error)) { q.b.ShareGroups.RedriveShares(name, done) })

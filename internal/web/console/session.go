@@ -10,10 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// cookie is the name of the one that holds a login.
+// cookie is the name of the session cookie.
 const cookie = "polylog"
 
-// session is a login. It ends with the user, or the user's password.
+// session is a login. It ends when the user is deleted or the password changes.
 type session struct {
 	user string
 	was  *access.User // at login
@@ -26,7 +26,7 @@ type sessions struct {
 	open map[string]*session
 }
 
-// user returns whose login a request comes with.
+// user returns the user of a request's session.
 func (s *sessions) user(q *request) (name string, ok bool) {
 	got, err := q.Cookie(cookie)
 	if err != nil {
@@ -70,10 +70,10 @@ func (s *sessions) end(secret string) {
 	delete(s.open, secret)
 }
 
-// loginPage is the form, and why it is shown again.
+// loginPage is the login form, with the error of a failed attempt.
 type loginPage struct {
 	To, Name, Problem string
-	// Guest says that the default user is still there, who may come from this machine.
+	// Guest is set if the default user still exists. It may log in from this machine.
 	Guest bool
 }
 
@@ -115,7 +115,7 @@ func login(q *request) (*view, error) {
 	return nil, nil
 }
 
-// setCookie keeps a login in the browser until that is closed, or with an age of -1 ends it.
+// setCookie sets the session cookie until the browser closes, or deletes it if age is -1.
 func (q *request) setCookie(secret string, age int) {
 	http.SetCookie(q.w, &http.Cookie{ //nolint:gosec // Secure would lose the login where there is no TLS
 		Name: cookie, Value: secret, MaxAge: age, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: q.TLS != nil,
@@ -131,8 +131,7 @@ func logout(q *request) (*view, error) {
 	return nil, nil
 }
 
-// local returns an address of this console; one that leads elsewhere becomes the first
-// page.
+// local returns to if it is a URL within the console, and the start page otherwise.
 func local(to string) string {
 	page, _, _ := strings.Cut(to, "?")
 	if strings.ContainsAny(page, "/:\\") || to == "" || to[0] == '?' {

@@ -13,16 +13,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// setting is one of a queue, as people see and change it.
+// setting is a queue setting as the console shows it.
 type setting struct {
 	Name, Label, Help string
 	Value             string
-	// Default says that it is that, ByPolicy that a policy has given it.
+	// Default is set if the value is the default, and ByPolicy if a policy sets it.
 	Default, ByPolicy bool
-	Words             string // of the default
+	Words             string // describes the default
 }
 
-// knob reads and changes a setting. set returns false for a value that cannot be.
+// knob reads and changes a setting. set returns false for an invalid value.
 type knob struct {
 	name, label, help, none string
 	get                     func(*queues.QueueSettings) string
@@ -75,7 +75,7 @@ var knobs = []knob{
 	},
 }
 
-// positive writes a number, "" below the least that means something.
+// positive formats a number, or returns "" if it is below least or means "no limit".
 func positive(n, least int64) string {
 	if n < least || n == math.MaxInt32 {
 		return ""
@@ -90,7 +90,7 @@ func positiveOr(ms int64) int64 {
 	return ms
 }
 
-// lasting writes ms as people write durations, "" if they are negative.
+// lasting formats ms as a duration, or returns "" if ms is negative.
 func lasting(ms int64) string {
 	if ms < 0 {
 		return ""
@@ -133,7 +133,8 @@ func time1(v string, none int64, into *int64) bool {
 	return d >= 0 && *into <= lease.MaxTime
 }
 
-// setDeadTarget takes the name of a queue. What is written otherwise is left as it is.
+// setDeadTarget sets the dead-letter target to a queue. An unchanged value keeps the current
+// target, which may be an exchange.
 func setDeadTarget(s *queues.QueueSettings, v string) bool {
 	if v == deadTargetName(s) {
 		return true
@@ -142,7 +143,7 @@ func setDeadTarget(s *queues.QueueSettings, v string) bool {
 	return len(v) <= math.MaxUint8 && !strings.HasPrefix(v, "exchange ")
 }
 
-// settingsOf lists the settings in force; own are those without policies.
+// settingsOf lists the effective settings. own holds the queue's settings without policies.
 func settingsOf(s *queues.QueueSettings, own queues.QueueSettings) (all []setting) {
 	fresh := queues.DefaultQueueSettings()
 	for _, k := range knobs {
@@ -152,8 +153,8 @@ func settingsOf(s *queues.QueueSettings, own queues.QueueSettings) (all []settin
 	return all
 }
 
-// alter changes a setting of a queue. It then counts in place of the argument that the queue was
-// declared with; clients that declare it go on with that.
+// alter changes a queue setting. The new value overrides the declared argument, but clients
+// keep declaring the queue with the original arguments.
 func alter(q *request) (*view, error) {
 	x, err := q.theQueue()
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// TestStopWhileLooking: a server stops while its numbers are taken.
+// TestStopWhileLooking stops a server while the console samples it.
 func TestStopWhileLooking(t *testing.T) {
 	w := start(t)
 	work := w.queue("work", "dead")

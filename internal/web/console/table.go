@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// table is a page of a list that the address filters, sorts and turns.
+// table is one page of a list, filtered, sorted and paged by URL parameters.
 type table[T any] struct {
 	Rows []T
-	// Total is how many there are, Hits how many the filter lets pass, First the number
-	// of the first row, from 1.
+	// Total is the number of rows, Hits the number that match the filter, and First the 1-based
+	// number of the first row shown.
 	Total, Hits, First, Last int
 	Find                     string
 	Sort                     string // the column, with "-" before it if it descends
 	Previous, Next           string // the value of "skip", "" for none
 }
 
-// columns order a list, by their names.
+// columns maps column names to comparison functions.
 type columns[T any] map[string]func(a, b T) int
 
-// arrange makes a page of a list. text is what the filter looks into.
+// arrange filters, sorts and pages a list. text returns the string that the filter searches.
 func arrange[T any](q *request, all []T, by columns[T], sort string, text func(T) string) table[T] {
 	t := table[T]{Total: len(all), Find: strings.TrimSpace(q.FormValue("find")), Sort: sort}
 	if t.Find != "" {

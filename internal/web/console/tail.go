@@ -11,8 +11,8 @@ import (
 // tailPause is how often new messages are sent to a page that follows a topic.
 const tailPause = 250 * time.Millisecond
 
-// follow sends the page of a topic whenever it has changed, and if it follows the topic, new
-// messages as they come: the newest pageRows of each quarter of a second.
+// follow streams updates of a topic's page. In follow mode it sends new messages instead: at
+// most the newest pageRows every tailPause.
 func follow(q *request) {
 	parts := q.b.QueuesOf(q.vhost, q.FormValue("name"))
 	if len(parts) == 0 || q.FormValue("follow") == "" || q.mayRead(parts[0].Name()) != nil {
@@ -31,7 +31,7 @@ func follow(q *request) {
 	}
 	newest := &browsing{parts: b.parts, match: b.match, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
-		return // what came since the page was drawn is among them
+		return // these include the records since the page was rendered
 	}
 	woken := make(chan struct{}, 1)
 	w := q.b.NewWaiter(func() {
@@ -64,7 +64,7 @@ func follow(q *request) {
 		case <-woken:
 		}
 		w.Cancel()
-		if !q.pause(tailPause) { // gathers what comes at the same time
+		if !q.pause(tailPause) { // batches records that arrive together
 			return
 		}
 	}
@@ -75,7 +75,7 @@ func (q *request) stillReads(name string) bool {
 	return q.identify() && q.enter() == nil && q.mayRead(name) == nil
 }
 
-// newer returns what has come since next, which it moves on.
+// newer returns the records from next on, and advances next.
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
 		p := x.Partition()
@@ -104,7 +104,7 @@ func (q *request) sendPage(e events) bool {
 	return err == nil && e.send("page", page)
 }
 
-// sendRows sends lines of the table: the newest in place of all, or those that have come.
+// sendRows sends table rows, which replace the table or are added to it, depending on event.
 func (q *request) sendRows(e events, event string, rows []*message) bool {
 	var b bytes.Buffer
 	f := &frame{view: &view{Data: rows}, q: q}

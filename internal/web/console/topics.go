@@ -15,15 +15,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// topicRow is a topic as the list has it.
+// topicRow is a row of the topic list.
 type topicRow struct {
 	logRow
-	Keeps string // for how long, or how much
+	Keeps string // the retention, in words
 }
 
 type topicsPage struct {
 	table[*topicRow]
-	Partitions int32 // of a topic that does not say
+	Partitions int32 // the default for new topics
 }
 
 func topics(q *request) (*view, error) {
@@ -73,7 +73,7 @@ type topicPage struct {
 	Partitions []partitionRow
 	Changed    []configRow // that differ from the defaults
 	Others     []configRow
-	Idle       []configRow // that are kept for Kafka's clients and mean nothing here
+	Idle       []configRow // stored for Kafka clients, without effect
 	MayAlter   bool
 	Created    int64
 }
@@ -140,7 +140,8 @@ func (p *topicPage) settings(t *shard.Topic, brokers *dynamic.Snapshot) {
 	}
 }
 
-// says writes times and sizes as people read them, "" for what needs no other words.
+// says formats a duration or size setting for humans. It returns "" if the raw value is clear
+// enough.
 func says(name, value string) string {
 	var n int64
 	if _, err := fmt.Sscan(value, &n); err != nil || n < 1000 {

@@ -5,25 +5,25 @@ import "time"
 // The steps of a trace. Each is a multiple of the one before.
 var (
 	fastSteps = []int32{1, 2, 4, 12, 36} // ticks: 5 s to 3 min
-	slowSteps = []int32{1, 4, 12}        // looks at groups: 15 s to 3 min
+	slowSteps = []int32{1, 4, 12}        // group samples: 15 s to 3 min
 	fastTick  = tick
 	slowTick  = groupTicks * tick
 )
 
-// tracePoints is how many points a trace has: three hours of three minutes.
+// tracePoints is the number of points in a trace: three hours at three minutes per point.
 const tracePoints = 60
 
-// trace is how some numbers of one object went. It begins with a point for every look, and
-// whenever it is full it goes over to the next longer step, so that five minutes and three
-// hours take the same memory. A point is the mean of its looks.
+// trace holds the time series of one object. It starts with one point per sample, and switches
+// to the next longer step whenever it is full, so five minutes and three hours take the same
+// memory. A point is the mean of its samples.
 type trace struct {
 	slow   bool
-	step   int8 // of the ladder
+	step   int8 // index into fastSteps or slowSteps
 	looks  int32
 	points []point
 }
 
-// point holds the numbers of one moment; a queue has the most.
+// point holds one value per series. Queues have the most series.
 type point [queueNumbers]float32
 
 func (t *trace) steps() []int32 {
@@ -42,7 +42,7 @@ func (t *trace) every() time.Duration {
 	return time.Duration(t.steps()[t.step]) * unit
 }
 
-// add takes another look.
+// add adds a sample.
 func (t *trace) add(values ...float32) {
 	steps := t.steps()
 	if n := len(t.points); n > 0 && t.looks < steps[t.step] {
@@ -66,7 +66,7 @@ func (t *trace) add(values ...float32) {
 	t.points, t.looks = append(t.points, p), 1
 }
 
-// widen makes one point of every n.
+// widen merges every n points into one.
 func (t *trace) widen(n int) {
 	kept := 0
 	for i := 0; i < len(t.points); i += n {
@@ -85,7 +85,7 @@ func (t *trace) widen(n int) {
 	t.step++
 }
 
-// values returns one of the numbers.
+// values returns series i.
 func (t *trace) values(i int) []float32 {
 	if t == nil {
 		return nil
@@ -97,7 +97,7 @@ func (t *trace) values(i int) []float32 {
 	return out
 }
 
-// last returns what a number was at the latest look, or on the mean of the latest few.
+// last returns the latest point of series i, which may be the mean of several samples.
 func (t *trace) last(i int) float32 {
 	if t == nil || len(t.points) == 0 {
 		return 0
@@ -126,8 +126,8 @@ type happening struct {
 	Text string `json:"text"`
 }
 
-// chart draws some of the numbers by name; "" leaves one out. It is nil with fewer than two
-// points.
+// chart returns a chart of the named series; an empty name skips a series. It returns nil with
+// fewer than two points.
 func (t *trace) chart(unit string, names ...string) *chart {
 	if t == nil || len(t.points) < 2 {
 		return nil
@@ -141,8 +141,8 @@ func (t *trace) chart(unit string, names ...string) *chart {
 	return c
 }
 
-// bars draws them in place of a line, with room for at least half an empty graph: few would
-// look like many. A height of 0 is the usual one.
+// bars makes c a bar chart. Short series are padded to half a full trace, so that a few bars do
+// not fill the width. A height of 0 is the default.
 func (c *chart) bars(height int) {
 	c.Bars, c.Height = 1, height
 	for i := range c.Series {

@@ -14,7 +14,7 @@ type userRow struct {
 	Name        string
 	Tags        string
 	Permissions []permissionRow
-	Rules       []string // Kafka's, of the default vhost
+	Rules       []string // Kafka ACLs, which apply to the default vhost
 }
 
 // permissionRow is what a user may do in a vhost.
@@ -84,7 +84,7 @@ func deleteUser(q *request) (*view, error) {
 	return q.done("users", nil, "The user %s is gone, and its connections are closed.", name)
 }
 
-// permit says what a user may do in a vhost; three empty patterns take the permission away.
+// permit sets a user's permission in a vhost. Three empty patterns remove it.
 func permit(q *request) (*view, error) {
 	name, vhost := q.PostFormValue("user"), q.PostFormValue("in")
 	patterns := []string{q.PostFormValue("configure"), q.PostFormValue("write"), q.PostFormValue("read")}
@@ -101,7 +101,8 @@ func permit(q *request) (*view, error) {
 	return q.done("users", nil, "What %s may do in %s was changed.", name, vhost)
 }
 
-// permissionFields and personFields fill in forms; without a permission those of a new one.
+// permissionFields returns the form fields for a permission, or for a new one if p is not a
+// permission.
 func permissionFields(user string, p any) map[string]string {
 	f := map[string]string{"user": user, "in": metadata.DefaultTenant, "configure": "", "write": "", "read": ""}
 	if r, ok := p.(permissionRow); ok {

@@ -13,11 +13,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// window is how many offsets are looked at at a time when records are read backwards.
+// window is how many offsets are read at a time in a backward scan.
 const window = 1000
 
-// waiting returns which records in [from, to) are still wanted: all of a stream or a topic
-// that nobody uses as a queue.
+// waiting returns the unsettled records in [from, to). For a stream, or a topic that is not
+// declared as a queue, that is all of them.
 func waiting(ctx context.Context, q *queues.Queue, from, to record.Offset) ([]queues.Span, error) {
 	if q.IsStream() || q.Definition() == nil {
 		return []queues.Span{{First: from, Last: to - 1}}, nil
@@ -25,8 +25,8 @@ func waiting(ctx context.Context, q *queues.Queue, from, to record.Offset) ([]qu
 	return ops.Await(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, to, done) })
 }
 
-// forward calls fn with the wanted records in [from, to), in order, until it returns false. The
-// bytes are lent.
+// forward calls fn with the unsettled records in [from, to), in order, until it returns false.
+// A record's bytes are valid only during the call.
 func forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn func(rec *record.Record, appended int64) bool) error {
 	for from = max(from, q.Partition().LogStartOffset()); from < to; {
 		end := min(to, from+1<<16)
@@ -42,8 +42,8 @@ func forward(ctx context.Context, q *queues.Queue, from, to record.Offset, fn fu
 	return nil
 }
 
-// among is forward for the records of some spans. It reads what lies between them, too, and
-// reports whether fn wants more.
+// among is like forward for the records in the given spans. It also reads the gaps between
+// them, and reports whether fn wants more.
 func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn func(*record.Record, int64) bool) (on bool, err error) {
 	if len(spans) == 0 {
 		return true, nil
@@ -82,9 +82,9 @@ func among(ctx context.Context, q *queues.Queue, spans []queues.Span, fn func(*r
 	}
 }
 
-// newestFirst calls fn with the wanted records below end, the newest first, until it returns
-// false, most records or maxScanBytes of values were read. It returns how far it came: there is
-// nothing below the floor.
+// newestFirst calls fn with the unsettled records below end, newest first, until fn returns
+// false or it has read most records or maxScanBytes of values. It returns the offset reached;
+// at the log start offset the scan is complete.
 func newestFirst(
 	ctx context.Context, q *queues.Queue, end record.Offset, most int, fn func(rec *record.Record, appended int64) bool,
 ) (left record.Offset, err error) {
@@ -139,7 +139,7 @@ func hashOf(s string) uint32 {
 	return h.Sum32()
 }
 
-// compareNames sorts as people do, whatever the case.
+// compareNames orders names case-insensitively.
 func compareNames(a, b string) int {
 	if c := strings.Compare(strings.ToLower(a), strings.ToLower(b)); c != 0 {
 		return c

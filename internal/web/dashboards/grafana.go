@@ -1,6 +1,6 @@
-// Package dashboards holds what 'polylog generate' writes: dashboards for Grafana
-// (panels.go) and alerting rules for Prometheus (alerts.yml). A test in package admin
-// holds every metric that they name against the pages that the server serves.
+// Package dashboards holds the output of 'polylog generate': Grafana dashboards (panels.go) and
+// Prometheus alerting rules (alerts.yml). A test in package web checks that the server exports
+// every metric that they use.
 package dashboards
 
 import (

@@ -10,14 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// /metrics/detailed is RabbitMQ's page for those who want a few families of each object:
-// they name groups of them (?family=queue_coarse_metrics), and vhosts if not all are
-// wanted. The groups, the names of families and the labels are those of its plugin.
+// /metrics/detailed is RabbitMQ's endpoint for selected per-object metrics. A request names
+// groups of families (?family=queue_coarse_metrics), and optionally vhosts. Groups, family
+// names and labels match RabbitMQ's plugin.
 
-// maxAsked bounds how long connections are asked about themselves for a scrape.
+// maxAsked bounds how long a scrape waits for connections to report their state.
 const maxAsked = 2 * time.Second
 
-// figure is a family of one kind of objects.
+// figure is a metric family for one kind of object.
 type figure[T any] struct {
 	name, help string
 	kind       kind
@@ -38,7 +38,7 @@ type figures[T any] struct {
 	of    []figure[T]
 }
 
-// queueGroups are those of queues. Messages are all on the disk.
+// queueGroups are the groups of queue metrics. All messages are reported as on disk.
 var queueGroups = []figures[queue]{
 	{"queue_coarse_metrics", []figure[queue]{
 		amount("queue_messages_ready", "Messages that can be delivered.", func(s *queue) int64 { return s.Ready }),
@@ -142,8 +142,8 @@ func writeFigures[T any](s *scrape, of []figure[T], objects []*T, labelsOf func(
 	}
 }
 
-// writeDetailedClients writes what connections and channels say of themselves. The label
-// is channel for both, as in RabbitMQ.
+// writeDetailedClients writes the metrics of connections and channels. Both use the label
+// "channel", as in RabbitMQ.
 func writeDetailedClients(s *scrape, ofConnections []figure[connection], ofChannels []figure[channel]) {
 	x := s.node.AMQP()
 	if x == nil || len(ofConnections)+len(ofChannels) == 0 {
@@ -163,8 +163,8 @@ func writeDetailedClients(s *scrape, ofConnections []figure[connection], ofChann
 	writeFigures(s, ofChannels, channels, func(c *channel) labels { return label("channel", fmt.Sprintf("%s (%d)", c.connection, c.Number)) })
 }
 
-// writeDefinitions writes what is the same on every node. RabbitMQ gives it of all vhosts,
-// whichever are named.
+// writeDefinitions writes the cluster-wide metrics. Like RabbitMQ, it ignores the request's
+// vhost filter.
 func writeDefinitions(s *scrape, groups []string) {
 	type exchange struct {
 		*metadata.Exchange

@@ -1,13 +1,13 @@
 // Package metrics serves the pages that Prometheus scrapes.
 //
-//	node.go            /metrics: Polylog's own names, a number of series that does not grow
+//	node.go            /metrics: Polylog's own names, with a bounded number of series
 //	objects.go         /metrics/per-object: each queue, partition and group
 //	kafka_exporter.go  /metrics/kafka     ┐
-//	redpanda.go        /metrics/redpanda  │ the names that existing dashboards ask for
+//	redpanda.go        /metrics/redpanda  │ the names that existing dashboards use
 //	rabbit.go          RabbitMQ's         │
 //	detailed.go        /metrics/detailed  ┘
 //
-// A scrape reads counters that the floors below keep anyway. In a cluster an object is
-// reported by the node that leads it, so that sums over nodes are right.
-// docs/guide/metrics.md lists the families.
+// A scrape reads counters that the lower layers keep anyway. In a cluster each object is
+// reported by its leader, so that sums over nodes are correct. docs/guide/metrics.md lists the
+// families.
 package metrics

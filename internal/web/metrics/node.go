@@ -29,7 +29,7 @@ func writeNode(s *scrape) {
 	writeRabbit(s, queues, false)
 }
 
-// writeBacklog writes what there is and what waits, as sums.
+// writeBacklog writes the object counts and the total backlog.
 func writeBacklog(s *scrape, queues []*queue) {
 	var topics, partitions int
 	for t := range s.broker.Metadata.Topics() {

@@ -80,7 +80,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.serving(s)
 	}
 	if p.rest != nil {
-		families, _ := p.rest.Gather() // what could be read of the process is better than nothing
+		families, _ := p.rest.Gather() // on an error, partial results are still useful
 		encoder := expfmt.NewEncoder(s.out, format)
 		if s.openMetrics {
 			untypeClashes(families)

@@ -15,19 +15,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// The metrics under the names and with the meaning of RabbitMQ's own
-// (rabbitmq_prometheus), for dashboards and alerts that exist: those of its
-// RabbitMQ-Overview dashboard, as sums over everything (/metrics), and those of
-// queues for each (/metrics/per-object). docs/protocol/management.md lists them.
+// This file exports metrics with the names and meanings of rabbitmq_prometheus, for existing
+// dashboards and alerts. /metrics has the totals that the RabbitMQ-Overview dashboard uses, and
+// /metrics/per-object has each queue. docs/protocol/management.md lists them.
 
-// rabbitFamily is one family that is a number of the AMQP server or the broker.
+// rabbitFamily is a metric family with a single value from the AMQP server or the broker.
 type rabbitFamily struct {
 	name, help string
 	kind       kind
 	value      func(*rabbitNumbers) float64
 }
 
-// rabbitNumbers are what the families are made of, at one moment.
+// rabbitNumbers is the snapshot from which the families are computed.
 type rabbitNumbers struct {
 	amqp   amqp.Counts
 	queues queueSums
@@ -107,7 +106,7 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("process_max_tcp_sockets", "How many connections of clients there may be, of all protocols.", func(*rabbitNumbers) float64 { return float64(listen.Clients().Limit()) }),
 }
 
-// queueFamilies are those that a queue has.
+// queueFamilies are the per-queue metric families.
 var queueFamilies = []struct {
 	name, help string
 	value      func(queues.QueueStats) int64
@@ -119,7 +118,7 @@ var queueFamilies = []struct {
 	{"queue_consumers", "Consumers of a queue.", func(s queues.QueueStats) int64 { return s.Consumers }},
 }
 
-// linkFamilies count the links to other servers by what they do, in RabbitMQ's words.
+// linkFamilies count shovels and federation links by state, with RabbitMQ's state names.
 var linkFamilies = []struct {
 	name, help string
 	states     func(ops.Node) []link.State
@@ -143,13 +142,14 @@ var linkFamilies = []struct {
 	}, map[link.State]string{link.Starting: "starting", link.Running: "running", link.Blocked: "running", link.Terminated: "error"}},
 }
 
-// The family of sizes.
+// The histogram of message sizes.
 const (
 	sizesName = "message_size_bytes"
 	sizesHelp = "Bodies of published messages, as a histogram."
 )
 
-// writeRabbit writes the families; those of queues for each, or as sums.
+// writeRabbit writes RabbitMQ's families. Queue metrics are per queue if perObject is set, and
+// summed otherwise.
 func writeRabbit(s *scrape, list []*queue, perObject bool) {
 	var sums queues.QueueStats
 	for _, q := range list {
@@ -194,7 +194,7 @@ func writeIdentity(s *scrape, endpoint string) {
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)
 }
 
-// numbersOf returns the numbers of now, without those of queues.
+// numbersOf returns a current snapshot, without the queue totals.
 func numbersOf(s *scrape) *rabbitNumbers {
 	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.node.Started())}
 	if x := s.node.AMQP(); x != nil {

@@ -10,7 +10,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the list of families in docs/protocol/management.md")
 
-// TestFamiliesDocumented holds the list of families against the documentation's.
+// TestFamiliesDocumented compares the list of families with the documentation.
 func TestFamiliesDocumented(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| Family | Is |\n|---|---|\n")

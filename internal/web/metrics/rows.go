@@ -15,7 +15,7 @@ import (
 // leads reports whether this node is the one that reports a partition.
 func (s *scrape) leads(p *shard.Partition) bool { return p.Leader() == s.broker.NodeID() }
 
-// queue is a queue or a stream with its numbers of one moment.
+// queue is a queue or stream with a snapshot of its statistics.
 type queue struct {
 	*queues.Queue
 	queues.QueueStats

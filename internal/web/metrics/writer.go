@@ -26,7 +26,8 @@ const (
 	gauge     kind = "gauge"
 	counter   kind = "counter"
 	histogram kind = "histogram"
-	// untyped is for names of others that break the rules for their real type.
+	// untyped is for other products' metric names that break the naming rules of their real
+	// type.
 	untyped kind = "untyped"
 )
 
@@ -98,7 +99,7 @@ func (w *writer) buckets(name string, count uint64, sum float64, below map[float
 	for _, bound := range slices.Sorted(maps.Keys(below)) {
 		text := strconv.FormatFloat(bound, 'g', -1, 64)
 		if w.openMetrics && !strings.ContainsAny(text, ".e") {
-			text += ".0" // its canonical form, by which RabbitMQ's dashboard selects
+			text += ".0" // the canonical form, which RabbitMQ's dashboard matches
 		}
 		bucket(text, below[bound])
 	}
