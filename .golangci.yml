@@ -1,4 +1,4 @@
-# golangci-lint v2. Layers, lengths and bans are internal/testkit/tidy's business: it
+# golangci-lint v2. Layers, lengths and bans are checked by internal/testkit/tidy, which
 # runs with the tests and needs no tool.
 version: "2"
 
@@ -60,11 +60,11 @@ linters:
         - fmt.Fprintf
         - fmt.Fprintln
         - (*os.File).Close # of files that were only read
-        - (io.ReadCloser).Close # and of answers
+        - (io.ReadCloser).Close # of HTTP response bodies
     exhaustive:
       default-signifies-exhaustive: true
-      ignore-types: ['/wire\.(ID|FrameType)$', '/kafkaclient\.Code$', '^net/http\.ConnState$'] # the protocols have many; each place wants a few
-      ignore-constants: ['\.timedLeaseOps$'] # how many there are
+      ignore-types: ['/wire\.(ID|FrameType)$', '/kafkaclient\.Code$', '^net/http\.ConnState$'] # each switch handles only a few of the many values
+      ignore-constants: ['\.timedLeaseOps$'] # a count, not a value
     forbidigo:
       forbid:
         - pattern: ^fmt\.Print.*$
@@ -74,19 +74,19 @@ linters:
       statements: -1
     gosec:
       excludes:
-        - G103 # unsafe is where memory is aligned, mapped or lent, and says so
+        - G103 # unsafe is used, with a comment, to align, map or share memory
         - G302 # the umask says who may read a file
         - G306 # the same
         - G401 # MD5 is how RabbitMQ hashes old passwords and names bindings
         - G501 # the same
-        - G404 # chance spreads load and names topics; what must not be guessed comes from crypto/rand
+        - G404 # math/rand spreads load and names topics; secrets come from crypto/rand
         - G115 # conversions between the integers of a wire format are checked by its limits
         - G304 # paths come from the operator
     govet:
       enable-all: true
       disable:
         - fieldalignment
-        - shadow # the short form of err is idiom
+        - shadow # shadowing err is idiomatic
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -1,4 +1,4 @@
-# Few verbs. `run`, `test` and `lint` need nothing but Go.
+# `run`, `test` and `lint` need nothing but Go.
 
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
@@ -20,13 +20,13 @@ SIMARGS  ?= -seeds 500 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
 RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
-# The file system in memory is not what is tested: to have the detector follow
-# every byte in it takes longer than all the rest. The linker may then take that package's
-# copy of sync.Map for all, which hides from the detector what TLS synchronizes by it: so
-# connections between nodes are tested without.
+# The in-memory file system is not instrumented for races, because that would take longer
+# than all other tests. The linker may then use that package's uninstrumented sync.Map
+# everywhere, which hides TLS's synchronization from the detector. So connections between
+# nodes are tested with full instrumentation.
 UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 
-# The same for every target, so that they share what has been compiled.
+# All targets use the same flags, so that they share the build cache.
 export GOFLAGS     ?= -trimpath
 export CGO_ENABLED ?= 0
 
@@ -46,7 +46,7 @@ race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
 
-lint: $(LINTER) ## golangci-lint on all code and its tests, and the house rules
+lint: $(LINTER) ## golangci-lint on all code and its tests, and the project's own checks
 	$(GO) test -count=1 ./internal/testkit/tidy
 	@for module in . bench test packaging examples; do echo "golangci-lint: $$module"; (cd $$module && $(LAZYGC) $(LINTER) run) || exit 1; done
 
@@ -111,10 +111,10 @@ e2e: build ## real client libraries against the real binary
 screenshot: build ## retakes the README's picture of the console; needs Chromium
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog README_SCREENSHOT=$(CURDIR)/docs/images/console.png $(GO) test -count=1 -v ./console -run TestScreenshot
 
-suites: build ## other people's tests against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
+suites: build ## third-party test suites against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
 	cd test && $(GO) run ./suites -binary $(CURDIR)/bin/polylog $(SUITES)
 
-oracle: build ## DIALOGUES=300 made up with RabbitMQ from SEED=1 on, held with the binary: needs Debian's rabbitmq-server
+oracle: build ## DIALOGUES=300 random AMQP dialogues from SEED=1 on, compared with RabbitMQ: needs Debian's rabbitmq-server
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m ./oracle -run TestRandom -random $(or $(DIALOGUES),300) -seed $(or $(SEED),1)
 
 examples: ## the programs of examples/, each against a server of its own

@@ -8,8 +8,8 @@
 //	}
 //
 // Every test gets a server of its own, which is empty, keeps its data in memory and
-// ends with the test. It is the same server as the program's, so that topics and queues
-// are made, refused and redelivered as they will be later.
+// ends with the test. It runs the same code as the polylog binary, so topics and queues
+// behave as they do in production.
 package polylogtest
 
 import (

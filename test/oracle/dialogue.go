@@ -1,5 +1,5 @@
-// Package oracle holds dialogues between an AMQP client and RabbitMQ, frame by
-// frame, and has Polylog take RabbitMQ's part in them.
+// Package oracle records dialogues between an AMQP client and RabbitMQ, frame by
+// frame, and replays them against Polylog.
 //
 // A dialogue is a text (testdata/*.txt): what the client sends, and below it
 // what RabbitMQ answered when it was recorded.

@@ -1,9 +1,9 @@
-// Package apitypes is the words of the server's own HTTP API under /v1/: what it
-// takes and answers, as JSON. The server (internal/web/api) and the command line
+// Package apitypes defines the JSON requests and responses of the server's own
+// HTTP API under /v1/. The server (internal/web/api) and the command line
 // (internal/cli) share them and nothing else.
 //
-// Every path below takes the query parameter tenant, "/" if it is missing, where
-// it is about something in a tenant:
+// Paths for objects in a tenant take the query parameter tenant, which defaults
+// to "/":
 //
 //	GET             /v1/queues                 []Queue
 //	GET PUT DELETE  /v1/queues/{name}          Queue; NewQueue; ?if-unused=true&if-empty=true
@@ -38,14 +38,14 @@
 //	GET             /v1/settings               []ChangedSetting
 //	PUT             /v1/settings/{name}        Setting
 //
-// The answer to a PUT has the header Existed if what it declares was there before.
+// The response to a PUT has the header Existed if the object already existed.
 //
 // A name that a path cannot hold (with "//", "." or "..", which are cleaned away)
 // is given as _ in the path and ?name= beside it.
 //
-// Errors are a Failure with a status of its kind: 400 the request cannot be, 401
-// who asks is not known, 403 may not, 404 there is no such thing, 409 it is
-// otherwise or in use, 503 not now.
+// An error is a Failure with one of these statuses: 400 invalid request, 401 not
+// authenticated, 403 forbidden, 404 not found, 409 the object differs or is in
+// use, 503 temporarily unavailable.
 package apitypes
 
 import (

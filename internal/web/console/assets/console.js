@@ -1,4 +1,4 @@
-// The frame of every page: live numbers, palette, theme, keys, questions. Pages can be read
+// Shared by all pages: live updates, search, theme, shortcuts, dialogs. Pages can be read
 // without it.
 import { charts } from "./chart.js";
 export const $ = (query, root = document) => root.querySelector(query);
@@ -6,15 +6,15 @@ export const $$ = (query, root = document) => [...root.querySelectorAll(query)];
 export const count = (n, word) => n.toLocaleString("en-US") + (word ? ` ${word}${n === 1 ? "" : "s"}` : "");
 export const make = (name, props = {}, ...kids) => { const node = Object.assign(document.createElement(name), props); node.append(...kids); return node; };
 
-// Parts of the page that the server sends again are marked data-live. What it sent last is kept
+// Parts of the page that the server sends again are marked data-live. Their last HTML is kept
 // as text, since drawing changes the page.
 const sent = new Map($$("[data-live]").map((node) => [node.id, node.innerHTML]));
 charts();
 
-// swap takes parts of another state of this page: those that are live, or those named.
+// swap replaces the live parts of the page, or the named ones, with those of a newer rendering.
 export function swap(html, ids) {
   const next = new DOMParser().parseFromString(html, "text/html");
-  if (!ids && $("main .empty") && !$("main .empty", next) && !$("dialog[open]")) return location.reload(); // there is something now
+  if (!ids && $("main .empty") && !$("main .empty", next) && !$("dialog[open]")) return location.reload(); // the page is no longer empty
   for (const node of ids ? ids.map((id) => next.getElementById(id)) : $$("[data-live]", next)) {
     const old = node && document.getElementById(node.id);
     if (!old || sent.get(node.id) === node.innerHTML || (!ids && $("svg:hover, :focus:not(a)", old))) continue;
@@ -45,8 +45,8 @@ export async function visit(href, ids, push) {
 }
 addEventListener("popstate", () => location.reload());
 
-// Live: the server sends the page whenever it has changed. One switch stops that, so that what is
-// being read stays put; a page that nobody sees asks for nothing.
+// Live: the server sends the page whenever it has changed. A switch pauses the updates for
+// reading; a hidden page requests none.
 const pause = $(".pause"), clock = $("#clock");
 let source, live = true;
 const wanted = [];
@@ -68,7 +68,7 @@ if (pause) {
   listen();
 }
 
-// Theme: the system's, until somebody chooses. The server reads the cookie, so that nothing flashes.
+// Theme: the system's, until the user chooses one. The server reads the cookie, so pages do not flash.
 $(".theme").onclick = () => {
   const chosen = document.documentElement.dataset.theme, dark = chosen ? chosen === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   document.documentElement.dataset.theme = dark ? "light" : "dark";
@@ -76,7 +76,7 @@ $(".theme").onclick = () => {
 };
 $$(".vhost select").forEach((s) => { s.onchange = () => s.form.submit(); });
 
-// Names: the last 14 characters of a long name never give way.
+// Names: the last 14 characters of a long name are never truncated.
 export function name(text) {
   const cut = text.length > 28 ? text.length - 14 : text.length;
   return make("span", { className: "name", title: text }, make("i", { textContent: text.slice(0, cut) }), make("i", { textContent: text.slice(cut) }));
@@ -131,8 +131,8 @@ addEventListener("keydown", (e) => {
   if (e.key === "o") document.activeElement.click();
 });
 
-// Asks: <button data-ask="id"> opens <dialog id>. What the button knows (data-with, JSON) goes into
-// the fields of these names, and into elements that show it (data-f).
+// Dialogs: <button data-ask="id"> opens <dialog id>. The button's data-with (JSON) fills
+// the form fields with matching names, and the elements marked data-f.
 document.addEventListener("click", (e) => {
   const button = e.target.closest("[data-ask]"), close = e.target.closest("[data-close]");
   if (close) close.closest("dialog").close();
@@ -144,7 +144,7 @@ document.addEventListener("click", (e) => {
   }
   box.showModal();
 });
-// What was sent is not sent twice.
+// Prevent a form from being submitted twice.
 document.addEventListener("submit", (e) => {
   if (e.target.method !== "post") return;
   if (e.target.dataset.sent) e.preventDefault();
@@ -152,7 +152,7 @@ document.addEventListener("submit", (e) => {
   addEventListener("pageshow", () => { delete e.target.dataset.sent; }, { once: true });
 });
 
-// Filters: as you type, the server filters; the address holds it.
+// Filters: the server filters as the user types, and the URL keeps the filter.
 export const here = (changes) => {
   const to = new URLSearchParams(location.search);
   for (const gone of ["note", "skip"]) to.delete(gone);
@@ -166,14 +166,14 @@ $$("form[data-filter]").forEach((form) => {
   form.oninput = () => { clearTimeout(timer); timer = setTimeout(go, 180); };
   form.onsubmit = (e) => { e.preventDefault(); clearTimeout(timer); go(); };
 });
-// Sorting and turning pages keep the rest of the page.
+// Sorting and paging keep the rest of the page.
 document.addEventListener("click", (e) => {
   const link = e.target.closest(".list th a, .more a.button");
   if (!link || !link.closest("#rows") || e.ctrlKey || e.metaKey || e.shiftKey) return;
   e.preventDefault();
   visit(link.href, ["rows"], true);
 });
-// The note about an action is said once.
+// An action's result is shown only once.
 if (new URLSearchParams(location.search).has("note")) {
   const to = new URLSearchParams(location.search);
   to.delete("note");

@@ -1,4 +1,4 @@
-// Find the poison message, see why it died, mend it, send back one or all of its kind.
+// Find the poison message, see why it was dead-lettered, edit it, and redrive it or all with the same cause.
 import { $, $$, make, count, here } from "./console.js";
 import { browse, leaves } from "./records.js";
 
@@ -23,7 +23,7 @@ function label() {
   edit.textContent = area()?.hidden === false ? "Undo the edit" : "Edit";
 }
 
-// An edit is a list of changed values. The same change can be made in all messages of the kind.
+// An edit is a list of changed values. The same change can be applied to all messages with the same cause.
 function edit(on) {
   const raw = area(), shown = $("#one .payload");
   raw.hidden = !on;
@@ -54,7 +54,7 @@ function edited() {
   label();
 }
 
-// The question says what will happen, in numbers.
+// The confirmation dialog says how many messages are affected.
 function ask(one) {
   const box = $("#redrive"), form = $("form", box), some = one ? [one] : picked(), n = one ? 1 : total(), same = one ? change : change && every()?.checked && change;
   const what = one || some.length ? count(n, "message") : deed.dataset.find ? all() : count(n, "message");
@@ -81,7 +81,7 @@ function ask(one) {
   (form.to.value ? $(".primary", box) : form.to).focus();
 }
 
-// Places are looked up as you type.
+// Destinations are suggested as the user types.
 const places = $("#places"), to = $("#redrive [name=to]");
 to?.addEventListener("input", async () => {
   const vhost = new URLSearchParams(location.search).get("vhost") ?? "";
@@ -106,7 +106,7 @@ document.addEventListener("click", (e) => {
 document.addEventListener("input", (e) => { if (e.target === area()) edited(); });
 document.addEventListener("change", (e) => { if (e.target.closest("[data-picks], .edits")) label(); });
 
-// When a job has ended the lists are others.
+// The lists change when a job ends.
 let busy = !!$("#jobs form");
 document.addEventListener("swapped", () => {
   const now = !!$("#jobs form");

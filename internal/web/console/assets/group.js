@@ -1,4 +1,4 @@
-// Moving a group: the server says what it skips or repeats; here that is drawn on the log.
+// Moving a group: draws the skipped or repeated records, which the server computes, on the log.
 import { $, $$, count } from "./console.js";
 import { el } from "./chart.js";
 

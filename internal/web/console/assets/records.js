@@ -1,4 +1,4 @@
-// Many records on the left, one on the right. JSON is compared without parsing its numbers, so that
+// A list of records beside the selected one. JSON is compared without parsing its numbers, so that
 // 9007199254740993 stays exact.
 import { $, $$, visit } from "./console.js";
 const tokens = (text) => text.match(/"(?:\\.|[^"\\])*"|[-\w.+]+|[{}[\],:]/g) ?? [];
@@ -17,7 +17,7 @@ export function leaves(text) {
   return found;
 }
 
-// browse opens the record of a row beside the list, on phones over it. The address names it.
+// browse opens the record of a row beside the list, or over it on phones, and puts it in the URL.
 export function browse(shown = () => {}) {
   const split = $(".split");
   if (!split) return;
