@@ -27,7 +27,7 @@ import (
 // secret itself. So secrets are stored encrypted, with the encryption key in a separate
 // file; docs/adr/0024-access-keys.md says what this protects against.
 
-// vaultFile is the file in the data folder that has the key, if no setting names another.
+// vaultFile is the default file of the encryption key, in the data folder.
 const vaultFile = "secrets.key"
 
 // vaultKey is the length of the key, in bytes: AES-256.
@@ -37,7 +37,7 @@ const vaultKey = 32
 // goroutine.
 type accessKeys struct {
 	broker *broker.Broker
-	key    []byte // of seal
+	key    []byte // the key of seal
 	seal   cipher.AEAD
 	opened sync.Map // *secret by the id of its key
 }
@@ -48,7 +48,7 @@ type secret struct {
 	text []byte
 }
 
-// openVault reads the key for secrets, or makes it where there is none.
+// openVault reads the encryption key, or creates the default key file if it is missing.
 func openVault(fs vfs.FS, dir, file string, b *broker.Broker) (*accessKeys, error) {
 	path := file
 	if path == "" {
@@ -90,8 +90,9 @@ func readVaultKey(fs vfs.FS, path string) ([]byte, error) {
 	return key, nil
 }
 
-// sharedVaultKey returns the key for a node that joins. One that the operator keeps outside the
-// data folder is not shared, since it would end up in the other node's.
+// sharedVaultKey returns the encryption key for a joining node. A key that the operator keeps
+// outside the data folder is not shared, since the other node would store it in its data
+// folder.
 func (s *Server) sharedVaultKey() []byte {
 	if s.opts.Config.AWS.SecretsKey != "" {
 		return nil
@@ -169,9 +170,9 @@ func (v *accessKeys) unseal(k *access.AccessKey) ([]byte, error) {
 	return v.seal.Open(nil, k.Sealed[:n], k.Sealed[n:], about(k))
 }
 
-// CreateAccessKey creates an access key for a user, who may use it in a tenant, and returns it with
-// its secret, which is shown this once. An empty id or secret is made up. ErrUnknownUser,
-// ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
+// CreateAccessKey creates an access key for a user in a tenant, and passes its id and secret to
+// done. The secret is never shown again. An empty id or secret is generated. Errors:
+// ErrUnknownUser, ErrUnknownTenant, ErrInvalidUser, ErrPolicy.
 func (s *Server) CreateAccessKey(k access.AccessKey, text string, done func(id, secret string, err error)) {
 	v := s.keys
 	random := make([]byte, 8+30+v.seal.NonceSize())

@@ -13,8 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// TestSecretsOfAccessKeys: what is stored is not the secret, another server opens it with
-// the same key, and nobody with another one.
+// TestSecretsOfAccessKeys: secrets are stored encrypted, and only a server with the same key
+// can decrypt them.
 func TestSecretsOfAccessKeys(t *testing.T) {
 	fs := vfs.NewMem()
 	c := config.Default()

@@ -16,7 +16,7 @@ func TestFirstUser(t *testing.T) {
 			t.Errorf("%q is taken", bad)
 		}
 	}
-	for _, user := range []string{"ann:p:w", "bob:pw"} { // the second is not the first
+	for _, user := range []string{"ann:p:w", "bob:pw"} { // the second call does nothing
 		if err := s.CreateFirstUser(user); err != nil {
 			t.Fatal(err)
 		}

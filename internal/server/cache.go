@@ -32,8 +32,8 @@ func (c *cache) watch(ctx context.Context) {
 	}
 }
 
-// adjust sets the limit, and returns when to do so again: before another process can have
-// taken half of what is free now, unless the cache has little to give back.
+// adjust sets the limit and returns the delay until the next adjustment. The delay is too short
+// for another process to allocate half of the free memory, unless the cache is small.
 func (c *cache) adjust() (next time.Duration) {
 	held, groups := c.held(), cgroups(c.readFile)
 	free, ok := freeMemory(c.readFile, groups)
@@ -56,7 +56,7 @@ func (c *cache) adjust() (next time.Duration) {
 	return min(max(time.Duration(float64(free)/2/fastestAllocation*float64(time.Second)), cacheLooks), memoryLooks)
 }
 
-// cacheOf is the cache of a store.
+// cacheOf returns the limiter for a store's cache.
 func cacheOf(s *store.Store, most config.Amount, readFile func(string) ([]byte, error)) *cache {
 	return &cache{readFile: readFile, most: most, set: s.SetCache, held: s.Cached}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// files is a system that tells what stands in it.
+// files is a fake file system that maps paths to contents.
 type files map[string]string
 
 func (f files) read(name string) ([]byte, error) {
@@ -50,7 +50,7 @@ func TestContainerMemory(t *testing.T) {
 	}
 }
 
-// The less is free, the sooner a large cache looks again.
+// The less memory is free, the sooner a large cache is adjusted again.
 func TestCacheInterval(t *testing.T) {
 	for _, c := range []struct {
 		free, held int64

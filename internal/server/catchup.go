@@ -16,7 +16,8 @@ func (s *Server) awaitShards(ctx context.Context) error {
 	ticker := time.NewTicker(progressEvery)
 	defer ticker.Stop()
 	w := startWait{log: s.log, ticks: ticker.C, failure: s.failure, fetched: s.host.Fetched}
-	// A node that has just joined has nothing to serve, and one on its own waits for nobody.
+	// No timeout applies to a node that has just joined, which has nothing to serve, or to a
+	// single node.
 	applied, _, _, _ := s.store.Applied(record.MetadataShard)
 	err := w.until(ctx, s.Broker().Ready(), applied > 0 && s.members.Address() != "")
 	if errors.Is(err, errNoProgress) {
@@ -53,14 +54,15 @@ type startWait struct {
 	fetched func() uint64
 }
 
-// until waits for done and logs the progress of copying, in MiB. After shardTime without any
-// it returns errNoProgress if limited is set, and otherwise logs that it goes on waiting.
+// until waits for done and logs the progress of copying, in MiB. After shardTime without
+// progress it returns errNoProgress if limited is set; otherwise it logs that it is still
+// waiting.
 func (w *startWait) until(ctx context.Context, done <-chan struct{}, limited bool) error {
 	copied, idle := w.fetched()>>20, time.Duration(0)
 	for {
 		select {
 		case <-done:
-			return ctx.Err() // select may have preferred it to an interrupt
+			return ctx.Err() // select may have chosen done although ctx was cancelled
 		case err := <-w.failure:
 			return err
 		case <-ctx.Done():

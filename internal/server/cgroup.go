@@ -19,9 +19,9 @@ type cgroup struct {
 	high, pressure string
 }
 
-// cgroups returns the groups that the process is in, innermost first. In a container
-// the kernel names them as seen from outside, or as "/", and mounts its own at the
-// root, which is therefore always among them.
+// cgroups returns the process's cgroup and its ancestors, innermost first. The root is always
+// included, because a container's own cgroup is mounted there, whatever path the kernel
+// reports.
 func cgroups(readFile func(string) ([]byte, error)) (all []cgroup) {
 	text, _ := readFile("/proc/self/cgroup") // lines of number:controllers:path
 	in := func(controller string) string {

@@ -8,10 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Check returns what would keep Start from starting a server with these options now:
-// an address that is taken, a file that cannot be read, a data folder that is
-// in use or cannot be written. It binds the addresses for a moment, and leaves the data
-// folder as it is, so damage within it is not found.
+// Check returns the errors that Start would meet with these options: an address in use, an
+// unreadable file, or a locked or read-only data folder. It binds the addresses briefly. It
+// leaves the data folder untouched, so it does not detect damaged data.
 func Check(ctx context.Context, opts Options) []error {
 	s := prepare(opts)
 	defer s.close()

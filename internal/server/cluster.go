@@ -20,11 +20,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// entry is how a node enters its cluster, found out before its shards are opened.
+// entry describes how a node enters its cluster. It is determined before the shards are opened.
 type entry struct {
 	folder   *membership.Folder
 	listener net.Listener // for other nodes; nil if there is none yet, or the Manager has it
-	// founds: the cluster that the node is about to begin is one that others join.
+	// founds is set if this node creates a new cluster that other nodes will join.
 	founds bool
 }
 
@@ -120,7 +120,7 @@ func (s *Server) join(ctx context.Context, e *entry) error {
 	return errors.Join(r, e.listener.Close())
 }
 
-// gather joins the cluster of the seeds, or is the one that begins it.
+// gather joins the seeds' cluster, or creates it if this node is chosen to.
 func (s *Server) gather(ctx context.Context, e *entry, secret []byte) error {
 	c := &s.opts.Config.Cluster
 	seeds := s.peerAddresses().Seeds
@@ -231,5 +231,5 @@ func (s *Server) Members() *membership.Manager {
 	return s.members
 }
 
-// Calls reaches the other nodes. It is there from the start.
+// Calls returns the client for requests to other nodes. It is available from the start.
 func (s *Server) Calls() *membership.Calls { return &s.calls }

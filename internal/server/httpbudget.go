@@ -145,8 +145,8 @@ type answerSizes struct {
 	slots [httpKnownAnswers]atomic.Uint64
 }
 
-// expect returns the size of the URL's last answer in bytes. The first request for a URL
-// expects nothing; others that come before it is answered expect httpGuessedAnswer.
+// expect returns the size of the URL's last response in bytes. It returns 0 for the first
+// request for a URL, and httpGuessedAnswer until that request is answered.
 func (s *answerSizes) expect(url string) int {
 	hash := maphash.String(s.seed, url)
 	if slot := s.slots[hash%httpKnownAnswers].Load(); slot>>32 == hash>>32 {

@@ -68,8 +68,8 @@ func (c *crowd) leave(nc net.Conn) {
 	}
 }
 
-// paced ends requests whose body comes too slowly: each httpBodyStep bytes may take so long.
-// http.Server.ReadTimeout cannot do this: it would cut large imports and event streams too.
+// paced ends requests whose body arrives too slowly: each httpBodyStep bytes must arrive within
+// timeout. http.Server.ReadTimeout would also cut off large imports and event streams.
 func paced(h http.Handler, timeout time.Duration) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength == 0 {
@@ -79,7 +79,7 @@ func paced(h http.Handler, timeout time.Duration) http.Handler {
 		body := &pacedBody{ReadCloser: r.Body, control: http.NewResponseController(w), timeout: timeout}
 		inner := *r // net/http must still find its own body in r
 		inner.Body = body
-		if r.ProtoMajor == 1 { // it drains a body that the handler leaves unread
+		if r.ProtoMajor == 1 { // net/http drains a body that the handler leaves unread
 			body.extend()
 			defer body.extend()
 		}

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// One connection more than there may be is closed, and there is a place again when
-// another has ended.
+// A connection beyond the limit is closed, and a new one is accepted once another has ended.
 func TestCrowdOfHTTP(t *testing.T) {
 	ended := make(chan struct{}, 1)
 	c := newCrowd(1, slog.New(slog.DiscardHandler))

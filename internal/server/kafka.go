@@ -61,8 +61,8 @@ func (k kafkaService) CloseConnection(name, _ string) bool { return k.Server.Clo
 // Latencies implements ops.Timed.
 func (k kafkaService) Latencies() (produce, fetch ops.Histogram) { return k.Server.Latencies() }
 
-// self describes this node to clients. Without an address of its own a
-// protocol advertises the one that the client came in by.
+// self describes this node to clients. Without a configured address, a protocol advertises the
+// address that the client connected to.
 func (s *Server) self(id record.NodeID) broker.Node {
 	k := &s.opts.Config.Kafka
 	return broker.Node{ID: id, Addresses: map[string]string{"kafka": k.Advertise, "kafka+tls": k.TLSAdvertise}}
@@ -76,7 +76,8 @@ func (s *Server) groups() group.Settings {
 	return g
 }
 
-// prepareOAuth reads a key set that is a file. One at a URL is fetched at the first login.
+// prepareOAuth loads the key set if it is a file. A key set at a URL is fetched at the first
+// login.
 func (s *Server) prepareOAuth() error {
 	c := &s.opts.Config.Kafka.OAuth
 	if c.JWKS == "" {

@@ -80,7 +80,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	}
 	ls, err := bound(ctx, address)
 	if address == p.optionalAddress && errors.Is(err, syscall.EADDRINUSE) {
-		// A server that had no such listener before it was upgraded must start as it did.
+		// An upgrade that adds this listener must not keep the server from starting.
 		s.log.Warn("another program has the default port of a protocol, which is off", "protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
 		return nil
 	}
@@ -93,8 +93,8 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	return nil
 }
 
-// bound listens on an address. That of localhost is 127.0.0.1 and, if the machine
-// has it, ::1: clients do not agree on what the name means, and some try one only.
+// bound listens on an address. For localhost it listens on 127.0.0.1 and, if available, ::1,
+// because clients resolve the name differently and some try only one address.
 func bound(ctx context.Context, address string) ([]net.Listener, error) {
 	var lc net.ListenConfig
 	host, port, err := net.SplitHostPort(address)

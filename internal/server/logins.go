@@ -69,10 +69,10 @@ func (s *Server) localHosts() []string {
 	return strings.FieldsFunc(s.opts.Config.LocalHosts, func(c rune) bool { return c == ',' || c == ' ' })
 }
 
-// Identify returns who sends an HTTP request, by its Basic credentials or its Bearer token.
-// A token also works as its user's password, for tools that only know Basic. Without
-// credentials the principal has no name. Wrong ones are audited, and the error is returned
-// after the delay of a failed login. The server must be serving.
+// Identify authenticates an HTTP request by its Basic credentials or Bearer token. A token also
+// works as its user's password, for tools that only support Basic. Without credentials the
+// principal has no name. A failed login is audited, and its error is delayed. The server must
+// be serving.
 func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 	who := s.Caller(r)
 	owner := func(token string) string {
@@ -89,8 +89,8 @@ func (s *Server) Identify(r *http.Request) (access.Principal, error) {
 	return who, nil
 }
 
-// CheckPassword is Identify for a name and a password from a login form. It takes no token,
-// which the session that follows would outlive.
+// CheckPassword is like Identify for a login form. It accepts no token, because the session
+// could outlive the token.
 func (s *Server) CheckPassword(r *http.Request, name, password string) error {
 	who := s.Caller(r)
 	who.Name = name

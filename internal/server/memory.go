@@ -8,10 +8,8 @@ import (
 	"sync"
 )
 
-// limitMemory tells the garbage collector about the memory limit of the
-// container that the process runs in, so that the heap is collected harder
-// before the kernel ends the process. GOMEMLIMIT, where set, was obeyed
-// already.
+// limitMemory sets the garbage collector's memory limit from the container's limit, so that it
+// collects harder before the kernel kills the process. GOMEMLIMIT, if set, takes precedence.
 func limitMemory(readFile func(string) ([]byte, error), env string) {
 	if n := containerMemory(readFile); n > 0 && env == "" {
 		debug.SetMemoryLimit(int64(float64(n) * memoryShare))

@@ -79,7 +79,7 @@ func TestPercentOfGarbage(t *testing.T) {
 	}
 }
 
-// The pace follows what is in use, collection after collection.
+// The GC percentage follows the live heap after each collection.
 func TestPaceOfTheCollector(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	afterCollection(&pacing{percent: 100})

@@ -37,7 +37,7 @@ func TestEveryProtocolWithSettingsListens(t *testing.T) {
 
 func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	s := start(t, vfs.NewMem(), settings())
-	// Each function opens a connection and returns a function that ends with the connection.
+	// Each function opens a connection and returns a function that blocks until it is closed.
 	raw := func(request string) func(string) func() {
 		return func(protocol string) func() {
 			conn, err := net.Dial("tcp", s.Address(protocol, false))

@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Refusal is a reason not to start that the operator can do something about.
+// Refusal is a startup error that the operator can fix.
 type Refusal struct {
-	// Setting is the key of the setting that decides it: "kafka.listen".
+	// Setting is the key of the relevant setting, such as "kafka.listen".
 	Setting string
 	// Err is what is wrong.
 	Err error

@@ -17,7 +17,7 @@ func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		err  error
-		want []string // in the error or in the way out
+		want []string // in the error or in the advice
 	}{
 		{
 			"a busy port", refuseListen("kafka.listen", "--kafka-listen", ":1", &net.OpError{Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}),

@@ -47,7 +47,7 @@ type Options struct {
 	FS vfs.FS
 	// Clock is the time source for all stored data. Default: the system's.
 	Clock clock.Clock
-	// Logger; the default discards.
+	// Logger receives the server's log. Default: discard.
 	Logger *slog.Logger
 	// Embedded says that the server runs inside another program, such as a test. It then
 	// leaves the memory limit and the garbage collector alone, and refuses nothing for lack of
@@ -83,17 +83,16 @@ type Server struct {
 	federation *federation.Links
 	members    *membership.Manager
 	calls      membership.Calls
-	haltLinks  func(context.Context) // returns once both have stopped, or ctx is done
+	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines
 	running sync.WaitGroup
 	stop    sync.Once
-	begun   chan struct{} // closed when it serves, or never will
+	begun   chan struct{} // closed when startup succeeds or fails
 }
 
-// Start opens the listeners, recovers the data folder, and returns once the
-// node serves. An error that the operator can do something about is a
-// *Refusal; nothing is left behind then.
+// Start opens the listeners, recovers the data folder, and returns once the node serves. An
+// error that the operator can fix is a *Refusal. After an error all resources are released.
 func Start(ctx context.Context, opts Options) (*Server, error) {
 	if !opts.Embedded {
 		osfs.RestrictNewFiles()
@@ -227,7 +226,8 @@ func (s *Server) open(ctx context.Context) (*entry, error) {
 	}
 	s.host = replica.New(replica.Options{
 		Node: node, Store: st, Transport: s.members, Clock: s.opts.Clock, Logger: s.log, Fatal: s.members.HostFailed,
-		// The broker must refuse an append before its group does: only that refusal can be retried in order.
+		// The broker must refuse an append before its Raft group does: only the broker's
+		// refusal can be retried in order.
 		GroupBytes: broker.DefaultInFlight,
 	})
 	b, err := broker.Open(broker.Options{
@@ -302,7 +302,7 @@ func (s *Server) fail(err error) {
 	s.state.Store(int32(ops.Failed))
 	select {
 	case s.failure <- err:
-	default: // the first one counts
+	default: // only the first error is kept
 	}
 }
 
@@ -324,7 +324,7 @@ func (s *Server) Stop() {
 	s.stop.Do(s.close)
 }
 
-// close takes down whatever start has built.
+// close releases everything that start has created.
 func (s *Server) close() {
 	if s.members != nil && s.State() != ops.Failed {
 		s.members.Leave()
@@ -399,14 +399,13 @@ func (s *Server) Trusts(who access.Principal) bool {
 // Logger returns the server's logger.
 func (s *Server) Logger() *slog.Logger { return s.log }
 
-// State tells what the server is doing.
+// State returns the server's lifecycle state.
 func (s *Server) State() ops.State { return ops.State(s.state.Load()) }
 
 // Broker returns the broker, nil while the data folder is opened.
 func (s *Server) Broker() *broker.Broker { return s.broker.Load() }
 
-// Store returns the store, nil while the data folder is opened. It is there once
-// Broker is.
+// Store returns the store. Like Broker, it returns nil until the data folder is open.
 func (s *Server) Store() *store.Store {
 	if s.Broker() == nil {
 		return nil
@@ -417,7 +416,7 @@ func (s *Server) Store() *store.Store {
 // Version returns the version that the server was built as.
 func (s *Server) Version() string { return s.opts.Version }
 
-// Shovels returns the shovels, nil when AMQP is.
+// Shovels returns the shovels, or nil whenever AMQP returns nil.
 func (s *Server) Shovels() *shovel.Shovels {
 	if s.AMQP() == nil {
 		return nil
@@ -425,7 +424,7 @@ func (s *Server) Shovels() *shovel.Shovels {
 	return s.shovels
 }
 
-// Federation returns the links of federation, nil when AMQP is.
+// Federation returns the federation links, or nil whenever AMQP returns nil.
 func (s *Server) Federation() *federation.Links {
 	if s.AMQP() == nil {
 		return nil

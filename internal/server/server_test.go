@@ -36,7 +36,7 @@ func start(t *testing.T, fs vfs.FS, c config.Config) *Server {
 
 func TestLife(t *testing.T) {
 	fs := vfs.NewMem()
-	for range 3 { // a fresh folder, then one with a past
+	for range 3 { // first an empty folder, then an existing one
 		s := start(t, fs, settings())
 		if s.State() != ops.Serving {
 			t.Errorf("the server is %v", s.State())
@@ -75,7 +75,7 @@ func TestLife(t *testing.T) {
 		if _, err := net.Dial("tcp", s.Address("kafka", false)); err == nil {
 			t.Error("a stopped server accepts connections")
 		}
-		s.Stop() // again does nothing
+		s.Stop() // a second Stop does nothing
 	}
 }
 
@@ -164,7 +164,7 @@ func TestLocalhostIsEveryLoopbackAddress(t *testing.T) {
 		nc.Close()
 	}
 
-	// Half of the address is another program's.
+	// Another program has the port on one of the two loopback addresses.
 	taken, err := net.Listen("tcp6", "[::1]:0")
 	if err != nil {
 		t.Fatal(err)

@@ -16,5 +16,6 @@ func (s *Server) observer(node record.NodeID) broker.Observer {
 	return s.tracer
 }
 
-// Tracer returns the tracer, nil if tracing is off. It is there once Broker is.
+// Tracer returns the tracer, or nil if tracing is off. It may be called once Broker is
+// available.
 func (s *Server) Tracer() *tracing.Tracer { return s.tracer }

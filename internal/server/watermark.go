@@ -40,7 +40,7 @@ type watermark struct {
 	mu    sync.Mutex // held during look
 	again time.Time  // the earliest time for the next giveBack
 	last  atomic.Pointer[shard.Memory]
-	waits int64 // of the budget, when the last overload ended
+	waits int64 // the budget's wait count when the last overload ended
 	quiet int   // consecutive checks that found the budget unused
 }
 
@@ -57,7 +57,7 @@ func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached
 // now returns the latest measurement. Safe from any goroutine.
 func (w *watermark) now() shard.Memory { return *w.last.Load() }
 
-// set changes the limit, which holds at once.
+// set changes the limit with immediate effect.
 func (w *watermark) set(to config.Amount) error {
 	limit, err := to.Of(w.total)
 	if err != nil {
@@ -147,7 +147,7 @@ func (w *watermark) exceeded(m shard.Memory) bool {
 		limit -= limit / memorySlack
 	}
 	requests, answers := w.budget.Usage()
-	reserved := min(uint64(max(requests.Reserved+answers.Reserved, 0)), m.Used/8*7) // not all of it is allocated yet
+	reserved := min(uint64(max(requests.Reserved+answers.Reserved, 0)), m.Used/8*7) // reserved memory may not be allocated yet
 	return m.Limit > 0 && m.Used-reserved > limit
 }
 
@@ -174,7 +174,7 @@ func (w *watermark) resident() uint64 {
 	return sample[0].Value.Uint64() - sample[1].Value.Uint64()
 }
 
-// machineMemory returns how much the machine has, 0 if that is not known.
+// machineMemory returns the machine's memory in bytes, or 0 if it is unknown.
 func machineMemory(readFile func(string) ([]byte, error)) uint64 {
 	text, err := readFile("/proc/meminfo")
 	if err != nil {
@@ -208,8 +208,7 @@ func (s *Server) cached() int64 {
 	return 0
 }
 
-// Set changes a setting until the server stops. The one that can be changed is
-// memory.refuse-above.
+// Set changes a setting until the server stops. Only memory.refuse-above can be changed.
 func (s *Server) Set(key, value string) error {
 	if key != "memory.refuse-above" {
 		return fmt.Errorf("%w: %s", ErrFixed, key)
@@ -231,5 +230,5 @@ func (s *Server) Changed() map[string]string {
 	return all
 }
 
-// ErrFixed refuses to change a setting while the server runs.
+// ErrFixed is returned for a setting that cannot be changed without a restart.
 var ErrFixed = errors.New("a setting that only a start changes")

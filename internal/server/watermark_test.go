@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// machine is a source of memory: what the process has, in MiB, what of that comes
-// back when it is asked to give something back, and how long this takes.
+// machine fakes memory usage: the MiB in use, how many of them giveBack can release, and how
+// long that takes.
 type machine struct {
 	used, spare, given int
 	takes              time.Duration
@@ -74,7 +74,7 @@ func testMemoryWatermark(t *testing.T) {
 		}
 		<-time.After(memoryLooks)
 	}
-	// What was too soon to be given back ends the alarm when it may be.
+	// If giveBack is rate-limited, the alarm ends once it may run again.
 	m.used, m.spare = 500, 200
 	for n := 0; n == 0 || w.now().Low; n++ {
 		if n > memoryRelief {
@@ -119,7 +119,7 @@ func TestMemoryLimits(t *testing.T) {
 			}
 		}
 	}
-	// Where the system tells nothing a share is none, and a size holds.
+	// If the system reports no total, a percentage means no limit, and a size still applies.
 	nothing := newWatermark(func(string) ([]byte, error) { return nil, os.ErrNotExist }, func() {}, nothingCached, slog.New(slog.DiscardHandler))
 	if err := nothing.set("0%"); err != nil || nothing.now().Low || nothing.now().Used == 0 {
 		t.Errorf("%v, %+v", err, nothing.now())
@@ -129,7 +129,7 @@ func TestMemoryLimits(t *testing.T) {
 	}
 }
 
-// A message that is larger than the limit must not wait for an alarm that it keeps up itself.
+// A message larger than the limit must not wait for an alarm that its own reservation causes.
 func TestReservedMemoryRaisesNoAlarm(t *testing.T) {
 	m := &machine{used: 450}
 	w := newWatermark(m.readFile, m.giveBack, nothingCached, slog.New(slog.DiscardHandler))

@@ -82,7 +82,7 @@ func TestServing(t *testing.T) {
 	}
 }
 
-// TestRecovering: everything answers before the data folder is open.
+// TestRecovering: all routes respond before the data folder is open.
 func TestRecovering(t *testing.T) {
 	h := web.New(&server.Server{})
 	if status, body := get(t, h, "/readyz"); status != 503 || body != "the server is starting\n" {

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
-// TestNoSettingLeaves: each by all of its names.
+// TestNoSettingLeaves: no setting's key, flag or environment variable is ever removed.
 func TestNoSettingLeaves(t *testing.T) {
 	has := []string{"--" + flagFile, envFile}
 	for _, s := range settings {

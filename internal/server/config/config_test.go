@@ -103,7 +103,7 @@ func TestOneMechanicalName(t *testing.T) {
 		if nested {
 			yaml = section + ":\n  " + leaf + ": " + quote(value) + "\n"
 		}
-		var needs []string // by the setting
+		var needs []string // other settings that this one requires
 		for _, other := range []string{"tls-listen=localhost:1", "tls-cert=x", "tls-key=x", "tls-client-ca=x"} {
 			protocol, name, _ := strings.Cut(s.key, ".")
 			if strings.HasPrefix(name, "tls-") && !strings.HasPrefix(other, name+"=") {
@@ -215,8 +215,7 @@ func TestEverythingWrongIsSaid(t *testing.T) {
 	}
 }
 
-// TestAnyAddress: who comes from another machine has to log in, so listeners may be where
-// others reach them.
+// TestAnyAddress: listeners may use any address, since remote clients must log in.
 func TestAnyAddress(t *testing.T) {
 	l := mustLoad(t, "kafka.listen: :9092\nhttp.listen: 10.0.0.1:80\n", nil)
 	if l.Kafka.Listen != ":9092" || l.Insecure {

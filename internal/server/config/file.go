@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
-// maxDepth is how deep sections of a file may stand in each other. The table needs
-// two; an alias that contains itself would never end.
+// maxDepth bounds the nesting of sections. Settings need two levels; the limit stops recursive
+// YAML aliases.
 const maxDepth = 4
 
 // fromFile takes the settings of a YAML file, whose keys may be nested, dotted or
@@ -46,7 +46,7 @@ type yamlFile struct {
 	seen   map[string]*yaml.Node // the value of each key
 }
 
-// section takes what stands below a key, "" for the whole file.
+// section reads the node under a key, or the whole file for "".
 func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -110,7 +110,7 @@ func (f *yamlFile) value(key string, n *yaml.Node) error {
 	if err := n.Decode(&value); err != nil {
 		return f.wrong(err)
 	}
-	if value == nil && isSection(key) { // all that was in it is a comment
+	if value == nil && isSection(key) { // the section contains only comments
 		return nil
 	}
 	if first := f.seen[key]; first != nil {
@@ -128,8 +128,7 @@ func (f *yamlFile) value(key string, n *yaml.Node) error {
 	return nil
 }
 
-// wrong names the file and the line in an error. The library names no line if it is
-// the first.
+// wrong adds the file and line to an error. The YAML library omits the line number for line 1.
 func (f *yamlFile) wrong(err error) error {
 	what := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
 	if !strings.HasPrefix(what, "line ") {

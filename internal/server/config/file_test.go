@@ -6,8 +6,8 @@ import (
 	"unicode/utf16"
 )
 
-// TestFilesAsPeopleSaveThem: the same settings, saved by editors and shells of every
-// kind, or a message that names the line.
+// TestFilesAsPeopleSaveThem: a file from any editor or shell yields the same settings, or an
+// error that names the line.
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	const text = "# Größe\nkafka:\n  listen: 127.0.0.1:7\ndata.dir: /srv/Größe\n"
 	wide := "\xff\xfe"

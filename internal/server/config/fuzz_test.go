@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// FuzzLoad: whatever a file or a variable holds is read or refused, and what
-// was read is within its limits.
+// FuzzLoad: any file or variable is either refused or yields values within their limits.
 func FuzzLoad(f *testing.F) {
 	f.Add("kafka: {listen: 127.0.0.1:1}\ndata.shards: 3\n", "disk.warn-free")
 	f.Add("kafka:\n  listen:\n", "1GiB")

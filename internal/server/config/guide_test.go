@@ -10,7 +10,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the table of settings into the guide")
 
-// TestGuide holds the guide's table of settings against this package's.
+// TestGuide compares the guide's table of settings with this package's.
 func TestGuide(t *testing.T) {
 	const path = "../../../docs/guide/configuration.md"
 	const begin, end = "<!-- settings -->\n", "<!-- end of settings -->\n"

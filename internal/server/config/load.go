@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Loaded is the effective configuration and how it came about.
+// Loaded is the effective configuration, with the origin of each value.
 type Loaded struct {
 	Config
-	// Warnings are things that look like mistakes but may come from elsewhere:
-	// variables that begin with POLYLOG_ and set nothing.
+	// Warnings lists unknown POLYLOG_ variables. They are not errors, because other software
+	// may have set them.
 	Warnings []string
 
 	origins map[string]string
@@ -74,16 +74,16 @@ func filePath(flags *pflag.FlagSet, environ []string) string {
 	return ""
 }
 
-// A given is a value that a source gives to a setting.
+// given is a setting's value from one source.
 type given struct {
 	key    string
 	value  any    // nil for none
 	origin string // where it comes from, for config print
-	place  string // the same for an error, with the line
+	place  string // the origin with the line number, for errors
 }
 
 func (l *Loaded) fromEnv(environ []string) error {
-	values := map[string]given{} // by key: of two values the later one counts
+	values := map[string]given{} // by key; the later value wins
 	for _, kv := range environ {
 		name, value, _ := strings.Cut(kv, "=")
 		if !strings.HasPrefix(name, envPrefix) || name == envFile || name == EnvFirstUser {
@@ -109,7 +109,7 @@ func (l *Loaded) fromFlags(flags *pflag.FlagSet) error {
 	return l.take(values)
 }
 
-// take sets everything that one source gives.
+// take applies all values from one source.
 func (l *Loaded) take(values []given) error {
 	slices.SortFunc(values, func(a, b given) int { return strings.Compare(a.key, b.key) })
 	var errs []error
@@ -147,7 +147,7 @@ func (l *Loaded) set(key string, value any) error {
 	return nil
 }
 
-// check judges settings that depend on each other.
+// check validates settings that depend on each other.
 func (l *Loaded) check() error {
 	var errs []error
 	for _, p := range l.protocols() {
@@ -170,8 +170,9 @@ func (l *Loaded) check() error {
 	return errors.Join(errs...)
 }
 
-// check refuses a listener with TLS that lacks a file, and files of one that is
-// switched off: who gave them believes that clients are encrypted.
+// check refuses a TLS listener without its certificate or key. It also refuses TLS files
+// without a TLS listener, since the operator would wrongly believe that connections are
+// encrypted.
 func (t *TLS) check(protocol string) error {
 	if t.Listen == "" {
 		return errors.Join(idle(protocol, "tls-cert", t.Cert), idle(protocol, "tls-key", t.Key), idle(protocol, "tls-client-ca", t.ClientCA))
@@ -179,7 +180,7 @@ func (t *TLS) check(protocol string) error {
 	return errors.Join(needed(protocol, "tls-cert", t.Cert), needed(protocol, "tls-key", t.Key))
 }
 
-// needed says that a setting of a listener with TLS has no value.
+// needed returns an error if a required TLS setting is empty.
 func needed(protocol, name, value string) error {
 	if value != "" {
 		return nil
@@ -187,7 +188,7 @@ func needed(protocol, name, value string) error {
 	return fmt.Errorf("%s.%s: a listener with TLS needs it; name the file with --%[1]s-%[2]s", protocol, name)
 }
 
-// idle says that a setting has a value, but the listener it is for no address.
+// idle returns an error if a TLS setting is set although there is no TLS listener.
 func idle(protocol, name, value string) error {
 	if value == "" {
 		return nil

@@ -11,13 +11,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
-// A setting is one row of the table: its key, what it does, where it is kept
-// and what it may be.
+// setting is one row of the settings table: key, documentation, field and validation.
 type setting struct {
 	key   string
 	doc   string
 	field func(*Config) any // a pointer to the field
-	check func(any) error   // nil: every value of the type is good
+	check func(any) error   // nil: every value of the type is valid
 }
 
 // settings is the table of everything that can be set, in the order in which
@@ -125,7 +124,7 @@ var nodeSettings = []setting{
 	},
 }
 
-// spelling turns a key into one of the names it goes by.
+// spelling converts a key to its form as a flag, an environment variable or a YAML key.
 type spelling func(key string) string
 
 func asKey(key string) string { return key }
@@ -163,8 +162,8 @@ const (
 	// envFile names the configuration file, like the flag --config.
 	envFile  = envPrefix + "CONFIG"
 	flagFile = "config"
-	// EnvFirstUser gives the first user as name:password. It is no setting, so that it is never
-	// printed with them.
+	// EnvFirstUser is the variable that gives the first user as name:password. It is not a
+	// setting, so it is never printed with the settings.
 	EnvFirstUser = envPrefix + "FIRST_USER"
 )
 

@@ -57,11 +57,11 @@ func ParseSize(text string) (Size, error) {
 	return Size(n * float64(scale)), nil
 }
 
-// Amount is a number of bytes, or a share of what there is: 512MiB or 60%.
+// Amount is a number of bytes or a percentage of a total: 512MiB or 60%.
 type Amount string
 
-// Of returns the amount in bytes, at least 1, where there are total; 0 for a share
-// of what is not known.
+// Of returns the amount in bytes, at least 1. For a percentage of an unknown (zero) total it
+// returns 0.
 func (a Amount) Of(total uint64) (uint64, error) {
 	digits, isShare := strings.CutSuffix(string(a), "%")
 	if !isShare {
@@ -186,7 +186,7 @@ func notEmpty(v any) error {
 	return nil
 }
 
-// versionNumber: clients parse it, and some fail on anything else.
+// versionNumber accepts only dotted numbers, because some clients fail to parse anything else.
 func versionNumber(v any) error {
 	s, _ := v.(string)
 	for part := range strings.SplitSeq(s, ".") {
@@ -266,7 +266,7 @@ func advertisedAddress(v any) error {
 	return nil
 }
 
-// seedAddresses are those of other nodes, with commas between.
+// seedAddresses accepts a comma-separated list of host:port.
 func seedAddresses(v any) error {
 	s, _ := v.(string)
 	if s == "" {

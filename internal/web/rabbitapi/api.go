@@ -16,27 +16,26 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// need is what a user must be to make a request.
+// need is the user tag that a route requires.
 type need uint8
 
 const (
 	// needNothing is for probes that have no password.
 	needNothing need = iota
-	// needUser lets in users with any of RabbitMQ's tags: what they see is
-	// limited to the vhosts that they may enter, and what they do is done with
-	// their own permissions.
+	// needUser admits users with any of RabbitMQ's management tags. They see only the vhosts
+	// that they may access, and act with their own permissions.
 	needUser
-	// needUserOrMonitor is needUser, but for monitoring all vhosts are seen.
+	// needUserOrMonitor is like needUser, but monitoring users see all vhosts.
 	needUserOrMonitor
-	// needPolicymaker is about policies of the vhosts that the user may enter.
+	// needPolicymaker is for policies, in the vhosts that the user may access.
 	needPolicymaker
-	// needMonitoring is about connections of everybody and about the node.
+	// needMonitoring is for all users' connections and for node information.
 	needMonitoring
-	// needAdministrator is about users, vhosts and definitions.
+	// needAdministrator is for users, vhosts and definitions.
 	needAdministrator
 )
 
-// tags are those that let a user in, by need.
+// tags lists the user tags that satisfy each need.
 var tags = map[need][]string{
 	needUser:          {"management", "policymaker", "monitoring", access.AdministratorTag},
 	needUserOrMonitor: {"management", "policymaker", "monitoring", access.AdministratorTag},
@@ -45,7 +44,7 @@ var tags = map[need][]string{
 	needAdministrator: {access.AdministratorTag},
 }
 
-// lacking says in RabbitMQ's words which tag is missing.
+// lacking holds RabbitMQ's name for the missing tag in error messages.
 var lacking = map[need]string{
 	needUser: "management", needUserOrMonitor: "management", needPolicymaker: "policymaker", needMonitoring: "monitor", needAdministrator: "administrator",
 }
@@ -57,7 +56,7 @@ type apiRoute struct {
 	handle  func(*api, *request)
 }
 
-// routes is the table. What is not in it is answered with 404.
+// routes lists all routes. Other paths get 404.
 var routes = []apiRoute{
 	{"GET /api/overview", needUserOrMonitor, (*api).overview},
 	{"GET /api/whoami", needUser, (*api).whoami},
@@ -209,17 +208,18 @@ var routes = []apiRoute{
 	{"GET /api/health/checks/protocol-listener/{protocol}", needUser, (*api).checkProtocol},
 }
 
-// request is one request of a user who may make it.
+// request is an authorized request.
 type request struct {
 	w          http.ResponseWriter
 	r          *http.Request
 	broker     *broker.Broker // may be nil with needNothing
 	user, host string
 	admin      bool
-	sees       bool // all vhosts, whether the user may enter them or not
+	sees       bool // the user sees all vhosts, even without access to them
 }
 
-// guard lets in who may make a request, and answers when nobody can be.
+// guard authenticates and authorizes a request, and then handles it. It responds with 503 if
+// the node is not serving.
 func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) {
 	if apiRoute.need == needNothing { // probes are answered at once
 		apiRoute.handle(a, &request{w: w, r: r, broker: a.node.Broker()})
@@ -264,7 +264,7 @@ func (a *api) guard(apiRoute *apiRoute, w http.ResponseWriter, r *http.Request) 
 	a.handle(apiRoute, q)
 }
 
-// short refuses a name that AMQP would cut.
+// short returns an error if text does not fit an AMQP short string.
 func short(what, text string) error {
 	if len(text) > maxShort {
 		return fmt.Errorf("%s is longer than %d bytes", what, maxShort)
@@ -275,11 +275,11 @@ func short(what, text string) error {
 // mayEnter reports whether the user may connect to a vhost.
 func (q *request) mayEnter(vhost string) bool { return q.broker.Metadata.MayEnter(q.user, vhost) }
 
-// maySee reports whether the user is shown what is in a vhost.
+// maySee reports whether the user may see a vhost's objects.
 func (q *request) maySee(vhost string) bool { return q.sees || q.mayEnter(vhost) }
 
-// tenants returns the vhosts that a request is about: the one it names, or all
-// that the user sees. Without an answer to give it has answered.
+// tenants returns the vhost that the path names, or else all that the user may see. If ok is
+// false, it has written an error response.
 func (q *request) tenants() (names []string, ok bool) {
 	if vhost := q.r.PathValue("vhost"); vhost != "" {
 		if !q.broker.Metadata.Tenant(vhost) {
@@ -297,7 +297,8 @@ func (q *request) tenants() (names []string, ok bool) {
 	return names, true
 }
 
-// read decodes the body, which may be empty. It answers when it cannot.
+// read decodes the body, which may be empty. On failure it writes an error response and returns
+// false.
 func (q *request) read(v any) bool {
 	text, err := textfile.Read(q.r.Body)
 	if err == nil {
@@ -305,7 +306,7 @@ func (q *request) read(v any) bool {
 	}
 	if err == nil && json.Valid(text) {
 		err = json.Unmarshal(text, v) // a Decoder would copy the text
-	} else if err == nil { // it may be empty, or have something behind its value
+	} else if err == nil { // the body may be empty, or have trailing data
 		err = json.NewDecoder(bytes.NewReader(text)).Decode(v)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -319,7 +320,7 @@ func (q *request) read(v any) bool {
 	return true
 }
 
-// answer writes a body, of which the request may want columns only.
+// answer writes v as the response, reduced to the requested columns.
 func (q *request) answer(v any) {
 	paths := q.columns()
 	if paths == nil {
@@ -334,8 +335,8 @@ func (q *request) answer(v any) {
 	write(q.w, http.StatusOK, q.picked(v, paths))
 }
 
-// picked returns the fields of v that paths name; what is not an object or a list
-// of them has none, and stays.
+// picked returns the fields of v that paths name. Values other than objects and lists of
+// objects are returned unchanged.
 func (q *request) picked(v any, paths [][]string) any {
 	g, err := generic(v)
 	if err != nil {
@@ -344,7 +345,7 @@ func (q *request) picked(v any, paths [][]string) any {
 	return pick(g, paths)
 }
 
-// done answers a change: 201 for something new, else 204.
+// done responds to a change with 201 if an object was created, and 204 otherwise.
 func (q *request) done(created bool) {
 	if created {
 		q.w.WriteHeader(http.StatusCreated)
@@ -364,13 +365,13 @@ func (q *request) noVhost() {
 	q.notFound()
 }
 
-// refused answers an error of the broker.
+// refused writes the response for a broker error.
 func (q *request) refused(err error) {
 	status, what := statusOf(err)
 	fail(q.w, status, what, err.Error())
 }
 
-// invalid is refused for what RabbitMQ validates: policies and parameters.
+// invalid is like refused, in RabbitMQ's format for invalid policies and parameters.
 func (q *request) invalid(err error) {
 	status, what := statusOf(err)
 	if status == http.StatusBadRequest {
@@ -379,8 +380,8 @@ func (q *request) invalid(err error) {
 	fail(q.w, status, what, err.Error())
 }
 
-// lacks reports whether a field is missing of those that a body must have, and
-// answers that, in RabbitMQ's words.
+// lacks reports whether a required field is missing from the body, and if so writes RabbitMQ's
+// error response.
 func (q *request) lacks(has map[string]bool) bool {
 	var missing []string
 	for _, name := range slices.Sorted(maps.Keys(has)) {
@@ -409,8 +410,8 @@ func fail(w http.ResponseWriter, status int, what, reason string) {
 	write(w, status, map[string]string{"error": what, "reason": reason})
 }
 
-// write writes an answer as RabbitMQ does, with no line's end behind it: clients
-// put such texts into their messages.
+// write writes a JSON response without a trailing newline, as RabbitMQ does: clients embed the
+// body in their error messages.
 func write(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-cache")
@@ -424,7 +425,7 @@ func write(w http.ResponseWriter, status int, v any) {
 	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // the client has gone
 }
 
-// wait turns an operation with a callback into one that is waited for.
+// wait starts an asynchronous operation and waits for its callback.
 func wait(start func(done func(error))) error {
 	answered := make(chan error, 1)
 	start(func(err error) { answered <- err })

@@ -2,8 +2,7 @@ package rabbitapi
 
 import "sync"
 
-// attempts are the logins to this API, and how many there were to AMQP when they were
-// last forgotten.
+// attempts counts the logins to this API, and holds the AMQP login counts at the last reset.
 type attempts struct {
 	mu           sync.Mutex
 	all, failed  int64

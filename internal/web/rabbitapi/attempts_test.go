@@ -2,7 +2,7 @@ package rabbitapi_test
 
 import "testing"
 
-// TestLoginsAreCounted until they are forgotten.
+// TestLoginsAreCounted also resets the counts.
 func TestLoginsAreCounted(t *testing.T) {
 	m := start(t)
 	node := get[[]object](m, "/api/nodes")[0]["name"].(string)

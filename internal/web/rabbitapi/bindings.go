@@ -63,7 +63,7 @@ func implicit(queue *queues.Queue) bindingInfo {
 	}
 }
 
-// found waits for bindings that a broker finds, and describes them.
+// found runs a binding lookup, waits for it, and describes the results.
 func found(vhost string, find func(done func(iter.Seq[metadata.Binding]))) (all []bindingInfo) {
 	answered := make(chan iter.Seq[metadata.Binding], 1)
 	find(func(list iter.Seq[metadata.Binding]) { answered <- list })
@@ -112,7 +112,7 @@ func ordered(all []bindingInfo) []bindingInfo {
 	return all
 }
 
-// showBindings answers with what a function finds in the vhost of the path.
+// showBindings responds with the bindings that find returns for the path's vhost.
 func (q *request) showBindings(find func(vhost string) []bindingInfo) {
 	if vhosts, ok := q.tenants(); ok {
 		rows(q, ordered(find(vhosts[0])))
@@ -141,7 +141,7 @@ func (a *api) exchangeDestinations(q *request) {
 	q.showBindings(func(vhost string) []bindingInfo { return bindingsTo(q.broker, vhost, q.r.PathValue("name"), true) })
 }
 
-// between returns the bindings that have the ends that the path names.
+// between returns the bindings between the source and destination in the path.
 func (q *request) between(vhost string) []bindingInfo {
 	kind := q.r.PathValue("kind")
 	if kind != "q" && kind != "e" {
@@ -154,14 +154,16 @@ func (q *request) between(vhost string) []bindingInfo {
 
 func (a *api) bindingsBetween(q *request) { q.showBindings(q.between) }
 
-// theBinding returns the binding of the path; without one it has answered.
+// theBinding returns the binding that the path names, or writes an error response and returns
+// nil.
 func (q *request) theBinding() *bindingInfo {
 	vhosts, ok := q.tenants()
 	if !ok {
 		return nil
 	}
 	for _, x := range q.between(vhosts[0]) {
-		// The path is unescaped already, the key is escaped in both.
+		// The path value is already unescaped, but properties keys are escaped, so try both
+		// forms.
 		if x.Properties == q.r.PathValue("key") || x.Properties == url.QueryEscape(q.r.PathValue("key")) {
 			return &x
 		}

@@ -11,17 +11,17 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// own is an AMQP client of this server, with the credentials of a request.
+// own is an in-process AMQP client with a request's credentials.
 type own struct{ *client.Conn }
 
-// as runs fn as an AMQP client with the request's credentials, and answers when
-// that fails.
+// as runs fn as an AMQP client with the request's credentials. On failure it writes an error
+// response and returns false.
 func (a *api) as(q *request, vhost string, fn func(own) error) bool {
 	if !q.broker.Metadata.Tenant(vhost) {
 		fail(q.w, http.StatusNotFound, "not_found", "vhost_not_found")
 		return false
 	}
-	if !q.mayEnter(vhost) { // an administrator, who sees it
+	if !q.mayEnter(vhost) { // an administrator sees the vhost but may lack access
 		fail(q.w, http.StatusUnauthorized, "not_authorised", "Access refused.")
 		return false
 	}
@@ -61,13 +61,13 @@ func (a *api) dial(ctx context.Context, q *request, vhost string) (own, error) {
 	return own{c}, nil
 }
 
-// message is a content. Its body is valid until the client reads again.
+// message is an AMQP message. Its body is valid until the client's next read.
 type message struct {
 	properties wire.Properties
 	body       []byte
 }
 
-// message reads what follows a method with a content.
+// message reads the content that follows a method.
 func (c own) message() (m message, err error) {
 	content, err := c.Content()
 	if err != nil {

@@ -11,21 +11,21 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Some requests are about what one process alone knows: a node's memory, or shovels and
-// federation links, which run where the metadata group is led. The node that was asked
-// checks the login and the tags, and passes such requests on.
+// Some requests need state that only one node has: its memory, or the shovels and federation
+// links, which run on the metadata leader. The receiving node checks the login and the tags,
+// and forwards such requests.
 
 // service names this API between nodes.
 const service = "management"
 
-// forwarded is a request that another node has let in.
+// forwarded is a request that another node has authorized.
 type forwarded struct {
 	Pattern, URL, User string
-	Values             map[string]string // of the path
+	Values             map[string]string // the path parameters
 	Admin, Sees        bool
 }
 
-// recorded is the answer to one. It implements http.ResponseWriter.
+// recorded is the response to a forwarded request. It implements http.ResponseWriter.
 type recorded struct {
 	Status int
 	Body   []byte
@@ -54,7 +54,7 @@ func answeredBy(apiRoute *apiRoute, q *request) record.NodeID {
 	return q.broker.NodeID()
 }
 
-// handle has a request that was let in answered, here or by another node.
+// handle handles an authorized request locally, or forwards it to the responsible node.
 func (a *api) handle(apiRoute *apiRoute, q *request) {
 	node := answeredBy(apiRoute, q)
 	if node == q.broker.NodeID() {
@@ -84,7 +84,7 @@ func (a *api) forward(q *request, node record.NodeID, pattern string, values map
 	return answer
 }
 
-// serveForwarded answers what forward has sent.
+// serveForwarded handles a request from another node's forward.
 func (a *api) serveForwarded(text []byte) []byte {
 	var f forwarded
 	if json.Unmarshal(text, &f) != nil || a.node.AMQP() == nil {
@@ -107,7 +107,7 @@ func (a *api) serveForwarded(text []byte) []byte {
 	return text
 }
 
-// nodes describes all nodes; of one that does not answer, that it does not run.
+// nodes describes all nodes. A node that does not respond is reported as not running.
 func (a *api) nodes(q *request) {
 	var all []any
 	for _, n := range q.broker.Nodes() {
@@ -123,7 +123,7 @@ func (a *api) nodes(q *request) {
 	rows(q, all)
 }
 
-// checkCritical answers whether some shard would lose its majority with this node.
+// checkCritical fails if stopping this node would cost any shard its majority.
 func (a *api) checkCritical(q *request) {
 	if len(q.broker.Nodes()) == 1 {
 		q.healthy(map[string]any{"reason": "single node cluster"})

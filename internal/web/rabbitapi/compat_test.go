@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
-// TestNoRequestLeaves: what RabbitMQ's tools ask for.
+// TestNoRequestLeaves: no route that RabbitMQ's tools use is ever removed.
 func TestNoRequestLeaves(t *testing.T) {
 	var has []string
 	for i := range routes {

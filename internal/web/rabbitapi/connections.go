@@ -42,7 +42,7 @@ type connectionInfo struct {
 	Sent       int64          `json:"send_oct"`
 	SentBy     detail         `json:"send_oct_details"`
 	Writes     int64          `json:"send_cnt"`
-	Pending    int64          `json:"send_pend"` // none: the kernel is asked for no more than it takes
+	Pending    int64          `json:"send_pend"` // always 0: nothing is queued beyond the socket buffer
 }
 
 // tlsInfo is how a connection is secured.
@@ -74,7 +74,7 @@ type peer struct {
 }
 
 func hostPort(address string) (string, int) {
-	host, port, _ := net.SplitHostPort(address) // a socket's
+	host, port, _ := net.SplitHostPort(address) // a socket address is always valid
 	n, _ := strconv.Atoi(port)
 	return host, n
 }
@@ -94,7 +94,7 @@ func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionI
 	}
 	info.PeerHost, info.PeerPort = hostPort(c.Client)
 	info.Host, info.Port = hostPort(c.Server)
-	if c.Mechanism == client.Inside { // a shovel's; these are RabbitMQ's words for them
+	if c.Mechanism == client.Inside { // a shovel's connection, labelled as in RabbitMQ
 		info.Kind, info.Protocol, info.User = "direct", "Direct 0-9-1", cmp.Or(c.User, "none")
 	}
 	if name, ok := info.Properties["connection_name"]; ok {
@@ -103,8 +103,8 @@ func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionI
 	return info
 }
 
-// visible returns the connections that the user may see: all with a tag for it,
-// else their own; those of the vhost or the user that the path names.
+// visible returns the connections that the user may see: all with a monitoring tag, otherwise
+// the user's own. It filters by the vhost or user in the path.
 func (a *api) visible(q *request) []amqp.ConnectionInfo {
 	u := q.broker.Metadata.User(q.user)
 	all := u != nil && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
@@ -122,8 +122,8 @@ func (a *api) connections(q *request) {
 	list(q, all, func(c *connectionInfo) string { return c.Name })
 }
 
-// theConnection returns the connection of the path; without one it has
-// answered.
+// theConnection returns the connection that the path names, or writes an error response and
+// returns nil.
 func (a *api) theConnection(q *request) *amqp.ConnectionInfo {
 	for _, c := range a.visible(q) {
 		if c.Name == q.r.PathValue("name") {
@@ -152,7 +152,7 @@ func (a *api) closeConnection(q *request) {
 	q.w.WriteHeader(http.StatusNoContent)
 }
 
-// reason is what the clients are told whose connections a request closes.
+// reason returns the text sent to clients whose connections the request closes.
 func (q *request) reason() string {
 	if reason := q.r.Header.Get("X-Reason"); reason != "" {
 		return reason
@@ -191,8 +191,8 @@ type channelInfo struct {
 	*channelDetails
 }
 
-// channelDetails are told of one channel alone. To which exchanges and from which
-// queues messages went is not counted.
+// channelDetails are included only when a single channel is requested. Messages are not counted
+// per exchange or queue.
 type channelDetails struct {
 	Consumers  []consumerInfo `json:"consumer_details"`
 	Publishes  []any          `json:"publishes"`

@@ -9,8 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// definitions are all that was declared, in the form of RabbitMQ's
-// definitions.json.
+// definitions holds all declared objects, in the format of RabbitMQ's definitions.json.
 type definitions struct {
 	RabbitVersion    string                `json:"rabbit_version"`
 	RabbitMQVersion  string                `json:"rabbitmq_version"`
@@ -85,7 +84,7 @@ func (a *api) exportDefinitions(q *request) {
 	q.answer(d)
 }
 
-// addGlobal exports what is in no vhost.
+// addGlobal exports the definitions that belong to no vhost.
 func (d *definitions) addGlobal(b *broker.Broker) {
 	for _, u := range b.Metadata.Users() {
 		info := describeUser(b, u)
@@ -119,8 +118,7 @@ func (d *definitions) forget() {
 	}
 }
 
-// operatorParameters are the policies of operators, which definitions have as
-// parameters.
+// operatorParameters returns the operator policies, which definitions store as parameters.
 func operatorParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	var list []parameterInfo
 	for _, p := range allPolicies(b, vhosts, true) {

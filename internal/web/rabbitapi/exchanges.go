@@ -17,13 +17,13 @@ type exchangeInfo struct {
 	Internal   flag      `json:"internal"`
 	Arguments  arguments `json:"arguments"`
 	Policy     any       `json:"policy,omitempty"`
-	// Stats are shown of exchanges that something was published to.
+	// Stats is set once a message has been published to the exchange.
 	Stats map[string]any `json:"message_stats,omitempty"`
 	*exchangeDetails
 }
 
-// exchangeDetails are told of one exchange alone. What came from which channel and
-// went where is not counted.
+// exchangeDetails are included only when a single exchange is requested. Messages are not
+// counted per channel or destination.
 type exchangeDetails struct {
 	Incoming []any `json:"incoming"`
 	Outgoing []any `json:"outgoing"`
@@ -36,7 +36,7 @@ func describeExchange(vhost string, x *metadata.Exchange) exchangeInfo {
 	}
 }
 
-// showExchange is describeExchange with what was counted.
+// showExchange is like describeExchange, with the policy and message statistics.
 func (a *api) showExchange(q *request, vhost string, x *metadata.Exchange) exchangeInfo {
 	info := describeExchange(vhost, x)
 	if x.Policy != nil {
@@ -81,8 +81,7 @@ func (a *api) exchanges(q *request) {
 	l.answer(q)
 }
 
-// exchangeName is the name that a path gives: the default exchange has one
-// there.
+// exchangeName converts a name in a path, where the default exchange is "amq.default".
 func exchangeName(name string) string {
 	if name == "amq.default" {
 		return ""

@@ -17,8 +17,8 @@ func Routes() (all []Route) {
 	return all
 }
 
-// Get takes messages from a queue and gives them back, at most count and no more
-// after most bytes; it returns how many there were.
+// Get gets and requeues up to count messages, stopping after most bytes, and returns their
+// number.
 func Get(n ops.Node, queue string, count, most int) (int, error) {
 	c, err := (&api{node: n}).dial(context.Background(), &request{user: "guest"}, "/")
 	if err != nil {

@@ -15,14 +15,14 @@ type feature struct {
 	ProvidedBy string `json:"provided_by"`
 }
 
-// The states of feature flags. What is here is enabled from the beginning.
+// The states of feature flags. Supported features are always enabled.
 const (
 	isHere  = "enabled"
 	notHere = "unavailable"
 )
 
-// features are the flags that RabbitMQ 3.13 has without further plugins, sorted by name:
-// tools find out by them whether something is there.
+// features are the flags of RabbitMQ 3.13 without extra plugins, sorted by name. Tools use them
+// to detect features.
 var features = []feature{
 	flagged("classic_mirrored_queue_version", "Versions of classic queues' storage when they are mirrored", notHere),
 	flagged("classic_queue_type_delivery_support", "Deliveries of classic queues between servers of two versions", isHere),
@@ -56,8 +56,8 @@ func flagged(name, desc, state string) feature {
 
 func (a *api) featureFlags(q *request) { rows(q, features) }
 
-// enableFeature changes nothing: what is here is enabled. In RabbitMQ's words, the rest
-// is unsupported.
+// enableFeature changes nothing: supported features are already enabled, and the others get
+// RabbitMQ's error "unsupported".
 func (a *api) enableFeature(q *request) {
 	name := q.r.PathValue("name")
 	i := slices.IndexFunc(features, func(f feature) bool { return f.Name == name })
@@ -71,7 +71,7 @@ func (a *api) enableFeature(q *request) {
 	}
 }
 
-// deprecated is a feature that RabbitMQ is about to lose.
+// deprecated is a feature that RabbitMQ has deprecated.
 type deprecated struct {
 	Name       string `json:"name"`
 	Desc       string `json:"desc"`
@@ -80,7 +80,7 @@ type deprecated struct {
 	ProvidedBy string `json:"provided_by"`
 }
 
-// deprecatedFeatures are what RabbitMQ deprecates and works here.
+// deprecatedFeatures lists the deprecated RabbitMQ features that Polylog supports.
 var deprecatedFeatures = []deprecated{
 	{"global_qos", "basic.qos with global set is one limit for a channel", "permitted_by_default", "", "polylog"},
 	{"transient_nonexcl_queues", "Queues that end with the server without being exclusive", "permitted_by_default", "", "polylog"},

@@ -26,7 +26,7 @@ type federationLinkInfo struct {
 	URI              string       `json:"uri"`
 	Timestamp        string       `json:"timestamp"` // of the last change of status
 	Error            string       `json:"error,omitempty"`
-	Forwarded        uint64       `json:"forwarded"` // ours, as of shovels
+	Forwarded        uint64       `json:"forwarded"` // a Polylog extension, as for shovels
 }
 
 func describeFederationLink(node string, s *federation.Status) federationLinkInfo {
@@ -49,14 +49,14 @@ func describeFederationLink(node string, s *federation.Status) federationLinkInf
 	return x
 }
 
-// federationLinksOf returns the links that a request is about and may see.
+// federationLinksOf returns the requested links that the user may see.
 func (a *api) federationLinksOf(q *request, down bool) []federationLinkInfo {
 	list := []federationLinkInfo{}
 	links := a.node.Federation()
 	if links == nil {
 		return list
 	}
-	all := links.Status()                 // before the connections: of a running link there is one
+	all := links.Status()                 // read first, so that each running link's connection is found
 	channels := map[string]*channelInfo{} // by connection
 	for _, c := range a.visible(q) {
 		if open := a.describeChannels(q, &c); len(open) > 0 {

@@ -10,8 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 )
 
-// upstreamed returns a server with a vhost up, whose exchanges and queues those of the
-// default vhost can federate.
+// upstreamed returns a server whose vhost "up" is a federation upstream of the default vhost.
 func upstreamed(t *testing.T, fields string) *managed {
 	t.Helper()
 	m := start(t)
@@ -20,7 +19,7 @@ func upstreamed(t *testing.T, fields string) *managed {
 	return m
 }
 
-// publish publishes to an exchange of a vhost, and reports whether that led anywhere.
+// publish publishes to an exchange in a vhost, and reports whether the message was routed.
 func publish(m *managed, vhost, exchange, key, body string) bool {
 	m.t.Helper()
 	return strings.Contains(m.ok(200, "POST", "/api/exchanges/"+vhost+"/"+exchange+"/publish",
@@ -33,7 +32,8 @@ func linked(status string) func([]object) bool {
 
 func none(all []object) bool { return len(all) == 0 }
 
-// What an exchange is bound to here comes to it from the upstream, for as long.
+// A federated exchange receives the upstream messages that match its bindings, while those
+// exist.
 func TestFederatedExchange(t *testing.T) {
 	m := upstreamed(t, "")
 	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
@@ -94,8 +94,8 @@ func TestFederationOfRenamedCluster(t *testing.T) {
 	}
 }
 
-// A queue that consumers find empty is filled from the upstream's, after its own
-// consumers.
+// A federated queue with idle consumers pulls from the upstream queue, whose own consumers have
+// priority.
 func TestFederatedQueue(t *testing.T) {
 	m := upstreamed(t, `,"queue":"there","consumer-tag":"tag","prefetch-count":1`)
 	m.ok(201, "PUT", "/api/queues/%2F/here", `{"durable":true,"arguments":{"x-max-length":9}}`)
@@ -121,7 +121,7 @@ func TestFederatedQueue(t *testing.T) {
 	eventually(m, "/api/queues/up", func(all []object) bool { return all[0]["consumers"] == 0.0 && all[0]["messages"] == 0.0 })
 }
 
-// In every mode messages come, and the upstream forgets them.
+// In every ack mode, messages arrive and are removed upstream.
 func TestFederationAckModes(t *testing.T) {
 	m := upstreamed(t, "")
 	here := consumer(m, "q")
@@ -142,7 +142,7 @@ func TestFederationAckModes(t *testing.T) {
 	}
 }
 
-// Links end, and leave nothing that runs, with their upstream, their vhost and the server.
+// Deleting the upstream or the vhost, or stopping the server, stops the links completely.
 func TestFederationEnds(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/up", `{}`)

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
-// api is one handler of requests.
+// api is the state shared by all handlers.
 type api struct {
 	node     ops.Node
 	rates    sampler
@@ -22,8 +22,8 @@ func New(n ops.Node) http.Handler {
 	return http.HandlerFunc(a.serve)
 }
 
-// serve finds the row of a request. Names in paths are escaped, and the vhost "/"
-// is %2F there, which net/http's own patterns cannot tell from a slash.
+// serve finds a request's route. It matches the escaped path, because net/http's patterns
+// cannot distinguish the vhost "/" (%2F) from a separator.
 func (a *api) serve(w http.ResponseWriter, r *http.Request) {
 	path := strings.Split(strings.Trim(r.URL.EscapedPath(), "/"), "/")
 	var known []string
@@ -50,8 +50,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request) {
 	fail(w, http.StatusNotFound, "Object Not Found", "Not Found")
 }
 
-// matches reports whether a path fits a pattern, and notes what stands for the
-// pattern's names.
+// matches reports whether a path matches a pattern, and sets the request's path values.
 func matches(r *http.Request, pattern, path []string) bool {
 	if len(pattern) != len(path) {
 		return false

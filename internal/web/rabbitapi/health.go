@@ -16,8 +16,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// aliveness says that messages go in and out of a vhost. It writes none: what
-// would keep it from working is known.
+// aliveness reports whether a vhost can accept and deliver messages. It checks the known
+// failure conditions instead of publishing a message.
 func (a *api) aliveness(q *request) {
 	if _, ok := q.tenants(); !ok {
 		return
@@ -33,7 +33,7 @@ func (a *api) aliveness(q *request) {
 	q.healthy(nil)
 }
 
-// alarm says what keeps producers out, "" if nothing does.
+// alarm returns the reason why publishers are blocked, or "".
 func alarm(b *broker.Broker) string {
 	h := b.Health()
 	if h.State == store.Dead {
@@ -58,7 +58,7 @@ func (a *api) checkAlarms(q *request) {
 	q.unhealthy(why, map[string]any{"alarms": alarms})
 }
 
-// healthy and unhealthy answer a check.
+// healthy responds that a check has passed.
 func (q *request) healthy(with map[string]any) {
 	answer := map[string]any{"status": "ok"}
 	maps.Copy(answer, with)
@@ -71,8 +71,7 @@ func (q *request) unhealthy(reason string, with map[string]any) {
 	write(q.w, http.StatusServiceUnavailable, answer)
 }
 
-// checkFine answers checks of what cannot be wrong here, as long as requests are
-// answered at all.
+// checkFine handles the checks that always pass on a responding server.
 func (a *api) checkFine(q *request) { q.healthy(nil) }
 
 func (a *api) checkService(q *request) {
@@ -93,7 +92,7 @@ func (a *api) checkConnections(q *request) {
 	q.healthy(numbers)
 }
 
-// checkReady is for load balancers: whether AMQP's clients are served.
+// checkReady tells load balancers whether the node serves AMQP clients.
 func (a *api) checkReady(q *request) {
 	switch {
 	case q.broker == nil:
@@ -109,7 +108,7 @@ func (a *api) checkReady(q *request) {
 	}
 }
 
-// spans are the units of certificate-expiration.
+// spans maps the units of the certificate-expiration check to days.
 var spans = map[string]int{"days": 1, "weeks": 7, "months": 30, "years": 365}
 
 func (a *api) checkCertificates(q *request) {
@@ -157,7 +156,7 @@ func (a *api) checkPort(q *request) {
 	q.healthy(map[string]any{"port": port})
 }
 
-// protocolNames are other names by which protocols may be asked for.
+// protocolNames maps alternative protocol names to the canonical ones.
 var protocolNames = map[string]string{
 	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp-0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/ssl": "https",
 }

@@ -22,15 +22,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// importing is one import of definitions. It adds what is missing and keeps what
-// exists. What cannot be made does not stop it: that is reported, and the rest is made.
+// importing is one import of definitions. It adds missing objects and keeps existing ones. A
+// definition that fails is reported, and the import continues.
 type importing struct {
 	broker *broker.Broker
-	user   string // who imports, and may do everything in new vhosts
-	vhost  string // where everything goes; "" for where the definitions say
-	skip   bool   // links to other servers that cannot be are no failures
+	user   string // the importing user, who gets full permissions in new vhosts
+	vhost  string // the target vhost; "" to use each definition's own
+	skip   bool   // invalid shovels and upstreams are not failures
 
-	// What there was before, of kinds that are made one by one; nil until it is needed.
+	// Existing vhosts and policies, loaded on first use, so that the import can skip them.
 	vhosts   map[string]vhostInfo
 	policies map[policyID]policyInfo
 
@@ -39,30 +39,30 @@ type importing struct {
 	// displaced are the objects of kafka_names. The map does not change once it has been read.
 	displaced map[objectID]*displacedObject
 
-	kind        atomic.Pointer[kind] // what is being made
+	kind        atomic.Pointer[kind] // the kind being imported
 	done, total atomic.Int64         // of that kind
 
 	mu       sync.Mutex // guards what follows
 	report   apitypes.ImportReport
-	unread   map[string]int // counts the fields that nothing reads
+	unread   map[string]int // counts the ignored fields
 	homeless int            // counts the definitions without a vhost
-	later    []definition   // see afterwards
-	fatal    error          // why nothing more can be made
+	later    []definition   // postponed by the method afterwards
+	fatal    error          // the error that has stopped the import
 }
 
-// definition is one thing to make.
+// definition is one object to create.
 type definition struct {
 	what string // kind, name and vhost, for people
 	make func() error
 }
 
-// passed is why something is left out, or made in another way, without being a
-// failure: RabbitMQ takes the definition too, and does the same or has what it is about.
+// passed is the reason why a definition was skipped or changed without failing. RabbitMQ also
+// accepts such a definition: it either does the same, or supports the feature.
 type passed struct{ error }
 
 func (p passed) Unwrap() error { return p.error }
 
-// pass returns err as passed if it is for one of these reasons.
+// pass wraps err in passed if it matches one of the reasons.
 func pass(err error, reasons ...error) error {
 	for _, reason := range reasons {
 		if errors.Is(err, reason) {
@@ -109,7 +109,7 @@ func (a *api) importDefinitions(q *request) {
 	}
 }
 
-// Import makes what definitions say, and returns what cannot be here.
+// Import imports definitions. The error names those that failed.
 func Import(b *broker.Broker, log *slog.Logger, definitions io.Reader) error {
 	parts, err := definedParts(definitions)
 	if err != nil {
@@ -127,7 +127,7 @@ func Import(b *broker.Broker, log *slog.Logger, definitions io.Reader) error {
 	return nil
 }
 
-// definedParts reads definitions. An empty text has none.
+// definedParts splits definitions into their top-level fields. An empty body has none.
 func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) {
 	text, err := textfile.Read(body)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
@@ -140,7 +140,7 @@ func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) 
 	return parts, err
 }
 
-// log writes down what a client that has asked for no report is not told.
+// log logs the report, for clients that did not request it.
 func (im *importing) log(l *slog.Logger) {
 	for i, x := range im.report.LeftOut {
 		if i == maxLogged {
@@ -151,8 +151,8 @@ func (im *importing) log(l *slog.Logger) {
 	}
 }
 
-// tell runs the import and answers with lines of JSON, each an adminapi.ImportLine. A
-// client that goes leaves the import running.
+// tell runs the import and streams its progress as JSON lines of apitypes.ImportLine. The
+// import continues if the client disconnects.
 func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessage) {
 	ended := make(chan struct{})
 	go func() {
@@ -161,7 +161,7 @@ func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessag
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
-	_ = flusher.Flush() // the client sees that somebody is at it
+	_ = flusher.Flush() // sends the headers, so the client sees that the import has started
 	ticker := time.NewTicker(progressTime)
 	defer ticker.Stop()
 	for {
@@ -178,7 +178,7 @@ func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessag
 	}
 }
 
-// failures says what could not be made.
+// failures describes the failed definitions.
 func (im *importing) failures() string {
 	lines := []string{fmt.Sprintf("%d of the definitions cannot be here; the others were imported", im.report.Failed)}
 	for _, x := range im.report.LeftOut {
@@ -189,8 +189,7 @@ func (im *importing) failures() string {
 	return strings.Join(lines, "\n")
 }
 
-// run makes what the parts of definitions say, one kind after the other, in the order
-// in which they need each other.
+// run imports the definitions kind by kind, in dependency order.
 func (im *importing) run(parts map[string]json.RawMessage) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.judgePart(part, parts[part])
@@ -226,8 +225,8 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 	}
 }
 
-// judgePart names a part that definitions do not have. One with a list in it is a
-// failure: somebody wants to have those things.
+// judgePart reports an unknown top-level field. A non-empty list is a failure, since the user
+// expects its objects to be created.
 func (im *importing) judgePart(part string, text json.RawMessage) {
 	if slices.Contains(remarks, part) || slices.ContainsFunc(kinds, func(k kind) bool { return k.part == part }) {
 		return
@@ -252,7 +251,7 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// makeAll makes the definitions of a kind, several at once.
+// makeAll imports the definitions of one kind concurrently.
 func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 	im.done.Store(0)
 	im.total.Store(int64(len(items)))
@@ -270,7 +269,7 @@ func (im *importing) makeAll(k *kind, items []json.RawMessage) {
 	makers.Wait()
 }
 
-// makeLater makes what afterwards has postponed.
+// makeLater imports the definitions postponed by the method afterwards.
 func (im *importing) makeLater() {
 	for _, d := range im.later {
 		if im.over() {
@@ -290,7 +289,7 @@ func (im *importing) afterwards(d definition) {
 	im.later = append(im.later, d)
 }
 
-// over reports whether nothing more can be made.
+// over reports whether a fatal error has stopped the import.
 func (im *importing) over() bool {
 	im.mu.Lock()
 	defer im.mu.Unlock()
@@ -314,7 +313,7 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 	}
 }
 
-// makeCounted makes a definition, and adds the outcome to the report.
+// makeCounted imports a definition, and adds the outcome to the report.
 func (im *importing) makeCounted(d definition) {
 	if err := d.make(); err != nil {
 		im.note(d.what, err)
@@ -325,8 +324,7 @@ func (im *importing) makeCounted(d definition) {
 	im.mu.Unlock()
 }
 
-// readFields notes the fields of a definition that nothing reads. In strictParts, such a field
-// is an error.
+// readFields counts a definition's unknown fields. In strictParts, such a field is an error.
 func (im *importing) readFields(k *kind, text json.RawMessage) error {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(text, &fields) // it was read as an object before
@@ -344,8 +342,8 @@ func (im *importing) readFields(k *kind, text json.RawMessage) error {
 	return nil
 }
 
-// note reports why something is left out, or made in another way. An error of the
-// server itself ends the import.
+// note adds a failed, skipped or changed definition to the report. A server error ends the
+// import.
 func (im *importing) note(what string, err error) {
 	_, harmless := errors.AsType[passed](err)
 	im.mu.Lock()

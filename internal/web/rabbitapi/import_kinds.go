@@ -18,20 +18,20 @@ import (
 
 // kind is a kind of definitions.
 type kind struct {
-	part     string // their field of definitions
-	noun     string // what one is called
-	together int    // how many may be made at once
-	global   bool   // they are in no vhost
-	// fields are those that RabbitMQ's versions write; not all of them have to be read.
+	part     string // the top-level JSON field
+	noun     string // the kind's name in messages
+	together int    // how many may be imported concurrently
+	global   bool   // the objects belong to no vhost
+	// fields lists the fields that any RabbitMQ version exports, including ignored ones.
 	fields []string
 	read   func(*importing, json.RawMessage) (definition, error)
 }
 
 func (k *kind) field() string { return "field '" + k.part + "'" }
 
-// kinds are in the order in which they are made. Policies come before what they apply
-// to, which then begins with them. Limits and links, which are parameters, come last:
-// limits would keep out what is to be there, and links would declare it themselves.
+// kinds is in import order. Policies precede queues and exchanges, so they apply from the
+// start. Parameters come last, because limits could refuse imported objects, and links would
+// declare the objects themselves.
 var kinds = []kind{
 	{
 		"users", "user", importsAtOnce, true,
@@ -111,13 +111,13 @@ var kinds = []kind{
 // them, so the field is a mistake, and an object created without it would keep its defaults.
 var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs"}
 
-// remarks are the fields that say something about the definitions themselves.
+// remarks are the top-level fields that describe the export itself.
 var remarks = []string{
 	"rabbit_version", "rabbitmq_version", "product_name", "product_version", "rabbitmq_definition_format", "explanation",
 	"original_cluster_name", "original_vhost_name", "metadata", "description", "limits", "default_queue_type",
 }
 
-// reader reads definitions of a type; what they do not say is as in fresh.
+// reader returns a parser for definitions of type T. fresh supplies the defaults.
 func reader[T any, P interface {
 	*T
 	definition(*importing) definition
@@ -131,7 +131,7 @@ func reader[T any, P interface {
 	}
 }
 
-// called names a definition for people.
+// called describes a definition in messages.
 func called(noun, name, vhost string) string {
 	return fmt.Sprintf("%s '%s' in vhost '%s'", noun, name, vhost)
 }
@@ -143,7 +143,8 @@ func (u *userInfo) definition(im *importing) definition {
 		if !errors.Is(err, broker.ErrInvalidUser) || u.Hash == "" {
 			return err
 		}
-		// A hash that no password has here: who has the user's rights must stay the same.
+		// The hash cannot be used here. Create the user anyway, so that the user's rights are
+		// kept.
 		spec := &metadata.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.Metadata.User(u.Name) != nil}
 		if _, failed := putUser(im.broker, spec); failed != nil {
 			return failed
@@ -166,13 +167,13 @@ func (v *vhostInfo) definition(im *importing) definition {
 	}}
 }
 
-// putVhost makes a vhost, or changes what is said of one.
+// putVhost creates a vhost, or updates its metadata.
 func (im *importing) putVhost(v *vhostInfo) error {
 	info := v.info()
 	if im.vhosts == nil {
 		im.vhosts = describeVhosts(im.broker)
 	}
-	if old, ok := im.vhosts[v.Name]; ok { // what is not said stays
+	if old, ok := im.vhosts[v.Name]; ok { // omitted fields keep their values
 		was := old.info()
 		info = metadata.TenantInfo{
 			Description: cmp.Or(info.Description, was.Description), Tags: cmp.Or(info.Tags, was.Tags), QueueType: cmp.Or(info.QueueType, was.QueueType),
@@ -206,7 +207,7 @@ func (p *policyInfo) definition(im *importing) definition {
 	return im.policy(p, false)
 }
 
-// policy makes a policy without the settings that mean nothing here.
+// policy imports a policy without its unsupported settings.
 func (im *importing) policy(p *policyInfo, operator bool) definition {
 	what := called("policy", p.Name, p.Vhost)
 	if operator {
@@ -254,7 +255,7 @@ func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
 	return ok && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && text(old.Definition) == text(p.Definition)
 }
 
-// kept says that something exists in another way, which stays.
+// kept converts a conflict with an existing object into a warning. The object is unchanged.
 func kept(err error) error {
 	if errors.Is(err, broker.ErrNotEquivalent) {
 		return passed{fmt.Errorf("it exists and stays as it is: %w", err)}
@@ -309,7 +310,7 @@ func (x *bindingInfo) definition(im *importing) definition {
 			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
 		}
 		err = wait(func(done func(error)) { im.broker.Bind(binding, nil, done) })
-		// Those of clients that were connected to RabbitMQ are exported too.
+		// RabbitMQ also exports the bindings of its connected clients' temporary queues.
 		return pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
 	}}
 }
@@ -339,12 +340,12 @@ func (p *parameterInfo) definition(im *importing) definition {
 	}}
 }
 
-// bookkeeping are components of parameters in which RabbitMQ notes what it is doing.
+// bookkeeping lists the parameter components in which RabbitMQ stores internal state.
 var bookkeeping = []string{"exchange-delete-in-progress", "imported_definition_hash_value"}
 
 func (g *globalInfo) definition(im *importing) definition {
 	return definition{"global parameter '" + g.Name + "'", func() error {
-		if g.Name == clusterIDParameter { // that cluster's, which is not this one
+		if g.Name == clusterIDParameter { // the exporting cluster's id
 			return nil
 		}
 		_, err := g.put(im.broker)

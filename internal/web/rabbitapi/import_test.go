@@ -22,7 +22,7 @@ func (m *managed) imported(path, definitions string) apitypes.ImportReport {
 	return *last.Report
 }
 
-// names returns the names of what a path lists, without those that there always are.
+// names returns the object names that a path lists, without the built-in ones.
 func (m *managed) names(path string) (all []string) {
 	m.t.Helper()
 	for _, x := range get[[]object](m, path) {
@@ -34,12 +34,12 @@ func (m *managed) names(path string) (all []string) {
 	return all
 }
 
-// importCases are definitions that people bring along.
+// importCases are realistic definition files.
 var importCases = []struct {
 	name, definitions string
 	status            int      // RabbitMQ's
-	queues            []string // that are there after it
-	leftOut           []string // of what the report says, a part of each line
+	queues            []string // existing after the import
+	leftOut           []string // a substring of each line of the report
 }{
 	{
 		"a binding of a client's exclusive queue", `{"exchanges":[{"name":"x","vhost":"/","type":"direct"}],"queues":[{"name":"q","vhost":"/"}],
@@ -110,8 +110,8 @@ var importCases = []struct {
 	},
 }
 
-// TestImports: what RabbitMQ takes is taken, what is in the way of one definition is in
-// the way of no other, and nothing is left out without a word.
+// TestImports: every file that RabbitMQ accepts is accepted, one failing definition does not
+// affect others, and every omission is reported.
 func TestImports(t *testing.T) {
 	for _, c := range importCases {
 		t.Run(c.name, func(t *testing.T) {
@@ -138,7 +138,8 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// TestImportIntoOneVhost takes what is in vhosts, wherever it was, and nothing else.
+// TestImportIntoOneVhost imports the objects of all vhosts into one, and ignores global
+// objects.
 func TestImportIntoOneVhost(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/v", `{"description":"mine"}`)
@@ -155,8 +156,8 @@ func TestImportIntoOneVhost(t *testing.T) {
 	}
 }
 
-// TestImportedQueueType: queues that do not say their type have that of their vhost, which
-// the same file may bring.
+// TestImportedQueueType: a queue without a type gets its vhost's default, even if the same file
+// defines the vhost.
 func TestImportedQueueType(t *testing.T) {
 	m := start(t)
 	m.ok(204, "POST", "/api/definitions", `{"vhosts":[{"name":"v","metadata":{"default_queue_type":"quorum"}}],"queues":[{"name":"q","vhost":"v"}]}`)
@@ -165,7 +166,8 @@ func TestImportedQueueType(t *testing.T) {
 	}
 }
 
-// TestManyDefinitions makes more than are made at once, each of them.
+// TestManyDefinitions imports more definitions than run concurrently, and checks that all
+// exist.
 func TestManyDefinitions(t *testing.T) {
 	m := start(t)
 	const many = 1000
@@ -191,8 +193,8 @@ func TestManyDefinitions(t *testing.T) {
 	}
 }
 
-// TestImportedTexts: definitions may be saved by any editor; what cannot be read for sure
-// is refused, and nothing of it taken.
+// TestImportedTexts: files from any editor are accepted. An ambiguous file is refused as a
+// whole.
 func TestImportedTexts(t *testing.T) {
 	m := start(t)
 	text := `{"queues":[{"name":"Größe","vhost":"/"}]}`

@@ -40,8 +40,8 @@ func (q *request) denies(a access.Action, vhost, queue string) bool {
 	return q.broker.Metadata.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
 }
 
-// withoutLogin returns the vhosts of this server that URIs may enter with rights that the server
-// lends them: without a password, or as guest, which is let in because the link connects from
+// withoutLogin returns the local vhosts that the URIs can access without the user's own
+// credentials: without a password, or as guest, who is admitted because the link connects from
 // this machine.
 func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
 	for _, u := range uris {
@@ -148,8 +148,9 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 	return err
 }
 
-// authorizeUpstream requires every right in the vhosts that an upstream enters withoutLogin.
-// Policies and upstream sets choose later what it reads and declares there.
+// authorizeUpstream requires all rights in the vhosts that withoutLogin returns for an
+// upstream, because policies and upstream sets later decide what the link reads and declares
+// there.
 func (q *request) authorizeUpstream(p *parameterInfo) error {
 	fields, err := link.ReadFields(p.Value)
 	if err != nil {
@@ -181,7 +182,8 @@ func (q *request) authorizeUpstreams(vhost, name string) (err error) {
 	return err
 }
 
-// authorizePolicy returns why the user may not set a policy. The policy that it replaces counts too.
+// authorizePolicy returns an error if the user may not set a policy. It also checks the policy
+// being replaced.
 func (q *request) authorizePolicy(p *policyInfo) error {
 	if q.admin {
 		return nil

@@ -51,8 +51,8 @@ func (a *api) userLimits(q *request) {
 	rows(q, list)
 }
 
-// limitKey returns the key of the limit that the path names; ok is false if
-// there is nobody to be limited, and the request is answered.
+// limitKey returns the key of the limit that the path names. If the user or vhost does not
+// exist, it writes an error response and ok is false.
 func (q *request) limitKey() (k metadata.ParameterKey, ok bool) {
 	k = metadata.ParameterKey{Component: parameter.UserLimits, Tenant: q.r.PathValue("user"), Name: q.r.PathValue("name")}
 	if k.Tenant != "" {
@@ -78,7 +78,7 @@ func (a *api) putLimit(q *request) {
 	})
 }
 
-// deleteLimit answers the same when there was none, as RabbitMQ does.
+// deleteLimit also succeeds if the limit does not exist, as in RabbitMQ.
 func (a *api) deleteLimit(q *request) {
 	k, ok := q.limitKey()
 	if !ok {

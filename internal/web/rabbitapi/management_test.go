@@ -93,7 +93,7 @@ func get[T any](m *managed, path string) (v T) {
 
 type object = map[string]any
 
-// TestRights: nobody gets at anything without the right to it.
+// TestRights: every route refuses users who lack the required rights.
 func TestRights(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/users/plain", `{"password":"p","tags":""}`)
@@ -206,8 +206,8 @@ func TestMessages(t *testing.T) {
 	m.ok(400, "POST", "/api/exchanges/%2F/amq.default/publish", `{"payload":"x"}`)
 }
 
-// TestNothingIsCut: what AMQP could not carry whole is refused, and an answer has
-// an end although messages are large.
+// TestNothingIsCut: values too long for AMQP are refused rather than truncated, and responses
+// stay bounded even with large messages.
 func TestNothingIsCut(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/q", `{"durable":true}`)
@@ -267,7 +267,7 @@ func TestVhostsAndUsers(t *testing.T) {
 	m.ok(404, "GET", "/api/vhosts/blue", "")
 }
 
-// TestDefinitions: what was exported here is imported there.
+// TestDefinitions exports from one server and imports into another.
 func TestDefinitions(t *testing.T) {
 	m, other := start(t), start(t)
 	m.ok(201, "PUT", "/api/vhosts/blue", `{}`)
@@ -288,7 +288,7 @@ func TestDefinitions(t *testing.T) {
 		other.ok(204, "POST", "/api/definitions", exported)
 	}
 	again := other.ok(200, "GET", "/api/definitions", "")
-	id := regexp.MustCompile("rabbitmq-cluster-id-[-0-9a-f]*") // which stays with its cluster
+	id := regexp.MustCompile("rabbitmq-cluster-id-[-0-9a-f]*") // the cluster id is not imported
 	if id.ReplaceAllString(again, "") != id.ReplaceAllString(exported, "") || id.FindString(again) == id.FindString(exported) {
 		t.Errorf("exported\n%s\nand, imported, again\n%s", exported, again)
 	}
@@ -318,7 +318,7 @@ func TestOverview(t *testing.T) {
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the generated part of docs/protocol/management.md")
 
-// TestDocumented holds the table in the documentation against the program's.
+// TestDocumented compares the documentation's table with the routes.
 func TestDocumented(t *testing.T) {
 	const file = "../../../docs/protocol/management.md"
 	doc, err := os.ReadFile(file)

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
-// properties are those of a message in JSON.
+// properties are a message's AMQP properties in JSON.
 type properties struct {
 	ContentType     string    `json:"content_type,omitempty"`
 	ContentEncoding string    `json:"content_encoding,omitempty"`
@@ -44,7 +44,7 @@ func describeProperties(p *wire.Properties) properties {
 	return j
 }
 
-// wire returns the properties for AMQP. What is empty in JSON is not there.
+// wire converts the properties to AMQP. Empty ones are omitted.
 func (j *properties) wire() (wire.Properties, error) {
 	p := wire.Properties{DeliveryMode: j.DeliveryMode, Priority: j.Priority, Timestamp: j.Timestamp}
 	var err error
@@ -97,7 +97,7 @@ func (a *api) publish(q *request) {
 	}
 	name := q.r.PathValue("name")
 	if vhost := q.r.PathValue("vhost"); q.broker.Metadata.Exchange(vhost, exchangeName(name)) == nil {
-		// RabbitMQ's status, too.
+		// RabbitMQ also responds with 400 here.
 		fail(q.w, http.StatusBadRequest, "bad_request", "404 NOT_FOUND - no exchange '"+name+"' in vhost '"+vhost+"'")
 		return
 	}
@@ -218,13 +218,13 @@ func (a *api) getMessages(q *request) {
 	}
 }
 
-// got is a message with how it came.
+// got is a message with its basic.get-ok fields.
 type got struct {
 	message
 	wire.BasicGetOk
 }
 
-// get passes messages to take until that wants no more, and settles them all. After an error
+// get passes messages to take until it returns false, and then settles them all. After an error
 // none is settled.
 func (c own) get(queue string, requeue, reject bool, take func(*got) (more bool, err error)) error {
 	some := false
@@ -256,7 +256,7 @@ func (c own) get(queue string, requeue, reject bool, take func(*got) (more bool,
 		m = &wire.BasicNack{Multiple: true, Requeue: requeue}
 	}
 	c.Send(client.Channel, m)
-	// The answer to this says that the settles have been taken in.
+	// The close-ok confirms that the server has processed the acknowledgements.
 	return c.Call(&wire.ChannelClose{ReplyCode: 200}, &wire.ChannelCloseOk{})
 }
 

@@ -13,15 +13,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// process is what this process uses.
+// process holds this process's resource usage.
 type process struct{ files, goroutines int64 }
 
 func processNow() process {
-	opened, _ := os.ReadDir("/proc/self/fd") // there is none but on Linux
+	opened, _ := os.ReadDir("/proc/self/fd") // exists only on Linux
 	return process{int64(len(opened)), int64(runtime.NumGoroutine())}
 }
 
-// isHere reports whether the path names this node, and answers if it does not.
+// isHere reports whether the path names this node, and responds with 404 if not.
 func (q *request) isHere() bool {
 	here := q.r.PathValue("name") == amqp.NodeName(q.broker)
 	if !here {
@@ -36,7 +36,7 @@ func (a *api) oneNode(q *request) {
 	}
 }
 
-// applications are what runs on the node.
+// applications returns the node's equivalent of RabbitMQ's list of Erlang applications.
 func (a *api) applications() []map[string]string {
 	return []map[string]string{{"name": "polylog", "description": "Polylog", "version": a.node.Version()}}
 }
@@ -65,8 +65,8 @@ func (a *api) describeNode(q *request) map[string]any {
 	return node
 }
 
-// memoryParts are RabbitMQ's parts of a node's memory, by its names; tools want all of
-// them. What has no like here is 0.
+// memoryParts are RabbitMQ's memory categories, all of which tools expect. Those without an
+// equivalent are 0.
 var memoryParts = strings.Fields(`connection_readers connection_writers connection_channels connection_other
 	queue_procs queue_slave_procs quorum_queue_procs quorum_queue_dlx_procs stream_queue_procs stream_queue_replica_reader_procs
 	stream_queue_coordinator_procs plugins metadata_store other_proc metrics mgmt_db mnesia quorum_ets metadata_store_ets other_ets

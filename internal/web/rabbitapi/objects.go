@@ -75,8 +75,8 @@ type kinesisInfo struct{ kinesis.Definition }
 // kafkaOffsets is the topic that the server creates for Kafka's tools.
 const kafkaOffsets = "__consumer_offsets"
 
-// add exports a topic, queue or stream, and reports whether these lists are enough to create
-// it. vhost is what they are to say of its vhost.
+// add exports a topic, queue or stream under the given vhost name, and reports whether these
+// lists are enough to create it.
 func (o *objects) add(b *broker.Broker, t *shard.Topic, vhost string) (whole bool) {
 	if d, own := sqs.DefinitionOf(b.QueueOf(t.Partitions[0])); d != nil && len(t.Partitions) == 1 {
 		o.SQSQueues, whole = append(o.SQSQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
@@ -131,7 +131,8 @@ func (im *importing) define(vhost, name string, d protocolDefinition) error {
 	return im.creating(vhost, name, func() error { return d.Create(im.broker) })
 }
 
-// vhostOf is home for the objects of protocols that know no vhosts: leaving it out is usual.
+// vhostOf is like home, but does not count a missing vhost, which is normal for protocols
+// without vhosts.
 func (im *importing) vhostOf(vhost string) string {
 	return cmp.Or(im.vhost, vhost, metadata.DefaultTenant)
 }
@@ -207,9 +208,9 @@ func (x *kinesisInfo) definition(im *importing) definition {
 	}}
 }
 
-// warnOfFIFOName reports a queue that SQS clients will take for a FIFO queue, which it is not.
-// It is not made one: to RabbitMQ's clients, whose definitions these may be, the name means
-// nothing, and they would get one message at a time.
+// warnOfFIFOName warns about a standard queue that SQS clients will mistake for a FIFO queue.
+// The queue is not made FIFO: the name means nothing to RabbitMQ clients, which would then get
+// one message at a time.
 func (im *importing) warnOfFIFOName(x *queueInfo) {
 	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && q != nil && !q.OwnSettings().Grouped {
 		im.note(called("queue", x.Name, x.Vhost), passed{errors.New(

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// redisInfo is a stream with what only Redis knows of it. Its retention is in its entry
-// under queues or topics.
+// redisInfo holds a stream's Redis-specific settings. Its retention is in its entry under
+// queues or topics.
 type redisInfo struct {
 	Name  string `json:"name"`
 	Vhost string `json:"vhost,omitempty"`

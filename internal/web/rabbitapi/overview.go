@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// open asks the AMQP connections what they are.
+// open describes the cluster's open AMQP connections.
 func (a *api) open(r *http.Request) []amqp.ConnectionInfo {
 	s := a.node.AMQP()
 	if s == nil {
@@ -21,7 +21,7 @@ func (a *api) open(r *http.Request) []amqp.ConnectionInfo {
 	return s.ClusterConnections(ctx)
 }
 
-// queueTotalsOf are totals with how they change.
+// queueTotalsOf combines queue totals with their rates.
 func queueTotalsOf(t queueTotals, r queueRates) any {
 	return struct {
 		queueTotals
@@ -101,7 +101,7 @@ func exchangeTypes() []map[string]any {
 	return types
 }
 
-// listener is one address that a protocol is spoken at.
+// listener is a protocol's listening address.
 type listener struct {
 	Node     string `json:"node"`
 	Protocol string `json:"protocol"`
@@ -109,7 +109,7 @@ type listener struct {
 	Port     int    `json:"port"`
 }
 
-// secured is what protocols are called with TLS.
+// secured maps protocol names to those of their TLS variants.
 var secured = map[string]string{"amqp": "amqp/ssl", "http": "https", "kafka": "kafka/ssl"}
 
 func (a *api) listeners(b *broker.Broker) []listener {
@@ -133,12 +133,12 @@ func (a *api) whoami(q *request) {
 	q.answer(map[string]any{"name": u.Name, "tags": u.Tags, "is_internal_user": true})
 }
 
-// extensions names the scripts that RabbitMQ's own pages load for what is here: their
-// skeleton, and those of federation and shovels.
+// extensions lists the scripts that RabbitMQ's management UI should load: its core, and the
+// federation and shovel plugins.
 func (a *api) extensions(q *request) {
 	q.answer([]map[string]string{{"javascript": "dispatcher.js"}, {"javascript": "federation.js"}, {"javascript": "shovel.js"}})
 }
 
-// loginPage tells RabbitMQ's own pages how users log in, before anybody has: by name and
-// password.
+// loginPage tells RabbitMQ's management UI to use password login rather than OAuth. It needs no
+// authentication.
 func (a *api) loginPage(q *request) { q.answer(map[string]bool{"oauth_enabled": false}) }

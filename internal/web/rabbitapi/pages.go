@@ -25,14 +25,14 @@ const (
 	maxPage     = 500
 )
 
-// pageRequest is which part of a list is asked for.
+// pageRequest holds a request's paging parameters.
 type pageRequest struct {
 	number, size int // from 1 on
 	fits         func(name string) bool
 }
 
-// pageRequest reads page, page_size, name and use_regex: nil if no page is asked
-// for. Without an answer to give it has answered. Names fit whatever their case,
+// pageRequest parses page, page_size, name and use_regex. It returns nil if no page is
+// requested. If ok is false, it has written an error response. Names match case-insensitively,
 // as in RabbitMQ.
 func (q *request) pageRequest() (p *pageRequest, ok bool) {
 	form := q.r.URL.Query()
@@ -77,19 +77,18 @@ func (q *request) pageRequest() (p *pageRequest, ok bool) {
 	return p, true
 }
 
-// listing is a list whose items are made when they are shown: of 100,000 queues a page
-// shows 100. K is what an item is made of.
+// listing is a list whose items are built lazily, since a page may show only 100 of 100,000
+// queues. Items of type T are built from keys of type K.
 type listing[K, T any] struct {
 	all  []K
-	name func(K) string // that a page may choose by
-	// column returns what a field would be in each item, ok if that takes no items. nil:
-	// it always does.
+	name func(K) string // for the name filter
+	// column returns one field of every item. ok is false if that needs the full items, as it
+	// always does if column is nil.
 	column func(path string, all []K) (values []any, ok bool)
-	make   func([]K) []T // some of them, in their order
+	make   func([]K) []T // builds the items for the keys, in order
 }
 
-// answer answers with the list: whole, or, if the request names a page, that part of
-// what fits.
+// answer responds with the whole list, or with the requested page of the matching items.
 func (l *listing[K, T]) answer(q *request) {
 	want, ok := q.pageRequest()
 	if !ok {
@@ -109,7 +108,7 @@ func (l *listing[K, T]) answer(q *request) {
 	}
 	found := len(l.all)
 	p := page{Total: total, Filtered: found, Page: want.number, Size: want.size, Pages: (found + want.size - 1) / want.size}
-	// The page after the last whole one is empty, and there; RabbitMQ counts so.
+	// As in RabbitMQ, the page after the last full one exists, even if it is empty.
 	if want.number-1 > found/want.size {
 		fail(q.w, http.StatusBadRequest, "page_out_of_range", "Page out of range, page: "+strconv.Itoa(p.Page)+" page size: "+strconv.Itoa(p.Size)+", len: "+strconv.Itoa(found))
 		return
@@ -119,8 +118,7 @@ func (l *listing[K, T]) answer(q *request) {
 	q.answer(&p)
 }
 
-// arrange puts the list in the order that a request asks for: of items that are alike,
-// the order stays.
+// arrange stably sorts the list in the requested order.
 func (l *listing[K, T]) arrange(q *request) error {
 	form := q.r.URL.Query()
 	if path := form.Get("sort"); path != "" {
@@ -156,16 +154,16 @@ func (l *listing[K, T]) arrange(q *request) error {
 	return nil
 }
 
-// key makes an item to see what it is sorted by.
+// key builds an item to get its sort key.
 func (l *listing[K, T]) key(k K, path string) (sortKey, error) {
 	items := l.make([]K{k})
-	if len(items) == 0 { // it has gone since
+	if len(items) == 0 { // deleted meanwhile
 		return sortKey{}, nil
 	}
 	return fieldKey(items[0], path)
 }
 
-// column returns a field of each of some things, ok if all have it.
+// column returns a field of each key. ok is false if any key lacks it.
 func column[K any](all []K, field func(K) (v any, ok bool)) (values []any, ok bool) {
 	values = make([]any, len(all))
 	for i, k := range all {
@@ -176,7 +174,7 @@ func column[K any](all []K, field func(K) (v any, ok bool)) (values []any, ok bo
 	return values, true
 }
 
-// list answers with a list of items that are there already, as a listing does.
+// list is like listing.answer for items that are already built.
 func list[T any](q *request, items []T, name func(*T) string) {
 	l := listing[*T, *T]{all: pointers(items), name: name, make: func(some []*T) []*T { return some }}
 	l.answer(q)
@@ -200,5 +198,5 @@ func pointers[T any](items []T) []*T {
 	return all
 }
 
-// none answers a list of what there is none of here.
+// none responds with an empty list, for kinds of objects that Polylog does not have.
 func (a *api) none(q *request) { q.answer([]any{}) }

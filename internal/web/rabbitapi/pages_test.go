@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestPagesCostPages: only what is shown is made, unless a list is sorted by what only the
-// whole items tell.
+// TestPagesCostPages: only the items on the page are built, unless the sort field needs the
+// full items.
 func TestPagesCostPages(t *testing.T) {
 	type item struct {
 		N      int `json:"n"`

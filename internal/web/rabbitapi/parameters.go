@@ -26,19 +26,18 @@ type parameterInfo struct {
 	Value     json.RawMessage `json:"value"`
 }
 
-// The components that RabbitMQ keeps as parameters and that are something else
-// here.
+// The components that RabbitMQ stores as parameters and Polylog stores differently.
 const (
-	limitsName              = "limits" // the one name of a vhost's limits
+	limitsName              = "limits" // the name of the parameter that holds a vhost's limits
 	componentPolicy         = "policy"
 	componentOperatorPolicy = "operator_policy"
 )
 
-// errComponent is returned for components that nothing here reads.
+// errComponent is returned for unsupported components.
 var errComponent = errors.New("not found")
 
-// judge says why a parameter cannot be, and which vhosts of this server it connects
-// to, without a password: who sets it must be let into them.
+// judge validates a parameter. It also returns the local vhosts that the parameter connects to
+// without a password, to which the user must have access.
 func (p *parameterInfo) judge() (vhosts []string, err error) {
 	switch p.Component {
 	case parameter.TenantLimits:
@@ -74,7 +73,7 @@ func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 	}
 	for _, vhost := range vhosts {
 		if value := limitsOf(b, parameter.TenantLimits, vhost); len(value) > 0 {
-			text, _ := json.Marshal(value) // it is of text and raw JSON
+			text, _ := json.Marshal(value) // strings and valid JSON cannot fail
 			all = append(all, parameterInfo{vhost, parameter.TenantLimits, limitsName, text})
 		}
 	}
@@ -90,7 +89,7 @@ func (p *parameterInfo) put(b *broker.Broker) (created bool, err error) {
 	return putParameter(b, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
 }
 
-// putLimits sets all limits of a vhost, and takes those away that are not there.
+// putLimits sets a vhost's limits, and removes those that the value omits.
 func (p *parameterInfo) putLimits(b *broker.Broker) error {
 	var value rawObject
 	if err := json.Unmarshal(p.Value, &value); err != nil {
@@ -151,7 +150,8 @@ func (a *api) parameters(q *request) {
 	rows(q, found)
 }
 
-// theParameter returns the parameter of the path; without one it has answered.
+// theParameter returns the parameter that the path names, or writes an error response and
+// returns nil.
 func (q *request) theParameter() *parameterInfo {
 	vhosts, ok := q.tenants()
 	if !ok {

@@ -113,7 +113,7 @@ func TestFeatureFlags(t *testing.T) {
 	for _, f := range get[[]object](m, "/api/feature-flags") {
 		states[f["name"]] = f["state"]
 	}
-	// The last is not here. NServiceBus does not start without the others.
+	// khepri_db is unsupported. NServiceBus does not start without the other two.
 	if states["quorum_queue"] != "enabled" || states["stream_queue"] != "enabled" || states["khepri_db"] != "unavailable" {
 		t.Errorf("flags: %v", states)
 	}
@@ -125,8 +125,8 @@ func TestFeatureFlags(t *testing.T) {
 	get[[]object](m, "/api/deprecated-features/used")
 }
 
-// TestForeignParameters: shovels and upstreams that cannot be are named, and all else is
-// taken. Who has asked for that is not told that it is an error.
+// TestForeignParameters: invalid shovels and upstreams are reported, and the rest is imported.
+// A client that asks to skip them gets no error.
 func TestForeignParameters(t *testing.T) {
 	m := start(t)
 	const d = `{"vhosts":[{"name":"v","metadata":{"description":"from its metadata","tags":["a"]}}],` +

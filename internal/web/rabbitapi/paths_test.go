@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// TestAnswers are those that RabbitMQ 3.10.8 gives to the same requests, in this order,
-// as far as its clients look at them.
+// TestAnswers compares responses with those of RabbitMQ 3.10.8 to the same sequence of
+// requests, in the parts that clients read.
 func TestAnswers(t *testing.T) {
 	m := start(t)
 	hash := base64.StdEncoding.EncodeToString(access.SHA512.HashPassword([4]byte{1, 2, 3, 4}, "secret"))

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// queueInfo is what a queue was declared as, in answers and in definitions.
+// queueInfo is a queue's declaration, in responses and in definitions.
 type queueInfo struct {
 	Name       string    `json:"name"`
 	Vhost      string    `json:"vhost,omitempty"`
@@ -23,7 +23,7 @@ type queueInfo struct {
 	Arguments  arguments `json:"arguments"`
 }
 
-// queueState is a queue with how it stands.
+// queueState is a queue with its current state.
 type queueState struct {
 	queueInfo
 	Exclusive bool   `json:"exclusive"`
@@ -32,14 +32,14 @@ type queueState struct {
 	State     string `json:"state"`
 	Policy    any    `json:"policy"`
 	Operator  any    `json:"operator_policy"`
-	// Effective is what both say together.
+	// Effective merges the policy and the operator policy.
 	Effective map[string]any `json:"effective_policy_definition"`
 	queueTotals
 	queueRates
 	placed
 	Bytes     int64 `json:"message_bytes"`
 	Consumers int64 `json:"consumers"`
-	// Capacity is that of series.capacity; RabbitMQ tells it by an older name too.
+	// Capacity is series.capacity. Utilised is the same value under RabbitMQ's older name.
 	Capacity  float64        `json:"consumer_capacity"`
 	Utilised  float64        `json:"consumer_utilisation"`
 	Memory    int64          `json:"memory"`
@@ -49,8 +49,8 @@ type queueState struct {
 	*replicas
 }
 
-// placed says where messages are: all of them on the disk, and what is in memory
-// beside is nobody's.
+// placed reports where messages are stored. All are reported as on disk, since the cache is not
+// attributed to queues.
 type placed struct {
 	Persistent      int64 `json:"messages_persistent"`
 	PersistentBytes int64 `json:"message_bytes_persistent"`
@@ -62,16 +62,15 @@ type placed struct {
 	UnackedRAM      int64 `json:"messages_unacknowledged_ram"`
 }
 
-// queueDetails are told of one queue alone. By which exchanges and channels
-// messages came and went is not counted.
+// queueDetails are included only when a single queue is requested. Messages are not counted per
+// exchange or channel.
 type queueDetails struct {
 	ConsumerDetails []consumerInfo `json:"consumer_details"`
 	Incoming        []any          `json:"incoming"`
 	Deliveries      []any          `json:"deliveries"`
 }
 
-// replicas are told of queues that say that they are replicated: quorum queues
-// and streams.
+// replicas are reported only for the replicated queue types: quorum queues and streams.
 type replicas struct {
 	Leader  string   `json:"leader"`
 	Members []string `json:"members"`
@@ -90,7 +89,8 @@ func describeQueue(queue *queues.Queue) (info queueInfo, exclusive, declared boo
 	}, d.Exclusive, true
 }
 
-// declare makes the queue, whoever may. It is refused rather than left without its Kafka name.
+// declare creates the queue without a permission check. It fails if the queue cannot get its
+// Kafka name.
 func (x *queueInfo) declare(b *broker.Broker) error {
 	args, err := wire.FromJSON(x.Arguments)
 	if err != nil {
@@ -149,8 +149,8 @@ func governed(b *broker.Broker, queues []*queues.Queue, states []queueState) {
 	<-answered
 }
 
-// limit merges an operator's policy into the effective one: the lower number
-// counts, and what else it says.
+// limit merges an operator policy into the effective policy. For numbers the lower value wins;
+// otherwise the operator policy does.
 func (s *queueState) limit(operator map[string]any) {
 	for name, v := range operator {
 		old, both := s.Effective[name].(int64)
@@ -177,8 +177,8 @@ func (a *api) queues(q *request) {
 	l.answer(q)
 }
 
-// showQueues describes queues, without those that are gone. The policies are looked up a
-// few at a time: others wait for that.
+// showQueues describes queues, omitting deleted ones. Policies are looked up in small batches,
+// because a lookup blocks other operations.
 func (a *api) showQueues(q *request, matching []*queues.Queue) []queueState {
 	states := make([]queueState, 0, len(matching))
 	for some := range slices.Chunk(matching, governedAtOnce) {
@@ -245,14 +245,14 @@ func (a *api) queueField(queue *queues.Queue, path string) (v any, ok bool) {
 	return rate, true
 }
 
-// declaredField returns a field that says what a queue was declared as.
+// declaredField returns a field of a queue's declaration.
 func declaredField(queue *queues.Queue, path string) (v any, ok bool) {
 	switch path {
 	case "name":
 		return queue.Name(), true
 	case "vhost":
 		return queue.Tenant(), true
-	case "state", "node": // all have the same
+	case "state", "node": // equal for all queues
 		return "", true
 	}
 	d := queue.Definition()
@@ -282,7 +282,7 @@ func typeOf(d *queues.QueueDefinition) string {
 	return "classic"
 }
 
-// named returns the queue of the path; without one it has answered.
+// named returns the queue that the path names, or writes an error response and returns nil.
 func (q *request) named() *queues.Queue {
 	queue := q.broker.Queue(q.r.PathValue("vhost"), q.r.PathValue("name"))
 	if queue == nil {
@@ -305,7 +305,7 @@ func (a *api) queue(q *request) {
 	governed(q.broker, []*queues.Queue{queue}, one)
 	s = one[0]
 	details := []consumerInfo{}
-	if s.Consumers > 0 { // else no connection has to be asked
+	if s.Consumers > 0 { // otherwise there is no need to query the connections
 		for _, c := range a.allConsumers(q, []string{s.Vhost}) {
 			if c.Queue.Name == s.Name {
 				details = append(details, c)
@@ -320,7 +320,7 @@ func (a *api) putQueue(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
 	old := q.broker.Queue(vhost, name)
 	x := queueInfo{}
-	if old != nil { // who does not say whether it is durable means the queue that there is
+	if old != nil { // a request that omits durable means the existing queue's value
 		x.Durable = flag(old.Definition() == nil || old.Definition().Durable)
 	}
 	if !q.read(&x) {

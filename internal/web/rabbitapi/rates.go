@@ -26,8 +26,8 @@ func (t *queueTotals) add(s queues.QueueStats) {
 	t.Messages += s.Ready + s.Unacked
 }
 
-// queueRates are how fast these change. What comes and goes is counted in
-// message_stats; here is the difference.
+// queueRates are the net rates of change of queueTotals. message_stats has the separate inflow
+// and outflow.
 type queueRates struct {
 	Messages detail `json:"messages_details"`
 	Ready    detail `json:"messages_ready_details"`
@@ -38,19 +38,19 @@ type queueRates struct {
 type detail struct {
 	Rate    float64 `json:"rate"`
 	Samples []point `json:"samples,omitempty"`
-	// Average is that of the samples, AverageRate how fast the number changed over them.
+	// Average is the samples' mean, and AverageRate the rate of change over them.
 	Average     float64 `json:"avg,omitempty"`
 	AverageRate float64 `json:"avg_rate,omitempty"`
 }
 
-// point is what a number was.
+// point is one sample of a statistic.
 type point struct {
 	Sample    int64 `json:"sample"`
 	Timestamp int64 `json:"timestamp"` // ms
 }
 
-// The names of the numbers that an object has, in their order: first the totals,
-// then what only grows, by the names of message_stats.
+// The names of an object's statistics, in order: first the totals, then the counters, named as
+// in message_stats.
 var (
 	totalNames   = []string{"messages", "messages_ready", "messages_unacknowledged"}
 	queueNames   = []string{"publish", "deliver_get", "deliver", "redeliver", "ack"}
@@ -61,13 +61,13 @@ var (
 	churnNames = []string{
 		"connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared", "queue_created", "queue_deleted",
 	}
-	// nodeNames are those of a node that come and go.
+	// nodeNames are the names of a node's gauges.
 	nodeNames = []string{"fd_used", "sockets_used", "mem_used", "disk_free", "proc_used"}
-	// exchangeNames are those of an exchange.
+	// exchangeNames are the names of an exchange's counters.
 	exchangeNames = []string{"publish_in", "publish_out"}
 )
 
-// numbers are those of an object at one moment.
+// numbers holds an object's statistics at one moment.
 type numbers []int64
 
 func queueNumbers(s queues.QueueStats) numbers {
@@ -77,7 +77,7 @@ func queueNumbers(s queues.QueueStats) numbers {
 	}
 }
 
-// messageNumbers are those of messageNames.
+// messageNumbers returns the values for messageNames.
 func messageNumbers(c amqp.Counts) numbers {
 	return numbers{
 		c.Received, c.Confirmed, c.Returned, c.Dropped, c.DeliveredManual, c.DeliveredAuto, c.GotManual, c.GotAuto, c.GotNothing,
@@ -91,12 +91,12 @@ func trafficNumbers(c *amqp.ConnectionInfo) numbers {
 
 func exchangeNumbers(c amqp.ExchangeCounts) numbers { return numbers{c.In, c.Out} }
 
-// vhostNumbers are those of totalNames and messageNames.
+// vhostNumbers returns the values for totalNames and messageNames.
 func vhostNumbers(t queueTotals, c amqp.Counts) numbers {
 	return append(numbers{t.Messages, t.Ready, t.Unacked}, messageNumbers(c)...)
 }
 
-// serverNumbers are those of totalNames, messageNames, churnNames and nodeNames.
+// serverNumbers returns the values for totalNames, messageNames, churnNames and nodeNames.
 func (s *sampler) serverNumbers(b *broker.Broker, t queueTotals, c amqp.Counts) numbers {
 	n := append(numbers{t.Messages, t.Ready, t.Unacked}, messageNumbers(c)...)
 	created, deleted := b.Metadata.QueueChurn()
@@ -105,7 +105,7 @@ func (s *sampler) serverNumbers(b *broker.Broker, t queueTotals, c amqp.Counts) 
 	return append(n, m.files, c.Connections, int64(h.Memory.Used), int64(h.Free), m.goroutines)
 }
 
-// The places of names in serverNumbers.
+// The index of each group of names in serverNumbers.
 var (
 	firstMessage = len(totalNames)
 	firstChurn   = firstMessage + len(messageNames)
@@ -129,7 +129,7 @@ func (s series) rate(i int) float64 {
 	return float64(b.numbers[i]-a.numbers[i]) / b.at.Sub(a.at).Seconds()
 }
 
-// detail describes a number; with samples, those of the last age.
+// detail returns the rate of statistic i, and its samples that are at most age old.
 func (s series) detail(i int, age time.Duration) detail {
 	d := detail{Rate: s.rate(i)}
 	for n := len(s) - 1; n >= 0 && age > 0 && s[len(s)-1].at.Sub(s[n].at) <= age; n-- {
@@ -144,8 +144,8 @@ func (s series) detail(i int, age time.Duration) detail {
 	return d
 }
 
-// capacity is the share of the time in which a queue's consumers could have taken more
-// at once: the samples at which nothing was ready.
+// capacity returns the fraction of time in which a queue's consumers could have taken more
+// messages: the share of samples without ready messages.
 func (s series) capacity() float64 {
 	free := 0
 	for i := range s {
@@ -161,20 +161,20 @@ func (s series) totals(age time.Duration) queueRates {
 	return queueRates{s.detail(0, age), s.detail(1, age), s.detail(2, age)}
 }
 
-// stats returns the numbers from place first on by their names, with how they
-// change: those of message_stats, and others that only grow.
+// stats returns the counters from index first on, by name and with their rates, as in
+// message_stats.
 func (s series) stats(first int, names []string, now numbers, age time.Duration) map[string]any {
 	stats := map[string]any{}
 	for i, name := range names {
 		d := s.detail(first+i, age)
-		d.Rate = max(d.Rate, 0) // below 0 it was counted anew
+		d.Rate = max(d.Rate, 0) // a negative rate means that the counter was reset
 		stats[name], stats[name+"_details"] = now[first+i], d
 	}
 	return stats
 }
 
-// What a request can ask for samples of, by the names of its parameters: totals, what
-// message_stats has, traffic of connections, and numbers of a node.
+// The query parameter prefixes that request samples of queue totals, message_stats, connection
+// traffic and node statistics.
 const (
 	lengths      = "lengths"
 	messageRates = "msg_rates"
@@ -191,9 +191,8 @@ func ageOf(r *http.Request, what string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// sampler samples the numbers of all queues and of the server every rateSpan, as
-// long as somebody has looked within watchTime: a rate is that of the last whole
-// span, whoever looks how often.
+// sampler samples all queues and the server every rateSpan, until watchTime after the last
+// request. A rate covers the last complete span, however often clients poll.
 type sampler struct {
 	node ops.Node
 
@@ -201,7 +200,7 @@ type sampler struct {
 	series  map[string]series // by seriesName; "" is the server
 	looked  time.Time
 	ticking bool
-	// greeted is when somebody has last looked at connections or channels.
+	// greeted is the time of the last request for connections or channels.
 	greeted time.Time
 }
 
@@ -230,8 +229,8 @@ func (s *sampler) of(object string, now numbers) series {
 	return series{{s.looked, now}}
 }
 
-// ofPeer is of, for connections and channels, which are asked for their numbers
-// only while somebody looks at some.
+// ofPeer is like the method of, for connections and channels. They are sampled only while
+// clients request them.
 func (s *sampler) ofPeer(name string, now numbers) series {
 	past := s.of(peerSeries(name), now)
 	s.mu.Lock()
@@ -305,7 +304,7 @@ func (s *sampler) tickLocked(peers []amqp.ConnectionInfo) {
 	time.AfterFunc(rateSpan, s.tick)
 }
 
-// counts are those of the AMQP server, if there is one.
+// counts returns the AMQP server's counters, or zero if there is no AMQP server.
 func (s *sampler) counts() amqp.Counts {
 	if server := s.node.AMQP(); server != nil {
 		return server.Counts()
@@ -313,7 +312,7 @@ func (s *sampler) counts() amqp.Counts {
 	return amqp.Counts{}
 }
 
-// countsByVhost are those of the AMQP server, if there is one.
+// countsByVhost returns the AMQP server's counters by vhost, or nil if there is no AMQP server.
 func (s *sampler) countsByVhost() map[string]amqp.Counts {
 	if server := s.node.AMQP(); server != nil {
 		return server.CountsByVhost()

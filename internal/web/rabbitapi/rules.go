@@ -9,11 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Rules of access are Kafka's access control lists. RabbitMQ has none: definitions have
-// them in a field of their own, which it passes over, and permissions say that there are
-// more of them.
+// Access rules are Kafka ACLs, which RabbitMQ does not have. Definitions store them in a
+// separate field that RabbitMQ ignores, and permissions list them in an extra field.
 
-// resources are the types of what rules are about, by their names here.
+// resources maps the API's resource names to types.
 var resources = map[string]access.Type{
 	"topic": access.Topic, "group": access.Group, "transactional-id": access.TransactionalID, "cluster": access.Cluster,
 	"delegation-token": access.DelegationToken, "user": access.KafkaUser,
@@ -43,7 +42,8 @@ func DescribeRule(r access.Rule) apitypes.Rule {
 	return out
 }
 
-// ReadRule returns the rule that the API means. ErrInvalidRule, ErrInvalidPattern.
+// ReadRule converts a rule from its API form. The error wraps ErrInvalidRule or
+// ErrInvalidPattern.
 func ReadRule(x apitypes.Rule) (r access.Rule, err error) {
 	wrong := func(format string, args ...any) (access.Rule, error) {
 		return r, fmt.Errorf("%w: %s", broker.ErrInvalidRule, fmt.Sprintf(format, args...))
@@ -88,7 +88,7 @@ func (x *ruleInfo) definition(im *importing) definition {
 	}}
 }
 
-// allRules returns the rules that no permission stands for.
+// allRules returns the rules that are not derived from a permission.
 func allRules(b *broker.Broker) []ruleInfo {
 	var list []ruleInfo
 	for _, r := range b.Metadata.OwnRules() {

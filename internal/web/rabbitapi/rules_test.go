@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestRulesInDefinitions: permissions say what they do not say, and definitions bring the
-// rules and the passwords of SCRAM to another server.
+// TestRulesInDefinitions: permissions list a user's additional rules, and definitions carry
+// rules and SCRAM credentials to another server.
 func TestRulesInDefinitions(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/users/ann", `{"password":"p","tags":""}`)

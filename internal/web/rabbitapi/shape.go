@@ -8,13 +8,11 @@ import (
 	"strings"
 )
 
-// What a request asks of the form of its answer: `columns` chooses fields of
-// objects, `sort` and `sort_reverse` order lists. Both name fields by paths with
-// dots.
+// Query parameters that shape a response: `columns` selects fields, and `sort` and
+// `sort_reverse` order lists. Fields are named by dotted paths.
 
-// sortKey is what a value is compared by. The order of values of several kinds is
-// RabbitMQ's: numbers, then true, false and null by their names, objects, lists, texts; a
-// field that is not there counts as 0.
+// sortKey is a value's sort key. Types are ordered as in RabbitMQ: numbers; then true, false
+// and null, alphabetically; then objects, lists and strings. A missing field sorts as 0.
 type sortKey struct {
 	kind   int8
 	number float64
@@ -25,7 +23,7 @@ func (k sortKey) compare(o sortKey) int {
 	return cmp.Or(cmp.Compare(k.kind, o.kind), cmp.Compare(k.number, o.number), strings.Compare(k.text, o.text))
 }
 
-// keyOf returns the key of a value, as Go or encoding/json have it.
+// keyOf returns the sort key of a Go value or a decoded JSON value.
 func keyOf(v any) sortKey {
 	switch v := v.(type) {
 	case int64:
@@ -56,7 +54,7 @@ func fieldKey(item any, path string) (sortKey, error) {
 	return keyOf(fieldOf(v, strings.Split(path, "."))), nil
 }
 
-// generic is a value as JSON has it: numbers keep their digits.
+// generic converts a value to its generic JSON form. Numbers keep their precision.
 func generic(v any) (any, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -83,7 +81,7 @@ func fieldOf(v any, path []string) any {
 	return v
 }
 
-// text writes a value; of those that are compared by it, as they are sorted.
+// text returns a value's JSON, for values that are sorted by their text.
 func text(v any) string {
 	b, _ := json.Marshal(v) // it was read from JSON
 	return string(b)

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestForm holds sorting, columns and pages with what RabbitMQ 3.10.8 answered to
-// the same.
+// TestForm compares sorting, columns and paging with the responses of RabbitMQ 3.10.8.
 func TestForm(t *testing.T) {
 	m := start(t)
 	for i, q := range []string{"orders-1", "orders-2", "Orders-3", "mail", "news"} {
@@ -50,7 +49,7 @@ func TestForm(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", c.path, got, c.want)
 		}
 	}
-	// HEAD is GET without a body, and OPTIONS says what there is.
+	// HEAD is GET without a body, and OPTIONS lists the allowed methods.
 	if got := m.ok(200, "HEAD", "/api/queues", ""); got != "" {
 		t.Errorf("HEAD: %q", got)
 	}

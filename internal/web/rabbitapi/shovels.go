@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// shovelInfo is what a shovel does. URIs are without name and password.
+// shovelInfo is a shovel's status. URIs have no credentials.
 type shovelInfo struct {
 	Node      string `json:"node"`
 	Timestamp string `json:"timestamp"` // of the last change of state
@@ -21,7 +21,7 @@ type shovelInfo struct {
 	*shovelEnds
 }
 
-// shovelEnds is there while a shovel is connected.
+// shovelEnds is included only while a shovel is connected.
 type shovelEnds struct {
 	SourceURI           string  `json:"src_uri"`
 	SourceProtocol      string  `json:"src_protocol"`
@@ -56,8 +56,8 @@ func describeShovel(node string, s *shovel.Status) shovelInfo {
 	return x
 }
 
-// shovelsOf returns the shovels that a request is about and may see: all of them, or
-// those of the vhost, or the one, that it names.
+// shovelsOf returns the shovels that the user may see, filtered by the vhost and name in the
+// path.
 func (a *api) shovelsOf(q *request) []shovelInfo {
 	list := []shovelInfo{}
 	all := a.node.Shovels()

@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server"
 )
 
-// consumer returns a client that consumes a queue of its own making.
+// consumer returns a client that declares and consumes a queue.
 func consumer(m *managed, queue string) *client.Conn {
 	m.t.Helper()
 	c, err := m.node.AMQP().Connect(m.t.Context(), &client.Login{Vhost: "/", Mechanisms: []string{client.Inside}})
@@ -66,7 +66,7 @@ func in(state string) func([]object) bool {
 	return func(all []object) bool { return len(all) == 1 && all[0]["state"] == state }
 }
 
-// A shovel runs while its parameter is there, and as it says.
+// A shovel runs while its parameter exists, and follows changes to it.
 func TestShovels(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/from", `{"durable":true}`)
@@ -147,7 +147,7 @@ func TestShovelToAFullQueue(t *testing.T) {
 	}
 }
 
-// Who sets a shovel must be let in wherever it needs no password.
+// A user who defines a shovel needs access to every vhost that it enters without a password.
 func TestRightsOfShovels(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/mine", "{}")

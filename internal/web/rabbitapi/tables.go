@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// object shows a table as a JSON object, as RabbitMQ does: types that JSON does
-// not have become its nearest.
+// object converts a field table to a JSON object, as RabbitMQ does. Other types become the
+// nearest JSON type.
 func object(t wire.Table) map[string]any {
 	o := map[string]any{}
 	for name, v := range t.All() {
@@ -55,7 +55,7 @@ func plain(v wire.Value) any {
 	return base64.StdEncoding.EncodeToString(v.Raw)
 }
 
-// arguments is a JSON object that keeps whole numbers whole.
+// arguments is a JSON object that decodes integers without loss.
 type arguments map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler. Some tools write an empty list for

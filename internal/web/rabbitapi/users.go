@@ -26,7 +26,7 @@ type userInfo struct {
 	Scram []scramInfo `json:"polylog_scram,omitempty"`
 }
 
-// scramInfo is what a mechanism of SCRAM checks a password with.
+// scramInfo is the stored credential for one SCRAM mechanism.
 type scramInfo struct {
 	Mechanism  string `json:"mechanism"`
 	Iterations int    `json:"iterations"`
@@ -72,7 +72,7 @@ func (u *userInfo) spec(name string) (*metadata.UserSpec, error) {
 	return s, err
 }
 
-// load makes the user, with exactly these limits.
+// load creates or updates the user, and replaces the user's limits.
 func (u *userInfo) load(b *broker.Broker) error {
 	spec, err := u.spec(u.Name)
 	if err != nil {
@@ -112,7 +112,7 @@ func (a *api) usersWithoutPermissions(q *request) {
 	rows(q, list)
 }
 
-// deleteUsers deletes several, up to the first that is not there, as RabbitMQ does.
+// deleteUsers deletes several users, and stops at the first unknown one, as RabbitMQ does.
 func (a *api) deleteUsers(q *request) {
 	var body struct{ Users []string }
 	if !q.read(&body) || q.lacks(map[string]bool{"users": body.Users != nil}) {
@@ -131,7 +131,7 @@ func (a *api) deleteUsers(q *request) {
 	q.done(false)
 }
 
-// theUser returns the user of the path; without one it has answered.
+// theUser returns the user that the path names, or writes an error response and returns nil.
 func (q *request) theUser() *access.User {
 	u := q.broker.Metadata.User(q.r.PathValue("user"))
 	if u == nil {
@@ -200,12 +200,11 @@ type permissionInfo struct {
 	Configure string `json:"configure"`
 	Write     string `json:"write"`
 	Read      string `json:"read"`
-	// Rules are those of Kafka's kind that add to this. RabbitMQ has none.
+	// Rules lists the user's additional Kafka ACLs. RabbitMQ has no such field.
 	Rules []string `json:"polylog_rules,omitempty"`
 }
 
-// tenantName is the vhost of a state's tenant: the default one has no name
-// there.
+// tenantName returns the vhost name for a stored tenant, where "" is the default vhost.
 func tenantName(tenant string) string {
 	if tenant == "" {
 		return metadata.DefaultTenant
@@ -224,8 +223,8 @@ func allPermissions(b *broker.Broker) []permissionInfo {
 	return list
 }
 
-// permissionsAndRules returns the permissions, and says of each what it does not say: the
-// rules that add to it. A user who has rules alone has a permission for nothing.
+// permissionsAndRules returns the permissions, each with the user's additional rules. A user
+// who has only rules gets an empty permission.
 func permissionsAndRules(b *broker.Broker) []permissionInfo {
 	list := allPermissions(b)
 	for _, u := range b.Metadata.Users() {
@@ -282,8 +281,8 @@ func (a *api) permission(q *request) {
 	q.notFound()
 }
 
-// both returns the user and the vhost of the path; without them it has
-// answered.
+// both returns the user and vhost that the path names. If either is unknown, it writes an error
+// response and ok is false.
 func (q *request) both() (user, vhost string, ok bool) {
 	u, vhost := q.broker.Metadata.User(q.r.PathValue("user")), q.r.PathValue("vhost")
 	if u == nil || !q.broker.Metadata.Tenant(vhost) {
@@ -293,7 +292,7 @@ func (q *request) both() (user, vhost string, ok bool) {
 	return u.Name, vhost, true
 }
 
-// settled answers a change that was waited for.
+// settled runs a change, waits for it, and writes the response.
 func (q *request) settled(created bool, start func(done func(error))) {
 	if err := wait(start); err != nil {
 		q.refused(err)
@@ -345,8 +344,8 @@ func allTopicPermissions(b *broker.Broker) []topicPermissionInfo {
 	return list
 }
 
-// topicPermissionsHere returns those of the user, the vhost and the exchange that the
-// path names.
+// topicPermissionsHere returns the topic permissions that match the user, vhost and exchange in
+// the path.
 func (q *request) topicPermissionsHere() []topicPermissionInfo {
 	user, vhost, exchange := q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange")
 	found := []topicPermissionInfo{}

@@ -47,8 +47,8 @@ func describeVhosts(b *broker.Broker) map[string]vhostInfo {
 	return <-all
 }
 
-// info reads what a definition says of a vhost: what some versions of RabbitMQ
-// say beside its name, others say in its metadata.
+// info returns a definition's vhost metadata. Depending on the RabbitMQ version, the fields are
+// at the top level or under "metadata".
 func (v *vhostInfo) info() metadata.TenantInfo {
 	info := metadata.TenantInfo{Description: v.Description, Tags: strings.Join(v.Tags, ","), QueueType: v.QueueType}
 	if text, ok := v.Metadata["description"].(string); ok && info.Description == "" {
@@ -139,8 +139,8 @@ func (a *api) traced(vhost string) bool {
 	return s != nil && s.Traced(vhost)
 }
 
-// createVhost makes a vhost, in which its maker may do everything, as RabbitMQ's
-// API has it.
+// createVhost creates a vhost and gives its creator full permissions in it, as RabbitMQ's API
+// does.
 func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) (created bool, err error) {
 	err = wait(func(done func(error)) {
 		b.Metadata.CreateTenant(name, info, func(is bool, err error) {
@@ -179,7 +179,7 @@ func (a *api) protectVhost(q *request) { q.protect(true) }
 
 func (a *api) exposeVhost(q *request) { q.protect(false) }
 
-// protect says whether the vhost of the path can be deleted.
+// protect sets the deletion protection of the path's vhost.
 func (q *request) protect(protected bool) {
 	if _, ok := q.tenants(); ok {
 		q.settled(false, func(done func(error)) { q.broker.Metadata.ProtectTenant(q.r.PathValue("vhost"), protected, done) })

@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// TestSeenVhosts: administrators are shown all vhosts, and do in one what its permissions
-// let them do. Who monitors knows of all, and sees what is in their own.
+// TestSeenVhosts: administrators see all vhosts, but need permissions to act in one. Monitoring
+// users see all vhosts, but only the contents of their own.
 func TestSeenVhosts(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/vhosts/hidden", `{}`)
@@ -21,8 +21,8 @@ func TestSeenVhosts(t *testing.T) {
 	for _, c := range []struct {
 		tag    string
 		vhosts []string // that are listed
-		inside int      // the answer to what lists what is in the hidden one
-		about  int      // and to what is said of it
+		inside int      // the status for listing the hidden vhost's objects
+		about  int      // the status for getting the hidden vhost itself
 	}{
 		{"administrator", all, 200, 200}, {"monitoring", all, 401, 200}, {"policymaker", own, 401, 401}, {"management", own, 401, 401},
 	} {
@@ -47,7 +47,8 @@ func TestSeenVhosts(t *testing.T) {
 	}
 }
 
-// TestProtectedVhost cannot be deleted, here and where its definitions go.
+// TestProtectedVhost: a protected vhost cannot be deleted, also after its definitions are
+// imported elsewhere.
 func TestProtectedVhost(t *testing.T) {
 	m, other := start(t), start(t)
 	m.ok(201, "PUT", "/api/vhosts/v", `{}`)
@@ -71,8 +72,8 @@ func TestProtectedVhost(t *testing.T) {
 	m.ok(204, "DELETE", "/api/vhosts/v", "")
 }
 
-// TestDurable: what is declared without saying so ends with the server, as in RabbitMQ. Who
-// declares it again does not have to know which it is.
+// TestDurable: objects are transient by default, as in RabbitMQ. A redeclaration may omit
+// durable.
 func TestDurable(t *testing.T) {
 	m := start(t)
 	for _, kind := range []string{"queues", "exchanges"} {
@@ -88,7 +89,7 @@ func TestDurable(t *testing.T) {
 	}
 }
 
-// TestSingleActiveConsumer: the one that is served is told from those that wait.
+// TestSingleActiveConsumer: the API distinguishes the active consumer from the waiting ones.
 func TestSingleActiveConsumer(t *testing.T) {
 	m := start(t)
 	m.ok(201, "PUT", "/api/queues/%2F/one", `{"durable":true,"arguments":{"x-single-active-consumer":true}}`)
