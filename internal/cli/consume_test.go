@@ -3,8 +3,8 @@ package cli
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
@@ -28,7 +28,7 @@ func (s *served) txnProducer(id string) *txnProducer {
 func (p *txnProducer) await(start func(done func(txn.Reply, error))) {
 	p.s.t.Helper()
 	var err error
-	if p.state, err = ops.Await(p.s.t.Context(), start); err != nil {
+	if p.state, err = broker.AwaitValueContext(p.s.t.Context(), start); err != nil {
 		p.s.t.Fatal(err)
 	}
 }

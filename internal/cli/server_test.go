@@ -225,7 +225,7 @@ func TestPasswordIsNotNormalised(t *testing.T) {
 func TestTimestampsAreExact(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "t", "-c", "message.timestamp.after.max.ms=9223372036854775807")
-	const in = "0 a\n1767225600123 b\n1767225600123456 c\n" // the last is in microseconds
+	const in = "0 a\n1767225600123 b\n1767225600123456 c\n1767225600123456789 d\n" // ms, µs and ns
 	s.ok(in, "produce", "t", "-f", `%d %v\n`)
 	if out := s.ok("", "consume", "t", "-e", "-f", `%d %v\n`); out != in {
 		t.Errorf("got %q", out)

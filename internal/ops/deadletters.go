@@ -53,7 +53,7 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 	if s.DeadLetterExchange == "" {
 		return nil // they return to their source queue
 	}
-	bindings, err := Await(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
+	bindings, err := broker.AwaitValueContext(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
 		b.Metadata.BindingsFrom(tenant, s.DeadLetterExchange, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
 	})
 	if err != nil {

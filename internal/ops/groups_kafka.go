@@ -18,7 +18,7 @@ import (
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string) (all []Group, err error) {
 	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
 	for _, shard := range b.Shards() {
-		some, err := Await(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(shard, name, done) })
+		some, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(shard, name, done) })
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 // sharesByGroup reads the progress of one share group, or of all for "". It is kept with the
 // partitions, so asking for each group in turn would visit every shard once per group.
 func sharesByGroup(ctx context.Context, b *broker.Broker, name string) (map[string][]sharegroups.Offset, error) {
-	all, err := Await(ctx, func(done func([]sharegroups.Offset, error)) { b.ShareGroups.SurveyShares(name, done) })
+	all, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { b.ShareGroups.SurveyShares(name, done) })
 	byGroup := map[string][]sharegroups.Offset{}
 	for _, s := range all {
 		byGroup[s.Group] = append(byGroup[s.Group], s)

@@ -16,7 +16,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	if log.Topic() == nil {
 		return nil, nil
 	}
-	all, err := Await(ctx, func(done func([]Group, error)) {
+	all, err := broker.AwaitValueContext(ctx, func(done func([]Group, error)) {
 		var found []Group
 		b.RedisGroups.Inspect(log, func(groups []*redisstream.Group, ends shard.Ends) {
 			for _, g := range groups {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -76,7 +77,7 @@ func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duratio
 		return 0
 	}
 	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {
-		spans, err := Await(ctx, func(done func([]queues.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
+		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(floor, min(end, floor+oldestWindow), done) })
 		if err != nil || len(spans) == 0 {
 			return 0
 		}
@@ -98,23 +99,6 @@ func AppendTime(q *queues.Queue, o record.Offset) int64 {
 		}
 	}
 	return 0
-}
-
-// Await starts an operation of the broker and waits for its callback, until ctx is done.
-func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
-	type reply struct {
-		v   T
-		err error
-	}
-	answered := make(chan reply, 1)
-	start(func(v T, err error) { answered <- reply{v, err} })
-	select {
-	case a := <-answered:
-		return a.v, a.err
-	case <-ctx.Done():
-		var none T
-		return none, ctx.Err()
-	}
 }
 
 // recountWindow is how many queues are asked at a time.

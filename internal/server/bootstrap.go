@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
@@ -31,13 +32,12 @@ func (s *Server) CreateFirstUser(user string) error {
 			return nil
 		}
 	}
-	done := make(chan error, 1)
-	b.Metadata.PutUser(&metadata.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}, func(_ bool, err error) { done <- err })
-	if err := <-done; err != nil {
+	spec := &metadata.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}
+	if _, err := broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutUser(spec, done) }); err != nil {
 		return fmt.Errorf("making the first user: %w", err)
 	}
-	b.Metadata.SetPermission(name, metadata.DefaultTenant, ".*", ".*", ".*", func(err error) { done <- err })
-	if err := <-done; err != nil {
+	grant := func(done func(error)) { b.Metadata.SetPermission(name, metadata.DefaultTenant, ".*", ".*", ".*", done) }
+	if err := broker.Await(grant); err != nil {
 		return fmt.Errorf("letting the first user in: %w", err)
 	}
 	s.Logger().Info("the first user was made", "user", name)

@@ -82,9 +82,8 @@ func (s *Server) goOnAlone(ctx context.Context, st *store.Store, folder *members
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	done := make(chan error, 1)
-	b.Metadata.ChangeMembers(&member.Abandon{Keeper: node}, func(_ member.Result, err error) { done <- err })
-	if err := <-done; err != nil {
+	abandon := func(done func(member.Result, error)) { b.Metadata.ChangeMembers(&member.Abandon{Keeper: node}, done) }
+	if _, err := broker.AwaitValue(abandon); err != nil {
 		return fmt.Errorf("giving up the other nodes: %w", err)
 	}
 	if err := host.Checkpoint(ctx); err != nil { // from now on the groups have one member also without Alone

@@ -17,10 +17,10 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -50,7 +50,7 @@ func busy(t *testing.T) *server.Server {
 	var builder record.Builder
 	builder.Add(letter)
 	batch, _ := builder.Batch()
-	if err := wait(t.Context(), func(done func(error)) {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) {
 		b.Metadata.Topic("failed").Partitions[0].Append(&shard.Append{Batch: batch, Done: func(a *shard.Append) { done(a.Err) }})
 	}); err != nil {
 		t.Fatal(err)
@@ -59,15 +59,15 @@ func busy(t *testing.T) *server.Server {
 	commit := &group.Commit{Group: "billing", Generation: -1, Retention: -1, Topics: []group.CommitTopic{
 		{Topic: orders.ID, Name: orders.Name, Partitions: []group.CommitPartition{{Offset: 2, Epoch: -1}}},
 	}}
-	if err := wait(t.Context(), func(done func(error)) { b.Groups.CommitOffsets(commit, done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Groups.CommitOffsets(commit, done) }); err != nil {
 		t.Fatal(err)
 	}
 	create := &redisstream.Create{In: redisstream.In{Partition: orders.Partitions[0].ID(), Group: awkward}}
-	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(orders.Partitions[0], nil, create, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(orders.Partitions[0], nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	for q := range b.ListQueues(metadata.DefaultTenant) {
-		if err := wait(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
+		if err := broker.AwaitContext(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/web"
 )
@@ -83,9 +84,9 @@ func TestShareGroupsInMetrics(t *testing.T) {
 	b := s.Broker()
 	for offset := range 5 {
 		name := "share-" + strconv.Itoa(offset)
-		err := wait(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(name, done) })
+		err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(name, done) })
 		if err == nil {
-			err = wait(t.Context(), func(done func(error)) {
+			err = broker.AwaitContext(t.Context(), func(done func(error)) {
 				b.ShareGroups.SetShareOffset(name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), done)
 			})
 		}

@@ -1,7 +1,6 @@
 package web_test
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
@@ -102,9 +100,4 @@ func TestRecovering(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &n); err != nil || status != 200 || n.State != "starting" || n.Disk != nil {
 		t.Errorf("/v1/node: %d %s (%v)", status, body, err)
 	}
-}
-
-func wait(ctx context.Context, ask func(done func(error))) error {
-	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
-	return err
 }

@@ -168,7 +168,7 @@ func (rd *reader) poll(ctx context.Context, kafka *kgo.Client) (done bool, err e
 		}
 		return false, rd.check(ctx)
 	}
-	return false, cmp.Or(rd.deliver(kafka, fetches), rd.failure(ctx, fetches))
+	return false, cmp.Or(rd.deliver(ctx, kafka, fetches), rd.failure(ctx, fetches))
 }
 
 // finish stops fetching the partitions that have reached their end, and reports whether all have.
@@ -194,9 +194,9 @@ func (rd *reader) check(ctx context.Context) error {
 }
 
 // deliver passes the fetched records to fn and marks them for the next commit.
-func (rd *reader) deliver(kafka *kgo.Client, fetches kgo.Fetches) (err error) {
+func (rd *reader) deliver(ctx context.Context, kafka *kgo.Client, fetches kgo.Fetches) (err error) {
 	var d Delivery
-	last := map[int32]*kgo.Record{}
+	last, times := map[int32]*kgo.Record{}, exactTimestamps{client: rd.client, topic: rd.Topic}
 	for records := fetches.RecordIter(); err == nil && !records.Done(); {
 		r := records.Next()
 		if _, reading := rd.positions[r.Partition]; !reading {
@@ -207,7 +207,10 @@ func (rd *reader) deliver(kafka *kgo.Client, fetches kgo.Fetches) (err error) {
 			continue
 		}
 		d.Partition, d.Epoch, d.Offset = r.Partition, record.Epoch(r.LeaderEpoch), record.Offset(r.Offset)
-		d.Timestamp, d.Key, d.Value = timestampOf(r), r.Key, r.Value
+		d.Key, d.Value = r.Key, r.Value
+		if d.Timestamp, err = times.of(ctx, r); err != nil {
+			break
+		}
 		d.Headers.Reset()
 		for _, h := range r.Headers {
 			d.Headers.Add(h.Key, h.Value)
@@ -221,14 +224,6 @@ func (rd *reader) deliver(kafka *kgo.Client, fetches kgo.Fetches) (err error) {
 	}
 	kafka.MarkCommitRecords(slices.Collect(maps.Values(last))...)
 	return err
-}
-
-// timestampOf returns a record's timestamp in ms. kgo multiplies it by 10^6 = 2^6 * 15625,
-// which overflows after the year 2262, for example if a producer wrote microseconds.
-// Multiplying by the inverse of 15625 modulo 2^64 recovers every value below 2^57.
-func timestampOf(r *kgo.Record) int64 {
-	const inverse = 0x790fb65668c26139
-	return int64(uint64(r.Timestamp.UnixNano())*inverse) >> 6
 }
 
 // failure returns the first error in fetches that is final, or has lasted for the timeout.

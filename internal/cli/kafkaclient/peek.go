@@ -20,11 +20,16 @@ type peeked struct {
 // offset. A partition is omitted if one fetch finds no record there.
 func (c *Client) Timestamps(ctx context.Context, topic Topic, at map[int32]int64) (map[int32]int64, error) {
 	found, err := c.peek(ctx, topic, at)
-	timestamps := map[int32]int64{}
+	timestamps, times := map[int32]int64{}, exactTimestamps{client: c, topic: topic}
 	for n, p := range found {
-		if p.first != nil {
-			timestamps[n] = timestampOf(p.first)
+		if p.first == nil {
+			continue
 		}
+		ms, err := times.of(ctx, p.first)
+		if err != nil {
+			return timestamps, err
+		}
+		timestamps[n] = ms
 	}
 	return timestamps, err
 }
@@ -54,13 +59,34 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 	if leader < 0 {
 		return LeaderNotAvailable.Err()
 	}
-	t := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
+	asked := map[int32]int64{}
 	for _, p := range partitions {
 		if p.Leader == leader {
-			f := kmsg.NewFetchRequestTopicPartition()
-			f.Partition, f.FetchOffset, f.PartitionMaxBytes = p.Number, pending[p.Number], peekBytes
-			t.Partitions = append(t.Partitions, f)
+			asked[p.Number] = pending[p.Number]
 		}
+	}
+	resp, err := c.fetch(ctx, topic, leader, asked)
+	if err != nil {
+		return err
+	}
+	progress, err := c.collectPeeked(resp, pending, found)
+	// A server returns at least one whole batch if any partition has one. Other partitions may
+	// not have fitted and are fetched again.
+	if err == nil && !progress {
+		for n := range asked {
+			delete(pending, n)
+		}
+	}
+	return err
+}
+
+// fetch sends one fetch request, which does not wait for new records, to a leader.
+func (c *Client) fetch(ctx context.Context, topic Topic, leader int32, from map[int32]int64) (*kmsg.FetchResponse, error) {
+	t := kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID}
+	for _, n := range slices.Sorted(maps.Keys(from)) {
+		f := kmsg.NewFetchRequestTopicPartition()
+		f.Partition, f.FetchOffset, f.PartitionMaxBytes = n, from[n], peekBytes
+		t.Partitions = append(t.Partitions, f)
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics, req.MaxBytes, req.SessionEpoch = []kmsg.FetchRequestTopic{t}, fetchBytes, -1
@@ -69,20 +95,9 @@ func (c *Client) peekOnce(ctx context.Context, topic Topic, partitions []Partiti
 	}
 	resp, err := req.RequestWith(ctx, c.kafka.Broker(int(leader)))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := codeError(resp.ErrorCode, nil); err != nil {
-		return err
-	}
-	progress, err := c.collectPeeked(resp, pending, found)
-	// A server returns at least one whole batch if any partition has one. Other partitions may
-	// not have fitted and are fetched again.
-	if err == nil && !progress {
-		for _, p := range t.Partitions {
-			delete(pending, p.Partition)
-		}
-	}
-	return err
+	return resp, codeError(resp.ErrorCode, nil)
 }
 
 // collectPeeked moves the partitions for which resp holds a whole batch from pending to found,

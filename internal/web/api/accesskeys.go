@@ -3,8 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -34,7 +34,7 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 	}
 	c.concerns("access key of user '%s'", n.User)
 	key := access.AccessKey{ID: n.ID, User: n.User, Tenant: c.tenant, Created: time.Now().UnixMilli()}
-	return ops.Await(c.Context(), func(done func(any, error)) {
+	return broker.AwaitValueContext(c.Context(), func(done func(any, error)) {
 		d.node.CreateAccessKey(key, n.Secret, func(id, secret string, err error) {
 			done(apitypes.NewAccessKey{ID: id, User: n.User, Secret: secret}, err)
 		})
@@ -42,5 +42,5 @@ func (d definitions) createAccessKey(c *call) (any, error) {
 }
 
 func (definitions) deleteAccessKey(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteAccessKey(c.name(), done) })
 }

@@ -3,7 +3,6 @@
 package api
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -251,12 +250,6 @@ func (c *call) name() string {
 		return c.URL.Query().Get("name")
 	}
 	return c.PathValue("name")
-}
-
-// wait is like ops.Await for operations that return only an error.
-func wait(ctx context.Context, ask func(done func(error))) error {
-	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
-	return err
 }
 
 // concerns sets the audit log's target for a request whose path does not name it.

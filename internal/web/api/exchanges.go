@@ -3,9 +3,9 @@ package api
 import (
 	"iter"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -44,7 +44,7 @@ func (d definitions) putExchange(c *call) (any, error) {
 	spec := &metadata.ExchangeSpec{
 		Tenant: c.tenant, Name: c.name(), Type: n.Type, Durable: n.Durable, AutoDelete: n.AutoDelete, Internal: n.Internal, Arguments: args,
 	}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.DeclareExchange(spec, done) })
+	created, err := broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.DeclareExchange(spec, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (definitions) deleteExchange(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteExchange(c.tenant, c.name(), ifUnused, done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteExchange(c.tenant, c.name(), ifUnused, done) })
 }
 
 // The two kinds of destination.
@@ -70,7 +70,7 @@ const (
 )
 
 func (definitions) listBindings(c *call) (any, error) {
-	bindings, err := ops.Await(c.Context(), func(done func(iter.Seq[metadata.Binding], error)) {
+	bindings, err := broker.AwaitValueContext(c.Context(), func(done func(iter.Seq[metadata.Binding], error)) {
 		c.b.Metadata.Bindings(c.tenant, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
 	})
 	if err != nil {
@@ -109,7 +109,7 @@ func (c *call) changeBinding(change func(*metadata.Binding, *queues.Session, fun
 		return nil, err
 	}
 	c.concerns("binding of '%s' to exchange '%s' by '%s'", x.Destination, x.Source, x.Key)
-	return nil, wait(c.Context(), func(done func(error)) { change(x, nil, done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { change(x, nil, done) })
 }
 
 func (definitions) bind(c *call) (any, error) { return c.changeBinding(c.b.Bind) }
@@ -117,7 +117,7 @@ func (definitions) bind(c *call) (any, error) { return c.changeBinding(c.b.Bind)
 func (definitions) unbind(c *call) (any, error) { return c.changeBinding(c.b.Unbind) }
 
 func (definitions) listTenants(c *call) (any, error) {
-	return ops.Await(c.Context(), func(done func([]apitypes.Tenant, error)) {
+	return broker.AwaitValueContext(c.Context(), func(done func([]apitypes.Tenant, error)) {
 		c.b.Metadata.DescribeTenants(func(names []string, infos []metadata.TenantInfo) {
 			list := []apitypes.Tenant{}
 			for i, name := range names {
@@ -138,13 +138,13 @@ func (definitions) putTenant(c *call) (any, error) {
 	}
 	t.Name = c.name()
 	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.CreateTenant(t.Name, info, done) })
+	created, err := broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.CreateTenant(t.Name, info, done) })
 	c.existed = !created
 	return t, err
 }
 
 func (d definitions) deleteTenant(c *call) (any, error) {
-	err := wait(c.Context(), func(done func(error)) { c.b.DeleteTenant(c.name(), done) })
+	err := broker.AwaitContext(c.Context(), func(done func(error)) { c.b.DeleteTenant(c.name(), done) })
 	if s := d.node.AMQP(); err == nil && s != nil {
 		s.EndVhost(c.name())
 	}
@@ -153,7 +153,7 @@ func (d definitions) deleteTenant(c *call) (any, error) {
 
 func (definitions) protectTenant(protected bool) handler {
 	return func(c *call) (any, error) {
-		return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.ProtectTenant(c.name(), protected, done) })
+		return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.ProtectTenant(c.name(), protected, done) })
 	}
 }
 
@@ -187,13 +187,13 @@ func (definitions) putUser(c *call) (any, error) {
 			return nil, wrong("the password is empty")
 		}
 	}
-	created, err := ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutUser(spec, done) })
+	created, err := broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutUser(spec, done) })
 	c.existed = !created
 	return nil, err
 }
 
 func (d definitions) deleteUser(c *call) (any, error) {
-	err := wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteUser(c.name(), done) })
+	err := broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteUser(c.name(), done) })
 	if s := d.node.AMQP(); err == nil && s != nil {
 		s.EndUser(c.name())
 	}
@@ -205,11 +205,11 @@ func (definitions) setPermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) {
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) {
 		c.b.Metadata.SetPermission(c.name(), c.tenant, p.Configure, p.Write, p.Read, done)
 	})
 }
 
 func (definitions) clearPermission(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.ClearPermission(c.name(), c.tenant, done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.ClearPermission(c.name(), c.tenant, done) })
 }

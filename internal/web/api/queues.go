@@ -7,7 +7,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -76,7 +75,7 @@ func (definitions) putQueue(c *call) (any, error) {
 	if err := amqp.CompleteQueue(c.b, spec, "queue '"+c.name()+"'"); err != nil {
 		return nil, wrong("%v", err)
 	}
-	q, err := ops.Await(c.Context(), func(done func(*queues.Queue, error)) {
+	q, err := broker.AwaitValueContext(c.Context(), func(done func(*queues.Queue, error)) {
 		c.b.DeclareQueue(spec, func(q *queues.Queue, created bool, err error) {
 			c.existed = !created
 			done(q, err)
@@ -101,7 +100,7 @@ func (definitions) deleteQueue(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := ops.Await(c.Context(), func(done func(int64, error)) { c.b.DeleteQueue(q, ifUnused, ifEmpty, done) })
+	n, err := broker.AwaitValueContext(c.Context(), func(done func(int64, error)) { c.b.DeleteQueue(q, ifUnused, ifEmpty, done) })
 	return apitypes.Count{Messages: n}, err
 }
 
@@ -110,7 +109,7 @@ func (definitions) purgeQueue(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := ops.Await(c.Context(), q.Purge)
+	n, err := broker.AwaitValueContext(c.Context(), q.Purge)
 	return apitypes.Count{Messages: n}, err
 }
 
@@ -132,7 +131,7 @@ func (definitions) redriveQueue(c *call) (any, error) {
 	case r.Max < 0:
 		return nil, wrong("max is %d", r.Max)
 	}
-	n, err := ops.Await(c.Context(), func(done func(int64, error)) { c.b.Redrive(from, to, r.Max, done) })
+	n, err := broker.AwaitValueContext(c.Context(), func(done func(int64, error)) { c.b.Redrive(from, to, r.Max, done) })
 	return apitypes.Count{Messages: n}, err
 }
 
@@ -159,7 +158,7 @@ func (definitions) peekQueue(c *call) (any, error) {
 	}()
 	list, bytes := []apitypes.Message{}, 0
 	for more := true; more && int64(len(list)) < most && bytes < maxPeekBytes; {
-		m, err := ops.Await(c.Context(), func(done func(*apitypes.Message, error)) {
+		m, err := broker.AwaitValueContext(c.Context(), func(done func(*apitypes.Message, error)) {
 			q.Get(session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
 				if !ok || err != nil {
 					done(nil, err)

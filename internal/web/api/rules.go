@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -69,5 +70,5 @@ func (c *call) changeRules(change func([]access.Rule, func(error))) error {
 		rules = append(rules, r)
 	}
 	c.concerns("%q", rules)
-	return wait(c.Context(), func(done func(error)) { change(rules, done) })
+	return broker.AwaitContext(c.Context(), func(done func(error)) { change(rules, done) })
 }

@@ -3,9 +3,9 @@ package api
 import (
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -23,7 +23,7 @@ func (definitions) listSchedule(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	waiting, err := ops.Await(c.Context(), func(done func([]queues.Scheduled, error)) { q.Scheduled(from, int(most), done) })
+	waiting, err := broker.AwaitValueContext(c.Context(), func(done func([]queues.Scheduled, error)) { q.Scheduled(from, int(most), done) })
 	list := []apitypes.Scheduled{}
 	for _, x := range waiting {
 		list = append(list, apitypes.Scheduled{At: x.At, Offset: int64(x.Offset), Level: x.Priority})
@@ -48,7 +48,7 @@ func (c *call) reschedule(change func(*queues.Queue, queues.Scheduled, func(erro
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) {
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) {
 		change(q, queues.Scheduled{At: x.At, Offset: record.Offset(x.Offset), Priority: x.Level}, done)
 	})
 }
@@ -58,7 +58,7 @@ func (definitions) listPolicies(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	policies, err := ops.Await(c.Context(), func(done func([]*metadata.Policy, error)) {
+	policies, err := broker.AwaitValueContext(c.Context(), func(done func([]*metadata.Policy, error)) {
 		c.b.Metadata.Policies(c.tenant, operator, func(list []*metadata.Policy) { done(list, nil) })
 	})
 	list := []apitypes.Policy{}
@@ -84,7 +84,7 @@ func (definitions) putPolicy(c *call) (any, error) {
 	policy := &metadata.Policy{
 		Tenant: c.tenant, Name: c.name(), Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
-	_, err = ops.Await(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutPolicy(policy, done) })
+	_, err = broker.AwaitValueContext(c.Context(), func(done func(bool, error)) { c.b.Metadata.PutPolicy(policy, done) })
 	return nil, err
 }
 
@@ -93,5 +93,5 @@ func (definitions) deletePolicy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeletePolicy(c.tenant, c.name(), operator, done) })
 }

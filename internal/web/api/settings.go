@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -48,7 +49,7 @@ func (d definitions) putSetting(c *call) (any, error) {
 		change.Op = kafkaconfig.Delete
 	}
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Broker}, Changes: []kafkaconfig.Change{change}}
-	err = wait(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
+	err = broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(cmd, false, done) })
 	if errors.Is(err, kafkaconfig.ErrInvalid) {
 		err = wrong("%w", err)
 	}

@@ -1,21 +1,21 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // redriveGroup redelivers a share group's archived records.
 func (definitions) redriveGroup(c *call) (any, error) {
-	read, err := ops.Await(c.Context(), func(done func([]sharegroups.Offset, error)) { c.b.ShareGroups.ShareOffsets(c.name(), done) })
+	read, err := broker.AwaitValueContext(c.Context(), func(done func([]sharegroups.Offset, error)) { c.b.ShareGroups.ShareOffsets(c.name(), done) })
 	if err != nil {
 		return nil, err
 	}
 	if len(read) == 0 || c.tenant != metadata.DefaultTenant {
 		return nil, missing("share group", c.name(), c.tenant)
 	}
-	n, err := ops.Await(c.Context(), func(done func(int64, error)) { c.b.ShareGroups.RedriveShares(c.name(), done) })
+	n, err := broker.AwaitValueContext(c.Context(), func(done func(int64, error)) { c.b.ShareGroups.RedriveShares(c.name(), done) })
 	return apitypes.Count{Messages: n}, err
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -42,9 +43,9 @@ func (definitions) createToken(c *call) (any, error) {
 	c.concerns("token '%s' of user '%s'", t.ID, t.User)
 	shown := shownToken(&t)
 	shown.Secret = t.SetSecret(rand.Text())
-	return shown, wait(c.Context(), func(done func(error)) { c.b.Metadata.PutToken(t, done) })
+	return shown, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.PutToken(t, done) })
 }
 
 func (definitions) deleteToken(c *call) (any, error) {
-	return nil, wait(c.Context(), func(done func(error)) { c.b.Metadata.DeleteToken(c.name(), done) })
+	return nil, broker.AwaitContext(c.Context(), func(done func(error)) { c.b.Metadata.DeleteToken(c.name(), done) })
 }

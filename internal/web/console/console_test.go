@@ -2,7 +2,6 @@ package console_test
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,7 +17,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -128,7 +126,7 @@ func (w *world) queue(name, dead string) *queues.Queue {
 	w.t.Helper()
 	s := queues.DefaultQueueSettings()
 	s.DeadLetter, s.DeadLetterKey = dead != "", dead
-	q, err := ops.Await(w.t.Context(), func(done func(*queues.Queue, error)) {
+	q, err := broker.AwaitValueContext(w.t.Context(), func(done func(*queues.Queue, error)) {
 		w.s.Broker().DeclareQueue(&broker.QueueSpec{Tenant: "/", Name: name, Durable: true, Settings: s}, func(q *queues.Queue, _ bool, err error) { done(q, err) })
 	})
 	if err != nil {
@@ -144,7 +142,7 @@ func (w *world) send(q *queues.Queue, value string, headers ...string) {
 	for i := 0; i < len(headers); i += 2 {
 		rec.Headers.Add(headers[i], []byte(headers[i+1]))
 	}
-	err := await1(w.t.Context(), func(done func(error)) {
+	err := broker.AwaitContext(w.t.Context(), func(done func(error)) {
 		if err := console.Publish(w.s.Broker(), q, &rec, done); err != nil {
 			done(err)
 		}
@@ -152,11 +150,6 @@ func (w *world) send(q *queues.Queue, value string, headers ...string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-}
-
-func await1(ctx context.Context, ask func(func(error))) error {
-	_, err := ops.Await(ctx, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
-	return err
 }
 
 // kill takes the next n messages of a queue and rejects them, and waits until they are dead
@@ -167,7 +160,7 @@ func (w *world) kill(q *queues.Queue, n int) {
 	session := b.Queues.OpenSession()
 	defer session.Close(nil)
 	for range n {
-		lease, err := ops.Await(w.t.Context(), func(done func(queues.LeaseID, error)) {
+		lease, err := broker.AwaitValueContext(w.t.Context(), func(done func(queues.LeaseID, error)) {
 			q.Get(session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
 				if !ok {
 					done(queues.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
@@ -177,7 +170,7 @@ func (w *world) kill(q *queues.Queue, n int) {
 			})
 		})
 		if err == nil {
-			err = await1(w.t.Context(), func(done func(error)) { b.Queues.Settle(session, queues.Reject, []queues.LeaseID{lease}, done) })
+			err = broker.AwaitContext(w.t.Context(), func(done func(error)) { b.Queues.Settle(session, queues.Reject, []queues.LeaseID{lease}, done) })
 		}
 		if err != nil {
 			w.t.Fatal(err)
@@ -221,11 +214,11 @@ func TestLogin(t *testing.T) {
 	w.host = "broker.example"
 	b := w.s.Broker()
 	for _, u := range []metadata.UserSpec{{Name: "ann", Password: "one", Tags: []string{"management"}}, {Name: "bob", Password: "two"}, {Name: "root", Password: "three", Tags: []string{"administrator"}}} {
-		if _, err := ops.Await(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(&u, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) { b.Metadata.PutUser(&u, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := await1(t.Context(), func(done func(error)) { b.Metadata.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.SetPermission("ann", "/", "^app", "^app", "^app", done) }); err != nil {
 		t.Fatal(err)
 	}
 	login := func(user, password string) url.Values {
@@ -244,7 +237,7 @@ func TestLogin(t *testing.T) {
 	w.see("queues", "app.in")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"other"}, "to": {"app.in"}}, 403, "Read access to queue &#39;other&#39;")
 	w.refused(http.MethodPost, "redrive", url.Values{"name": {"app.in"}, "to": {"other"}}, 403, "Write access to queue &#39;other&#39;")
-	if err := await1(t.Context(), func(done func(error)) { b.Metadata.DeleteUser("ann", done) }); err != nil {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Metadata.DeleteUser("ann", done) }); err != nil {
 		t.Fatal(err)
 	}
 	w.see("queues", "Password")
@@ -378,7 +371,7 @@ func TestMessages(t *testing.T) {
 	for i := range 3 {
 		w.send(q, fmt.Sprint("job ", i))
 	}
-	if _, err := ops.Await(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(int64, error)) { q.Discard([]record.Offset{1}, []int{5}, done) }); err != nil {
 		t.Fatal(err)
 	}
 	if page := w.see("messages?name=jobs", "job 0", "job 2", "2 messages."); strings.Contains(page, "job 1") {

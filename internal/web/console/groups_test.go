@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -21,7 +21,7 @@ func (w *world) commit(name string, t *shard.Topic, offsets ...record.Offset) {
 	for i, o := range offsets {
 		c.Topics[0].Partitions = append(c.Topics[0].Partitions, group.CommitPartition{Partition: int32(i), Offset: o, Epoch: -1})
 	}
-	if err := await1(w.t.Context(), func(done func(error)) { w.s.Broker().Groups.CommitOffsets(c, done) }); err != nil {
+	if err := broker.AwaitContext(w.t.Context(), func(done func(error)) { w.s.Broker().Groups.CommitOffsets(c, done) }); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -83,13 +83,13 @@ func TestRedisGroup(t *testing.T) {
 	}
 	w.commit("billing", q.Topic(), 4)
 	b, create := w.s.Broker(), &redisstream.Create{In: redisstream.In{Partition: q.ID(), Group: "billing"}}
-	if _, err := ops.Await(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(q.Partition(), nil, create, done) }); err != nil {
+	if _, err := broker.AwaitValueContext(t.Context(), func(done func(any, error)) { b.RedisGroups.Propose(q.Partition(), nil, create, done) }); err != nil {
 		t.Fatal(err)
 	}
 	next := func(want string) {
 		t.Helper()
 		var got string
-		_, err := ops.Await(t.Context(), func(done func(redisstream.Taken, error)) {
+		_, err := broker.AwaitValueContext(t.Context(), func(done func(redisstream.Taken, error)) {
 			b.RedisGroups.Group(q.Partition(), []byte("billing")).Deliver(&redisgroups.Delivery{
 				Consumer: "worker", Most: 1, Done: done, Each: func(_ record.EntryID, r *record.Record) bool { got = string(r.Value); return false },
 			})
@@ -120,7 +120,7 @@ func TestQueueHistory(t *testing.T) {
 	q := w.queue("mails", "")
 	for range 3 {
 		w.send(q, "x")
-		if err := await1(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
+		if err := broker.AwaitContext(t.Context(), func(done func(error)) { q.CatchUp(func() { done(nil) }) }); err != nil {
 			t.Fatal(err)
 		}
 		w.c.Sample()

@@ -4,9 +4,9 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 )
 
 // TestTopicWithAnAlias: pages use a topic's own name, even if that is another topic's Kafka
@@ -15,11 +15,11 @@ func TestTopicWithAnAlias(t *testing.T) {
 	w := start(t)
 	b := w.s.Broker()
 	for _, name := range []string{"a:b", "a+b"} {
-		if _, err := ops.Await(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*shard.Topic, error)) { b.CreateStream("", name, done) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := await1(t.Context(), func(done func(error)) {
+	if err := broker.AwaitContext(t.Context(), func(done func(error)) {
 		topics := []metadata.NewTopic{{Name: "a.b", Partitions: 1, Replication: -1, AnyKafkaName: true}}
 		b.Metadata.CreateTopics(topics, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	}); err != nil {

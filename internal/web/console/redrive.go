@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -198,7 +197,7 @@ func (x *job) move(ctx context.Context, some []record.Record) error {
 	for i := range some {
 		offsets[i], sizes[i] = some[i].Offset, len(some[i].Value)
 	}
-	n, err := ops.Await(ctx, func(done func(int64, error)) { x.from.Discard(offsets, sizes, done) })
+	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { x.from.Discard(offsets, sizes, done) })
 	x.mu.Lock()
 	x.done += len(some)
 	x.mu.Unlock()

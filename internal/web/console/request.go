@@ -14,7 +14,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -263,7 +262,7 @@ func statusOf(err error) int {
 func await[T any](q *request, ask func(done func(T, error))) (T, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
-	return ops.Await(ctx, ask)
+	return broker.AwaitValueContext(ctx, ask)
 }
 
 // wait is like await for operations that return only an error.

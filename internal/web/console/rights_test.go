@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/web/console"
 )
 
@@ -16,11 +16,11 @@ import (
 func TestEveryRouteIsGuarded(t *testing.T) {
 	w := start(t)
 	w.queue("jobs", "")
-	_, err := ops.Await(t.Context(), func(done func(bool, error)) {
+	_, err := broker.AwaitValueContext(t.Context(), func(done func(bool, error)) {
 		w.s.Broker().Metadata.PutUser(&metadata.UserSpec{Name: "ann", Password: "pw", Tags: []string{"management"}}, done)
 	})
 	if err == nil {
-		_, err = ops.Await(t.Context(), func(done func(bool, error)) {
+		_, err = broker.AwaitValueContext(t.Context(), func(done func(bool, error)) {
 			w.s.Broker().Metadata.SetPermission("ann", "/", "^$", "^$", "^$", func(err error) { done(true, err) })
 		})
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -22,7 +22,7 @@ func waiting(ctx context.Context, q *queues.Queue, from, to record.Offset) ([]qu
 	if q.IsStream() || q.Definition() == nil {
 		return []queues.Span{{First: from, Last: to - 1}}, nil
 	}
-	return ops.Await(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, to, done) })
+	return broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(from, to, done) })
 }
 
 // forward calls fn with the unsettled records in [from, to), in order, until it returns false.

@@ -424,10 +424,3 @@ func write(w http.ResponseWriter, status int, v any) {
 	w.WriteHeader(status)
 	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // the client has gone
 }
-
-// wait starts an asynchronous operation and waits for its callback.
-func wait(start func(done func(error))) error {
-	answered := make(chan error, 1)
-	start(func(err error) { answered <- err })
-	return <-answered
-}

@@ -163,7 +163,7 @@ func (v *vhostInfo) definition(im *importing) definition {
 		if !said || protected == im.broker.Metadata.TenantProtected(v.Name) {
 			return nil
 		}
-		return wait(func(done func(error)) { im.broker.Metadata.ProtectTenant(v.Name, protected, done) })
+		return broker.Await(func(done func(error)) { im.broker.Metadata.ProtectTenant(v.Name, protected, done) })
 	}}
 }
 
@@ -188,7 +188,7 @@ func (im *importing) putVhost(v *vhostInfo) error {
 
 func (p *permissionInfo) definition(im *importing) definition {
 	return definition{called("permission of user", p.User, p.Vhost), func() error {
-		return wait(func(done func(error)) {
+		return broker.Await(func(done func(error)) {
 			im.broker.Metadata.SetPermission(p.User, p.Vhost, p.Configure, p.Write, p.Read, done)
 		})
 	}}
@@ -196,7 +196,7 @@ func (p *permissionInfo) definition(im *importing) definition {
 
 func (p *topicPermissionInfo) definition(im *importing) definition {
 	return definition{called("topic permission of user", p.User, p.Vhost), func() error {
-		return wait(func(done func(error)) {
+		return broker.Await(func(done func(error)) {
 			im.broker.Metadata.SetTopicPermission(p.User, p.Vhost, p.Exchange, p.Write, p.Read, done)
 		})
 	}}
@@ -274,7 +274,7 @@ func (x *exchangeInfo) definition(im *importing) definition {
 			Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
 			Arguments: route.Table(args),
 		}
-		err = wait(func(done func(error)) {
+		err = broker.Await(func(done func(error)) {
 			im.broker.Metadata.DeclareExchange(spec, func(_ bool, err error) { done(err) })
 		})
 		return pass(kept(err), broker.ErrReserved)
@@ -309,7 +309,7 @@ func (x *bindingInfo) definition(im *importing) definition {
 		binding := &metadata.Binding{
 			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
 		}
-		err = wait(func(done func(error)) { im.broker.Bind(binding, nil, done) })
+		err = broker.Await(func(done func(error)) { im.broker.Bind(binding, nil, done) })
 		// RabbitMQ also exports the bindings of its connected clients' temporary queues.
 		return pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
 	}}

@@ -154,11 +154,11 @@ func (x *topicInfo) create(b *broker.Broker, displaced bool) error {
 		return errors.New("partitions is 0; give at least 1, or leave it out for the server's default")
 	}
 	if displaced {
-		if err := wait(func(done func(error)) { b.Metadata.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
+		if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
 			return err
 		}
 	}
-	err := wait(func(done func(error)) {
+	err := broker.Await(func(done func(error)) {
 		b.Metadata.CreateTopics([]metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 	has := b.Metadata.TopicOf(x.Vhost, x.Name)
@@ -178,7 +178,7 @@ func (x *sqsInfo) definition(im *importing) definition {
 	what := called("SQS queue", d.Name, d.Tenant)
 	return definition{what, func() error {
 		moved := im.vhost != "" && d.MoveRedriveSources()
-		if err := wait(func(done func(error)) { im.broker.Metadata.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
+		if err := broker.Await(func(done func(error)) { im.broker.Metadata.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
 			return fmt.Errorf("its Kafka name is taken: %w", err)
 		}
 		if err := im.define(d.Tenant, d.Name, d); err != nil {

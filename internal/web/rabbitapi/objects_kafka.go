@@ -162,7 +162,7 @@ func (x *topicConfigInfo) definition(im *importing) definition {
 		for _, c := range x.Config.config() {
 			alter.Changes = append(alter.Changes, metadata.ConfigChange{Name: c.Name, Op: metadata.ConfigSet, Value: c.Value})
 		}
-		return wait(func(done func(error)) {
+		return broker.Await(func(done func(error)) {
 			im.broker.Metadata.AlterTopics([]metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 		})
 	}}

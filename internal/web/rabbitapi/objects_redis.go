@@ -52,7 +52,7 @@ func (o *objects) addRedis(surveyed map[*shard.Partition]redisgroups.Stream, t *
 
 // surveyRedis returns the groups and settings of all streams that have any.
 func surveyRedis(b *broker.Broker) (all map[*shard.Partition]redisgroups.Stream, err error) {
-	err = wait(func(done func(error)) {
+	err = broker.Await(func(done func(error)) {
 		b.RedisGroups.SurveyStreams(func(found map[*shard.Partition]redisgroups.Stream, err error) { all = found; done(err) })
 	})
 	return all, err
@@ -90,7 +90,7 @@ func (x *redisInfo) definition(im *importing) definition {
 func (x *redisInfo) partition(b *broker.Broker) (*shard.Partition, error) {
 	t := b.Metadata.TopicOf(x.Vhost, x.Name)
 	if t == nil && x.Partition == 0 {
-		err := wait(func(done func(error)) {
+		err := broker.Await(func(done func(error)) {
 			b.CreateStream(x.Vhost, x.Name, func(created *shard.Topic, err error) { t = created; done(err) })
 		})
 		if err != nil {
@@ -112,7 +112,7 @@ func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 		return nil
 	}
 	var has redisstream.Window
-	err := wait(func(done func(error)) {
+	err := broker.Await(func(done func(error)) {
 		b.RedisGroups.View(p, func(v redisgroups.View) { has = v.State.Stream(p.ID()).Window }, done)
 	})
 	if errors.Is(err, redisstream.ErrUnknown) { // this node's replica has yet to create the stream
@@ -129,5 +129,5 @@ func (x *redisInfo) configure(b *broker.Broker, p *shard.Partition) error {
 }
 
 func proposeCursor(b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
-	return wait(func(done func(error)) { b.RedisGroups.Propose(p, nil, c, func(_ any, err error) { done(err) }) })
+	return broker.Await(func(done func(error)) { b.RedisGroups.Propose(p, nil, c, func(_ any, err error) { done(err) }) })
 }

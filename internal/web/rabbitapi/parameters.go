@@ -103,7 +103,7 @@ func setLimits(b *broker.Broker, component, whose string, value map[string]json.
 	for name := range limitsOf(b, component, whose) {
 		if _, stays := value[name]; !stays {
 			k := metadata.ParameterKey{Component: component, Tenant: whose, Name: name}
-			if err := wait(func(done func(error)) { b.Metadata.DeleteParameter(k, done) }); err != nil {
+			if err := broker.Await(func(done func(error)) { b.Metadata.DeleteParameter(k, done) }); err != nil {
 				return err
 			}
 		}
@@ -117,7 +117,7 @@ func setLimits(b *broker.Broker, component, whose string, value map[string]json.
 }
 
 func putParameter(b *broker.Broker, k metadata.ParameterKey, value json.RawMessage) (created bool, err error) {
-	err = wait(func(done func(error)) {
+	err = broker.Await(func(done func(error)) {
 		b.Metadata.PutParameter(&metadata.Parameter{Key: k, Value: value}, func(is bool, err error) {
 			created = is
 			done(err)
@@ -294,7 +294,7 @@ func (g *globalInfo) put(b *broker.Broker) (created bool, err error) {
 
 func (a *api) deleteGlobalParameter(q *request) {
 	k := metadata.ParameterKey{Component: parameter.Global, Name: q.r.PathValue("name")}
-	err := wait(func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
+	err := broker.Await(func(done func(error)) { q.broker.Metadata.DeleteParameter(k, done) })
 	switch {
 	case errors.Is(err, broker.ErrUnknownParameter):
 		q.notFound()

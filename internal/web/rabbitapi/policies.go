@@ -42,7 +42,7 @@ func (p *policyInfo) put(b *broker.Broker, operator bool) (created bool, err err
 	policy := &metadata.Policy{
 		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
 	}
-	err = wait(func(done func(error)) {
+	err = broker.Await(func(done func(error)) {
 		b.Metadata.PutPolicy(policy, func(is bool, err error) {
 			created = is
 			done(err)

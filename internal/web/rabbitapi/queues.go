@@ -101,7 +101,7 @@ func (x *queueInfo) declare(b *broker.Broker) error {
 	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
 		return err
 	}
-	return wait(func(done func(error)) { b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { done(err) }) })
+	return broker.Await(func(done func(error)) { b.DeclareQueue(spec, func(_ *queues.Queue, _ bool, err error) { done(err) }) })
 }
 
 func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) (queueState, bool) {

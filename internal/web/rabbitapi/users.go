@@ -85,7 +85,7 @@ func (u *userInfo) load(b *broker.Broker) error {
 }
 
 func putUser(b *broker.Broker, s *metadata.UserSpec) (created bool, err error) {
-	err = wait(func(done func(error)) {
+	err = broker.Await(func(done func(error)) {
 		b.Metadata.PutUser(s, func(is bool, err error) {
 			created = is
 			done(err)
@@ -184,7 +184,7 @@ func (a *api) deleteUser(q *request) {
 
 // dropUser deletes a user and closes the user's connections.
 func (a *api) dropUser(b *broker.Broker, name string) error {
-	if err := wait(func(done func(error)) { b.Metadata.DeleteUser(name, done) }); err != nil {
+	if err := broker.Await(func(done func(error)) { b.Metadata.DeleteUser(name, done) }); err != nil {
 		return err
 	}
 	if s := a.node.AMQP(); s != nil {
@@ -294,7 +294,7 @@ func (q *request) both() (user, vhost string, ok bool) {
 
 // settled runs a change, waits for it, and writes the response.
 func (q *request) settled(created bool, start func(done func(error))) {
-	if err := wait(start); err != nil {
+	if err := broker.Await(start); err != nil {
 		q.refused(err)
 		return
 	}

@@ -142,7 +142,7 @@ func (a *api) traced(vhost string) bool {
 // createVhost creates a vhost and gives its creator full permissions in it, as RabbitMQ's API
 // does.
 func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) (created bool, err error) {
-	err = wait(func(done func(error)) {
+	err = broker.Await(func(done func(error)) {
 		b.Metadata.CreateTenant(name, info, func(is bool, err error) {
 			created = is
 			done(err)
@@ -151,7 +151,7 @@ func createVhost(b *broker.Broker, user, name string, info metadata.TenantInfo) 
 	if err != nil || !created || b.Metadata.User(user) == nil {
 		return created, err
 	}
-	return true, wait(func(done func(error)) { b.Metadata.SetPermission(user, name, ".*", ".*", ".*", done) })
+	return true, broker.Await(func(done func(error)) { b.Metadata.SetPermission(user, name, ".*", ".*", ".*", done) })
 }
 
 func (a *api) deleteVhost(q *request) {
@@ -160,7 +160,7 @@ func (a *api) deleteVhost(q *request) {
 		q.notFound()
 		return
 	}
-	err := wait(func(done func(error)) { q.broker.DeleteTenant(name, done) })
+	err := broker.Await(func(done func(error)) { q.broker.DeleteTenant(name, done) })
 	switch {
 	case errors.Is(err, broker.ErrProtected):
 		fail(q.w, http.StatusPreconditionFailed, "precondition_failed", "Refusing to delete virtual host '"+name+"' because it is protected from deletion")
