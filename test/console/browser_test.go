@@ -16,6 +16,8 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/polylog-mq/polylog/test/harness"
 )
 
 // patience bounds how long a page may take on a busy machine.
@@ -41,7 +43,7 @@ func open(t *testing.T, address string) *browser {
 		}
 	}
 	if path == "" {
-		t.Skip("there is no Chromium on PATH (Debian's package is called chromium)")
+		harness.Missing(t, "there is no Chromium on PATH (Debian's package is called chromium)")
 	}
 	options := append([]chromedp.ExecAllocatorOption{}, chromedp.DefaultExecAllocatorOptions[:]...)
 	options = append(options, chromedp.ExecPath(path), chromedp.StartTimeout(patience), chromedp.WSURLReadTimeout(patience), chromedp.DisableGPU, chromedp.Flag("host-resolver-rules", "MAP broker.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))

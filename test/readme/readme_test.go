@@ -132,7 +132,7 @@ func python(t *testing.T, packages []string) string {
 		append([]string{interpreter, "-m", "pip", "install", "-q", "--no-compile", "--disable-pip-version-check"}, packages...),
 	} {
 		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("%s: %v\n%s", strings.Join(args, " "), err, out)
+			harness.Missing(t, "%s: %v\n%s", strings.Join(args, " "), err, out)
 		}
 	}
 	check(t, os.WriteFile(done, nil, 0o600))
@@ -142,7 +142,7 @@ func python(t *testing.T, packages []string) string {
 func skipWithout(t *testing.T, program string) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("%s is not installed", program)
+		harness.Missing(t, "%s is not installed", program)
 	}
 }
 
