@@ -34,12 +34,12 @@ func (s *Server) CreateFirstUser(user string) error {
 	}
 	spec := &metadata.UserSpec{Name: name, Password: password, Tags: []string{access.AdministratorTag}}
 	if _, err := broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutUser(spec, done) }); err != nil {
-		return fmt.Errorf("making the first user: %w", err)
+		return fmt.Errorf("creating the first user: %w", err)
 	}
 	grant := func(done func(error)) { b.Metadata.SetPermission(name, metadata.DefaultTenant, ".*", ".*", ".*", done) }
 	if err := broker.Await(grant); err != nil {
-		return fmt.Errorf("letting the first user in: %w", err)
+		return fmt.Errorf("granting permissions to the first user: %w", err)
 	}
-	s.Logger().Info("the first user was made", "user", name)
+	s.Logger().Info("the first user was created", "user", name)
 	return nil
 }

@@ -81,7 +81,7 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	ls, err := bound(ctx, address)
 	if address == p.optionalAddress && errors.Is(err, syscall.EADDRINUSE) {
 		// An upgrade that adds this listener must not keep the server from starting.
-		s.log.Warn("another program has the default port of a protocol, which is off", "protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
+		s.log.Warn("a protocol is disabled because another program uses its default port", "protocol", p.name, "address", address, "choose another with", "--"+p.name+"-"+setting)
 		return nil
 	}
 	if err != nil {

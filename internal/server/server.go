@@ -173,7 +173,7 @@ func (s *Server) start(ctx context.Context) error {
 	}
 	if e.founds {
 		if err := s.members.Found(ctx, s.peerAddresses()); err != nil {
-			return fmt.Errorf("beginning the cluster of the seeds: %w", err)
+			return fmt.Errorf("creating the cluster of the seeds: %w", err)
 		}
 	}
 	if err := s.startProtocols(); err != nil {

@@ -133,10 +133,10 @@ func (w *watermark) look() {
 	w.last.Store(&m)
 	switch {
 	case m.Low && !was:
-		w.log.Error("the process has too much memory: records are refused until it has less; reads, commits and deletes go on",
+		w.log.Error("memory use is above the limit: records are refused until it falls; reads, commits and deletes continue",
 			"used-bytes", m.Used, "limit-bytes", m.Limit)
 	case was && !m.Low:
-		w.log.Info("the process has less memory: records are taken again", "used-bytes", m.Used, "limit-bytes", m.Limit)
+		w.log.Info("memory use is below the limit: records are accepted again", "used-bytes", m.Used, "limit-bytes", m.Limit)
 	}
 }
 
@@ -231,4 +231,4 @@ func (s *Server) Changed() map[string]string {
 }
 
 // ErrFixed is returned for a setting that cannot be changed without a restart.
-var ErrFixed = errors.New("a setting that only a start changes")
+var ErrFixed = errors.New("this setting cannot be changed without a restart")

@@ -64,7 +64,7 @@ func (x *exporter) flush(ctx context.Context) {
 	case err != nil && !x.failing:
 		x.log.Warn("spans are dropped until the collector at tracing.endpoint takes them", "error", err)
 	case err == nil && x.failing:
-		x.log.Info("the collector takes spans again")
+		x.log.Info("the collector accepts spans again")
 	}
 	x.spans, x.failing = nil, err != nil
 }

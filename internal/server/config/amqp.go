@@ -27,7 +27,7 @@ func (a *AMQP) setDefaults() {
 func (a *AMQP) check() error {
 	errs := []error{a.TLS.check("amqp")}
 	if a.LoginFrom != "none" && a.TLS.ClientCA == "" {
-		errs = append(errs, errors.New("amqp.tls-login-from: nobody can log in with a certificate that none are asked for; name the authorities with --amqp-tls-client-ca"))
+		errs = append(errs, errors.New("amqp.tls-login-from: the listener does not request client certificates; name the certificate authorities with --amqp-tls-client-ca"))
 	}
 	return errors.Join(errs...)
 }

@@ -183,7 +183,7 @@ func TestRefusals(t *testing.T) {
 		{"advertised port 0", "kafka.advertise: host:0\n", nil, nil, "clients can connect to"},
 		{"no certificate", "", nil, []string{"--amqp-tls-listen=:1"}, "amqp.tls-cert: a listener with TLS needs it; name the file with --amqp-tls-cert"},
 		{"no key", "", nil, []string{"--http-tls-listen=127.0.0.1:1", "--http-tls-cert=x"}, "http.tls-key: a listener with TLS needs it"},
-		{"a certificate for nothing", "", nil, []string{"--kafka-tls-cert=x"}, "kafka.tls-cert: kafka listens with TLS nowhere; give it an address with --kafka-tls-listen"},
+		{"a certificate for nothing", "", nil, []string{"--kafka-tls-cert=x"}, "kafka.tls-cert: kafka has no TLS listener; give it an address with --kafka-tls-listen"},
 		{"authorities for nothing", "http.tls-client-ca: x\n", nil, nil, "http.tls-client-ca: http listens with TLS nowhere"},
 		{"an address to tell nobody", "", nil, []string{"--kafka-tls-advertise=a:1"}, "kafka.tls-advertise: kafka listens with TLS nowhere"},
 		{"certificates that none are asked for", "", nil, []string{"--amqp-tls-login-from=common_name"}, "--amqp-tls-client-ca"},

@@ -52,7 +52,7 @@ func (f *yamlFile) section(key string, n *yaml.Node, depth int) error {
 		n = n.Alias
 	}
 	if depth > maxDepth {
-		return f.wrong(fmt.Errorf("line %d: %s stands in too many sections", n.Line, key))
+		return f.wrong(fmt.Errorf("line %d: %s is nested too deeply", n.Line, key))
 	}
 	if key != "" && n.Kind != yaml.MappingNode {
 		return f.value(key, n)

@@ -158,10 +158,10 @@ func (l *Loaded) check() error {
 		errs = append(errs, errors.New("cluster.join: a node joins by an invitation or by cluster.seeds, not by both"))
 	}
 	if c.Seeds != "" && c.SecretFile == "" {
-		errs = append(errs, errors.New("cluster.seeds: nodes let in who knows their secret; name its file with --cluster-secret-file"))
+		errs = append(errs, errors.New("cluster.seeds: nodes authenticate each other with a shared secret; name its file with --cluster-secret-file"))
 	}
 	if c.Replace != 0 && c.Join == "" && c.Seeds == "" {
-		errs = append(errs, errors.New("cluster.replace: only a node that joins takes the place of another; invite it with --cluster-join"))
+		errs = append(errs, errors.New("cluster.replace: only a joining node can replace another; invite it with --cluster-join"))
 	}
 	if l.Disk.WarnFree > 0 && l.Disk.RefuseFree > l.Disk.WarnFree {
 		errs = append(errs, fmt.Errorf("disk.refuse-free: %s is more than disk.warn-free (%s): the warning would come too late",
@@ -193,5 +193,5 @@ func idle(protocol, name, value string) error {
 	if value == "" {
 		return nil
 	}
-	return fmt.Errorf("%s.%s: %[1]s listens with TLS nowhere; give it an address with --%[1]s-tls-listen", protocol, name)
+	return fmt.Errorf("%s.%s: %[1]s has no TLS listener; give it an address with --%[1]s-tls-listen", protocol, name)
 }

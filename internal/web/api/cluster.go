@@ -60,12 +60,12 @@ func numbers(nodes []record.NodeID) []uint64 {
 func (d definitions) invite(c *call) (any, error) {
 	var asked apitypes.Invite
 	if err := json.NewDecoder(c.Body).Decode(&asked); err != nil {
-		return nil, wrong("the request is no JSON: %v", err)
+		return nil, wrong("the request is not valid JSON: %v", err)
 	}
 	token, err := d.node.Members().Invite(c.Context(), membership.Addresses{Listen: asked.Listen, Advertise: asked.Advertise})
 	switch {
 	case errors.Is(err, membership.ErrNoAddress):
-		return nil, wrong("%v; name one of its machine that they can reach, such as --listen 10.0.0.1:7633", err)
+		return nil, wrong("%v; give an address of this machine that the other nodes can reach, such as --listen 10.0.0.1:7633", err)
 	case errors.Is(err, membership.ErrNoAdvertise):
 		return nil, wrong("%v; name that one too, such as --advertise 10.0.0.1:7633", err)
 	case errors.Is(err, membership.ErrListen):

@@ -121,7 +121,7 @@ func parsePath(word string) (filter, error) {
 			}
 		}
 		if op == "" {
-			return nil, fmt.Errorf("%q has no comparison that is known: = != > < >= <= ~", word)
+			return nil, fmt.Errorf("%q has no known comparison operator; use one of = != > < >= <= ~", word)
 		}
 	}
 	steps := strings.FieldsFunc(strings.TrimPrefix(path, "$"), func(c rune) bool { return c == '.' || c == '[' || c == ']' })

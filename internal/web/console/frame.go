@@ -223,7 +223,7 @@ func (q *request) render(v *view) ([]byte, error) {
 func (q *request) show(status int, v *view) {
 	page, err := q.render(v)
 	if err != nil {
-		q.c.node.Logger().Error("the console cannot draw a page", "error", err)
+		q.c.node.Logger().Error("the console cannot render a page", "error", err)
 		http.Error(q.w, "this page cannot be drawn; the server's log says why", http.StatusInternalServerError)
 		return
 	}
@@ -327,7 +327,7 @@ func (c *console) stream(q *request) {
 	case q.route.live:
 		c.repeat(q)
 	default:
-		q.fail(wrong("this page does not change by itself"))
+		q.fail(wrong("this page has no live updates"))
 	}
 }
 

@@ -64,13 +64,13 @@ func (j *jobs) start(x *job) error {
 	defer j.mu.Unlock()
 	for _, other := range j.all {
 		if other.from == x.from && other.running() {
-			return wrong("messages of %s are being worked on already: wait for that, or end it", x.from.Name())
+			return wrong("messages of %s are already being redriven or deleted: wait for that job, or stop it", x.from.Name())
 		}
 	}
 	if len(j.all) >= maxJobs {
 		i := slices.IndexFunc(j.all, func(x *job) bool { return !x.running() })
 		if i < 0 {
-			return wrong("%d queues are being worked on already", maxJobs)
+			return wrong("%d redrive or delete jobs are already running", maxJobs)
 		}
 		j.all = slices.Delete(j.all, i, i+1)
 	}

@@ -113,7 +113,7 @@ func (q *request) enter() error {
 		return missing("vhost", q.vhost)
 	}
 	if q.route.need == administrator && !q.all {
-		return statusError{http.StatusForbidden, fmt.Errorf("only administrators may do this; %s is none", q.who)}
+		return statusError{http.StatusForbidden, fmt.Errorf("only administrators may do this; %s is not one", q.who)}
 	}
 	if q.route.need.action == 0 {
 		return nil

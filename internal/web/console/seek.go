@@ -178,7 +178,7 @@ func seek(q *request) (*view, error) {
 	switch {
 	case err != nil:
 	case g.InUse():
-		err = wrong("%s has %s: stop them first, else they would go on from where they are", g.Name, count(len(g.Members), "member"))
+		err = wrong("%s has %s: stop them first, or they would continue from their current offsets", g.Name, count(len(g.Members), "member"))
 	case g.Kind == ops.Redis:
 		err = q.moveCursor(g.Name, &p.Moves[0])
 	case g.Kind == ops.Share:

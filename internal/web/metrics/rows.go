@@ -87,7 +87,7 @@ func (s *scrape) groups(keep func(*ops.Group) bool) (kept []*ops.Group, ok bool)
 	}
 	all, err := s.meter.Groups(s.request.Context(), s.broker)
 	if err != nil {
-		s.node.Logger().Warn("a page of metrics lacks the consumer groups", "error", err)
+		s.node.Logger().Warn("consumer groups are missing from a metrics scrape", "error", err)
 	}
 	for i := range all {
 		if keep(&all[i]) {

@@ -144,10 +144,10 @@ func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) 
 func (im *importing) log(l *slog.Logger) {
 	for i, x := range im.report.LeftOut {
 		if i == maxLogged {
-			l.Warn("more of the imported definitions are not here as they say", "count", int64(len(im.report.LeftOut)-i)+im.report.More)
+			l.Warn("more definitions were not imported as written", "count", int64(len(im.report.LeftOut)-i)+im.report.More)
 			return
 		}
-		l.Warn("an imported definition is not here as it says", "definition", x.What, "reason", x.Why)
+		l.Warn("a definition was not imported as written", "definition", x.What, "reason", x.Why)
 	}
 }
 
@@ -180,7 +180,7 @@ func (im *importing) tell(w http.ResponseWriter, parts map[string]json.RawMessag
 
 // failures describes the failed definitions.
 func (im *importing) failures() string {
-	lines := []string{fmt.Sprintf("%d of the definitions cannot be here; the others were imported", im.report.Failed)}
+	lines := []string{fmt.Sprintf("%d of the definitions could not be imported; the others were imported", im.report.Failed)}
 	for _, x := range im.report.LeftOut {
 		if x.Failed {
 			lines = append(lines, x.What+": "+x.Why)
